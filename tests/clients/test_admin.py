@@ -190,7 +190,7 @@ def test_disabling_an_account_disables_its_users(store, admin):
 
 def test_the_last_active_administrator_key_cannot_be_disabled_or_deleted(admin, store):
     for verb in ("disable", "delete"):
-        with pytest.raises(Refused, match="the last active key that administers"):
+        with pytest.raises(Refused, match="the last active administrator key"):
             admin.call("key", verb, store.access_key)
     second = admin.call("key", "create")
     other = admin_cli(store, Keys(second["access_key"], second["secret_key"]))

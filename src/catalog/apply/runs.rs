@@ -1,9 +1,9 @@
-//! Runs of blobs: each is introduced once and has one holder.
+//! Runs of blobs: each is added to the metadata ("introduced") once and has one holder.
 //!
 //! # Invariants
 //! E2: the row of a run names its holder. Giving the run to another holder changes that row and nothing else. E3: a
-//! blob is introduced once, and only by a command of the live session that wrote it. The blob must not be resolved: it
-//! is at or above the session's blob floor, or excepted from it.
+//! blob is introduced once, and only by a command of the live session that wrote it. The blob's number must be at or
+//! above the session's blob floor, or on its list of exceptions. Any other blob is called "resolved" and is refused.
 
 use std::collections::BTreeSet;
 
@@ -78,7 +78,8 @@ fn check_introducible<S: CatalogRead>(draft: &Draft<'_, S>, staged: &StagedRun) 
     Ok(())
 }
 
-/// Refuses a blob that belongs to another session, is resolved or contradicts itself.
+/// Refuses a blob that belongs to another session, is resolved (see the module comment), is empty, or lists a missing
+/// fragment that its geometry does not have.
 pub(super) fn check_blob<S: CatalogRead>(draft: &Draft<'_, S>, place: &BlobPlace) -> Result<(), Halt> {
     if place.blob.session != draft.session || draft.session_row.is_resolved(place.blob.sequence) {
         return Err(Refusal::BlobNotIntroducible(place.blob).into());

@@ -17,7 +17,7 @@ pub enum Table {
     RunPage = 6,
     /// Open uploads.
     Upload = 7,
-    /// Parts of open uploads, and of versions that uploads and appends made.
+    /// Parts of open uploads, and of versions created by a multipart upload or an append.
     Part = 8,
     PartInline = 9,
     Horizon = 32,
@@ -38,7 +38,7 @@ pub enum Table {
     Generation = 40,
     /// Running digest of all writes.
     Digest = 41,
-    /// The last deletion of a bucket that the shard has forgotten.
+    /// The index in the root shard's log up to which this shard has forgotten deleted buckets.
     ForgottenBuckets = 42,
     /// The range of the shard's object keys.
     Range = 48,
@@ -68,7 +68,7 @@ pub enum Table {
 }
 
 impl Table {
-    /// Tables of object keys: keys begin with bucket id and object key.
+    /// Tables about objects. The key of each row begins with the bucket id and the object key.
     pub const OF_OBJECTS: [Self; 9] = [
         Self::Head,
         Self::MarkedHead,

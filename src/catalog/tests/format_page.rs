@@ -8,8 +8,8 @@ fn sources(folder: &Path) -> Vec<PathBuf> {
     entries.map(|entry| entry.expect("an entry").path()).collect()
 }
 
-/// Converts a declared field or variant into its table row on the page: `4 => pub field: Type,`, `4 => Variant(Type),`
-/// or `4 => Name,`.
+/// Converts a source line such as `4 => pub field: Type,`, `4 => Variant(Type),` or `4 => Name,` into the table row
+/// that the page must contain.
 fn table_row(line: &str) -> Option<String> {
     let (tag, rest) = line.trim().strip_suffix(',')?.split_once(" => ")?;
     tag.parse::<u32>().ok()?;

@@ -237,6 +237,6 @@ async fn refuse_last_active_key(by: &Administrator, id: &str, found: &AccessKeyF
     let is_other = |(other, row): &&(String, AccessKeyRow)| other != id && row.state == AccessKeyState::Active;
     match keys.iter().find(is_other) {
         Some(_) => Ok(()),
-        None => Err(AdminError::Protected("it is the last active key that administers: make another one first")),
+        None => Err(AdminError::Protected("it is the last active administrator key: make another one first")),
     }
 }

@@ -54,8 +54,8 @@ async fn copy_version(
     }
 }
 
-/// Makes one attempt: finds the source's current version and copies it. A copy of an object onto itself may change only
-/// the metadata.
+/// Makes one attempt: finds the source's current version and copies it. If an object is copied onto itself, the bytes
+/// stay in place where possible, and only the metadata is replaced.
 async fn copy_found(
     exchange: &Exchange,
     (bucket, source): (&mut AuthorisedBucket, &mut AuthorisedBucket),
@@ -196,8 +196,8 @@ fn replaces_metadata(
         && copy.checksum_algorithm.is_none_or(has_checksum)
 }
 
-/// Returns whether the stored bytes fit the requested encryption: not encrypted before and after, or with the cluster's
-/// key before and after.
+/// Returns whether the stored bytes already have the requested encryption: source and copy are both unencrypted, or
+/// both use the cluster's key.
 fn keeps_encryption(found: &ObjectRead, new: Option<&NewEncryption>) -> bool {
     match (&found.version().meta.encryption, new) {
         (None, None) => true,

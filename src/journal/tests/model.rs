@@ -140,10 +140,10 @@ fn check(seen: &Seen, found: &[u64]) {
     }
     let whole = ends.iter().position(|end| *end == last);
     let whole = whole.unwrap_or_else(|| panic!("half an append: {last} of {ends:?}"));
-    assert!(whole >= seen.acknowledged, "{whole} appends of {} acknowledged", seen.acknowledged);
+    assert!(whole >= seen.acknowledged, "{whole} appends recovered, but {} acknowledged", seen.acknowledged);
 }
 
-/// Recovers a crashed disk with another crash during recovery, then appends again.
+/// Starts recovery of a crashed disk, crashes it again, recovers fully, then appends a record.
 async fn recover(disk: &SimDisk, context: &Context, seen: &Seen, random: &mut Random) {
     let cut = disk.steps() + 1 + random.below(5);
     disk.cut_power_at_step(cut);
@@ -211,7 +211,7 @@ async fn kill_everywhere(context: &Context, script: &[Op], seed: u64) {
             tokio::task::yield_now().await;
         }
         disk.unmount();
-        let seen = player.await.expect("the script ends with the mount");
+        let seen = player.await.expect("the script ends when the disk is unmounted");
         for cut in 1..=5 {
             for seed in 0..4 {
                 cut_recovery(&disk.fork(), context, &seen, cut, seed).await;

@@ -40,8 +40,9 @@ struct Caller {
 }
 
 impl Node {
-    /// Returns the shard that a peer calls. Refuses callers with an old generation and members that were given up. Also
-    /// refuses calls that are meant for another node: the caller would count our answer as that of the other member.
+    /// Returns the shard that a peer calls. Refuses the call if the caller has an old generation, or if an operator
+    /// has given it up for good. Also refuses calls meant for another node: the caller would take our answer for
+    /// that node's.
     fn called(&self, shard: ShardId, caller: Caller, recipient: NodeId) -> Result<Arc<Shard>, ServiceError> {
         let shard = self.running(shard)?;
         if recipient != shard.node() {

@@ -14,20 +14,20 @@ impl LogSpace {
         Self { free: AtomicU64::new(u64::MAX), reserve }
     }
 
-    /// Notes the free bytes. If space has just become short, or is no longer short, returns which of the two.
+    /// Notes the free bytes. Returns the new value of `is_short` if it has changed, otherwise `None`.
     pub(super) fn note(&self, free: u64) -> Option<bool> {
         let was_short = self.is_short();
         self.free.store(free, Ordering::Relaxed);
         Some(self.is_short()).filter(|is_short| *is_short != was_short)
     }
 
-    /// Returns whether only commands that free space are accepted.
+    /// Returns whether free space is below the reserve. The log then accepts only commands that release space.
     pub(super) fn is_short(&self) -> bool {
         self.free.load(Ordering::Relaxed) < self.reserve
     }
 
-    /// Returns whether no entries are accepted at all. An append that fails for lack of space would stop its shard, and
-    /// votes need some space too.
+    /// Returns whether less than half of the reserve is left. The log then refuses all entries, before the disk is
+    /// really full: a failed append would stop its shard, and votes need some space too.
     pub(super) fn is_used_up(&self) -> bool {
         self.free.load(Ordering::Relaxed) < self.reserve / 2
     }

@@ -28,7 +28,7 @@ pub(crate) async fn unroll(round: &Round, collected: &mut CollectionReport) -> G
     GarbageSnapshot { since: round.core.context.clock.now(), to }
 }
 
-/// Unrolls the new rows of one shard. Returns the last command up to which all garbage rows are rows of runs.
+/// Unrolls the new rows of one shard. Returns a log index: all garbage created up to that index is now unrolled.
 async fn unroll_shard(
     round: &Round,
     shard: ShardId,

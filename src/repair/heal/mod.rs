@@ -4,8 +4,8 @@
 //! the storage nodes report and what the shards count, plans, and writes the new map. The nodes then do the work.
 //!
 //! # Crash
-//! The healer stores only since when each disk is missing or fenced, in the row of the disk. A new leader plans again
-//! from the map, the rows and new reports.
+//! The healer's only stored state is the time at which a disk went missing or was fenced, kept in the disk's row.
+//! A new leader plans again from the map, the rows and new reports.
 
 mod disks;
 mod health;
@@ -30,7 +30,7 @@ use crate::map::{MapUpdate, current_map, members, take_members};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct HealerSettings {
-    /// Time for which a missing or fenced disk is waited for, before others take over its places.
+    /// How long to wait for a missing or fenced disk before other disks take over its places.
     pub rebuild_after: Duration,
 }
 
@@ -48,7 +48,7 @@ pub struct Healer {
     settings: HealerSettings,
 }
 
-/// Returns the board of the metadata node of this process that leads the root shard; `None` if none does.
+/// Returns the [`HealthBoard`] of the root shard's leader, or `None` if the leader is not in this process.
 pub type LeadingBoard = Box<dyn Fn() -> Option<Arc<HealthBoard>> + Send + Sync>;
 
 /// Blobs per group, as far as the shards have answered.
@@ -100,7 +100,8 @@ impl Healer {
 
     async fn turn(&self, board: &HealthBoard, rate: &mut Rate) -> Result<(), MetadataError> {
         let deadline = self.context.clock.now() + HEAL_TURN_MAX;
-        // The rows come after the map: `take_members` must not put older states back.
+        // Read the map before the node and disk rows. Otherwise `take_members` could overwrite states in the map with
+        // older ones.
         let (epoch, mut map) = current_map(&self.client, deadline).await?;
         let members = members(&self.client, deadline).await?;
         let before = map.clone();
@@ -148,8 +149,7 @@ impl Healer {
         Ok(())
     }
 
-    /// Writes into each disk's row since when the disk is missing or fenced, so that the next leader knows the time
-    /// too.
+    /// Stores the time at which a disk went missing or was fenced in the disk's row, so that the next leader knows it.
     async fn note(&self, disks: &Disks<'_>, deadline: Instant) -> Result<(), MetadataError> {
         let note = |(disk, missing_since)| DiskNote { disk, missing_since };
         let notes: Vec<DiskNote> = disks.notes().into_iter().map(note).collect();

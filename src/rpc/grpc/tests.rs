@@ -168,7 +168,7 @@ fn a_failure_arrives_with_its_kind_detail_and_text() {
 }
 
 #[test]
-fn a_peer_that_nobody_serves_is_unreachable_and_reached_once_it_is_served() {
+fn a_peer_is_unreachable_until_its_server_starts() {
     run(|context| async move {
         let listener = context.net.listen((Ipv4Addr::LOCALHOST, 0).into()).await.unwrap();
         let address = listener.local_address().unwrap();

@@ -156,7 +156,7 @@ fn a_new_acl_comes_from_the_headers_or_the_body() {
 
 proptest! {
     #[test]
-    fn no_text_panics(text in "[ -~]{0,60}", pieces in "(id|uri|=|\"|,| |a){0,12}", list in "[<>/GrantID;&]{0,60}") {
+    fn parsing_arbitrary_text_never_panics(text in "[ -~]{0,60}", pieces in "(id|uri|=|\"|,| |a){0,12}", list in "[<>/GrantID;&]{0,60}") {
         let _ = of_headers(&[("x-amz-grant-read", &text)]);
         let _ = of_headers(&[("x-amz-grant-read", &pieces)]);
         let _ = document(&list);

@@ -127,7 +127,7 @@ impl ChecksumAlgorithm {
         ))
     }
 
-    /// Finds the algorithm whose value a header or trailer carries. `name` must be in lower case.
+    /// Finds the algorithm for the name of a checksum header or trailer. `name` must be in lower case.
     pub fn from_header_name(name: &str) -> Option<Self> {
         if !name.starts_with(HEADER_PREFIX) {
             return None;

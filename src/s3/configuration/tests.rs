@@ -126,7 +126,7 @@ proptest! {
     }
 
     #[test]
-    fn no_text_panics(text in "[<>/a-zA-Z&; ]{0,60}") {
+    fn parsing_arbitrary_text_never_panics(text in "[<>/a-zA-Z&; ]{0,60}") {
         for root in ["VersioningConfiguration", "OwnershipControls", "PublicAccessBlockConfiguration"] {
             let document = format!("<{root}>{text}</{root}>");
             let _ = VersioningConfiguration::parse(document.as_bytes());

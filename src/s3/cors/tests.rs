@@ -178,7 +178,7 @@ proptest! {
     }
 
     #[test]
-    fn no_text_panics(inner in "[<>/CORSRuleAowdigin*&;]{0,80}", origin in "[ -~]{1,30}") {
+    fn parsing_arbitrary_text_never_panics(inner in "[<>/CORSRuleAowdigin*&;]{0,80}", origin in "[ -~]{1,30}") {
         let _ = parse(&inner);
         let _ = ask(&origin, "GET", &origin);
     }

@@ -194,7 +194,7 @@ fn faulty_defaults_have_exact_codes() {
 
 proptest! {
     #[test]
-    fn no_text_panics(text in "[ -~]{0,60}", inner in "[<>/RuleSEAlgorithm;&]{0,60}") {
+    fn parsing_arbitrary_text_never_panics(text in "[ -~]{0,60}", inner in "[<>/RuleSEAlgorithm;&]{0,60}") {
         for name in [ALGORITHM, KEY_ID, CONTEXT, BUCKET_KEY, C_KEY.0, C_MD5.0] {
             let _ = asked(&[(name, &text), C_ALGORITHM]);
             let _ = asked(&[(ALGORITHM, "aws:kms"), (name, &text)]);

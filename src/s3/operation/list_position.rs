@@ -144,7 +144,7 @@ mod tests {
         }
 
         #[test]
-        fn no_text_panics(token in "[A-Za-z0-9_-]{0,60}") {
+        fn parsing_arbitrary_text_never_panics(token in "[A-Za-z0-9_-]{0,60}") {
             prop_assert!(ListPosition::from_token(&token, "bkt").is_err());
         }
     }

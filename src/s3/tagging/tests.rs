@@ -101,7 +101,7 @@ proptest! {
     }
 
     #[test]
-    fn no_text_panics(text in "\\PC{0,60}", inner in "[<>/TagSetKeyVlu&;]{0,60}") {
+    fn parsing_arbitrary_text_never_panics(text in "\\PC{0,60}", inner in "[<>/TagSetKeyVlu&;]{0,60}") {
         let _ = TagSet::parse_header(&text);
         let _ = document(TagHolder::Object, &text);
         let _ = document(TagHolder::Bucket, &inner);

@@ -44,7 +44,7 @@ impl Shard {
         Self { state: MemoryState::default(), context, index: LogIndex(0), now: 1_000 }
     }
 
-    /// Returns a data shard that knows [`BUCKET`] under configuration 1. Session 1 has used request number 1 for that.
+    /// Returns a data shard with [`BUCKET`] at configuration version 1. The setup uses up request 1 of session 1.
     pub fn with_bucket() -> Self {
         let mut shard = Self::data();
         let scope = BucketScope { bucket: BUCKET, config_version: ConfigVersion(1) };

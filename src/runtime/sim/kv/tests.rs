@@ -21,7 +21,7 @@ async fn simulated_engine_keeps_the_contract() {
 }
 
 #[tokio::test]
-async fn a_crash_leaves_a_prefix_at_or_after_the_last_flush() {
+async fn a_crash_keeps_all_flushed_writes_and_a_prefix_of_the_rest() {
     let engine = SimKv::new();
     let kv = engine.mount();
     kv.write(put("a", "1")).await.unwrap();

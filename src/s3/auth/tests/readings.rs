@@ -67,7 +67,7 @@ enum Change {
     /// Encodes one letter that needs no encoding.
     EncodeInPath(prop::sample::Index),
     EncodeInQuery(prop::sample::Index),
-    /// Swaps one `+`, `%2B` or `%20` for the next of them.
+    /// Makes one replacement in the query: `+` by `%2B`, `%2B` by `%20`, or `%20` by `+`.
     SwapSpace(prop::sample::Index),
     AddParameter(&'static str),
     RepeatParameter(prop::sample::Index),
