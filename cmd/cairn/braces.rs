@@ -1,9 +1,9 @@
 //! Expands ranges in paths: `disk{1...6}` means `disk1` to `disk6`, and `d{01...12}` means `d01` to `d12`.
 
-/// Most directories that one range may name.
+/// Maximum number of directories that one range may expand to.
 const EXPANDED_MAX: u64 = 1_024;
 
-/// Returns every path that `pattern` names, in order.
+/// Expands `pattern` into a list of paths, in order.
 pub(crate) fn expand(pattern: &str) -> Result<Vec<String>, String> {
     let Some((before, rest)) = pattern.split_once('{') else { return Ok(vec![pattern.to_owned()]) };
     let (range, after) =

@@ -95,7 +95,7 @@ fn role_named(name: &str) -> Option<Role> {
     Role::ALL.into_iter().find(|role| role.name() == name)
 }
 
-/// Finds the values of a role in its flags, the environment and the file.
+/// Collects a role's settings from the flags, the environment and the configuration file.
 fn resolve(role: Role, matches: &ArgMatches) -> Result<config::Resolved> {
     let flags = keys_of(role)
         .filter_map(|key| {

@@ -43,13 +43,13 @@ const WELL_KNOWN: [&str; 25] = [
     "wjalrxutnfemi/k7mdeng/bpxrficyexamplekey",
 ];
 
-/// The key pair of the root account. It has no `Debug`, so that no log can contain it.
+/// The key pair of the root account. It does not implement `Debug`, to keep the secret out of logs.
 pub(crate) struct RootPair {
     pub(crate) access_key: String,
     pub(crate) secret_key: String,
 }
 
-/// Returns the pair that the operator has configured, after a check of its strength. `None` if no setting names a pair.
+/// Returns the key pair that the operator has configured, or `None` if there is none. Fails if the pair is weak.
 pub(crate) fn configured(source: &RootPairSource) -> Result<Option<RootPair>> {
     let access = value("root-access-key", source.access_key.as_deref(), source.access_key_file.as_deref())?;
     let secret = source.secret_key.as_ref().map(|secret| secret.0.as_str());
@@ -74,7 +74,7 @@ fn value(key: &str, plain: Option<&str>, file: Option<&Path>) -> Result<Option<S
 }
 
 /// Refuses a pair that is easy to guess. Access keys may have up to 128 characters, as on AWS, so that operators can
-/// bring the pair of another server.
+/// reuse a key pair from another S3 server.
 fn check(pair: RootPair) -> Result<RootPair> {
     let name = &pair.access_key;
     let letters = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_'));
@@ -135,7 +135,8 @@ pub(crate) fn write(directory: &Path, pair: &RootPair) -> Result<PathBuf> {
     Ok(path)
 }
 
-/// Fails if the directory already has a file with a pair: that pair may be the only key to some cluster.
+/// Fails if the directory already contains a credentials file. The file may be the only way to access an existing
+/// cluster.
 pub(crate) fn refuse_to_replace(directory: &Path) -> Result<()> {
     let path = directory.join(ROOT_PAIR_FILE);
     if path.exists() {
@@ -144,8 +145,8 @@ pub(crate) fn refuse_to_replace(directory: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Writes a file that only its owner can read. The file is synced and then renamed into place: after a crash there is
-/// the old file, the new one or none, but never a part of one.
+/// Writes a file that only its owner can read. The file is synced and then renamed into place, so a crash never leaves
+/// a partly written file at `path`.
 pub(crate) fn write_private(path: &Path, text: &str) -> Result<()> {
     let write = || -> std::io::Result<()> {
         let mut new = path.as_os_str().to_owned();
@@ -178,16 +179,16 @@ mod tests {
     #[test]
     fn a_written_pair_reads_back_and_is_never_replaced() {
         let directory = tempfile::tempdir().expect("a temporary directory");
-        assert!(read(directory.path()).expect("no file is no error").is_none());
+        assert!(read(directory.path()).expect("a missing file is fine").is_none());
         let pair = |access: &str| RootPair { access_key: access.to_owned(), secret_key: "s=cret".to_owned() };
         write(directory.path(), &pair("first")).expect("written");
-        write(directory.path(), &pair("second")).expect_err("there is one");
+        write(directory.path(), &pair("second")).expect_err("the file already exists");
         let kept = read(directory.path()).expect("read").expect("there");
         assert_eq!((kept.access_key.as_str(), kept.secret_key.as_str()), ("first", "s=cret"));
     }
 
     #[test]
-    fn weak_and_half_pairs_are_refused_with_the_reason() {
+    fn weak_or_incomplete_key_pairs_are_refused_with_a_reason() {
         assert_eq!(pair(None, None), Ok(false));
         assert_eq!(pair(Some("root"), Some("a-long-enough-secret")), Ok(true));
         for (access, secret, reason) in [

@@ -5,7 +5,7 @@
 //! index/       index of the fragments
 //! metadata/    log and identity of the metadata member that lives here, if any
 //! rows/        state of that member
-//! claim        16 random bytes by which the cluster recognises the directory, also before it is a disk
+//! claim        16 random bytes by which the cluster recognises the directory, even before it is a disk
 //! node         16 random bytes by which the cluster recognises the process; all its directories have a copy
 //! ```
 
@@ -45,18 +45,18 @@ pub(crate) fn is_mount_point(directory: &Path) -> bool {
     device(directory).is_some_and(|own| device(&directory.join("..")) != Some(own))
 }
 
-/// Returns the path of a key-value engine, which opens its folder by itself.
+/// Returns the path of a key-value engine's folder. The engine opens the folder itself.
 pub(crate) fn engine(directory: &Path, folder: &str) -> PathBuf {
     directory.join(folder)
 }
 
-/// Returns whether a metadata member was ever made in a directory.
+/// Returns whether the directory contains a metadata member.
 pub(crate) fn has_metadata(directory: &Path) -> bool {
     directory.join(METADATA).join("metadata.identity").exists()
 }
 
-/// Renames the folders of a metadata member that was given up, so that a new member can take its place here. The old
-/// member never runs again.
+/// Renames the folders of a metadata member that an operator has given up, so that a new member can take its place
+/// here. The old member never runs again.
 pub(crate) fn set_metadata_aside(directory: &Path, member: NodeId) -> Result<()> {
     for folder in [METADATA, ROWS] {
         let (from, to) = (directory.join(folder), directory.join(format!("{folder}-of-member-{}", member.0)));
@@ -68,7 +68,7 @@ pub(crate) fn set_metadata_aside(directory: &Path, member: NodeId) -> Result<()>
     Ok(())
 }
 
-/// Returns the claim of a directory, if it has one.
+/// Returns the directory's claim (the random bytes that identify it), if it has one.
 pub(crate) fn known_claim(directory: &Path) -> Result<Option<Bytes>> {
     read_claim(&directory.join(CLAIM))
 }
@@ -83,8 +83,8 @@ pub(crate) fn claim(directory: &Path, entropy: &Entropy) -> Result<Bytes> {
     Ok(claim)
 }
 
-/// Returns the claim of the process that these directories belong to. One of them may come from another process, so the
-/// claim that most directories hold wins.
+/// Returns the claim of the process that owns these directories. A directory may have been moved here from another
+/// process, so the most common claim is chosen.
 pub(crate) fn known_node_claim(directories: &[PathBuf]) -> Result<Option<Bytes>> {
     let mut votes: BTreeMap<Bytes, usize> = BTreeMap::new();
     for directory in directories {
@@ -95,7 +95,8 @@ pub(crate) fn known_node_claim(directories: &[PathBuf]) -> Result<Option<Bytes>>
     Ok(votes.into_iter().max_by_key(|(_, count)| *count).map(|(claim, _)| claim))
 }
 
-/// Writes the claim of the process to each of its directories, so that the claim survives the loss of most of them.
+/// Writes the claim of the process to each of its directories, so that the claim survives as long as one directory
+/// does.
 pub(crate) fn keep_node_claim(directories: &[PathBuf], claim: &Bytes) -> Result<()> {
     for path in directories.iter().map(|directory| directory.join(NODE)) {
         if read_claim(&path)?.as_ref() != Some(claim) {
@@ -125,7 +126,7 @@ mod tests {
     use crate::roles;
 
     #[test]
-    fn a_claim_stays_and_a_node_is_known_by_most_of_its_directories() {
+    fn claims_persist_and_the_most_common_node_claim_wins() {
         let made = [0; 3].map(|_| tempfile::tempdir().expect("made"));
         let all = made.each_ref().map(|directory| directory.path().to_owned());
         let entropy = roles::entropy();

@@ -2,7 +2,7 @@
 
 use clap::Command;
 
-/// One example for each command. The words before its arguments say which command it belongs to.
+/// One example for each command. An example is matched to its command by its first words, such as `cairn admin status`.
 const EXAMPLES: &[&str] = &[
     "cairn server --data /srv/cairn/disk{1...6}",
     "cairn metadata --config metadata.toml",
@@ -69,8 +69,8 @@ const EXAMPLES: &[&str] = &[
     "cairn bench floor --dir /srv/bench",
 ];
 
-/// Adds examples to the help of a command and of all commands below it. `path` are the words that call the command,
-/// such as `cairn admin key`. A command that only groups others shows the first example of its group.
+/// Adds examples to the help of a command and of all its subcommands. `path` is the full name of the command, such as
+/// `cairn admin key`. A command with subcommands shows the first of their examples.
 pub(crate) fn with_examples(command: Command, path: &str) -> Command {
     let command = command.mut_subcommands(|below| {
         let path = format!("{path} {}", below.get_name());

@@ -1,5 +1,5 @@
-//! Makes a new cluster, and finds the cluster key. `cairn server`, `cairn cluster init` and `cairn cluster up` all end
-//! up here.
+//! Creates a new cluster, and finds the cluster key. `cairn server`, `cairn cluster init` and `cairn cluster up` all
+//! use this module.
 
 use std::path::{Path, PathBuf};
 
@@ -33,20 +33,20 @@ pub(crate) struct FounderNode {
     pub(crate) claim: Bytes,
 }
 
-/// The facts about a cluster that is to be made.
+/// The parameters of a new cluster.
 pub(crate) struct Founding<'a> {
-    /// The id of an earlier attempt that crashed, or a new one.
+    /// A new cluster id or, if an earlier attempt crashed, the id that it used.
     pub(crate) cluster: ClusterId,
     pub(crate) region: String,
-    /// The first metadata nodes. The directory of the metadata client must already know them.
+    /// The first metadata nodes. They must already be listed in the metadata client's `Directory`.
     pub(crate) founders: Vec<FounderNode>,
     pub(crate) root: &'a RootPair,
     /// The cluster key, which encrypts the secret key of the root account.
     pub(crate) key: &'a ClusterKey,
 }
 
-/// Makes the cluster, or finishes an attempt that crashed, and waits until all shards serve. Afterwards the root
-/// account has the given key pair, even if the earlier attempt had stored another one.
+/// Creates the cluster, or completes an attempt that crashed, and waits until all shards answer. Afterwards the given
+/// key pair is valid for the root account, even if the earlier attempt stored a different pair.
 pub(crate) async fn found_cluster(
     context: &Context,
     client: &MetadataClient,
@@ -79,8 +79,8 @@ async fn wait_for_leaders(client: &MetadataClient, deadline: Instant) -> Result<
     Ok(())
 }
 
-/// Returns an error if `key` is not the key that the cluster was made with. A wrong key could not decrypt any secret,
-/// and new objects encrypted with it would be unreadable for all other gateways.
+/// Returns an error if `key` is not the key that the cluster was created with. A wrong key could not decrypt any
+/// secret, and new objects encrypted with it would be unreadable for all other gateways.
 pub(crate) fn check_cluster_key(cluster: &ClusterRow, key: &ClusterKey) -> Result<()> {
     if cluster.cluster_key_id != key.id() {
         bail!(
@@ -95,7 +95,7 @@ pub(crate) fn check_cluster_key(cluster: &ClusterRow, key: &ClusterKey) -> Resul
 fn init_command(context: &Context, founding: &Founding<'_>) -> InitCluster {
     let (now, entropy) = (context.clock.wall(), &context.entropy);
     let root_account = CanonicalId { digits: hex(&entropy.bytes::<32>()) };
-    // Twelve digits, the first of them not 0, as in the account ids of AWS.
+    // Twelve digits, like an AWS account id. The first digit is never 0.
     let number = 100_000_000_000 + entropy.below(900_000_000_000);
     let account = AccountRow {
         account: AccountId { number },
@@ -125,10 +125,10 @@ fn init_command(context: &Context, founding: &Founding<'_>) -> InitCluster {
     }
 }
 
-/// The place of the cluster key.
+/// Where the cluster key comes from.
 pub(crate) enum ClusterKeySource {
     File(PathBuf),
-    /// The key itself, from the environment or the configuration file. Cairn writes it to no disk.
+    /// The key itself, from the environment or the configuration file. Cairn never writes it to disk.
     Value(Secret),
 }
 
@@ -151,7 +151,7 @@ pub(crate) fn cluster_key_argument() -> Arg {
 }
 
 impl ClusterKeySource {
-    /// Returns the source that the arguments or the environment name. `None` if neither does.
+    /// Returns the source given in the arguments or the environment, or `None` if there is none.
     pub(crate) fn of(matches: &ArgMatches) -> Result<Option<Self>> {
         match (matches.get_one::<PathBuf>("cluster-key-file"), std::env::var("CAIRN_CLUSTER_KEY").ok()) {
             (Some(_), Some(_)) => bail!(

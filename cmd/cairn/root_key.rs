@@ -15,7 +15,7 @@ use cairn_types::CanonicalId;
 use crate::credentials::RootPair;
 use crate::roles::register;
 
-/// Returns whether the cluster has this access key, active and with this secret.
+/// Returns whether the access key exists, is active, and has the given secret.
 pub(crate) async fn is_valid(
     client: &MetadataClient,
     key: &ClusterKey,
@@ -35,9 +35,9 @@ pub(crate) async fn is_valid(
     }
 }
 
-/// Stores `pair` as an active key pair of the root account, beside the pairs that it has. An account can have only a
-/// few keys. If the limit is reached, the oldest active key is disabled and the oldest inactive one deleted. Returns
-/// the ids of those keys.
+/// Adds `pair` to the root account as an active key pair. If the account would have too many active keys, its oldest
+/// active key is disabled. If it would have too many keys in total, its oldest inactive key is deleted. Returns the ids
+/// of the disabled and deleted keys.
 pub(crate) async fn give(
     context: &Context,
     client: &MetadataClient,

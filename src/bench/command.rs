@@ -21,7 +21,7 @@ use crate::server_use::ServerProbe;
 use crate::table::{Plan, Row, canonical_rows, render};
 use crate::target::Target;
 
-/// Duration of each measurement of the machine's best rates, which are printed below the table.
+/// How long to measure each of the machine's peak rates. These rates are printed below the table.
 const FLOOR_TIME: Duration = Duration::from_secs(2);
 
 /// Runs `cairn bench` and prints its report. Blocks the thread. Returns an error after the report if any operation

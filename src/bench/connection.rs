@@ -2,8 +2,8 @@
 //! server.
 //!
 //! # Cancel safety
-//! A dropped [`Connection::exchange`] leaves a request half sent. This is harmless: the socket is taken out of the
-//! connection during an exchange, so the next exchange opens a new one.
+//! Cancelling [`Connection::exchange`] can leave a request half sent. This is harmless: the socket is taken out of the
+//! connection during an exchange, so the next exchange opens a new socket.
 
 use anyhow::{Context, Result, bail};
 use bytes::{Buf, Bytes, BytesMut};
@@ -15,7 +15,7 @@ use crate::limits::{HEAD_BYTES_MAX, KEPT_BODY_BYTES_MAX, READ_BYTES};
 use crate::pieces::Pieces;
 use crate::response::{Framing, Head};
 
-/// The treatment of a response's body.
+/// What to do with the body of a response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum BodyHandling {
     /// The response has no body (HEAD).
@@ -37,7 +37,7 @@ pub(crate) struct Answer {
     pub body: Vec<u8>,
 }
 
-/// A connection that opens when needed, and again after an error.
+/// A connection that opens on first use and reopens after an error.
 pub(crate) struct Connection {
     address: String,
     socket: Option<Socket>,

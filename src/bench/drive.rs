@@ -1,4 +1,4 @@
-//! Runs a load on several threads. Each has a single-threaded runtime and its share of the connections.
+//! Runs a load on several threads. Each thread has a single-threaded runtime and its share of the connections.
 //!
 //! # Invariants
 //! All connections are open before the clock starts. Every operation that was due or started is counted exactly once:
@@ -22,8 +22,8 @@ use crate::pace::{Pace, interval, send_due_times};
 use crate::policy::BucketPolicy;
 use crate::target::Target;
 
-/// Runs a load to its end and returns its results. Blocks the calling thread, which may belong to an async runtime: the
-/// load has threads of its own.
+/// Runs a load to completion and returns its results. Blocks the calling thread. The caller may be inside an async
+/// runtime, because the load runs on separate threads.
 pub fn drive(load: &Load, target: &Target) -> Result<Outcome> {
     let load = Arc::new(load.clone());
     let threads = load.threads.clamp(1, load.connections.max(1));
@@ -186,8 +186,8 @@ async fn next_due(queue: &DueTimes) -> Option<Instant> {
     queue.lock().await.recv().await
 }
 
-/// Runs one operation. Its latency counts from `since`: in an open loop the time at which it was due, in a closed loop
-/// the time at which it started.
+/// Runs one operation and measures its latency from `since`. In an open loop, `since` is the scheduled start time. In a
+/// closed loop, it is the actual start time.
 async fn run_one(worker: &mut Worker, operation: &Operation, since: Instant, outcome: &mut Outcome) {
     let result = match tokio::time::timeout(REQUEST_TIMEOUT, worker.run(operation)).await {
         Ok(result) => result,

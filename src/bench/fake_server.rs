@@ -1,5 +1,5 @@
-//! A fake S3 server for tests. It stores only the lengths of objects, and lists them in order. It verifies every
-//! signature, of heads and of chunks, with the code that the gateway uses.
+//! A fake S3 server for tests. It stores only the lengths of objects, and lists them in order. It verifies the
+//! signatures of requests and of body chunks with the same code as the gateway.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -132,7 +132,7 @@ fn response(status: StatusCode, body: Bytes) -> Response<Full<Bytes>> {
     Response::builder().status(status).body(Full::new(body)).unwrap()
 }
 
-/// Returns a page of 1,000 entries. The continuation token is the last entry of the page before.
+/// Returns a page of 1,000 entries. The continuation token is the last entry of the previous page.
 fn list(objects: &BTreeMap<String, usize>, query: &str) -> String {
     let parameters: BTreeMap<&str, &str> = query.split('&').filter_map(|pair| pair.split_once('=')).collect();
     let after = parameters.get("continuation-token").map(|token| token.replace("%2F", "/"));

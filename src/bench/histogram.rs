@@ -25,7 +25,7 @@ impl Latencies {
         Ok(self.0.add(&other.0)?)
     }
 
-    /// Returns the latency in milliseconds that `share` of the operations (0 to 1) did not exceed.
+    /// Returns a latency quantile in milliseconds. For example, a `share` of 0.99 gives the 99th percentile.
     pub(crate) fn millis_at(&self, share: f64) -> f64 {
         self.0.value_at_quantile(share) as f64 / 1_000.0
     }

@@ -9,7 +9,7 @@ use crate::random::Random;
 /// Number of prefixes over which the keys are spread, for listings with a delimiter.
 pub(crate) const PREFIXES: u64 = 1_000;
 
-/// The keys below one common name. Numbers below `made` were created, and numbers below `taken` were given out for
+/// A set of numbered keys with the prefix `name`. Keys `0..made` were created, and keys `0..taken` were handed out for
 /// deletion.
 #[derive(Debug, Default)]
 pub struct KeySet {
@@ -21,7 +21,7 @@ pub struct KeySet {
 }
 
 impl KeySet {
-    /// Creates an empty set of keys below `name`.
+    /// Creates an empty set of keys with the prefix `name`.
     pub fn new(name: &str) -> Self {
         Self { name: name.to_owned(), ..Self::default() }
     }
@@ -31,7 +31,7 @@ impl KeySet {
         format!("{}/", self.name)
     }
 
-    /// Returns the key with this number. The key needs no encoding in a path.
+    /// Returns the key with this number. The key needs no URL encoding.
     pub(crate) fn key(&self, number: u64) -> String {
         format!("{}/{:04}/{number:010}", self.name, number % PREFIXES)
     }
@@ -46,12 +46,12 @@ impl KeySet {
         self.made().saturating_sub(self.taken.load(Ordering::Relaxed))
     }
 
-    /// Returns the number of a new key.
+    /// Allocates a new key and returns its number.
     pub(crate) fn make(&self) -> u64 {
         self.made.fetch_add(1, Ordering::Relaxed)
     }
 
-    /// Returns the number of a random key. Do not use this while keys are deleted: the key may be gone.
+    /// Picks a random key and returns its number. Do not call this while keys are being deleted: the key may be gone.
     pub(crate) fn any(&self, random: &mut Random) -> Option<u64> {
         let made = self.made();
         (made > 0).then(|| random.below(made))
@@ -80,7 +80,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_are_taken_once_and_never_more_than_were_made() {
+    fn take_hands_out_each_created_key_exactly_once() {
         let keys = KeySet::new("a");
         (0..5).for_each(|_| {
             keys.make();

@@ -1,14 +1,14 @@
 //! A load generator for any S3 endpoint, and the standard table of Cairn's own performance.
 //!
 //! # Invariants
-//! Open loop: the latency of an operation counts from the moment it was due, even if it had to wait for a free
-//! connection. So a server that stalls cannot hide the requests that it delayed (no "coordinated omission"). Every
-//! answer is checked: its status, its length and, for listings, that no key is missing. A wrong answer counts as an
-//! error and not as an operation.
+//! In an open loop (a fixed request rate), the latency of an operation is measured from its scheduled start, even if it
+//! had to wait for a free connection. So a server that stalls cannot hide the requests that it delayed (no "coordinated
+//! omission"). Every answer is checked: its status, its length and, for listings, that no key is missing. A wrong
+//! answer counts as an error and not as an operation.
 //!
 //! # Limits
-//! See [`limits`]. The client must be cheap, because it runs on the same machine as the server: one thread by default,
-//! keep-alive connections, one payload whose digests are computed in advance, histograms of fixed size.
+//! See [`limits`]. The client must use little CPU, because it shares a machine with the server. So it uses one thread
+//! by default, keep-alive connections, one payload with precomputed digests, and fixed-size histograms.
 //!
 //! # Not here
 //! Tests of correctness under faults (`tests/`). This crate only measures. It never runs inside the simulator, so it

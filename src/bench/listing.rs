@@ -1,5 +1,5 @@
 //! Reads the number of keys and the continuation token of a ListObjectsV2 page. Searches for tags instead of parsing
-//! XML, because the client has to be cheap.
+//! XML, because the client must use little CPU.
 
 use anyhow::{Context, Result};
 

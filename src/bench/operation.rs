@@ -40,7 +40,7 @@ pub(crate) enum Operation {
     Head(u64),
     Delete(u64),
     DeleteMany(Range<u64>),
-    /// The next page of the listing that this worker goes through.
+    /// Fetches the next page of this worker's current listing.
     Page,
 }
 
@@ -91,8 +91,8 @@ impl Worker {
         }
     }
 
-    /// Chooses an operation with the shares that a common load generator uses. Keys that existed before the load are
-    /// read and never deleted, so that a read never races with a delete.
+    /// Chooses an operation at random: 45 % GET, 30 % HEAD, 15 % PUT, 10 % DELETE. Keys that existed before the load
+    /// are read and never deleted, so that a read never races with a delete.
     fn next_mixed(&mut self) -> Option<Operation> {
         let share = self.random.below(100);
         match share {
@@ -304,7 +304,7 @@ fn delete_document(keys: &KeySet, numbers: Range<u64>) -> String {
     body
 }
 
-/// Returns the query of a listing, sorted by name, as signatures need it.
+/// Returns the query string for a listing. The parameters are sorted by name, as signing requires.
 fn list_query(keys: &KeySet, token: Option<&str>, by_prefix: bool) -> String {
     let mut query = String::new();
     if let Some(token) = token {

@@ -91,7 +91,7 @@ impl Outcome {
         self.bytes as f64 / MIB as f64 / self.elapsed.as_secs_f64().max(1e-9)
     }
 
-    /// Returns the latency in milliseconds that `share` of the operations (0 to 1) did not exceed.
+    /// Returns a latency quantile in milliseconds. For example, a `share` of 0.99 gives the 99th percentile.
     pub fn millis_at(&self, share: f64) -> f64 {
         self.latencies.millis_at(share)
     }

@@ -1,8 +1,8 @@
 //! Decides when operations start.
 //!
-//! In a closed loop, each connection starts its next operation when the last one has ended. In an open loop, operations
-//! are due at a fixed rate, however slow the server is, and the latency of an operation counts from the time at which
-//! it was due.
+//! In a closed loop, each connection starts its next operation when the previous one has ended. In an open loop,
+//! operations are due at a fixed rate, however slow the server is. The latency of an operation is then measured from
+//! the time at which it was due.
 
 use std::thread;
 use std::time::{Duration, Instant};

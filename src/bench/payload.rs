@@ -60,7 +60,7 @@ impl Payload {
         }
     }
 
-    /// Returns the object's length if the request's body is longer, because of signed chunks.
+    /// Returns the object's length without chunk headers, or `None` if the body is not sent in chunks.
     pub(crate) fn decoded_length(&self) -> Option<u64> {
         (self.mode == PayloadMode::Chunked).then(|| self.len())
     }
@@ -96,7 +96,7 @@ impl Payload {
     }
 }
 
-/// Bytes around a chunk, except for the digits of its length: `;chunk-signature=`, 64 digits, two line ends.
+/// Framing bytes per chunk, excluding the length field: `;chunk-signature=`, 64 hex digits and two CRLFs.
 const CHUNK_FRAME_BYTES: usize = ";chunk-signature=".len() + 64 + 2 + 2;
 
 fn frame(len: usize, signature: &str) -> Bytes {

@@ -1,11 +1,11 @@
-//! The bytes of a request in shared pieces, which are sent with few system calls and without a copy.
+//! Holds a request as a list of shared buffers, so that it can be sent with few system calls and without copying.
 
 use std::collections::VecDeque;
 use std::io::IoSlice;
 
 use bytes::{Buf, Bytes};
 
-/// Bytes in pieces that act as one buffer. Vectored writes can send several pieces at once.
+/// A list of byte strings that acts as one buffer. Vectored writes can send several pieces at once.
 #[derive(Debug, Default)]
 pub(crate) struct Pieces {
     queue: VecDeque<Bytes>,
@@ -58,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pieces_are_one_buffer_however_they_are_taken() {
+    fn pieces_yield_the_same_bytes_for_any_read_size() {
         for step in 1..=7 {
             let mut pieces = Pieces::default();
             ["ab", "", "cde", "fg"].iter().for_each(|piece| pieces.push(Bytes::from_static(piece.as_bytes())));

@@ -1,6 +1,6 @@
 //! A small random number generator. It returns the same numbers in every run, so that two runs ask for the same keys.
 
-/// The algorithm SplitMix64.
+/// The SplitMix64 algorithm.
 #[derive(Debug, Clone)]
 pub(crate) struct Random(u64);
 

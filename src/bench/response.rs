@@ -18,7 +18,7 @@ pub(crate) enum Framing {
 pub(crate) struct Head {
     /// The status code.
     pub status: u16,
-    /// The end of the body, if the response has one.
+    /// How to find the end of the body, if there is a body.
     pub framing: Framing,
     /// Value of `Content-Length`. May be set even if no body follows (HEAD).
     pub content_length: Option<u64>,

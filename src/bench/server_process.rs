@@ -26,7 +26,7 @@ pub(crate) struct ServerProcess {
 }
 
 impl ServerProcess {
-    /// Starts `binary server` on six directories below `directory` and waits until it is ready.
+    /// Runs `binary` as a server with six data directories under `directory`, and waits until it is ready.
     pub(crate) fn start(binary: &Path, directory: &Path) -> Result<Self> {
         let (listen, admin) = (free_address()?, free_address()?);
         let log = fs::File::create(directory.join("server.log"))?;
@@ -107,9 +107,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_server_that_ends_at_once_is_an_error_with_the_end_of_its_log() {
+    fn a_failed_server_start_reports_the_last_log_lines() {
         let directory = tempfile::tempdir().unwrap();
-        // `ls` prints an error about our options.
+        // `ls` stands in for a server that fails at once: it rejects our options and exits.
         let error = ServerProcess::start(Path::new("/bin/ls"), directory.path()).err().unwrap();
         assert!(format!("{error:#}").contains("--data"), "{error:#}");
     }

@@ -49,7 +49,7 @@ pub struct ServerSnapshot {
     pub written_bytes: Option<f64>,
     /// Bytes of payloads and commands that the server copied before writing them to disks.
     pub copied_bytes: Option<f64>,
-    /// Raft rounds that reads waited for.
+    /// Number of Raft heartbeat rounds that reads waited for.
     pub read_rounds: Option<f64>,
 }
 
@@ -57,13 +57,13 @@ pub struct ServerSnapshot {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize)]
 pub struct ServerUse {
     pub cpu_seconds: Option<f64>,
-    /// Bytes written, according to the kernel if possible, else to the server's metrics.
+    /// Bytes written. Taken from the kernel's counter if available, otherwise from the server's metrics.
     pub written_bytes: Option<f64>,
     /// Disk syncs.
     pub syncs: Option<f64>,
     /// Bytes of payloads and commands that the server copied before writing them to disks.
     pub copied_bytes: Option<f64>,
-    /// Raft rounds that reads waited for.
+    /// Number of Raft heartbeat rounds that reads waited for.
     pub read_rounds: Option<f64>,
     /// Resident memory at the end, in bytes.
     pub resident_bytes: Option<u64>,
@@ -85,11 +85,11 @@ impl std::str::FromStr for MetricsAddress {
 }
 
 impl ServerProbe {
-    /// Resets the peak of the server's memory, so that each row of the table has its own. If the kernel does not allow
-    /// this, the peak is that of the whole run, which is never smaller.
+    /// Resets the server's peak memory counter, so that each row of the table shows its own peak. If the kernel
+    /// refuses, the row shows the peak since the server started, which may be higher.
     pub(crate) fn reset_peak(&self) {
         if let Some(pid) = self.pid {
-            // 5 resets the high-water mark of resident memory.
+            // Writing "5" resets the high-water mark of resident memory.
             let _ = fs::write(format!("/proc/{pid}/clear_refs"), "5");
         }
     }
@@ -121,7 +121,7 @@ impl ServerSnapshot {
         let status = read("status")?;
         self.resident_bytes = kib_field(&status, "VmRSS:");
         self.peak_bytes = kib_field(&status, "VmHWM:");
-        // Only the owner of the process may read this file. Otherwise the server's own counter is used.
+        // Only the owner of the process may read this file. If the read fails, the server's own counter is used.
         self.kernel_written_bytes = read("io").ok().and_then(|io| field(&io, "write_bytes:"));
         Ok(())
     }
@@ -176,7 +176,7 @@ fn counter(page: &str, name: &str) -> Option<f64> {
 pub(crate) fn http_get(endpoint: &Endpoint, path: &str) -> Result<String> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     std::thread::scope(|scope| {
-        // The timeout is created inside the block, because a timer needs the runtime that runs it.
+        // Create the timeout inside the async block, because a tokio timer can only be created within a runtime.
         let answered = async { tokio::time::timeout(REQUEST_TIMEOUT, get(endpoint, path)).await };
         let asked = scope.spawn(|| runtime.block_on(answered));
         asked
@@ -214,7 +214,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn cpu_time_is_found_behind_any_name() {
+    fn cpu_time_is_parsed_even_if_the_process_name_contains_parentheses() {
         let stat = "7 (a) b) (c) S 1 7 7 0 -1 4194560 1 2 3 4 250 150 0 0 20 0 1 0 100";
         let seconds = cpu_seconds(stat).unwrap();
         assert!((seconds - 400.0 / rustix::param::clock_ticks_per_second() as f64).abs() < 1e-9);
@@ -222,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn counters_are_summed_over_their_labels_and_not_over_longer_names() {
+    fn a_counter_is_matched_by_exact_name_and_summed_over_its_labels() {
         let page = "# TYPE cairn_disk_syncs_total counter\ncairn_disk_syncs_total{disk=\"a b\"} 3\ncairn_disk_syncs_total{disk=\"c\"} 4\n\
                     cairn_disk_syncs_total_other 100\n";
         assert_eq!(counter(page, SYNCS), Some(7.0));
@@ -241,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_of_a_server_is_read() {
+    fn the_probe_reads_counters_from_a_metrics_page() {
         let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let address: MetricsAddress = format!("http://{}/metrics", listener.local_addr().unwrap()).parse().unwrap();
         let server = std::thread::spawn(move || {

@@ -1,9 +1,8 @@
 //! Signs requests with AWS signature version 4.
 //!
-//! `cairn_s3::auth::sign` could do this for any request, but hashes every chunk again. Here the digests of the payload
-//! are computed in advance, because the client must not take CPU time that the server needs. Signing is also simple
-//! here: keys need no encoding in a path, and the signed headers are always the same. The code that derives the signing
-//! key is shared.
+//! We do not use the general signer `cairn_s3::auth::sign`, because it hashes every chunk of every request. Here the
+//! payload digests are precomputed, to leave the CPU to the server. This signer can also be simple: keys need no URL
+//! encoding, and the signed headers are fixed. Both signers share the code that derives the signing key.
 
 use std::fmt::Write as _;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -28,7 +27,7 @@ pub(crate) struct UnsignedRequest<'a> {
     pub query: &'a str,
     /// Value of the header `x-amz-content-sha256`: the hash of the body, or the name of a payload mode.
     pub payload: &'a str,
-    /// Length of the object, if the request's body is longer because of signed chunks.
+    /// Length of the object without chunk headers. `None` if the body is not sent in chunks.
     pub decoded_length: Option<u64>,
     /// Length of the request's body in bytes.
     pub body_length: u64,
@@ -87,7 +86,7 @@ impl Signer {
         SignedHead { bytes: Bytes::copy_from_slice(self.head.as_bytes()), signature }
     }
 
-    /// Returns the signature of a chunk. `previous` is the signature of the chunk before.
+    /// Returns the signature of a chunk. `previous` is the signature of the previous chunk.
     pub(crate) fn sign_chunk(&self, previous: &str, chunk_sha256: &str) -> String {
         let Stamp { date_time, scope, key, .. } = &self.stamp;
         key.sign(

@@ -46,7 +46,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sizes_are_read_and_written_as_people_do() {
+    fn sizes_are_parsed_and_printed_with_units() {
         for (text, bytes) in [("4KiB", 4_096), ("16MiB", 16 << 20), ("1 GiB", 1 << 30), ("5", 5), ("5B", 5)] {
             assert_eq!(text.parse::<ByteSize>().unwrap(), ByteSize(bytes));
         }

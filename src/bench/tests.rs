@@ -39,7 +39,7 @@ fn load(workload: Workload, stop: Stop) -> Load {
     }
 }
 
-/// Stores `count` objects, and returns the load that did so. Its keys can be read.
+/// Stores `count` objects and returns the PUT load, so that other loads can reuse its keys.
 fn after_puts(server: &FakeServer, count: u64) -> Load {
     let puts = load(Workload::Put, Stop::Operations(count));
     let outcome = drive(&puts, &target(server)).unwrap();

@@ -4,13 +4,14 @@
 //!
 //! # Invariants
 //! [`apply`](apply::apply) is deterministic: equal rows, context, index and command give equal writes and an equal
-//! reply on every member. A refusal is a reply, never an error. E1 (at most once), E2 (one holder of a run), E3
-//! (nothing of a fenced session or below a floor becomes referenced), E5 (a recorded configuration governs), E8
-//! (counters equal a recount), E9 (feeds have no gap), E10 (tables are bounded) and C1–C6 rest on this crate.
+//! reply on every member. A refusal is a reply, never an error. These invariants from `docs/architecture.md` depend on
+//! this crate: E1 (a command takes effect at most once), E2 (a run has one holder), E3 (abandoned blobs are never
+//! added), E5 (later requests obey a recorded configuration), E8 (counters are exact), E9 (feeds have no gaps), E10
+//! (tables are bounded) and C1–C6 (consistency).
 //!
 //! # Crash
-//! The caller writes the changes of one command and its log index in one batch. So a crash falls before or after a
-//! command, never within it.
+//! The caller writes the changes of one command and its log index in one batch. So a crash never leaves a command half
+//! applied.
 //!
 //! # Limits
 //! See [`limits`]. A command writes a bounded number of rows. A query reads a bounded number of rows and says where it

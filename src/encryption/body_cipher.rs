@@ -29,8 +29,8 @@ pub(crate) struct SegmentPlace {
 }
 
 impl SegmentPlace {
-    /// Returns the segment's nonce. It is unique because every body has keys of its own, and every segment of a body
-    /// another number.
+    /// Returns the segment's nonce. A nonce never repeats under one key: each body has its own keys, and each of its
+    /// segments has a different number.
     fn nonce(self) -> [u8; 12] {
         let mut nonce = [0; 12];
         nonce[3] = u8::from(self.is_last);
@@ -49,7 +49,7 @@ impl BodyCipher {
         self.lengths
     }
 
-    /// Computes an ETag from the body's MD5. Without the key, it reveals nothing about the body.
+    /// Computes an ETag from the body's MD5. Without the key, the ETag reveals nothing about the body.
     pub fn entity_tag(&self, md5: &[u8; 16]) -> [u8; 16] {
         let tag = mac(self.tag_key.as_slice(), &[md5]);
         let mut short = [0; 16];

@@ -8,13 +8,13 @@ use crate::derive::{KEY_BYTES, derive};
 use crate::sealing_key::EncryptionId;
 use crate::wrapping_key::WrappingKey;
 
-/// The customer has sent another key than for the write.
+/// The customer's key differs from the key that the object was written with.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the object was written with another customer key")]
 pub struct WrongCustomerKey;
 
 /// Two values derived from a customer's key for one object: the key that wraps the object's data key, and a verifier
-/// that recognises the customer's key later.
+/// for checking that later requests send the same customer key.
 #[derive(Debug)]
 pub struct DerivedCustomerKey {
     wrapping: WrappingKey,
@@ -36,8 +36,8 @@ impl DerivedCustomerKey {
         Bytes::copy_from_slice(self.verifier.as_slice())
     }
 
-    /// Compares with the stored verifier. Returns the key that wraps the object's data key if the customer has sent the
-    /// right key.
+    /// Checks the customer's key against the stored verifier. If they match, returns the wrapping key for the object's
+    /// data key.
     pub fn verify(self, verifier: &[u8]) -> Result<WrappingKey, WrongCustomerKey> {
         if bool::from(self.verifier.as_slice().ct_eq(verifier)) { Ok(self.wrapping) } else { Err(WrongCustomerKey) }
     }

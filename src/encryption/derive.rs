@@ -4,18 +4,19 @@ use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
 use zeroize::Zeroizing;
 
-/// Bytes of a derived key.
+/// Length of a derived key.
 pub(crate) const KEY_BYTES: usize = 32;
 
-/// Derives a key with HKDF-SHA-256 (RFC 5869): extracts with `salt`, and expands with the joined pieces of `info`.
+/// Derives a key with HKDF-SHA-256 (RFC 5869): extracts with `salt`, and expands with the concatenated pieces of
+/// `info`.
 pub(crate) fn derive(secret: &[u8], salt: &[u8], info: &[&[u8]]) -> Zeroizing<[u8; KEY_BYTES]> {
     let extracted = mac(salt, &[secret]);
-    // The RFC appends the number of the block. One block is enough for a key.
+    // HKDF appends a block counter, starting at 1. A key needs only the first block.
     let pieces: Vec<&[u8]> = info.iter().copied().chain([&[1][..]]).collect();
     mac(extracted.as_slice(), &pieces)
 }
 
-/// Computes HMAC-SHA-256 over the joined pieces.
+/// Computes HMAC-SHA-256 over the concatenated pieces.
 pub(crate) fn mac(key: &[u8], pieces: &[&[u8]]) -> Zeroizing<[u8; KEY_BYTES]> {
     let mut mac = Hmac::<Sha256>::new_from_slice(key).expect("HMAC takes keys of any length");
     pieces.iter().for_each(|piece| mac.update(piece));

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use crate::sealing_key::Layers;
 
-/// Plain bytes in one segment. The last segment may have fewer, but is never empty.
+/// Plaintext bytes in one segment. The last segment may have fewer, but is never empty.
 pub const SEGMENT_BYTES: u64 = 64 * 1024;
 
 /// Length of the authentication tag that each layer adds to a segment.
@@ -36,7 +36,7 @@ impl SegmentLengths {
         plain + plain.div_ceil(SEGMENT_BYTES) * self.overhead
     }
 
-    /// Returns the plain length of a stored body. `None` if no body has this stored length.
+    /// Returns the plaintext length for the stored length `sealed`, or `None` if encryption cannot produce that length.
     pub fn plain(self, sealed: u64) -> Option<u64> {
         let rest = sealed % self.segment();
         let is_whole = rest == 0 || rest > self.overhead;

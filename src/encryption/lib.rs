@@ -1,10 +1,11 @@
-//! Encryption at rest as a pure codec. Bodies become encrypted segments and back, and keys encrypt ("wrap") other keys.
+//! Encryption at rest, without any I/O. Encrypts and decrypts bodies in segments, and encrypts ("wraps") keys with
+//! other keys.
 //!
 //! # Invariants
 //! X4: a [`Sealer`] outputs only ciphertext. A segment decrypts only with the data key, encryption id and salt of its
-//! body, its own number, and whether it is the last one (`docs/formats/encryption.md`, golden vectors in the tests).
-//! Encrypted bodies are not bound to bucket, key or version. No nonce is used twice under one key, if every body has
-//! its own data key or salt. X5: `Debug` never shows a key, and keys are wiped when dropped.
+//! body. Its segment number and its last-segment flag must match too (`docs/formats/encryption.md`, golden vectors in
+//! the tests). Encrypted bodies are not bound to bucket, key or version. No nonce is used twice under one key, if every
+//! body has its own data key or salt. X5: `Debug` never shows a key, and keys are wiped when dropped.
 //!
 //! # Limits
 //! A [`Sealer`] or [`Opener`] holds one segment of [`SEGMENT_BYTES`].

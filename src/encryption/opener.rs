@@ -23,7 +23,7 @@ impl Opener {
     /// Begins at the offset `position` in a body with the stored length `length`.
     ///
     /// # Errors
-    /// [`Damaged`] if no segment begins at `position`, or if no body has this stored length.
+    /// [`Damaged`] if no segment begins at `position`, or if `length` is impossible for an encrypted body.
     pub fn new(cipher: BodyCipher, position: u64, length: u64) -> Result<Self, Damaged> {
         let begins_segment = position.is_multiple_of(cipher.lengths().segment()) && position <= length;
         let is_valid_length = cipher.lengths().plain(length).is_some();
@@ -31,7 +31,7 @@ impl Opener {
         if begins_segment && is_valid_length { Ok(opener) } else { Err(Damaged) }
     }
 
-    /// Returns the number of stored bytes that are still missing up to the end of the body.
+    /// Returns how many more stored bytes must be pushed to reach the end of the body.
     pub fn left(&self) -> u64 {
         self.length - self.position - self.partial.len() as u64
     }

@@ -11,7 +11,8 @@ use crate::derive::{KEY_BYTES, derive};
 use crate::lengths::SegmentLengths;
 use crate::wrapping_key::WrappingKey;
 
-/// A random id of an encrypted object. It is stored beside the object, and all keys of the object are derived with it.
+/// A random id of an encrypted object. It is stored beside the object, and is an input to all key derivations for the
+/// object.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct EncryptionId(pub [u8; 16]);
 
@@ -24,7 +25,7 @@ impl fmt::Debug for EncryptionId {
 /// Distinguishes the bodies of an object, so that each has its own keys. Every attempt to upload a part has a new salt.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum PartSalt {
-    /// The body with which the object was created, and the checksums of a multipart object as a whole.
+    /// Used for the body that the object was created with, and for the whole-object checksums of a multipart object.
     Whole,
     /// One attempt to upload a part, or an append.
     Part([u8; 16]),
@@ -81,12 +82,13 @@ pub struct SealingKey {
 }
 
 impl SealingKey {
-    /// Takes the joined data keys, which are either new random bytes or were unwrapped.
+    /// Creates the key from `secret`, the concatenated data keys. These are random bytes for a new object, or the
+    /// unwrapped keys of an existing object.
     pub fn new(secret: Zeroizing<Vec<u8>>, id: EncryptionId, layers: Layers) -> Result<Self, SecretError> {
         if secret.len() == layers.secret_bytes() { Ok(Self { secret, id, layers }) } else { Err(SecretError) }
     }
 
-    /// Returns the joined data keys, to wrap them.
+    /// Returns the concatenated data keys, so that the caller can wrap them.
     pub fn secret(&self) -> &[u8] {
         &self.secret
     }

@@ -25,7 +25,7 @@ pub struct WrappingKey {
 /// Why a wrapped secret cannot be decrypted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum UnwrapError {
-    /// A newer version has written the secret, or the bytes are not a wrapped secret.
+    /// A newer version of Cairn wrote the secret, or the bytes are not a wrapped secret.
     #[error("the wrapped secret has an unknown format; a newer version may have written it")]
     Form,
     #[error("the secret was wrapped with another key")]
@@ -72,8 +72,8 @@ impl WrappingKey {
         opened.map(Zeroizing::new).map_err(|_| UnwrapError::Damaged)
     }
 
-    /// Derives the cipher for one `context`. With a separate key for each, random nonces cannot collide, however many
-    /// secrets are wrapped. The length of each piece is included, so that different lists give different keys.
+    /// Derives the cipher for one `context`. Each context has its own key, so a nonce collision between two contexts is
+    /// harmless. The length of each piece is included, so that different lists give different keys.
     fn cipher(&self, context: &[&[u8]]) -> Aes256Gcm {
         let lengths: Vec<[u8; 8]> = context.iter().map(|piece| (piece.len() as u64).to_be_bytes()).collect();
         let mut info: Vec<&[u8]> = vec![b"cairn wrap"];

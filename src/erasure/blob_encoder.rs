@@ -1,12 +1,11 @@
-//! Turns the bytes of a blob into its fragments. Each byte is copied once: to the place from where it will be written
-//! to disk.
+//! Encodes a blob into fragments. Each byte is copied once, into the buffer that is later written to disk.
 //!
 //! # Invariants
 //! Parity and digests of a stripe are computed once, as soon as the stripe is full and while it is still in the
 //! processor's cache.
 //! # Limits
-//! The caller provides the memory: one buffer per index. A caller that does not want to hold a whole blob provides
-//! buffers of a few cells, and encodes the blob in several stretches of whole stripes ([`BlobEncoder::resume`]).
+//! The caller provides the memory: one buffer per fragment. To save memory, the caller can provide smaller buffers and
+//! encode a few stripes at a time. Each such range of stripes is called a *stretch* ([`BlobEncoder::resume`]).
 
 use std::ops::Range;
 
@@ -20,24 +19,24 @@ use crate::reed_solomon::codec;
 use crate::resplit::resplit;
 use crate::stripe_number::StripeNumber;
 
-/// Encodes a blob, or a stretch of whole stripes of a blob, into buffers of the caller.
+/// Encodes a blob, or one stretch (a range of stripes) of it, into buffers that the caller provides.
 ///
-/// The bytes lie in the buffers as [`BlobLayout`] says. Full stripes are never moved. The last stripe is different,
-/// because its cells are shorter and their length depends on the blob's length. The encoder assumes that `len_max`
-/// bytes will come. If that is true (a body with `Content-Length`), no byte moves. Otherwise [`BlobEncoder::finish`]
-/// moves the bytes of the last stripe once, in place.
+/// [`BlobLayout`] defines where each byte goes in the buffers. Full stripes are never moved. The last stripe is
+/// different, because its cells are shorter and their length depends on the blob's length. The encoder assumes that
+/// `len_max` bytes will come. If that is true (a body with `Content-Length`), no byte moves. Otherwise
+/// [`BlobEncoder::finish`] moves the bytes of the last stripe once, in place.
 pub struct BlobEncoder<B> {
     blob: BlobId,
     codec: &'static dyn Codec,
     /// First stripe of this stretch in the blob.
     first_stripe: StripeNumber,
-    /// Layout of this stretch alone, if all `len_max` bytes come.
+    /// Layout of this stretch alone, assuming that all `len_max` bytes are pushed.
     full_layout: BlobLayout,
     buffers: PerFragment<B>,
     digests: PerFragment<Vec<Digest128>>,
     /// The stripe that is being filled. Counts from 0 in this stretch.
     stripe: StripeNumber,
-    /// Bytes in that stripe so far.
+    /// Bytes in the current stripe so far.
     filled: usize,
 }
 
@@ -48,11 +47,11 @@ pub struct EncodedBlob<B> {
     pub layout: BlobLayout,
     /// First stripe in `fragments`.
     pub first_stripe: StripeNumber,
-    /// All have the same length.
+    /// All fragments have the same length.
     pub fragments: PerFragment<EncodedFragment<B>>,
 }
 
-/// The bytes that one disk stores of the blob, or the next stretch of them.
+/// One fragment of the blob, or the part of the fragment that belongs to one stretch.
 pub struct EncodedFragment<B> {
     /// The caller's buffer. Its first `payload_len` bytes are the cells, one after the other.
     pub buffer: B,
@@ -121,8 +120,8 @@ impl<B: AsMut<[u8]>> BlobEncoder<B> {
         Ok(Self { blob, codec, first_stripe, full_layout, buffers, digests, stripe, filled: 0 })
     }
 
-    /// Takes bytes from the front of `bytes` and returns how many. The encoder leaves bytes over only when it has
-    /// `len_max` bytes.
+    /// Consumes bytes from the front of `bytes` and returns their number. Stops early only when the total reaches
+    /// `len_max`.
     pub fn push(&mut self, bytes: &[u8]) -> usize {
         // At most BLOB_BYTES_MAX bytes are left, which fits in a usize.
         let taken = bytes.len().min(self.bytes_left() as usize);
@@ -162,7 +161,7 @@ impl<B: AsMut<[u8]>> BlobEncoder<B> {
         let geometry = self.full_layout.geometry();
         let stretch = BlobLayout::new(geometry, self.len()).ok()?;
         let whole = BlobLayout::new(geometry, bytes_before(geometry, self.first_stripe) + self.len());
-        let layout = whole.expect("the constructor checked the longest blob");
+        let layout = whole.expect("the constructor checked the maximum length");
         if self.filled > 0 {
             let (stride, cell) = (self.full_layout.cell_len(self.stripe), stretch.cell_len(self.stripe));
             let (start, data) = (self.start(), usize::from(geometry.data()));
@@ -187,8 +186,8 @@ impl<B: AsMut<[u8]>> BlobEncoder<B> {
         self.stripe.0 as usize * CELL_BYTES
     }
 
-    /// Computes parity and digests of the current stripe, whose data cells of `cell` bytes are complete, and begins the
-    /// next stripe.
+    /// Computes parity and digests of the current stripe, then starts the next stripe. The data cells must be complete;
+    /// `cell` is their length in bytes.
     fn encode_stripe(&mut self, cell: usize) {
         let geometry = self.full_layout.geometry();
         let range = self.start()..self.start() + cell;

@@ -4,11 +4,11 @@ use cairn_types::{BlobId, Digest128, FragmentIndex};
 
 use crate::stripe_number::StripeNumber;
 
-/// Returns the seed for the digest of the cell at `index` of `stripe` of `blob`. Every place has its own seed. So a
-/// cell that was written to or read from a wrong place does not verify, even if both places hold the same bytes.
+/// Returns the seed for a cell's digest. The seed depends on the cell's position: blob, stripe and index. A cell that
+/// is written to or read from the wrong position therefore fails verification, even if its bytes are intact.
 ///
-/// The seed is `mix(mix(blob seed) ^ (stripe << 8 | index))`, where `mix` is the finisher of SplitMix64. Within a blob,
-/// no two places share a seed. The inner `mix` separates neighbouring blobs, whose own seeds are multiples of one
+/// The seed is `mix(mix(blob seed) ^ (stripe << 8 | index))`, where `mix` is the finaliser of SplitMix64. Within a
+/// blob, no two cells share a seed. The inner `mix` separates neighbouring blobs, whose own seeds are multiples of one
 /// constant.
 pub fn cell_seed(blob: BlobId, stripe: StripeNumber, index: FragmentIndex) -> u64 {
     mix(mix(blob.digest_seed()) ^ (u64::from(stripe.0) << 8 | u64::from(index.get())))
@@ -19,7 +19,7 @@ pub fn cell_digest(blob: BlobId, stripe: StripeNumber, index: FragmentIndex, cel
     Digest128::of(cell_seed(blob, stripe, index), cell)
 }
 
-/// The finisher of SplitMix64: a bijection of 64 bits in which every input bit changes about half of the output bits.
+/// The finaliser of SplitMix64: a bijection of 64 bits in which every input bit changes about half of the output bits.
 const fn mix(mut bits: u64) -> u64 {
     bits = (bits ^ (bits >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     bits = (bits ^ (bits >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
@@ -40,7 +40,7 @@ mod tests {
     }
 
     #[test]
-    fn no_two_places_of_neighbouring_blobs_share_a_seed() {
+    fn no_two_cells_of_neighbouring_blobs_share_a_seed() {
         let geometry = Geometry::new(8, 4).expect("valid");
         let mut seeds = BTreeSet::new();
         let mut places = 0;

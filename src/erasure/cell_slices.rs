@@ -38,7 +38,7 @@ impl Iterator for CellSlices {
             return None;
         }
         let stripe_bytes = self.layout.stripe_bytes();
-        // The rest lies within the blob, which has at most STRIPES_MAX stripes.
+        // The cast is safe: `rest` is inside the blob, which has at most STRIPES_MAX stripes.
         let stripe = StripeNumber((self.rest.start / stripe_bytes) as u32);
         let cell = self.layout.cell_len(stripe) as u64;
         let within = self.rest.start % stripe_bytes;

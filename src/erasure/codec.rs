@@ -1,8 +1,9 @@
-//! The arithmetic of a stripe, behind a small trait so that a faster implementation can replace the present one.
+//! The erasure-coding arithmetic, behind a small trait so that a faster implementation can replace the present one.
 
 use cairn_types::{ErrorKind, FragmentIndex, Geometry, HasKind};
 
-/// Computes the parity of a stripe, and lost cells from any `k` others. A codec belongs to one geometry.
+/// Computes the parity of a stripe, and reconstructs lost cells from any `k` other cells. A codec belongs to one
+/// geometry.
 ///
 /// All implementations give the same bytes: Reed–Solomon over GF(2⁸) with the polynomial 0x11D and the systematic
 /// Vandermonde matrix of `docs/formats/erasure.md`. No call allocates.
@@ -15,9 +16,9 @@ pub trait Codec: Send + Sync {
     /// If there are not exactly `k` data and `m` parity cells, or if the cells are empty or differ in length.
     fn encode(&self, data: &[&[u8]], parity: &mut [&mut [u8]]);
 
-    /// Computes the cells `want`, data or parity, from the cells `have` of the same stripe. At least `k` cells are
-    /// needed and any further ones are ignored. The caller must have verified the cells: a damaged one would give wrong
-    /// bytes.
+    /// Reconstructs the data or parity cells in `want` from the cells in `have`. All belong to one stripe. At least `k`
+    /// cells are needed and any further ones are ignored. The caller must have verified the cells: a damaged one would
+    /// give wrong bytes.
     fn reconstruct(
         &self,
         have: &[(FragmentIndex, &[u8])],
@@ -25,10 +26,10 @@ pub trait Codec: Send + Sync {
     ) -> Result<(), ReconstructError>;
 }
 
-/// Why cells cannot be computed. Nothing was written.
+/// Why reconstruction failed. The output buffers are unchanged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ReconstructError {
-    /// The stripe has lost more cells than it has parity.
+    /// The stripe has lost more cells than it has parity cells.
     #[error("only {have} cells of the stripe are readable, and {needed} are needed")]
     TooFewCells {
         have: u8,
@@ -37,7 +38,7 @@ pub enum ReconstructError {
     },
     #[error("cell {index} was given twice")]
     Duplicate { index: FragmentIndex },
-    /// The index belongs to a wider geometry.
+    /// The index is out of range for the codec's geometry.
     #[error("the geometry {geometry} has no cell {index}")]
     NoSuchIndex {
         index: FragmentIndex,

@@ -2,7 +2,8 @@
 
 use cairn_types::{ErrorKind, HasKind};
 
-/// The processor lacks instructions that the codec is compiled with. The process would be killed at its first stripe.
+/// The processor lacks instructions that the codec is compiled with. The process would crash with an illegal
+/// instruction as soon as it encodes a stripe.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
     "this processor cannot run cairn: it lacks {}. Cairn needs x86-64-v3 (Intel Haswell of 2013, AMD Excavator of 2015, \
@@ -60,7 +61,7 @@ mod tests {
     use super::{UnsupportedCpu, cpu_is_supported, refusal};
 
     #[test]
-    fn a_processor_without_avx2_is_refused_by_name() {
+    fn the_error_for_an_unsupported_processor_lists_the_missing_features() {
         let refused = refusal(&[("AVX", true), ("AVX2", false), ("BMI2", false)]);
         let error = UnsupportedCpu { missing: vec!["AVX2", "BMI2"] };
         assert!(error.to_string().contains("it lacks AVX2, BMI2. Cairn needs x86-64-v3"), "{error}");
@@ -70,6 +71,6 @@ mod tests {
     #[test]
     fn a_processor_with_everything_is_accepted() {
         assert_eq!(refusal(&[("AVX2", true)]), Ok(()));
-        assert_eq!(cpu_is_supported(), Ok(()), "these tests run the codec, so this machine has it");
+        assert_eq!(cpu_is_supported(), Ok(()), "the test machine must support the codec");
     }
 }

@@ -1,4 +1,4 @@
-//! Computes how lost cells follow from the available ones, by inverting `k` rows of the encoding matrix. Nothing is
+//! Computes the coefficients for reconstructing lost cells, by inverting `k` rows of the encoding matrix. Nothing is
 //! allocated: the two matrices take 2 KiB of the stack.
 
 use cairn_types::FRAGMENTS_MAX;
@@ -6,18 +6,18 @@ use reed_solomon_erasure::galois_8::{div, mul};
 
 const ROWS_MAX: usize = FRAGMENTS_MAX as usize;
 
-/// One factor per cell.
+/// One coefficient per cell.
 pub(crate) type Row = [u8; ROWS_MAX];
 
-/// Row `i` gives data cell `i` as a sum over the available cells.
+/// Row `i` expresses data cell `i` as a linear combination of the available cells.
 pub(crate) struct DecodeMatrix {
     rows: [Row; ROWS_MAX],
     size: usize,
 }
 
 impl DecodeMatrix {
-    /// Inverts the matrix whose row `i` gives available cell `i` as a sum over the data cells (Gauss–Jordan
-    /// elimination).
+    /// Inverts `rows` by Gauss–Jordan elimination. Input row `i` expresses available cell `i` as a linear combination
+    /// of the data cells.
     pub(crate) fn invert(mut rows: [Row; ROWS_MAX], size: usize) -> Self {
         let mut inverse = [[0; ROWS_MAX]; ROWS_MAX];
         for (place, row) in inverse.iter_mut().enumerate().take(size) {
@@ -41,13 +41,13 @@ impl DecodeMatrix {
         Self { rows: inverse, size }
     }
 
-    /// Returns the factors that give data cell `index` as a sum over the available cells.
+    /// Returns the coefficients for computing data cell `index` from the available cells.
     pub(crate) fn data_row(&self, index: usize) -> Row {
         self.rows[index]
     }
 
-    /// Returns the factors that give a parity cell as a sum over the available cells. `encoding` gives the same cell as
-    /// a sum over the data cells.
+    /// Returns the coefficients for computing a parity cell from the available cells. `encoding` holds the coefficients
+    /// for computing that parity cell from the data cells.
     pub(crate) fn combine(&self, encoding: &Row) -> Row {
         let mut combined = [0; ROWS_MAX];
         for (row, factor) in self.rows.iter().zip(encoding).take(self.size) {

@@ -12,8 +12,8 @@ use crate::stripe_number::StripeNumber;
 /// `1 <= blob_len <= BLOB_BYTES_MAX`.
 ///
 /// The blob is cut into stripes of `k` × 64 KiB. In a stripe, the bytes fill data cell 0, then data cell 1, and so on.
-/// All `k + m` cells of a stripe have the same length: 64 KiB, or ⌈rest/k⌉ in the last (or only) stripe. There, fewer
-/// than `k` zeros after the blob's last byte fill up the data cells.
+/// All `k + m` cells of a stripe have the same length: 64 KiB, or ⌈remaining bytes / k⌉ in the last (or only) stripe.
+/// The last stripe is padded with up to `k - 1` zero bytes to fill its data cells.
 ///
 /// The payload of a fragment is all cells of one index, one after the other. So all fragments of a blob have the same
 /// length.
@@ -91,8 +91,8 @@ impl BlobLayout {
         last.0 as usize * CELL_BYTES + self.cell_len(last)
     }
 
-    /// Returns the range of the blob that the data cell at `index` of `stripe` holds, without padding. The range is
-    /// empty for a parity cell, a cell of padding only, and a stripe beyond the blob's end.
+    /// Returns which bytes of the blob are stored in cell `index` of `stripe`, without padding. The range is empty for
+    /// a parity cell, a cell of padding only, and a stripe beyond the blob's end.
     pub fn cell_in_blob(&self, stripe: StripeNumber, index: FragmentIndex) -> Range<u64> {
         if !self.geometry.is_data(index) {
             return 0..0;

@@ -2,17 +2,18 @@
 
 use cairn_types::{FRAGMENTS_MAX, KIB, MIB};
 
-/// Bytes of a cell, except in a blob's last stripe. Reading a small range takes at most this much from one disk. The
-/// digest of 16 bytes adds 0.02 %.
+/// Size of a cell, except in a blob's last stripe. A read within one cell fetches at most this much, from one disk. The
+/// cell's 16-byte digest adds 0.02 % of overhead.
 pub const CELL_BYTES: usize = 64 * KIB as usize;
 
-/// Bytes of a blob, unless memory is scarce.
+/// Usual size of a blob. Blobs are smaller when memory is scarce.
 pub const BLOB_BYTES_DEFAULT: u64 = 16 * MIB;
 
-/// Bytes of the largest blob. This bounds the digests of a fragment, the memory for a blob and the time of one append.
+/// Maximum size of a blob. This limits the number of digests per fragment, the memory per blob and the duration of one
+/// append.
 pub const BLOB_BYTES_MAX: u64 = 64 * MIB;
 
-/// Stripes of the largest blob in the narrowest geometry, which has one data cell.
+/// Maximum number of stripes in a blob. The largest blob reaches it when `k` is 1.
 pub const STRIPES_MAX: u32 = (BLOB_BYTES_MAX / CELL_BYTES as u64) as u32;
 
 // A fragment's payload starts on a 4 KiB boundary on disk. Each full cell in it must do so too.

@@ -1,8 +1,8 @@
-//! The codec in use: the SIMD kernels of reed-solomon-erasure, in place on the caller's slices.
+//! The codec implementation. Runs the SIMD kernels of the reed-solomon-erasure crate directly on the caller's slices.
 //!
-//! The library encodes. For decoding, only its kernels are used, with a matrix of our own: the library wants all cells
-//! mutable and rebuilds every missing one. Here, received cells are shared bytes, and reading a small range needs only
-//! one rebuilt cell.
+//! Encoding uses the library's encoder. Decoding uses only its kernels, with our own matrix, because the library's
+//! decoder needs mutable cells and rebuilds every missing cell. Our received cells are immutable, and reading a small
+//! range needs only one rebuilt cell.
 
 use std::sync::OnceLock;
 
@@ -14,8 +14,8 @@ use crate::decode_matrix::{DecodeMatrix, Row};
 
 const INDEXES: usize = FRAGMENTS_MAX as usize;
 
-/// Returns the codec of `geometry`. Each codec is created at its first use and kept for good: there are few geometries,
-/// and a codec takes some kilobytes.
+/// Returns the codec of `geometry`. Each codec is created at its first use and never freed: there are few geometries,
+/// and a codec takes a few kilobytes.
 pub fn codec(geometry: Geometry) -> &'static dyn Codec {
     type Cached = OnceLock<Box<ReedSolomonCodec>>;
     static CODECS: [[Cached; INDEXES]; INDEXES] = [const { [const { Cached::new() }; INDEXES] }; INDEXES];
@@ -26,9 +26,10 @@ pub fn codec(geometry: Geometry) -> &'static dyn Codec {
 
 struct ReedSolomonCodec {
     geometry: Geometry,
-    /// `None` if there is nothing to compute: without parity, or with one data cell, whose parity cells are copies.
+    /// `None` if no arithmetic is needed: either `m` is 0, or `k` is 1 and the parity cells are copies of the data
+    /// cell.
     encoder: Option<ReedSolomon>,
-    /// Row `j` gives parity cell `j` as a sum over the data cells.
+    /// Row `j` holds the coefficients for computing parity cell `j` from the data cells.
     parity_rows: [Row; INDEXES],
 }
 
@@ -45,7 +46,7 @@ impl ReedSolomonCodec {
         Self { geometry, encoder: Some(encoder), parity_rows }
     }
 
-    /// Returns the factors that give the cell at `index` as a sum over the data cells.
+    /// Returns the coefficients for computing the cell at `index` from the data cells.
     fn encoding_row(&self, index: FragmentIndex) -> Row {
         let raw = usize::from(index.get());
         if !self.geometry.is_data(index) {
@@ -93,7 +94,7 @@ impl Codec for ReedSolomonCodec {
         assert_eq!(parity.len(), usize::from(self.geometry.parity()), "a stripe has m parity cells");
         match &self.encoder {
             None => parity.iter_mut().for_each(|copy| copy.copy_from_slice(data[0])),
-            Some(encoder) => encoder.encode_sep(data, parity).expect("all cells of a stripe have one length, not 0"),
+            Some(encoder) => encoder.encode_sep(data, parity).expect("all cells have the same non-zero length"),
         }
     }
 
@@ -135,7 +136,7 @@ impl Sources<'_> {
     }
 }
 
-/// Finds out the library's encoding matrix, which is private, by encoding the identity matrix.
+/// Recovers the library's encoding matrix, which is private, by encoding the identity matrix.
 fn encoding_rows(encoder: &ReedSolomon, data: usize, parity: usize) -> [Row; INDEXES] {
     let mut identity = [[0u8; INDEXES]; INDEXES];
     for (place, row) in identity.iter_mut().enumerate().take(data) {

@@ -1,14 +1,14 @@
 //! Moves the bytes of a stripe from longer cells to shorter ones, in place.
 
-/// Shortens the cells of a stripe from `from` to `to` bytes and fills the last ones up with zeros. The stripe has `len`
-/// bytes. Each buffer holds one cell, which begins at `start`.
+/// Redistributes a stripe into shorter cells and pads the end with zeros. `from` is the old cell length and `to` the
+/// new length. The stripe has `len` bytes. Each buffer holds one cell, which begins at `start`.
 ///
 /// Example: 5 bytes in two cells of 4 bytes are `abcd` `e`. In cells of 3 bytes they are `abc` `de0`.
 ///
-/// Each byte moves to a later place or stays, because shorter cells fill up sooner. So moving the last byte first never
-/// overwrites a byte that has yet to move.
+/// Each byte either stays where it is or moves to a later cell, because shorter cells fill up sooner. So moving the
+/// last byte first never overwrites a byte that has yet to move.
 pub(crate) fn resplit<B: AsMut<[u8]>>(buffers: &mut [B], start: usize, len: usize, from: usize, to: usize) {
-    assert!(to <= from && len <= buffers.len() * to, "a stripe is only ever split into shorter cells that hold it");
+    assert!(to <= from && len <= buffers.len() * to, "cells must not grow, and must still hold the whole stripe");
     for target in (0..buffers.len()).rev() {
         let begin = target * to;
         let mut end = len.min(begin + to);

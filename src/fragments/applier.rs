@@ -2,8 +2,8 @@
 //!
 //! # Invariants
 //! After a failed write to the index nothing is acknowledged until a restart has replayed the segments. Otherwise the
-//! indexed position could pass a record that the index lacks. The same holds if the task ends before the queue is
-//! closed.
+//! position where replay starts could advance past a record that is missing from the index. Acknowledgements also stop
+//! if the task ends before the queue is closed.
 //!
 //! A full disk is different: changes stay queued in order until the index has space for them, and new work is refused
 //! before anything is written.
@@ -37,7 +37,7 @@ struct State {
     work: VecDeque<Work>,
     is_closed: bool,
     failed: Option<Arc<io::Error>>,
-    /// Error of the last index write, as long as the index has no space.
+    /// The error of the last index write. Set only while the index is out of space.
     full: Option<Arc<io::Error>>,
 }
 
@@ -76,7 +76,7 @@ impl ApplierQueue {
         if self.try_again() { Err(WriteError::Full) } else { Ok(()) }
     }
 
-    /// Wakes the applier if the index had no space. Returns whether it had none.
+    /// Wakes the applier if its last index write failed for lack of space. Returns `true` in that case.
     pub(crate) fn try_again(&self) -> bool {
         let was_full = self.state.lock().full.is_some();
         if was_full {

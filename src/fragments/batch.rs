@@ -1,9 +1,9 @@
 //! Computes how records change the index, as a pure function of rows and records.
 //!
 //! # Invariants
-//! S2: of several records of a fragment, the one with the highest number counts, unless the fragment's tombstone has a
-//! higher number. Of two records with the same number (an original and its moved copy) the later one counts. So
-//! segments can be applied in any order, and a record can be applied twice. A tombstone keeps its row as long as an
+//! S2: if a fragment has several records, the record with the highest sequence number wins, unless a tombstone has an
+//! even higher number. A copy made by compaction has the same number as its original, and wins because it comes later.
+//! So segments can be applied in any order, and a record can be applied twice. A tombstone keeps its row as long as an
 //! existing segment may hold a record that the tombstone deletes.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,14 +29,14 @@ pub(crate) enum Change {
     Fragment(Place, Lead),
     /// A tombstone, either new or copied by compaction.
     Tombstone(Place, Tombstone),
-    /// Bounds, either new or copied by compaction.
+    /// A bounds record (the lowest blob numbers and epochs that the disk accepts), either new or copied by compaction.
     Bounds(Place, Bounds),
-    /// A record of a kind that this version does not know. Its segment is kept.
+    /// A record of a kind that this version of Cairn does not know. Its segment is kept.
     Unknown(Place),
     /// The index has every record of this segment.
     Complete(FileId),
     Damaged(FileId),
-    /// All records of this segment that still count are damaged.
+    /// All live records of this segment are damaged.
     AllDamaged(FileId),
     /// The fragment record at this position is damaged.
     BadFragment(FragmentKey, Position),
@@ -47,10 +47,10 @@ pub(crate) enum Change {
     DropTombstone(FragmentKey, Position),
     /// The segment is about to be deleted.
     Freeing(FileId),
-    /// The segment was deleted, and the records of these fragments with it. The segment's row stays until
-    /// [`Change::SegmentGone`].
+    /// The segment was deleted. Removes the references to it from the rows of the listed fragments. The segment's own
+    /// row stays until [`Change::SegmentGone`].
     RecordsGone(FileId, Vec<FragmentKey>),
-    /// The segment was deleted, and the records of these fragments with it. Removes the segment's row.
+    /// Like `RecordsGone`, but also removes the segment's own row.
     SegmentGone(FileId, Vec<FragmentKey>),
 }
 
@@ -88,7 +88,7 @@ pub(crate) struct Batch<'a> {
     tables: &'a Tables,
     states: BTreeMap<FragmentKey, FragmentState>,
     touched: BTreeSet<FragmentKey>,
-    /// Fragments that were moved or deleted. Cached leads of them are outdated.
+    /// Fragments that were moved or deleted. Their cached leads are outdated.
     stale: Vec<FragmentKey>,
     segments: BTreeMap<FileId, SegmentRow>,
     groups: BTreeMap<GroupId, GroupRow>,
@@ -272,7 +272,7 @@ impl<'a> Batch<'a> {
             self.remove_live(dead.place, 0);
             row.older = dead.older;
         }
-        // Take over the older segments of a live record too: any of them may hold a record that this tombstone deletes.
+        // Also copy the live row's list of older segments: any of them may hold a record that this tombstone deletes.
         for file in state.live.iter().flat_map(|live| &live.older) {
             add_file(&mut row.older, FileId(*file));
         }
@@ -300,7 +300,8 @@ impl<'a> Batch<'a> {
         self.bounds = Some(BoundsRow { place: place.into(), bounds, ..BoundsRow::default() });
     }
 
-    /// Marks a fragment as damaged, unless it was rewritten or moved since: then another record counts.
+    /// Marks a fragment as damaged if its live record is still at `position`. Does nothing if the fragment has been
+    /// rewritten or moved.
     fn bad_fragment(&mut self, key: FragmentKey, position: Position) {
         let mut state = self.take(key);
         if let Some(live) = state.live.as_mut().filter(|live| live.place.place().position == position) {
@@ -419,13 +420,13 @@ impl<'a> Batch<'a> {
     }
 }
 
-/// Returns whether the record that is already indexed counts, rather than the new one.
+/// Returns whether the already indexed record takes precedence over the new record.
 fn indexed_record_wins(known: u64, known_place: StoredPlace, new: u64, new_place: StoredPlace) -> bool {
     let place = |place: StoredPlace| place.place().position;
     (known, place(known_place)) >= (new, place(new_place))
 }
 
-/// Returns the write of the row that identifies the index: its version and its disk.
+/// Builds the write that stores the index's format version, its disk id and `sequence_max`.
 pub(crate) fn meta_write(disk: DiskId, sequence_max: u64) -> KvWrite {
     let row = MetaRow { version: INDEX_VERSION, disk, sequence_max, ..MetaRow::default() };
     KvWrite::Put(Bytes::from_static(keys::META), row.encode())

@@ -1,4 +1,5 @@
-//! Raises the limits below which a disk refuses fragments. They are durable before anybody relies on them.
+//! Raises a disk's *bounds*: the lowest blob number that it accepts per session, and the lowest epoch per placement
+//! group. Each call returns only when the new bounds are durable.
 
 use cairn_types::{Epoch, GroupId, SessionId};
 
@@ -7,8 +8,8 @@ use crate::lead::Bounds;
 use crate::limits::BOUNDS_ENTRIES_MAX;
 use crate::store::FragmentStore;
 
-/// The floor of a session. The disk refuses new fragments of the session's blobs below the floor, so a sweep of these
-/// blobs misses no orphan.
+/// The lowest blob number that a disk accepts from a session. No new fragment can arrive below this floor, so a sweep
+/// of the lower blobs finds all orphans.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct SweptFloor {
     pub session: SessionId,
@@ -21,12 +22,14 @@ impl FragmentStore {
     /// [`FragmentStore::list`] shows every fragment below the floors that was accepted earlier. A sweep that begins now
     /// therefore misses none.
     ///
-    /// Sessions below `horizon` without a floor of their own are refused completely, so their floors need not be kept.
+    /// If a session is below `horizon` and has no floor, all its fragments are refused. This avoids storing a floor for
+    /// every old session.
     pub async fn raise_floors(&self, horizon: SessionId, floors: &[SweptFloor]) -> Result<(), WriteError> {
         self.raise(|bounds| raise_floors(bounds, horizon, floors)).await
     }
 
-    /// Refuses fragments under older epochs of these groups from now on, even after a restart.
+    /// Sets the minimum epoch of each given group. Fragments with an older epoch are refused from now on, even after a
+    /// restart.
     pub async fn raise_epochs(&self, epochs: &[(GroupId, Epoch)]) -> Result<(), WriteError> {
         self.raise(|bounds| {
             let before = bounds.epochs.clone();
@@ -64,9 +67,9 @@ fn raise_floors(bounds: &mut Bounds, horizon: SessionId, floors: &[SweptFloor]) 
         let known = bounds.floors.entry(floor.session).or_default();
         *known = (*known).max(floor.floor);
     }
-    // Drop the floors of completely refused sessions: the horizon already covers them.
+    // A floor of `u64::MAX` is redundant for a session below the horizon, which is refused by default.
     let horizon = bounds.horizon;
     bounds.floors.retain(|session, floor| *session >= horizon || *floor < u64::MAX);
-    debug_assert!(bounds.floors.len() <= BOUNDS_ENTRIES_MAX, "sessions are bounded by the root shard");
+    debug_assert!(bounds.floors.len() <= BOUNDS_ENTRIES_MAX, "the root shard limits the number of sessions");
     before != (bounds.horizon, bounds.floors.clone())
 }

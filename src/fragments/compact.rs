@@ -1,9 +1,9 @@
-//! Compaction: copies the records that still count out of a mostly dead segment, then deletes the segment.
+//! Compaction: copies the live records out of a mostly dead segment, then deletes the segment.
 //!
 //! # Crash
-//! The copies are synced first, then indexed, then the index is flushed, and only then the segment is deleted. So at
-//! every moment each fragment has a record that counts. A copy keeps the number of its original: a tombstone written
-//! meanwhile deletes both.
+//! The copies are synced first, then indexed, then the index is flushed, and only then is the segment deleted. So at
+//! every moment each fragment has a valid record. A copy keeps the sequence number of its original, so a tombstone
+//! written meanwhile deletes both.
 //!
 //! # Concurrency
 //! One compaction runs at a time. Puts, reads and deletes continue and get at least half of the disk's time.
@@ -45,14 +45,14 @@ struct Compaction<'a> {
     /// Fragments with records in the segment. Their index rows may name the segment.
     keys: Vec<FragmentKey>,
     damage: Vec<Damage>,
-    /// The last error met while reading a record that still counts.
+    /// The last error from reading a live record.
     unreadable: Option<ReadError>,
     done: Compacted,
 }
 
 impl FragmentStore {
-    /// Returns the segments worth compacting, beginning with the smallest live share. Leaves out a segment in which
-    /// every record that still counts is damaged, until these fragments are deleted or written again.
+    /// Returns the segments worth compacting, lowest fraction of live bytes first. A segment whose live records are all
+    /// damaged is skipped until those fragments are deleted or rewritten.
     pub fn compaction_candidates(&self) -> Vec<FileId> {
         let worth = |segment: &SegmentUsage| {
             segment.is_settled && segment.is_mostly_dead() && (!segment.is_all_damaged || segment.live_bytes == 0)
@@ -67,11 +67,11 @@ impl FragmentStore {
     pub async fn end_segment(&self) -> Result<(), WriteError> {
         let Some(segment) = self.journal.files().last().copied() else { return Ok(()) };
         self.journal.end_file().await?;
-        // This change is queued last: all records of the segment were queued before it ended.
+        // All records of the segment are already queued for the index, so `Complete` is applied after them.
         self.applier.apply(vec![Change::Complete(segment)]).await
     }
 
-    /// Moves all records that still count out of `segment` and deletes it. Works on a full disk, too.
+    /// Moves all live records out of `segment`, then deletes the segment. Works on a full disk, too.
     ///
     /// # Cancel safety
     /// The future may be dropped at any point. Nothing is lost, and the compaction can be repeated.
@@ -119,8 +119,8 @@ impl Compaction<'_> {
         self.settle().await
     }
 
-    /// Moves the records that the index names, as far as they can be read. Used when the segment cannot be read in
-    /// order.
+    /// Looks up the segment's live records in the index and moves the readable ones. Used when a sequential read of the
+    /// segment fails.
     async fn move_one_by_one(&mut self) -> Result<(), CompactError> {
         let places = self.store.index.places_in(self.segment).await.map_err(CompactError::Index)?;
         let mut failed_reads = 0;
@@ -142,8 +142,8 @@ impl Compaction<'_> {
         Ok(())
     }
 
-    /// Moves a record if it still counts. A record without payload is damaged and stays: the next step of the replay
-    /// reports it.
+    /// Moves a record if it is live. If `record.payload` is `None`, the record is damaged and is not moved; the next
+    /// replay step reports the damage.
     async fn record(&mut self, record: ReplayedRecord) -> Result<(), CompactError> {
         let Some(change) = change_of(&record) else {
             self.damage.push(Damage::Record { position: record.place.position, end: record.place.end() });
@@ -177,8 +177,8 @@ impl Compaction<'_> {
         Ok(())
     }
 
-    /// Returns whether another segment may still hold a record that this tombstone deletes. Otherwise removes its index
-    /// row.
+    /// Returns whether another segment may still hold a record that this tombstone deletes. If not, removes the
+    /// tombstone's index row.
     async fn tombstone_is_needed(&self, key: FragmentKey, position: Position) -> Result<bool, CompactError> {
         self.apply(vec![Change::DropTombstone(key, position)]).await?;
         let row = self.store.index.tombstone(key).await.map_err(CompactError::Index)?;
@@ -215,7 +215,7 @@ impl Compaction<'_> {
         Ok(())
     }
 
-    /// Deletes the segment, unless a record in it still counts.
+    /// Deletes the segment, unless it still holds a live record.
     async fn free(&mut self) -> Result<(), CompactError> {
         let segment = self.segment;
         let row = self.store.index.tables(|tables| tables.segments.get(&segment).cloned()).unwrap_or_default();
@@ -237,9 +237,8 @@ impl Compaction<'_> {
         self.forget().await
     }
 
-    /// Removes the segment from the index: first the references in the rows of its fragments, the segment's own row
-    /// last. After a crash in between that row is still there, marked as being deleted, and the next start completes
-    /// the removal.
+    /// Removes the segment from the index: first the references in fragment rows, then the segment's own row. A crash
+    /// in between leaves the segment's row marked `is_freeing`, and the next start completes the removal.
     async fn forget(&mut self) -> Result<(), CompactError> {
         let mut keys = std::mem::take(&mut self.keys);
         keys.sort_unstable();

@@ -62,7 +62,7 @@ impl HasKind for OpenError {
     }
 }
 
-/// The parts of a fragment contradict each other.
+/// The fragment's fields are inconsistent with each other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum FragmentError {
     #[error("fragment index {index} is outside the geometry {geometry}")]
@@ -70,7 +70,7 @@ pub enum FragmentError {
     /// The length is 0 or too large for a blob.
     #[error("a blob cannot have {0} bytes")]
     BlobBytes(u64),
-    /// The payload is shorter or longer than its cells together.
+    /// The payload length differs from the total length of the fragment's cells.
     #[error("the payload has {found} bytes instead of {expected}")]
     PayloadLen { expected: usize, found: usize },
     #[error("there are {found} digests for {expected} cells")]
@@ -145,7 +145,7 @@ pub enum PutError {
     /// The disk has this fragment with different bytes.
     #[error("the disk already has different bytes for fragment {index} of blob {blob}")]
     Different { blob: BlobId, index: FragmentIndex },
-    /// A sweep has passed this blob, so it can never be published.
+    /// The blob's number is below the floor that an orphan sweep set for its session. The blob can never be published.
     #[error("blob {0} is below the swept floor of its session")]
     FloorRefused(BlobId),
     #[error("the fragment was sent under epoch {sent} of group {group}, but the disk knows epoch {known}")]
@@ -209,7 +209,7 @@ pub enum CompactError {
     /// The segment is unknown, still being written, or not completely indexed.
     #[error("segment {0} is still being written or indexed")]
     NotSettled(FileId),
-    /// Some records that still count could not be read. The segment is kept; all readable records were moved.
+    /// Some live records could not be read. The segment is kept; all readable records were moved.
     #[error("cannot read the segment")]
     Read(#[source] ReadError),
     #[error("cannot write the copies")]
@@ -220,20 +220,20 @@ pub enum CompactError {
     /// Deleting the segment file failed.
     #[error("cannot delete the segment")]
     Release(#[source] ReleaseError),
-    /// Some damaged records still count. The segment is kept.
+    /// Some live records are damaged. The segment is kept.
     #[error("the segment is kept because it has {} damaged places", .0.len())]
     Damaged(Vec<Damage>),
-    /// The index counts live bytes that belong to no record this version knows. A newer version may have written them.
-    /// The segment is kept.
+    /// The index still shows live bytes after all known kinds of record were moved. A newer version of Cairn may have
+    /// written the remaining records. The segment is kept.
     #[error("the segment is kept because {0} of its live bytes could not be moved")]
     Unmoved(u64),
 }
 
 impl CompactError {
-    /// Returns whether the problem lies in this segment, so that others can still be compacted.
+    /// Returns whether the error affects only this segment, so that other segments can still be compacted.
     pub fn is_of_segment(&self) -> bool {
         match self {
-            // A record written under a larger `segment-size` may not fit into today's segments.
+            // A record written before `segment-size` was reduced may be too large for a new segment.
             Self::Read(_)
             | Self::Release(_)
             | Self::Damaged(_)

@@ -9,26 +9,26 @@ use crate::error::FragmentError;
 /// All cells of a blob at one index, with everything a disk must know about them.
 #[derive(Clone, Debug)]
 pub struct Fragment {
-    /// Row of the run that the blob belongs to.
+    /// Identifies the metadata row of the blob's run.
     pub label: Label,
     pub blob: BlobId,
     /// Position of the cells in their stripes.
     pub index: FragmentIndex,
     pub geometry: Geometry,
     pub group: GroupId,
-    /// Epoch of the group as the sender knows it. The disk refuses a fragment whose epoch is older than its own.
+    /// Epoch of the group as the sender knows it. The disk refuses the fragment if it knows a newer epoch.
     pub epoch: Epoch,
     /// Length of the blob. The lengths of all cells follow from it.
     pub blob_bytes: u64,
-    /// All cells, one after the other, cut into pieces anywhere. Whole sectors of aligned pieces are written without a
-    /// copy.
+    /// The concatenated cells, split into buffers at arbitrary offsets. If a buffer is sector-aligned, its whole
+    /// sectors are written without copying.
     pub payload: Vec<Bytes>,
     /// One digest for each cell, in order.
     pub digests: Vec<Digest128>,
 }
 
 impl Fragment {
-    /// Returns the shape of the blob, after checking that lengths, geometry and digests fit together.
+    /// Returns the layout of the blob, after checking that lengths, geometry and digest count are consistent.
     pub fn layout(&self) -> Result<BlobLayout, FragmentError> {
         if self.geometry.index(self.index.get()).is_none() {
             return Err(FragmentError::Index { index: self.index, geometry: self.geometry });

@@ -1,4 +1,4 @@
-//! The identity file, which says which disk a directory is.
+//! The identity file, which records the cluster, node and disk that a data directory belongs to.
 
 use std::io;
 use std::sync::Arc;
@@ -38,12 +38,12 @@ impl DiskIdentity {
         }
     }
 
-    /// Opens the identity file, the smallest file of every disk.
+    /// Opens the identity file, a small file that exists on every disk.
     pub async fn open_file(directory: &dyn Disk) -> io::Result<Arc<dyn File>> {
         directory.open(NAME).await
     }
 
-    /// Writes this identity into a directory without one. The file is durable on return.
+    /// Writes the identity file and makes it durable. Fails if the directory already has a different identity.
     pub async fn write(&self, directory: &dyn Disk) -> Result<(), IdentityError> {
         match Self::read(directory).await? {
             Some(found) if found == *self => Ok(()),
@@ -54,7 +54,7 @@ impl DiskIdentity {
         }
     }
 
-    /// Fails if `directory` is not this disk.
+    /// Checks that the identity file in `directory` matches this identity.
     pub async fn check(&self, directory: &dyn Disk) -> Result<(), IdentityError> {
         match Self::read(directory).await? {
             Some(found) if found == *self => Ok(()),

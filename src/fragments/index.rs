@@ -1,4 +1,4 @@
-//! The index: rows in a key-value engine without a log of its own.
+//! The fragment index, stored in a key-value engine that runs without a write-ahead log.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -17,7 +17,7 @@ use crate::keys::{self, FragmentKey};
 use crate::rows::{FragmentRow, INDEX_VERSION, MetaRow, StoredPlace, TombstoneRow, decode};
 use crate::tables::Tables;
 
-/// Index of one disk. Only the applier changes it, and recovery before the applier starts.
+/// Index of one disk. Recovery updates it at startup; after that, only the applier task changes it.
 pub(crate) struct Index {
     disk: DiskId,
     kv: Arc<dyn Kv>,
@@ -26,7 +26,8 @@ pub(crate) struct Index {
 }
 
 impl Index {
-    /// Reads the small tables. Returns `None` if the engine holds no index, or one of another disk or version.
+    /// Opens an existing index and loads its in-memory tables. Returns `None` if the engine holds no index, or if the
+    /// index has a different disk id or format version.
     pub(crate) async fn load(disk: DiskId, kv: Arc<dyn Kv>) -> io::Result<Option<Self>> {
         let index = Self { disk, kv, tables: Mutex::default(), is_condemned: AtomicBool::default() };
         let tables = index.read(move |view| load_tables(view, disk)).await?;
@@ -40,7 +41,7 @@ impl Index {
         Ok(Self { disk, kv, tables: Mutex::default(), is_condemned: AtomicBool::default() })
     }
 
-    /// Calls `look` with the small tables.
+    /// Calls `look` with the in-memory tables.
     pub(crate) fn tables<T>(&self, look: impl FnOnce(&Tables) -> T) -> T {
         look(&self.tables.lock())
     }
@@ -53,7 +54,8 @@ impl Index {
         self.kv.as_ref()
     }
 
-    /// Runs `work` on a snapshot of the index. If it finds damage, the index is marked and rebuilt at the next start.
+    /// Runs `work` on a snapshot of the index. If the read finds damage, the index is marked to be rebuilt at the next
+    /// start.
     pub(crate) async fn read<T: Send + 'static>(
         &self,
         work: impl FnOnce(&dyn KvRead) -> io::Result<T> + Send + 'static,
@@ -101,8 +103,8 @@ impl Index {
         Ok(rows)
     }
 
-    /// Returns the places of all records in `segment` that still count. Scans the whole index, so use it only for a
-    /// segment that cannot be read in order.
+    /// Returns the locations of all live records in `segment`. Scans the whole index, so use it only when a sequential
+    /// read of the segment has failed.
     pub(crate) async fn places_in(&self, segment: FileId) -> io::Result<Vec<Place>> {
         let read = self.read(move |view| {
             let mut places = read_places(view, keys::FRAGMENTS, segment, |row: FragmentRow| row.place)?;
@@ -175,8 +177,8 @@ impl Index {
         Ok(Some(FragmentState { live, dead }))
     }
 
-    /// Looks a row up in the engine's cache. The outer `None` means that the cache cannot tell. A row that cannot be
-    /// decoded also gives `None`: the following read from disk reports the damage.
+    /// Looks a row up in the engine's cache. The outer `None` means a cache miss. A row that cannot be decoded also
+    /// gives `None`: the following read from disk reports the damage.
     fn cached_row<R: Record>(&self, key: &[u8]) -> io::Result<Option<Option<R>>> {
         Ok(match self.kv.get_cached(key)? {
             CachedRead::Found(value) => decode(value).ok().map(Some),
@@ -206,7 +208,7 @@ fn read_table<K, R: Record>(view: &dyn KvRead, table: u8, key: impl Fn(&[u8]) ->
     rows.collect()
 }
 
-/// Returns the places in `segment` that the rows of one table name.
+/// Scans one table and returns the record locations that are in `segment`.
 fn read_places<R: Record>(
     view: &dyn KvRead,
     table: u8,

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use cairn_journal::FileId;
 use cairn_types::{BlobId, FragmentIndex, GroupId};
 
-/// Identifies a fragment in keys and tombstones. The index is a plain number, not checked against a geometry.
+/// Identifies a fragment in keys and tombstones. `index` is a plain number, not checked against a geometry.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) struct FragmentKey {
     pub(crate) blob: BlobId,
@@ -18,12 +18,12 @@ impl FragmentKey {
         Self { blob, index: index.get() }
     }
 
-    /// Returns the key of the row that the fragment has while it exists.
+    /// Returns the fragment's key in the table of live fragments.
     pub(crate) fn fragment_row(self) -> Bytes {
         self.row(FRAGMENTS)
     }
 
-    /// Returns the key of the row that the fragment has after its deletion.
+    /// Returns the fragment's key in the table of tombstones.
     pub(crate) fn tombstone_row(self) -> Bytes {
         self.row(TOMBSTONES)
     }
@@ -60,14 +60,14 @@ pub(crate) const SEGMENTS: u8 = b's';
 pub(crate) const GROUPS: u8 = b'g';
 /// Fragments by placement group: keys without a value.
 pub(crate) const PLACED: u8 = b'p';
-/// Key of the only row with bounds.
+/// Key of the single row that stores the disk's bounds.
 pub(crate) const BOUNDS: &[u8] = b"b";
-/// Key of the only row with scrub progress.
+/// Key of the single row that stores the scrub's progress.
 pub(crate) const SCRUB: &[u8] = b"c";
 /// Key of the row that identifies the index.
 pub(crate) const META: &[u8] = b"m";
 
-/// Returns the first key behind `table`.
+/// Returns the exclusive end of the key range of `table`.
 pub(crate) fn table_end(table: u8) -> Bytes {
     Bytes::copy_from_slice(&[table + 1])
 }
@@ -88,7 +88,7 @@ pub(crate) fn segment_of_row(key: &[u8]) -> Option<FileId> {
 /// Returns the range of keys that list the fragments of a placement group.
 pub(crate) fn placed_range(group: GroupId) -> Range<Bytes> {
     let start = [&[PLACED], &group.to_be_bytes()[..]].concat();
-    // No fragment has this index.
+    // This key sorts after all keys of the group, because no fragment has index 255.
     let end = [&start[..], &[u8::MAX; 17]].concat();
     start.into()..end.into()
 }

@@ -1,4 +1,4 @@
-//! Heads of the records in segments. The head of a fragment record is called its *lead*.
+//! The headers ("heads") of the records in segments. The head of a fragment record is called its *lead*.
 #![allow(unreachable_pub, reason = "the record macro declares its types as pub")]
 
 use bytes::Bytes;
@@ -25,9 +25,9 @@ const DIGEST_BYTES: usize = 16;
 record! {
     /// The head of a fragment record. The payload follows it.
     pub struct Lead {
-        /// Number of the record on this disk. Of several records of one fragment the highest number counts.
+        /// Sequence number of the record on this disk. If a fragment has several records, the highest number wins.
         1 => pub sequence: u64,
-        /// Row of the run that the blob belongs to.
+        /// Identifies the metadata row of the blob's run.
         2 => pub label: Label,
         3 => pub blob: BlobId,
         4 => pub index: u8,
@@ -43,7 +43,7 @@ record! {
 }
 
 record! {
-    /// Deletes all records of a fragment that have a lower number.
+    /// Deletes a fragment: cancels all of its records with a lower sequence number than the tombstone's.
     pub struct Tombstone {
         /// Number of the record on this disk.
         1 => pub sequence: u64,
@@ -53,7 +53,8 @@ record! {
 }
 
 record! {
-    /// Limits below which the disk refuses fragments. Each record holds the complete bounds; the highest number counts.
+    /// The lowest blob numbers and epochs that the disk accepts. Each record holds the complete bounds, and the record
+    /// with the highest sequence number wins.
     pub struct Bounds {
         /// Number of the record on this disk.
         1 => pub sequence: u64,
@@ -84,7 +85,7 @@ impl Lead {
         }
     }
 
-    /// Returns the shape of the blob, or `None` if the fields contradict each other.
+    /// Returns the layout of the blob, or `None` if the fields contradict each other.
     pub(crate) fn layout(&self) -> Option<BlobLayout> {
         let layout = BlobLayout::new(self.geometry, self.blob_bytes).ok()?;
         let fits = self.digests.len() == layout.stripe_count() as usize * DIGEST_BYTES;

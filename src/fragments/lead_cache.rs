@@ -36,7 +36,7 @@ struct Entries {
     by_use: BTreeMap<u64, FragmentKey>,
     uses: u64,
     bytes: usize,
-    /// Grows whenever entries are invalidated.
+    /// Incremented whenever entries are invalidated.
     generation: u64,
 }
 
@@ -61,7 +61,8 @@ impl LeadCache {
         Some(lead)
     }
 
-    /// Returns a number to pass to [`LeadCache::insert`]. Take it before reading the fragment's row from the index.
+    /// Returns the invalidation counter to pass to [`LeadCache::insert`]. Call this before reading the fragment's row
+    /// from the index.
     pub(crate) fn generation(&self) -> u64 {
         self.entries.lock().generation
     }

@@ -1,16 +1,16 @@
 //! Stores the fragments of one disk: records in segment files, an index over them, compaction and scrub.
 //!
 //! # Invariants
-//! S1: a fragment whose put returned survives a crash; any other is absent or whole. S2: the index names only records
-//! that the segments hold. S3: recovery may be interrupted and repeated. S4: after a failed write or sync nothing is
-//! acknowledged, not even after a restart. S5: a full disk refuses puts and still deletes. S6: damage is always
-//! reported. P2: a fragment under an older epoch of its group is refused. D5 (this crate's part): a fragment below the
-//! swept floor of its session is refused.
+//! S1: an acknowledged fragment survives a crash; an unacknowledged fragment is either absent or complete. S2: the
+//! index names only records that the segments hold. S3: recovery may be interrupted and repeated. S4: after a failed
+//! write or sync nothing is acknowledged, not even after a restart. S5: a full disk refuses puts but still accepts
+//! deletes. S6: damage is always reported. P2: a fragment sent with an outdated epoch of its group is refused. D5 (this
+//! crate's part): once a sweep has set a floor for a session, blobs with lower numbers are refused.
 //!
 //! # Crash
-//! The segments are the truth and the index follows them. A row is written after its record is synced, in one batch
-//! with the position up to which the segment is indexed. After a crash the records behind that position are replayed.
-//! An index that does not match the segments is rebuilt.
+//! The segments are the source of truth; the index is derived from them. A row is written after its record is synced.
+//! The same batch stores the position up to which the segment is indexed. After a crash, replay starts at that
+//! position. An index that does not match the segments is rebuilt.
 //!
 //! # Limits
 //! [`limits`].

@@ -5,10 +5,11 @@ use cairn_types::{GIB, KIB, MIB};
 /// Default size of a segment.
 pub const SEGMENT_BYTES_DEFAULT: u64 = GIB;
 
-/// Smallest segment size. It fits a small blob with a single data cell, its lead, the file header and the seal.
+/// Smallest segment size: enough for a one-cell fragment with its lead, plus the segment's header and its end marker
+/// (the seal).
 pub const SEGMENT_BYTES_MIN: u64 = 128 * KIB;
 
-/// Free bytes kept for the index. Two segments are kept in addition.
+/// Disk space reserved for the index. Space for two segments is reserved on top of this.
 pub const INDEX_RESERVE_BYTES: u64 = 256 * MIB;
 
 /// Default memory for cached leads. A lead takes 16 bytes for each cell and about 150 more.
@@ -17,27 +18,28 @@ pub const LEAD_CACHE_BYTES_DEFAULT: usize = 32 * MIB as usize;
 /// Reads up to this length use the page cache, longer ones bypass it.
 pub const CACHED_READ_BYTES_MAX: usize = 256 * KIB as usize;
 
-/// Most changes in one batch of the index.
+/// Maximum number of changes in one index batch.
 pub const BATCH_CHANGES_MAX: usize = 1_024;
 
-/// Most tombstones in one append.
+/// Maximum number of tombstones in one append.
 pub const DELETES_PER_APPEND: usize = 4_096;
 
-/// Bytes that compaction appends at once, unless a single record is longer. A client's write waits behind at most this
-/// much.
+/// Bytes that compaction appends at once, unless a single record is longer. A client's write has at most this much
+/// compaction data queued ahead of it.
 pub const COMPACTION_BYTES_IN_FLIGHT: u64 = MIB;
 
-/// A compaction gives up a segment after this many unreadable records. A failing device may need seconds for each.
+/// A compaction gives up on a segment after this many unreadable records. A failing device may need seconds for each
+/// failed read.
 pub const COMPACTION_FAILED_READS_MAX: u32 = 16;
 
-/// Compaction considers a segment when at most this percentage of its record bytes still counts.
+/// Compaction considers a segment when at most this percentage of its record bytes is live.
 pub const COMPACTION_LIVE_PERCENT: u64 = 50;
 
 /// Number of index rows that a scrub scans in one read, when it looks for the fragments in a damaged range.
 pub const SCRUB_ROWS_PER_READ: usize = 4_096;
 
-/// Number of attempts to read a fragment that compaction keeps moving.
+/// Maximum number of attempts to read a fragment. A read is retried if compaction moves the fragment meanwhile.
 pub const READ_TRIES_MAX: u32 = 4;
 
-/// Largest number of sessions, and of groups, in the bounds of a disk.
+/// Maximum number of session floors, and of group epochs, that a disk stores.
 pub const BOUNDS_ENTRIES_MAX: usize = 65_536;

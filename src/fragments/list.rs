@@ -1,4 +1,5 @@
-//! Lists the fragments of a disk: all of them for a sweep, or those of one placement group for filling a place.
+//! Lists the fragments of a disk. An orphan sweep lists all of them. Filling another disk of a placement group needs
+//! only the fragments of that group.
 
 use std::io;
 
@@ -13,7 +14,7 @@ use crate::store::FragmentStore;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ListedFragment {
-    /// Row of the run that the blob belongs to.
+    /// Identifies the metadata row of the blob's run.
     pub label: Label,
     pub blob: BlobId,
     /// Position of the cells in their stripes.
@@ -31,7 +32,7 @@ pub struct ListedFragment {
 }
 
 impl FragmentStore {
-    /// Returns at most `limit` fragments behind `after`, in the order of blob id and index. With `group`, returns only
+    /// Returns at most `limit` fragments that follow `after`, sorted by blob id and index. With `group`, returns only
     /// those of that placement group.
     pub async fn list(
         &self,
@@ -75,7 +76,7 @@ fn list_group(
     rows.collect()
 }
 
-/// Returns the next possible key: all keys of a table have the same length.
+/// Returns the smallest key that sorts after `key`.
 fn next_key(key: &[u8]) -> Bytes {
     [key, &[0]].concat().into()
 }

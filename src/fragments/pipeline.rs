@@ -2,8 +2,8 @@
 //!
 //! # Invariants
 //! The order of sequence numbers equals the order of the records in the segments. One lock covers taking a number,
-//! checking the bounds and queueing the record. So when raised bounds are durable, every fragment that was accepted
-//! under the old bounds is indexed.
+//! checking the bounds and queueing the record. So by the time a call to raise the bounds returns, every fragment that
+//! was accepted under the old bounds is indexed.
 
 use std::sync::Arc;
 
@@ -39,7 +39,7 @@ impl PendingChange {
     }
 }
 
-/// A journal record together with the index change that follows it.
+/// A journal record together with the index change to apply once the record is durable.
 pub(crate) type Prepared = (JournalRecord, PendingChange);
 
 /// Resolves when the appended records are durable and indexed, or have failed.
@@ -71,7 +71,7 @@ impl Pipeline {
         Self { journal, applier, order: Mutex::new(Order { sequence, bounds }) }
     }
 
-    /// Appends a fragment, unless the bounds refuse it.
+    /// Appends a fragment, unless its blob number or epoch is below the disk's bounds.
     pub(crate) fn put(&self, fragment: Fragment) -> Result<Completion, PutError> {
         let mut order = self.order.lock();
         check_bounds(&order.bounds, &fragment)?;
@@ -95,7 +95,7 @@ impl Pipeline {
     }
 
     /// Applies `change` to the bounds and appends the result. Returns `None` if nothing changed and the present bounds
-    /// are already durable, that is, their number is at most `indexed`.
+    /// are already durable. `indexed` is the sequence number of the bounds record in the index.
     pub(crate) fn raise(
         &self,
         indexed: u64,
@@ -110,7 +110,7 @@ impl Pipeline {
         bounds.sequence = order.next();
         let record = JournalRecord::of_head(kind::BOUNDS, bounds.encode());
         let completion = self.append(vec![(record, PendingChange::Bounds(bounds.clone()))], Reserve::Use)?;
-        // Keep the new bounds even if this append fails later: the disk is fenced then, and refusing too much does no
+        // Keep the new bounds even if this append fails later. A failed write fences the disk, so stricter bounds do no
         // harm.
         order.bounds = bounds;
         Ok(Some(completion))
@@ -160,7 +160,8 @@ fn check_bounds(bounds: &Bounds, fragment: &Fragment) -> Result<(), PutError> {
     }
 }
 
-/// Returns whether `blob` lies below the floor up to which the disk was swept. Such a blob can never be published.
+/// Returns whether the blob's number is below the floor that a sweep set for its session. Such a blob can never be
+/// published.
 fn is_below_floor(bounds: &Bounds, blob: BlobId) -> bool {
     match bounds.floors.get(&blob.session) {
         Some(floor) => blob.sequence.0 < *floor,

@@ -51,7 +51,7 @@ impl FragmentStore {
         }
     }
 
-    /// Returns place, shape and digests of a fragment, from the cache or from disk.
+    /// Returns the location, layout and digests of a fragment, from the cache or from disk.
     async fn lead(&self, key: FragmentKey) -> Result<Arc<CachedLead>, GetError> {
         if let Some(lead) = self.leads.get(key) {
             return Ok(lead);

@@ -1,8 +1,8 @@
 //! Brings the index up to date with the segments when a disk is opened.
 //!
 //! # Crash
-//! Each batch stores its rows together with the indexed positions of their segments. After a crash the replay continues
-//! there.
+//! Each batch stores its rows together with the position up to which each segment is indexed. After a crash, replay
+//! resumes at these positions.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -64,7 +64,7 @@ impl CaughtUp {
         }
         let from = Position { file, offset: known.indexed_flush };
         let replay = journal.replay_file(from, ReplayDepth::Heads).map_err(OpenError::Read)?;
-        // Skip places that the device cannot read: the rest of the disk is still good.
+        // Skip ranges that the device cannot read: the rest of the disk is still good.
         let mut replay = replay.past_unreadable();
         let mut changes = Vec::new();
         while let Some(step) = replay.next().await.map_err(OpenError::Read)? {

@@ -8,7 +8,7 @@ use cairn_types::{BlobId, Digest128, DiskId, Epoch, Geometry, GroupId, Label};
 use crate::lead::{Bounds, Lead};
 
 record! {
-    /// Place of a record in the segments, as stored in a row.
+    /// Location of a record in the segments, as stored in a row.
     #[derive(Copy, Eq)]
     pub struct StoredPlace without unknown {
         1 => pub file: u64,
@@ -54,14 +54,14 @@ record! {
         /// Number of the fragment's record.
         1 => pub sequence: u64,
         2 => pub place: StoredPlace,
-        /// Row of the run that the blob belongs to.
+        /// Identifies the metadata row of the blob's run.
         3 => pub label: Label,
         4 => pub geometry: Geometry,
         5 => pub group: GroupId,
         /// Epoch under which the fragment was written.
         6 => pub epoch: Epoch,
         7 => pub blob_bytes: u64,
-        /// Digest over the digests of all cells. Tells a repeated put from a put of different bytes.
+        /// Digest over the digests of all cells. Distinguishes a repeated put from a put of different bytes.
         8 => pub content: Digest128,
         /// Other segments that may hold records of this fragment.
         9 => pub older: Vec<u64>,
@@ -125,14 +125,14 @@ record! {
         4 => pub is_freeing: bool,
         /// Bytes of all records.
         5 => pub record_bytes: u64,
-        /// Bytes of the records that still count.
+        /// Bytes of the live records.
         6 => pub live_bytes: u64,
-        /// Payload bytes of the fragments that still count.
+        /// Payload bytes of the live fragments.
         7 => pub payload_bytes: u64,
         /// Highest record number in the segment.
         8 => pub sequence_max: u64,
         9 => pub is_damaged: bool,
-        /// Whether compaction has moved everything it could: all records that still count are damaged.
+        /// Whether compaction has moved all good records, so that the only live records left are damaged.
         10 => pub is_all_damaged: bool,
     }
 }
@@ -148,16 +148,16 @@ record! {
     }
 }
 
-/// Hashes a blob id for the set digest of a group. The fragment index is left out, so that disks of one group can
+/// Hashes a blob id for the sum in `GroupRow::set`. The fragment index is left out, so that disks of one group can
 /// compare their digests. A disk holds at most one fragment of a blob.
 pub(crate) fn set_member(blob: BlobId) -> u128 {
     Digest128::of(0x6361_6972_6e20_7365, &blob.to_be_bytes()).0
 }
 
 record! {
-    /// The bounds in force.
+    /// The disk's current bounds.
     pub struct BoundsRow {
-        /// Place of the record with these bounds. All its numbers are 0 if no bounds were written yet.
+        /// Location of the bounds record. All zeros if no bounds have been written yet.
         1 => pub place: StoredPlace,
         2 => pub bounds: Bounds,
     }
@@ -171,7 +171,7 @@ record! {
         1 => pub file: u64,
         /// Start of the next flush to read in that segment.
         2 => pub offset: u64,
-        /// Unix time in milliseconds at which the current round began. Between two rounds: at which the last one began.
+        /// Start of the current round, or of the last round if none is running. In Unix milliseconds.
         3 => pub began_ms: u64,
         /// Unix time in milliseconds at which the last complete round ended, or 0 if there was none.
         4 => pub ended_ms: u64,
@@ -186,7 +186,7 @@ record! {
         /// Version of the row format.
         1 => pub version: u32,
         2 => pub disk: DiskId,
-        /// Highest record number in segments that were deleted. Numbers up to this one must not be given again.
+        /// Highest record number in segments that were deleted. Numbers up to this one must not be reused.
         3 => pub sequence_max: u64,
     }
 }
@@ -201,7 +201,7 @@ pub(crate) fn add_file(files: &mut Vec<u64>, file: FileId) {
     }
 }
 
-/// Decodes a row. A row that cannot be decoded counts as damage of the engine.
+/// Decodes a row. A row that cannot be decoded is reported as index corruption (`InvalidData`).
 pub(crate) fn decode<R: Record>(value: bytes::Bytes) -> std::io::Result<R> {
     R::decode(value).map_err(|error| std::io::Error::new(std::io::ErrorKind::InvalidData, error))
 }

@@ -1,11 +1,11 @@
 //! Scrub: reads every record of the disk and verifies it.
 //!
 //! # Invariants
-//! S6: all damage is reported. Some damage does not show which fragments it hit. The index then names the fragments
-//! that should lie there, and the scrub reads each of them by itself. A damaged record is reported only if the fragment
-//! has no newer one.
+//! S6: all damage is reported. If a header is damaged, the segment cannot tell which fragments are affected. The scrub
+//! then looks up the fragments of the damaged range in the index and reads each of them separately. A damaged record is
+//! reported only if the fragment has no newer record.
 //!
-//! A read error may pass, so a fragment that cannot be read counts as damaged only after a second failure.
+//! A read error may be transient, so a fragment that cannot be read counts as damaged only after a second failure.
 //!
 //! # Crash
 //! The progress is stored in the index. After a crash the scrub may read some records again.
@@ -28,21 +28,23 @@ use crate::store::FragmentStore;
 /// Result of one step, which reads and verifies one record. The caller may pause between steps.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ScrubStep {
-    /// The record is undamaged, or does not count any more.
+    /// The record is either undamaged or no longer live.
     Good {
         /// Bytes that were read.
         bytes: u64,
     },
     /// A fragment that the disk should have is damaged.
     BadFragment {
-        /// Row of the run that the blob belongs to.
+        /// Identifies the metadata row of the blob's run.
         label: Label,
         blob: BlobId,
         index: FragmentIndex,
     },
-    /// The device could not read a fragment. Call [`FragmentStore::read_again`] later to see whether the error lasts.
+    /// The device could not read a fragment. Call [`FragmentStore::read_again`] later to see whether the error
+    /// persists.
     Unreadable { blob: BlobId, index: FragmentIndex },
-    /// Damage that does not show which fragments it hit. The following steps report these fragments.
+    /// Damage that cannot be attributed to one fragment, such as a bad header. Later steps report the affected
+    /// fragments.
     Damage(Damage),
 }
 
@@ -51,7 +53,7 @@ pub enum ScrubStep {
 pub struct ScrubProgress {
     /// Where to continue; `None` between two rounds.
     pub next: Option<Position>,
-    /// When the current round began. Between two rounds: when the last one began. 0 if there was none.
+    /// Start of the current round, or of the last round if none is running. 0 before the first round.
     pub began: UnixMillis,
     /// When the last complete round ended; 0 if there was none.
     pub ended: UnixMillis,
@@ -65,7 +67,7 @@ pub struct Scrub<'a> {
     segment: FileId,
     replay: Replay,
     next: Position,
-    /// The record before the current step. If its payload is damaged, the next step of the replay says so.
+    /// The most recently replayed record. Kept because the replay reports a damaged payload one step after its record.
     last: Option<Change>,
     /// Results that the caller has not fetched yet.
     ready: VecDeque<ScrubStep>,
@@ -182,7 +184,7 @@ fn page_in(view: &dyn KvRead, start: &[u8], segment: FileId, range: &Range<u64>)
         seen += 1;
         last = Some(name);
     }
-    // Appending a zero gives the next possible key, because all keys of the table have the same length.
+    // Appending a zero byte gives the smallest key that sorts after `last`.
     let next = last.filter(|_| seen == SCRUB_ROWS_PER_READ).map(|last| [&last[..], &[0]].concat());
     Ok(Page { found, next })
 }
@@ -230,7 +232,7 @@ impl Scrub<'_> {
         }
     }
 
-    /// Returns the position behind the last flush that was read completely. A later scrub may continue there.
+    /// Returns the position just after the last flush that was read completely. A later scrub may continue there.
     pub fn next_flush(&self) -> Position {
         self.next
     }
@@ -263,7 +265,7 @@ impl Scrub<'_> {
         Ok(())
     }
 
-    /// Handles a segment that cannot be read to its end in order: reads the remaining fragments one by one.
+    /// Handles a failed sequential read of the segment by reading the remaining fragments one by one.
     async fn unreadable(&mut self, error: ReadError) -> Result<Option<ScrubStep>, GetError> {
         tracing::error!(disk = %self.store.index.disk(), segment = self.segment.0, %error, "cannot read a segment in order: reading its fragments one by one");
         self.examine_all(self.next.offset..u64::MAX).await?;

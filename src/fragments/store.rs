@@ -32,12 +32,13 @@ pub struct StoreOptions {
     pub segment_bytes: u64,
     /// Memory for cached leads (heads of fragment records).
     pub lead_cache_bytes: usize,
-    /// Free bytes kept for the index. Two segments are kept in addition, for deletes and compaction.
+    /// Disk space reserved for the index. Space for two segments is reserved on top of this, for deletes and
+    /// compaction.
     pub index_reserve_bytes: u64,
     /// Number of empty segment files kept for reuse, because their disk space is already allocated.
     pub spares_max: usize,
-    /// Whether to lift the fence that an earlier failed write or sync left. Lift it only after the root shard admitted
-    /// the disk.
+    /// Whether to accept writes again on a disk that was fenced after a failed write or sync. Lift the fence only after
+    /// the root shard has readmitted the disk.
     pub on_fence: OnFence,
 }
 
@@ -183,7 +184,8 @@ impl FragmentStore {
         Ok(())
     }
 
-    /// Returns whether the disk accepts writes: no write has failed and no fence was left by an earlier run.
+    /// Returns whether the disk accepts writes. This is `false` after a failed write, or if the disk is still fenced
+    /// from before a restart.
     pub fn is_writable(&self) -> bool {
         self.journal.fenced().is_none() && self.applier.failed().is_none()
     }
@@ -199,13 +201,13 @@ impl FragmentStore {
         self.journal.fenced().or_else(|| self.applier.failed())
     }
 
-    /// Shuts down in order: writes and indexes everything queued, seals the open segment and flushes the index.
+    /// Shuts down cleanly: writes and indexes everything queued, seals the open segment and flushes the index.
     pub async fn close(&self) -> io::Result<()> {
         self.journal.close().await;
         self.applier.close();
         let task = self.applier_task.lock().take();
         if let Some(task) = task {
-            // The result does not matter: a task that was aborted has nothing left to do either.
+            // Ignore the result: it only matters that the task has ended, even if it was aborted.
             let _ = task.await;
         }
         match self.index.kv().flush().await {

@@ -7,7 +7,8 @@ use cairn_types::GroupId;
 
 use crate::rows::{BoundsRow, GroupRow, ScrubRow, SegmentRow};
 
-/// All rows except those of fragments. Only the applier changes them, after the change was written to the index.
+/// In-memory copies of all index rows except the per-fragment rows. The applier updates the copies after it has written
+/// a change to the index.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Tables {
     pub(crate) segments: BTreeMap<FileId, SegmentRow>,
@@ -19,8 +20,8 @@ pub(crate) struct Tables {
 }
 
 impl Tables {
-    /// Returns whether the index has every record of the sealed segment `file`. Records are indexed in the order of the
-    /// segments, so a record of a later segment proves it.
+    /// Returns whether the index has every record of the sealed segment `file`. Segments are indexed in order, so
+    /// `file` is complete once the index contains a later segment.
     pub(crate) fn has_all_of(&self, file: FileId) -> bool {
         let is_complete = self.segments.get(&file).is_some_and(|segment| segment.is_complete);
         is_complete || self.segments.last_key_value().is_some_and(|(last, _)| *last > file)

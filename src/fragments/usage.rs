@@ -1,4 +1,5 @@
-//! Space and content of a disk. The numbers come from the in-memory tables, so they are exact and cost no read.
+//! Reports the space usage and content of a disk. The numbers are exact and come from the in-memory tables, so they
+//! need no disk read.
 
 use cairn_journal::FileId;
 use cairn_types::{Digest128, GroupId};
@@ -16,7 +17,7 @@ pub struct Usage {
     pub fragments: u64,
     /// Payload bytes of these fragments.
     pub payload_bytes: u64,
-    /// Bytes of records that still count: fragments, tombstones that are still needed, and bounds.
+    /// Bytes of live records: fragments, tombstones that are still needed, and bounds.
     pub live_bytes: u64,
     /// Bytes of all other records. Compaction frees them.
     pub dead_bytes: u64,
@@ -30,22 +31,22 @@ pub struct SegmentUsage {
     pub is_settled: bool,
     /// Bytes of all records.
     pub record_bytes: u64,
-    /// Bytes of the records that still count.
+    /// Bytes of the live records.
     pub live_bytes: u64,
     pub is_damaged: bool,
-    /// Whether all records that still count are damaged.
+    /// Whether all live records are damaged.
     pub is_all_damaged: bool,
 }
 
 impl SegmentUsage {
-    /// Returns whether so little of the segment still counts that compaction is worth its cost.
+    /// Returns whether the segment has few enough live bytes to be worth compacting.
     pub fn is_mostly_dead(&self) -> bool {
         self.live_bytes * 100 <= self.record_bytes * COMPACTION_LIVE_PERCENT
     }
 }
 
-/// Summary of a disk's fragments in one placement group. Two disks of a group have equal summaries exactly if they hold
-/// the same blobs.
+/// Summary of a disk's fragments in one placement group. Two disks of a group have equal summaries if and only if they
+/// hold the same blobs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct GroupContent {
     /// Number of fragments.
@@ -89,7 +90,7 @@ impl FragmentStore {
 
     /// Returns whether a segment is sealed and completely indexed.
     pub(crate) fn is_settled(&self, segment: FileId) -> bool {
-        // Keep this order. A record appended before the seal is queued for the index before the seal, too.
+        // Check `is_sealed` first: once a segment is sealed, all its records have been queued for the index.
         self.journal.is_sealed(segment) && self.index.tables(|tables| tables.has_all_of(segment))
     }
 
@@ -99,7 +100,7 @@ impl FragmentStore {
         GroupContent { fragments: row.fragments, set: row.set }
     }
 
-    /// Returns the summary of every group of which the disk has a fragment.
+    /// Returns the summary of every group that has a fragment on this disk.
     pub fn groups(&self) -> Vec<(GroupId, GroupContent)> {
         let content = |fragments, set| GroupContent { fragments, set };
         self.index.tables(|tables| {

@@ -31,7 +31,7 @@ enum Verdict {
 
 impl FragmentStore {
     /// Returns for each of `fragments` whether the disk can read it back undamaged, in the order given. Marks and logs
-    /// every newly found damage.
+    /// any newly found damage.
     pub async fn verify(&self, fragments: &[(BlobId, FragmentIndex)]) -> Result<Vec<bool>, GetError> {
         let mut good = Vec::with_capacity(fragments.len());
         for (blob, index) in fragments {
@@ -67,7 +67,7 @@ impl FragmentStore {
         Ok(())
     }
 
-    /// Returns whether the record at the place in `row` is undamaged. A record that was moved meanwhile counts as good.
+    /// Returns whether the record that `row` points to is undamaged. A record that was moved meanwhile counts as good.
     pub(crate) async fn is_good(&self, key: FragmentKey, row: &FragmentRow) -> Result<bool, GetError> {
         Ok(self.read_back(key, row.place.place()).await? != Verdict::Bad)
     }
@@ -82,7 +82,8 @@ impl FragmentStore {
         }
     }
 
-    /// Reads the lead, then one cell after the other, because a whole fragment may need too much memory.
+    /// Checks a record against its digests. Reads one cell at a time, because a whole fragment may need too much
+    /// memory.
     async fn compare(&self, key: FragmentKey, place: Place) -> Result<bool, ReadError> {
         let head = self.journal.read_head(place, ReadMode::Direct).await?;
         let Ok(lead) = Lead::decode(head.head) else { return Ok(false) };

@@ -16,8 +16,8 @@ pub(crate) struct KnownAccount {
     pub(crate) number: AccountId,
 }
 
-/// The accounts that were looked up; `None` for an id that does not exist. Entries never become wrong: an account keeps
-/// its name, and ids are random, so a missing id is never assigned later.
+/// The accounts that were looked up; `None` for an id that does not exist. Entries need no invalidation. An account
+/// never changes its name, and because ids are random, an unknown id will not be assigned later.
 #[derive(Default)]
 pub(crate) struct AccountNames(RwLock<BTreeMap<CanonicalId, Option<KnownAccount>>>);
 
@@ -31,7 +31,7 @@ impl AccountNames {
     pub(crate) fn keep(&self, id: CanonicalId, found: Option<KnownAccount>) {
         let mut names = self.0.write();
         if names.len() >= ACCOUNT_NAMES_KEPT_MAX {
-            // Rare. Clearing costs one lookup for each account in use.
+            // The cache rarely fills up. Clearing it costs only one new lookup for each account in use.
             names.clear();
         }
         names.insert(id, found);

@@ -1,8 +1,9 @@
 //! The key that encrypts secrets before the catalog stores them.
 //!
 //! # Invariants
-//! X5: a secret is stored encrypted and bound to its access key: moved to another row, it cannot be decrypted.
-//! [`ClusterKey`] has no `Debug` and is wiped from memory when dropped. `docs/formats/secrets.md` describes the format.
+//! X5: a secret is stored encrypted and bound to its access key, so it cannot be decrypted if it is moved to another
+//! row. [`ClusterKey`] has no `Debug` and is wiped from memory when dropped. `docs/formats/secrets.md` describes the
+//! format.
 
 use std::fmt;
 

@@ -1,9 +1,9 @@
 //! Limits the number of open connections, and closes idle ones to make room for new clients.
 //!
 //! # Invariants
-//! L2: there are never more connections than allowed. X2: idle clients cannot lock others out. When no connection is
-//! free, the one that has been idle longest is closed. A connection counts as idle until a request head is complete. It
-//! also counts as idle while it waits for the body of an unauthenticated client.
+//! L2: there are never more connections than allowed. X2: idle clients cannot lock others out. When the limit is
+//! reached, the connection that has been idle longest is closed. A connection counts as idle until a request head is
+//! complete. It also counts as idle while it waits for the body of an unauthenticated client.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,8 +17,8 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 
 use crate::limits::IDLE_SEARCH_PAUSE;
 
-/// The value of `idle_since` while a request is under way. It is later than every real turn, so idle connections are
-/// closed first.
+/// The value of `idle_since` while a request is under way. It is the largest value, so a search for the smallest
+/// `idle_since` finds idle connections first.
 const BUSY: u64 = u64::MAX;
 
 /// Counts connections. Clones share the count.
@@ -30,14 +30,14 @@ struct Shared {
     max: usize,
     free: Arc<Semaphore>,
     open: Mutex<BTreeMap<u64, Arc<State>>>,
-    /// A logical clock. It advances when a connection is opened or becomes idle, and so tells which one has been idle
-    /// longest.
+    /// A logical clock that advances whenever a connection is opened or becomes idle. Used to find the connection that
+    /// has been idle longest.
     turn: AtomicU64,
 }
 
 /// The state of a connection that other connections can see.
 struct State {
-    /// The turn in which the connection became idle, or [`BUSY`].
+    /// The logical time (`Shared::turn`) at which the connection became idle, or [`BUSY`].
     idle_since: AtomicU64,
     /// Whether the connection must end.
     is_ending: AtomicBool,
@@ -79,11 +79,11 @@ impl Connections {
         self.0.max - self.0.free.available_permits()
     }
 
-    /// Waits for room and counts a new connection. If the limit is reached, closes the connection that has been idle
-    /// longest.
+    /// Waits for a free slot and registers a new connection. If the limit is reached, closes the connection that has
+    /// been idle longest.
     ///
     /// # Cancel safety
-    /// Cancel-safe, but an idle connection may have been closed in vain.
+    /// Cancel-safe, but an idle connection may have been closed unnecessarily.
     pub(crate) async fn open(&self) -> Connection {
         loop {
             if let Ok(permit) = Arc::clone(&self.0.free).try_acquire_owned() {
@@ -91,8 +91,8 @@ impl Connections {
             }
             self.end_longest_idle();
             let freed = Arc::clone(&self.0.free).acquire_owned();
-            // The closing connection may still be sending an answer. Another one may be quicker, so search again after
-            // a while.
+            // The chosen connection may take a while to close if it is still sending a response. After a short wait,
+            // look for another idle connection.
             if let Ok(permit) = self.0.clock.within(IDLE_SEARCH_PAUSE, freed).await {
                 return self.opened(permit.expect("the semaphore of connections is never closed"));
             }
@@ -156,13 +156,14 @@ impl Busy {
 }
 
 impl UnauthenticatedSender {
-    /// Notes that the gateway waits for the client. Becomes ready when the connection must make room for another.
+    /// Marks the connection as idle while the gateway waits for more of the body. Returns `Ready` if the connection
+    /// must close to make room for another.
     pub(crate) fn poll_wait(&self, context: &mut PollContext<'_>) -> Poll<()> {
         self.state.unauthenticated_sender.register(context.waker());
         if self.state.is_ending.load(Ordering::Acquire) {
             return Poll::Ready(());
         }
-        // Only the first call begins the wait.
+        // Set `idle_since` only on the first poll of a wait, so that later polls do not reset it.
         if self.state.idle_since.load(Ordering::Relaxed) == BUSY {
             self.state.idle_since.store(self.connections.next_turn(), Ordering::Relaxed);
         }
@@ -219,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn the_connection_that_was_idle_longest_makes_room() {
+    fn the_connection_that_was_idle_longest_is_evicted() {
         sim::run(2, |context| async move {
             let connections = Connections::new(context.clock.clone(), 3);
             let [first, second, third] = [connections.open().await, connections.open().await, connections.open().await];
@@ -236,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unauthenticated_upload_makes_room_only_while_it_waits() {
+    fn an_unauthenticated_upload_can_be_evicted_only_while_it_is_stalled() {
         sim::run(4, |context| async move {
             let (connections, wait) = (Connections::new(context.clock.clone(), 1), Duration::from_secs(10));
             let only = connections.open().await;

@@ -59,11 +59,11 @@ impl FakeRoot {
     pub(crate) async fn gateway(&self, context: &Context) -> Gateway {
         let owner = SessionOwner { node: NodeId(1), purpose: "test".to_owned() };
         let deadline = context.clock.now() + Duration::from_secs(1);
-        let session = WriterSession::open(self.client(context), owner, deadline).await.expect("it opens sessions");
+        let session = WriterSession::open(self.client(context), owner, deadline).await.expect("a session opens");
         let settings = Settings::small_for_tests(4 * KIB, 256 * KIB, 16 * MIB);
         let objects = Objects::new(context.clone(), session, Arc::new(NoDisks), settings);
         let cluster_key = ClusterKey::generate(&context.entropy);
-        let cluster_key = ClusterKey::parse(&cluster_key, context.entropy.clone()).expect("it was just made");
+        let cluster_key = ClusterKey::parse(&cluster_key, context.entropy.clone()).expect("a valid key");
         let settings = GatewaySettings::new("us-east-1").expect("a region");
         Gateway::new(Components { context: context.clone(), objects, cluster_key }, settings)
     }

@@ -29,13 +29,13 @@ use crate::settings::{GatewaySettings, InsecureSseC};
 
 pub struct Components {
     pub context: Context,
-    /// The data path. Its metadata session also carries changes of buckets.
+    /// The data path. Its metadata session is also used to submit bucket changes.
     pub objects: Objects,
     /// Encrypts the secrets in the catalog.
     pub cluster_key: ClusterKey,
 }
 
-/// Speaks S3 on any number of listeners. Clones are cheap and share all state.
+/// Serves S3 on any number of listeners. Clones are cheap and share all state.
 #[derive(Clone)]
 pub struct Gateway(Arc<Core>);
 
@@ -61,8 +61,8 @@ struct Core {
 }
 
 impl Gateway {
-    /// Builds a gateway and starts its background task that deletes due keys. Requests are served once
-    /// [`Gateway::serve`] runs.
+    /// Builds a gateway and starts the background task that carries out scheduled KMS key deletions. Requests are
+    /// served once [`Gateway::serve`] runs.
     pub fn new(components: Components, settings: GatewaySettings) -> Self {
         let Components { context, objects, cluster_key } = components;
         let metadata = objects.metadata().clone();
@@ -145,7 +145,8 @@ impl Gateway {
                             answered.map(|response| response.map(|body| Guarded::new(body, busy)))
                         };
                         let gateway_stops = async {
-                            // The wait fails only when the gateway is gone, which also means stop.
+                            // The wait fails only if the gateway was dropped. The connection should stop in that case
+                            // too.
                             let _ = stop.wait_for(|stop| *stop).await;
                         };
                         let stopped = async {
@@ -163,7 +164,7 @@ impl Gateway {
     }
 
     /// Decides whether clients of a listener may send encryption keys of their own (SSE-C). The listener has no TLS, so
-    /// by default only clients on the loopback interface may.
+    /// by default SSE-C is allowed only on the loopback interface.
     fn security_of(&self, listener: &dyn Listener) -> ConnectionSecurity {
         let is_loopback = listener.local_address().is_ok_and(|address| address.ip().is_loopback());
         match (self.0.settings.insecure_sse_c, is_loopback) {

@@ -12,8 +12,8 @@
 //! acknowledged is visible.
 //!
 //! # Cancel safety
-//! A request is dropped when its client disconnects. Steps that publish or delete run in tasks of the data path, so
-//! they are not cut short.
+//! A request is dropped when its client disconnects. Steps that publish or delete run in separate tasks, so a
+//! disconnect does not interrupt them.
 //!
 //! # Limits
 //! [`limits`].

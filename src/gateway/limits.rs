@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use cairn_types::{KIB, MIB};
 
-/// Longest request line: a key of 1,024 bytes takes three times as many when encoded, and a presigned URL adds a
+/// Longest request line: percent-encoding can triple the length of a 1,024-byte key, and a presigned URL adds a
 /// signature and a session token of a few KiB.
 pub const REQUEST_LINE_BYTES_MAX: usize = 16 * KIB as usize;
-/// Most headers in one request. hyper's default is 100, which 2 KiB of user metadata can exceed.
+/// Maximum number of headers in one request. hyper's default is 100, which 2 KiB of user metadata can exceed.
 pub const HEADERS_MAX: usize = 256;
 /// Longest request head: request line, headers, and their separators.
 pub const HEAD_BYTES_MAX: usize = REQUEST_LINE_BYTES_MAX
@@ -19,7 +19,7 @@ const HEADER_SEPARATOR_BYTES: usize = 4;
 /// Read buffer of one connection in hyper: large enough to read a body in few calls.
 pub const READ_BUFFER_BYTES_MAX: usize = 256 * KIB as usize;
 
-/// Longest silence of a connection between two requests.
+/// How long a connection may be idle between two requests.
 pub const IDLE_MAX: Duration = Duration::from_secs(75);
 /// Longest time from the first byte of a request head to its last.
 pub const HEAD_MAX: Duration = Duration::from_secs(30);
@@ -34,45 +34,46 @@ pub const WRITE_WAIT_MAX: Duration = Duration::from_secs(60);
 /// How long the gateway reads and discards input after the last answer of a connection. Closing at once would reset the
 /// connection, and the client could lose the answer.
 pub const LINGER_MAX: Duration = Duration::from_secs(2);
-/// Most bytes that are discarded during [`LINGER_MAX`].
+/// Maximum number of bytes that are discarded during [`LINGER_MAX`].
 pub const LINGER_BYTES_MAX: u64 = 64 * MIB;
 
-/// Most open connections, unless the operator configures another number. When the limit is reached, a new connection
-/// replaces an idle one, or waits in the listener's queue if none is idle.
+/// Maximum number of open connections, unless the operator configures another number. When the limit is reached, a new
+/// connection replaces an idle one, or waits in the listener's queue if none is idle.
 pub const CONNECTIONS_DEFAULT: usize = 4_096;
 /// Pause between two searches for an idle connection while all are busy.
 pub const IDLE_SEARCH_PAUSE: Duration = Duration::from_millis(100);
-/// Pause after a connection could not be accepted: the usual reason, no free file descriptors, lasts a while.
+/// Pause after `accept` fails. The usual cause is running out of file descriptors, so an immediate retry would fail
+/// too.
 pub const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
-/// Longest wait of a request for the catalog.
+/// How long a request may wait for the catalog.
 pub const CATALOG_WAIT_MAX: Duration = Duration::from_secs(30);
-/// Longest wait for a bucket's CORS rules before a cross-origin answer is sent without their headers. The browser then
-/// hides the answer from the page.
+/// How long to wait for a bucket's CORS rules. After that, the response is sent without CORS headers, and the browser
+/// hides it from the web page.
 pub const RULES_WAIT_MAX: Duration = Duration::from_secs(5);
-/// Most attempts of a request whose bucket changes its configuration again and again.
+/// Maximum number of attempts for a request while its bucket's configuration keeps changing.
 pub const BUCKET_ATTEMPTS_MAX: u32 = 64;
 /// Pause before the next attempt while a bucket is being deleted, or while a shard does not know it yet.
 pub const BUCKET_PAUSE: Duration = Duration::from_millis(50);
-/// Most buckets in the cache; one takes about 500 bytes.
+/// Maximum number of buckets in the cache; each takes about 500 bytes.
 pub const BUCKETS_KEPT_MAX: usize = 16_384;
-/// Most buckets in one page from the catalog.
+/// Maximum number of buckets in one page from the catalog.
 pub const BUCKETS_PER_QUERY: u32 = 1_000;
 
-/// Most access keys in the cache; one takes about 300 bytes.
+/// Maximum number of access keys in the cache; each takes about 300 bytes.
 pub const IDENTITIES_KEPT_MAX: usize = 16_384;
 /// Longest access key id. The operator can choose the id of the root key pair; all others have 20 characters.
 pub const ACCESS_KEY_BYTES_MAX: usize = 128;
-/// Most unknown access key ids that are remembered; one takes at most about 200 bytes.
+/// Maximum number of unknown access key ids that are remembered; each takes at most about 200 bytes.
 pub const UNKNOWN_KEYS_MAX: usize = 4_096;
 /// How long an access key id is remembered as unknown.
 pub const UNKNOWN_KEY_KEPT_MAX: Duration = Duration::from_secs(5);
-/// Age from which a cached identity is refreshed in the background when a request uses it.
+/// Age after which a cached identity is refreshed in the background when a request uses it.
 pub const IDENTITY_REFRESH: Duration = Duration::from_secs(2);
-/// Age from which a cached identity is used only if the catalog does not answer. This keeps X6: a revoked key is
-/// refused within 5 s.
+/// Age after which a cached identity is used only if the catalog does not answer. This upholds invariant X6: a revoked
+/// key is refused within 5 s.
 pub const IDENTITY_FRESH_MAX: Duration = Duration::from_secs(4);
-/// Age from which a cached identity is never used (X6).
+/// Age after which a cached identity is never used (X6).
 pub const IDENTITY_STALE_MAX: Duration = Duration::from_secs(60);
 /// Longest wait for the refresh of an identity older than [`IDENTITY_FRESH_MAX`]. At that age, at most 1 s is left of
 /// the 5 s that X6 allows.
@@ -80,56 +81,60 @@ pub const IDENTITY_WAIT_MAX: Duration = Duration::from_millis(500);
 /// Longest wait for an identity that is not in the cache.
 pub const IDENTITY_FIRST_WAIT_MAX: Duration = Duration::from_secs(10);
 
-/// Most account names in the cache; one takes about 200 bytes.
+/// Maximum number of account names in the cache; each takes about 200 bytes.
 pub const ACCOUNT_NAMES_KEPT_MAX: usize = 16_384;
 /// Longest wait for the name of an account. The answer is sent without the name after that.
 pub const NAMES_WAIT_MAX: Duration = Duration::from_secs(1);
 
-/// Most keys of the key service in the cache; one takes about 200 bytes, and 60 more for each version.
+/// Maximum number of KMS keys in the cache; each takes about 200 bytes, and 60 more for each version.
 pub const KEYS_KEPT_MAX: usize = 1_024;
-/// Age from which a cached key is looked up again before it is used, so that a disabled or deleted key stops working.
+/// Age after which a cached key is looked up again before it is used, so that a disabled or deleted key stops working.
 pub const KEY_FRESH_MAX: Duration = Duration::from_secs(4);
-/// Age from which a cached key is never used, as for identities.
+/// Age after which a cached KMS key is never used, even if the catalog is unreachable.
 pub const KEY_STALE_MAX: Duration = Duration::from_secs(60);
-/// Most accounts that one key is shared with: the row stays far below the size limit of a document.
+/// Maximum number of accounts that a KMS key can be shared with. Keeps the key's row far below the catalog's document
+/// size limit.
 pub const KEY_SHARES_MAX: usize = 1_000;
 /// Days between the request to delete a key and its deletion; the same bounds as in AWS.
 pub const KEY_DELETION_DAYS: std::ops::RangeInclusive<u32> = 7..=30;
 /// Page size when the gateway searches for keys that are due for deletion.
 pub const KEYS_LISTED: u32 = 1_000;
-/// Pause between two removals of keys that are due for deletion. The keys have been unusable since their deletion was
-/// requested.
+/// Interval between scans for KMS keys that are due for deletion. The delay is harmless, because these keys are already
+/// unusable.
 pub const KEY_DELETION_PAUSE: Duration = Duration::from_secs(10 * 60);
-/// Most versions of one key: the row stays far below the size limit of a document.
+/// Maximum number of versions of a KMS key. Keeps the key's row far below the catalog's document size limit.
 pub const KEY_VERSIONS_MAX: usize = 1_000;
 
-/// How long a slow operation may run before its answer begins. Until then an error can still have its own status.
+/// How long a slow operation may run before the gateway starts a 200 response to keep the connection alive. Until then,
+/// an error can still be sent with its proper HTTP status.
 pub const KEEP_ALIVE_AFTER: Duration = Duration::from_secs(5);
-/// Pause between two spaces that keep the connection of a slow operation alive.
+/// Interval at which a slow operation sends a space character to keep its connection alive.
 pub const KEEP_ALIVE_EVERY: Duration = Duration::from_secs(5);
-/// Most attempts of a request that changes the version it has read, such as a copy onto itself or a new ACL. Another
-/// attempt is needed if a new version replaced that one meanwhile.
+/// Maximum number of attempts for a request that reads a version and then modifies it, such as `PutObjectAcl`. The
+/// request is retried if the version is overwritten between the two steps.
 pub const VERSION_TRIES_MAX: u32 = 4;
-/// Most client tokens of renames that are remembered: repeats come within seconds, and a token has at most a few
-/// hundred bytes.
+/// Maximum number of `RenameObject` client tokens to remember. Retries arrive within seconds, and each token takes at
+/// most a few hundred bytes.
 pub const RENAME_TOKENS_MAX: usize = 4_096;
-/// Most names of unknown headers that are logged and remembered. A new SDK brings a few, an attacker any number.
+/// Maximum number of distinct unknown header names to log and remember. A new SDK adds only a few, but an attacker
+/// could send any number.
 pub const IGNORED_HEADERS_LOGGED_MAX: usize = 256;
-/// Memory for the documents of authenticated callers, all requests together.
+/// Total memory for the documents (XML or JSON request bodies) of authenticated callers.
 pub const DOCUMENT_BYTES_MAX: u64 = 64 * MIB;
-/// Memory for the documents of anonymous callers, all requests together. They need little: batch deletes in public
-/// buckets.
+/// Total memory for the documents of anonymous callers. It can be small, because the main use is batch deletes in
+/// public buckets.
 pub const ANONYMOUS_DOCUMENT_BYTES_MAX: u64 = 16 * MIB;
-/// Memory for the fields of posted forms, all requests together. The fields are read before the sender is known; each
-/// form has some 20 KiB.
+/// Total memory for the fields of posted forms, which are read before the sender is known. Each form needs up to about
+/// 20 KiB.
 pub const FORM_BYTES_MAX: u64 = 64 * MIB;
-/// First memory reservation of a document. Each further one doubles the total; most documents are smaller.
+/// Initial memory reservation for a document, enough for most documents. The reservation doubles whenever more is
+/// needed.
 pub const DOCUMENT_STEP_BYTES: u64 = 4 * KIB;
-/// Longest time for a document to arrive: the largest, 4 MiB, needs less at 128 kbit/s.
+/// How long a document may take to arrive. Enough for the largest document (4 MiB) at 128 kbit/s.
 pub const DOCUMENT_WAIT_MAX: Duration = Duration::from_secs(300);
 
-/// Most log lines about refused requests within [`REFUSALS_LOGGED_EVERY`], and as many about failed ones. This is
-/// enough for somebody who tries things by hand.
+/// Maximum number of log lines about refused requests within [`REFUSALS_LOGGED_EVERY`]. Failed requests have a separate
+/// limit of the same size. This is enough for manual testing.
 pub const REFUSALS_LOGGED_MAX: u32 = 20;
 /// The period that [`REFUSALS_LOGGED_MAX`] applies to.
 pub const REFUSALS_LOGGED_EVERY: Duration = Duration::from_secs(10);

@@ -50,7 +50,7 @@ pub(crate) struct Finished {
 pub(crate) struct InFlight(Arc<OperationMetrics>);
 
 impl Metrics {
-    /// Counts the beginning of a request.
+    /// Records the start of a request.
     pub(crate) fn begin(&self, operation: &'static str) -> InFlight {
         let metrics = self.of(operation);
         metrics.in_flight.increment(1.0);
@@ -81,7 +81,7 @@ impl Metrics {
 }
 
 impl InFlight {
-    /// Counts the answer of the request.
+    /// Records the status, duration and byte counts of the finished request.
     pub(crate) fn finish(self, finished: &Finished) {
         self.0.by_class[class_of(finished.status)].increment(1);
         self.0.seconds.record(finished.took.as_secs_f64());

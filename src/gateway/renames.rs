@@ -1,8 +1,8 @@
 //! Remembers finished renames, so that a repeated request gets the same answer.
 //!
-//! A client that got no answer repeats its rename, but the source is gone by then. The client token shows that this
-//! client's own first request has moved it. Only the gateway that did the rename knows the token; any other gateway
-//! treats the repeat as a new request.
+//! A client that got no answer repeats its rename, but the source is gone by then. The client token lets the gateway
+//! recognise the request as a retry. Only the gateway that did the rename knows the token; any other gateway treats the
+//! repeat as a new request.
 //!
 //! # Limits
 //! [`RENAME_TOKENS_MAX`] tokens. The oldest is forgotten first.
@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 
 use crate::limits::RENAME_TOKENS_MAX;
 
-/// The keys of a rename.
+/// The destination key and the source key of a rename.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct RenameKeys {
     pub(crate) key: ObjectKey,

@@ -24,7 +24,7 @@ pub enum EncryptAll {
     Off,
 }
 
-/// Which listeners accept customers' encryption keys without TLS.
+/// Which listeners accept customer-provided encryption keys (SSE-C) without TLS.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub enum InsecureSseC {
     /// All listeners.

@@ -1,4 +1,4 @@
-//! Lays out the records of a batch as one flush.
+//! Lays out the records of a batch as one flush: a single write to a journal file, followed by a sync.
 
 use bytes::{Bytes, BytesMut};
 use cairn_runtime::disk::SECTOR_BYTES;
@@ -15,7 +15,7 @@ pub(crate) const fn first_frame(start: u64) -> u64 {
     start + FLUSH_HEADER_BYTES
 }
 
-/// Returns the end of `record` if it follows a record or a header that ends at `end`.
+/// Returns the offset at which `record` would end, if the previous record or the flush header ends at `end`.
 pub(crate) fn end_after(end: u64, record: &Record) -> u64 {
     let frame = frame_of(record, None);
     frame.payload_offset(next_frame(end)) + u64::from(frame.payload_len)
@@ -32,8 +32,8 @@ fn frame_of(record: &Record, payload_digest: Option<Digest128>) -> Frame {
     }
 }
 
-/// Builds the bytes of a flush. Small parts are copied together; whole sectors of large payloads are written from the
-/// caller's buffers.
+/// Builds the bytes of a flush. Small parts are copied into a staging buffer; whole sectors of large payloads are
+/// written directly from the caller's buffers.
 pub(crate) struct Composer {
     file: FileId,
     salt: u64,
@@ -42,8 +42,8 @@ pub(crate) struct Composer {
     /// Total length of `pieces`.
     pieces_len: u64,
     pieces: Vec<Bytes>,
-    /// Everything before the first shared piece. Kept apart, because the flush header at its beginning is filled in
-    /// last.
+    /// The staged bytes that precede the first zero-copy piece. They stay mutable, because they start with the flush
+    /// header, which is filled in last.
     first: Option<BytesMut>,
     staging: BytesMut,
     records: u32,
@@ -70,7 +70,7 @@ impl Composer {
         composer
     }
 
-    /// Adds a record and returns its place.
+    /// Adds a record and returns its location in the file.
     pub(crate) fn push(&mut self, record: &Record) -> Place {
         self.end = next_frame(self.end);
         self.fill_to(self.end);
@@ -83,7 +83,7 @@ impl Composer {
             self.push_payload(piece, frame.is_aligned);
         }
         self.end = place.end();
-        debug_assert_eq!(self.written(), self.end, "a record ends where its place says");
+        debug_assert_eq!(self.written(), self.end, "the record must end at `place.end()`");
         self.records += 1;
         place
     }
@@ -99,14 +99,14 @@ impl Composer {
         self.fill_to(end);
         let header = FlushHeader { number, len: end - self.start, synced, records: self.records, is_seal: false };
         self.cut_staging();
-        let mut first = self.first.take().expect("the header's part was cut from the staging");
+        let mut first = self.first.take().expect("`cut_staging` has set `first`");
         first[..FLUSH_HEADER_BYTES as usize].copy_from_slice(&header.encode(self.salt, self.start));
         self.pieces.insert(0, first.freeze());
         (header, self.pieces)
     }
 
-    /// Returns the frame for a record that starts at `self.end`. Computes the payload digest, unless the head has
-    /// digests.
+    /// Returns the frame for a record that starts at `self.end`. Computes the payload digest, unless the record's head
+    /// already contains digests for the payload.
     fn sealed_frame(&self, record: &Record) -> Frame {
         let Payload::Plain(pieces) = &record.payload else {
             let covered = matches!(record.payload, Payload::Covered(_));

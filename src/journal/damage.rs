@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use crate::position::{FileId, Position};
 
-/// Data that differs from what was written. A torn end of the newest file is not damage.
+/// Data that differs from what was written. A torn (partly written) flush at the end of the newest file is not damage.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Damage {
     /// The header of a file is damaged, so nothing in the file can be verified.
@@ -12,7 +12,7 @@ pub enum Damage {
     FileHeader(FileId),
     #[error("{0}: the file belongs to a journal of another purpose ({1})")]
     Purpose(FileId, u16),
-    /// Flushes are damaged. They are no torn end, because good flushes follow or the file is sealed.
+    /// Flushes are damaged. This cannot be a torn write, because valid flushes follow or the file is sealed.
     #[error("{file}: flushes in bytes {}..{} are damaged", range.start, range.end)]
     Flushes {
         file: FileId,

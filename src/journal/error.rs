@@ -16,7 +16,8 @@ pub enum OpenError {
         #[source]
         source: io::Error,
     },
-    /// The folder contains a file that no journal creates, so it probably belongs to another program.
+    /// The folder contains a file whose name a journal would never use, so the folder probably belongs to another
+    /// program.
     #[error("the journal's folder contains the unknown file {0}: move it away, or choose another folder")]
     ForeignFile(String),
     #[error("a journal file size of {file_bytes} bytes is too small or no multiple of a sector")]
@@ -38,7 +39,7 @@ impl HasKind for OpenError {
 /// An append was not acknowledged.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum AppendError {
-    /// Writing or syncing the flush failed. After a restart the records may exist or not.
+    /// Writing or syncing the flush failed. After a restart the records may or may not exist.
     #[error("cannot write to the journal")]
     Failed(#[source] Arc<io::Error>),
     /// An earlier flush failed, so the journal refuses all appends. Nothing was written.
@@ -60,7 +61,7 @@ pub enum AppendError {
         /// Number of records.
         records: usize,
     },
-    /// The journal was closed, or its writer has stopped. The records may have been written or not.
+    /// The journal was closed, or its writer has stopped. The records may or may not have been written.
     #[error("the journal is closed")]
     Closed,
 }
@@ -108,7 +109,7 @@ pub enum ReleaseError {
     /// The file never existed or was released already.
     #[error("the journal has no file {0}")]
     NoSuchFile(FileId),
-    /// The file is still written. Only a sealed file can be released.
+    /// The file is still being written. Only a sealed file can be released.
     #[error("file {0} of the journal is still being written")]
     InUse(FileId),
     /// Renaming or deleting failed. The file may exist again after a restart.

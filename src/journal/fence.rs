@@ -21,7 +21,7 @@ const CONTENT_BYTES: usize = 64;
 pub(crate) struct DurableEnd {
     /// Position in the file that was being written.
     pub(crate) position: Position,
-    /// Number that the next flush would have got.
+    /// Number that the next flush would have had.
     pub(crate) next_flush: u64,
 }
 
@@ -53,11 +53,11 @@ impl DurableEnd {
     }
 }
 
-/// Writes the fence file durably. `end` is `None` if no file was being written when the failure came.
+/// Writes the fence file durably. `end` is `None` if no file was being written when the failure occurred.
 pub(crate) async fn mark(disk: &dyn Disk, folder: &str, end: Option<DurableEnd>) -> io::Result<()> {
     let name = Name::Fence.in_folder(folder);
     let file = disk.create(&name, 0).await?;
-    // Sync the name first: a fence file without content still has its effect.
+    // Sync the directory first: even an empty fence file fences the journal.
     disk.sync_names().await?;
     if let Some(end) = end {
         file.write_at(0, vec![end.encode()]).await?;

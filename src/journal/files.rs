@@ -14,7 +14,7 @@ pub(crate) struct OpenFile {
     pub(crate) id: FileId,
     pub(crate) salt: u64,
     pub(crate) file: Arc<dyn File>,
-    /// End of the durable bytes; nothing behind it is read. `u64::MAX` once the file is sealed.
+    /// End of the durable bytes; nothing beyond it is read. `u64::MAX` once the file is sealed.
     durable_end: AtomicU64,
 }
 
@@ -24,7 +24,7 @@ impl OpenFile {
         Self { id, salt, file, durable_end: AtomicU64::new(u64::MAX) }
     }
 
-    /// Returns a file that is still written.
+    /// Returns a file that is still being written.
     pub(crate) fn growing(id: FileId, salt: u64, file: Arc<dyn File>, durable_end: u64) -> Self {
         Self { id, salt, file, durable_end: AtomicU64::new(durable_end) }
     }
@@ -45,7 +45,8 @@ impl OpenFile {
 /// A file without records. Only the owner of this value may write, rename or remove the file.
 #[derive(PartialEq, Eq, Debug)]
 pub(crate) struct Spare {
-    /// The id in the file's name: that of the released file, or of the file the space was created for.
+    /// The id in the spare's file name. A released file keeps its old id; a new spare has the id of the journal file
+    /// that it is meant to become.
     pub(crate) id: FileId,
     pub(crate) len: u64,
 }
@@ -90,8 +91,8 @@ impl Files {
         Some(Spare { id, len })
     }
 
-    /// Takes the shortest spare that is not empty, if there are too many of them: more than `max`, or more than files
-    /// with records. The second limit keeps a small journal small.
+    /// Takes the shortest non-empty spare if there are too many non-empty spares. Their number is limited both by `max`
+    /// and by the number of files with records. The second limit keeps a small journal small.
     pub(crate) fn take_surplus_spare(&self, max: usize) -> Option<Spare> {
         let count = self.known.read().len();
         let mut spares = self.spares.lock();
@@ -104,8 +105,8 @@ impl Files {
         Some(Spare { id, len })
     }
 
-    /// Returns whether `id` is greater than the id of every file with records. The spare's name must then stay on disk,
-    /// because it prevents the id from being used again.
+    /// Returns whether `id` is greater than the id of every file with records. A spare with such an id must stay on
+    /// disk, because its name prevents the id from being used again.
     pub(crate) fn is_newest(&self, id: FileId) -> bool {
         self.known.read().last_key_value().is_none_or(|(newest, _)| id > *newest)
     }

@@ -17,7 +17,7 @@ const DIGEST_AT: usize = 32;
 /// Length of a frame. The head follows it.
 pub(crate) const FRAME_BYTES: u64 = 48;
 
-/// Frames start at multiples of this offset in a file.
+/// Alignment of frames within a file, in bytes.
 const FRAME_ALIGN: u64 = 8;
 
 /// Returns the start of the next frame if the record before it ends at `end`.
@@ -33,7 +33,7 @@ pub(crate) struct Frame {
     pub(crate) payload_len: u32,
     /// Whether the payload starts at a sector boundary.
     pub(crate) is_aligned: bool,
-    /// Digest of the payload; `None` if the head contains digests of its own.
+    /// Digest of the payload; `None` if the head contains the payload's digests instead.
     pub(crate) payload_digest: Option<Digest128>,
 }
 
@@ -44,7 +44,7 @@ impl Frame {
         if self.is_aligned { head_end.next_multiple_of(SECTOR_BYTES) } else { head_end }
     }
 
-    /// Returns the place of the record with its frame at `position`, in the flush at `flush_offset`.
+    /// Returns the place of the record whose frame is at `position`, in the flush at `flush_offset`.
     pub(crate) const fn place(&self, position: Position, flush_offset: u64) -> Place {
         let offset = position.offset;
         Place {
@@ -101,7 +101,8 @@ impl Frame {
     }
 }
 
-/// Computes the digest over a frame and its head. Two digests are chained through the seed, which saves a copy.
+/// Computes the digest over a frame and its head. The frame's digest seeds the head's digest, so the two need not be
+/// copied into one buffer.
 fn head_digest(salt: u64, offset: u64, fields: &[u8], head: &[u8]) -> Digest128 {
     let fields = Digest128::of(seed_at(salt, offset), fields);
     let low = u64::from_be_bytes(fields.to_be_bytes()[8..].try_into().expect("half of 16 bytes"));

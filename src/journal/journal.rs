@@ -74,9 +74,9 @@ impl Journal {
         }
     }
 
-    /// Like [`Journal::append`], but calls `done` with the result. The writer calls it in the order of the appends and
-    /// waits for it, so it must be quick. `done` is never called if this function returns an error or if the writer
-    /// task is aborted.
+    /// Like [`Journal::append`], but calls `done` with the result. The writer task runs these callbacks itself, in the
+    /// order of the appends, so `done` must be quick. `done` is never called if this function returns an error or if
+    /// the writer task is aborted.
     pub fn append_with(
         &self,
         records: Vec<Record>,
@@ -127,7 +127,7 @@ impl Journal {
         Ok(Replay::new(files, depth, self.folder.options.payload_check.clone()))
     }
 
-    /// Returns the files with records, oldest first. The last one may still be written.
+    /// Returns the files with records, oldest first. The last one may still receive appends.
     pub fn files(&self) -> Vec<FileId> {
         self.folder.files.all().iter().map(|file| file.id).collect()
     }
@@ -165,7 +165,7 @@ impl Journal {
         Ok(())
     }
 
-    /// Deletes the spare files if less than the reserve is free on the device.
+    /// Deletes the spare files if the device's free space is below the reserve.
     pub async fn give_back_spares(&self) -> io::Result<()> {
         self.folder.has_reserve().await.map(drop)
     }
@@ -183,7 +183,7 @@ impl Journal {
         wanted.saturating_sub(free_bytes + self.folder.files.spare_bytes())
     }
 
-    /// Returns the largest size of a file.
+    /// Returns the maximum size of a file.
     pub fn file_bytes(&self) -> u64 {
         self.folder.options.file_bytes
     }
@@ -208,7 +208,8 @@ impl Journal {
         self.folder.files.get(id).ok_or(ReadError::NoSuchFile(id))
     }
 
-    /// Returns the bytes of heads and payloads. Fails if the records exceed a limit or do not fit into one file.
+    /// Returns the total size of the heads and payloads. Fails if the records exceed a limit or do not fit into one
+    /// file.
     fn checked_size(&self, records: &[Record]) -> Result<u64, AppendError> {
         let bytes = records.iter().map(|record| (record.head.len() + record.payload.len()) as u64).sum();
         let is_bounded = records.len() <= APPEND_RECORDS_MAX

@@ -2,7 +2,8 @@
 //! it.
 //!
 //! The writer collects many appends into one *flush*: a single write followed by a single sync. All parts of a flush
-//! have digests. Their seeds contain a random salt of the file, so old bytes in reused disk space never look valid.
+//! have digests. The digests are seeded with a random per-file salt, so old bytes in reused disk space never look
+//! valid.
 //!
 //! # Invariants
 //! S1: acknowledged records survive a crash; any other append is absent or whole. S3: recovery may be interrupted and
@@ -11,12 +12,12 @@
 //! under the same file id and salt.
 //!
 //! # Crash
-//! Recovery reads the newest file, cuts it behind its last good flush and seals it. New records always go to a new
+//! Recovery reads the newest file, truncates it after its last good flush and seals it. New records always go to a new
 //! file.
 //!
 //! A failed write or sync leaves a *fence* file, which stores the end of the last durable flush. A fenced journal can
-//! only be read, until [`OnFence::Lift`] cuts everything behind that end. (After a failed sync the system may show
-//! bytes that never reached the disk, and report success for a later sync of them.)
+//! only be read, until [`OnFence::Lift`] discards everything after that position. (After a failed sync the operating
+//! system may return bytes that never reached the disk, and a later sync may falsely report success.)
 //!
 //! # Limits
 //! See [`limits`]. The queue of appends is bounded: if it is full, an append is refused as busy.

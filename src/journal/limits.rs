@@ -3,38 +3,38 @@
 use cairn_runtime::disk::SECTOR_BYTES;
 use cairn_types::{KIB, MIB};
 
-/// From this length on a payload starts at a sector boundary and is written without a copy. Smaller payloads are
+/// A payload of at least this length starts at a sector boundary and is written without a copy. Smaller payloads are
 /// packed, because copying them costs less than padding up to two sectors.
 pub const ALIGNED_PAYLOAD_BYTES_MIN: usize = 64 * KIB as usize;
 
-/// Largest payload of one record: a blob of the greatest size in a geometry with one data cell.
+/// Maximum payload of one record. This is the largest possible fragment: a blob of maximum size stored with `k` = 1.
 pub const PAYLOAD_BYTES_MAX: usize = 64 * MIB as usize;
 
 /// Largest head of one record. Bounds the memory that recovery and reads need for one frame.
 pub const HEAD_BYTES_MAX: usize = 16 * MIB as usize;
 
-/// A flush takes no more appends once it has this many bytes, so that the first of them does not wait for a long write.
+/// A flush takes no more appends once it has this many bytes, so that its first append does not wait for a long write.
 pub const FLUSH_BYTES_TARGET: u64 = 8 * MIB;
 
-/// Most bytes of appends that are queued or being written. This is the last resort: the caller's own limits should be
-/// lower.
+/// Maximum total size of the appends that are queued or being written. This is the last resort: the caller's own limits
+/// should be lower.
 pub const QUEUE_BYTES_MAX: u64 = 512 * MIB;
 
-/// Most appends in the queue.
+/// Maximum number of appends in the queue.
 pub const QUEUE_APPENDS_MAX: usize = 65_536;
 
-/// Most records of one append.
+/// Maximum number of records in one append.
 pub const APPEND_RECORDS_MAX: usize = 65_536;
 
 /// Smallest file: a header, one flush and the seal.
 pub const FILE_BYTES_MIN: u64 = 4 * SECTOR_BYTES;
 
-/// Default size of a new file. It is small, so that an almost empty server needs little space. A file of 1 GiB then
-/// grows about twenty times.
+/// Default size of a new file. It is small, so that an almost empty server needs little space. A file then reaches 1
+/// GiB in about twenty steps.
 pub const FIRST_BYTES_DEFAULT: u64 = MIB;
 
-/// Most bytes that a file grows by in one step, unless a single append needs more. So several journals on one device
-/// use only a small part of its reserve when they grow at the same time.
+/// Maximum number of bytes by which a file grows in one step, unless a single append needs more. If several journals on
+/// one device grow at the same time, they then use only a small part of the device's reserve.
 pub const GROWTH_BYTES_MAX: u64 = 64 * MIB;
 
 /// Number of flushes between two checks of the device's free space.
@@ -44,7 +44,7 @@ pub const SPACE_CHECK_FLUSHES: u32 = 64;
 /// ones are skipped.
 pub const WALK_WINDOW_BYTES: usize = 64 * KIB as usize;
 
-/// Bytes that one read of a complete replay fetches.
+/// Size of one read during a replay that includes payloads.
 pub const REPLAY_WINDOW_BYTES: usize = MIB as usize;
 
 const _: () = assert!(ALIGNED_PAYLOAD_BYTES_MIN as u64 >= SECTOR_BYTES);

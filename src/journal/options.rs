@@ -21,12 +21,12 @@ pub enum Reserve {
     Use,
 }
 
-/// How to open a journal with a fence, which an earlier failed write or sync left.
+/// How to open a journal that was fenced after a failed write or sync.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum OnFence {
     /// Keep the fence: the journal can be read but not written.
     Keep,
-    /// Cut everything not known to be synced, remove the fence and allow writes. Use this only after the disk was
+    /// Discard everything not known to be synced, remove the fence and allow writes. Use this only after the disk was
     /// admitted again.
     Lift,
 }
@@ -35,9 +35,10 @@ pub enum OnFence {
 pub struct Options {
     /// Folder of the journal on the disk.
     pub folder: String,
-    /// Number of the journal's kind, stored in every file header. A file with another number is reported as damage.
+    /// Identifies the kind of journal (segments or Raft log). Stored in every file header. A file with another number
+    /// is reported as damage.
     pub purpose: u16,
-    /// Largest size of a file.
+    /// Maximum size of a file.
     pub file_bytes: u64,
     /// Size of a new file. A full file doubles its size, but grows by [`GROWTH_BYTES_MAX`] at most. So a small journal
     /// takes little space.
@@ -45,7 +46,8 @@ pub struct Options {
     /// Number of released files that are kept for reuse, because rewriting allocated space is twice as fast. Others are
     /// deleted.
     pub spares_max: usize,
-    /// Free bytes that [`Reserve::Keep`] appends leave on the device. Spare files are deleted when less is free.
+    /// Free bytes that [`Reserve::Keep`] appends leave on the device. Spare files are deleted when free space falls
+    /// below this value.
     pub reserve_bytes: u64,
     /// Verifies payloads whose digests are in the head.
     pub payload_check: PayloadCheck,

@@ -33,7 +33,7 @@ impl fmt::Display for Position {
     }
 }
 
-/// The place of one record. It contains everything needed to read any part of the record with a single read.
+/// The location of one record. It contains everything needed to read any part of the record with a single read.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Debug)]
 pub struct Place {
     /// Start of the record's frame.
@@ -47,7 +47,7 @@ pub struct Place {
 }
 
 impl Place {
-    /// Returns the offset behind the record.
+    /// Returns the offset just past the end of the record.
     pub const fn end(&self) -> u64 {
         self.payload_offset + self.payload_len as u64
     }

@@ -19,7 +19,7 @@ use crate::window::Window;
 /// The verified kind and head of a record.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Head {
-    /// The number that the owner of the journal gave to the record.
+    /// The record type, as defined by the user of the journal.
     pub kind: u16,
     pub head: Bytes,
 }
@@ -43,8 +43,8 @@ impl Records {
         Self { flush, end: first_frame(flush.offset), left: flush.header.records }
     }
 
-    /// Returns the next record, or `Ok(None)` after the last. Damage ends the flush, because the length of the damaged
-    /// record is unknown.
+    /// Returns the next record, or `Ok(None)` after the last. The iteration stops at a damaged record, because the
+    /// length of the damaged record is unknown.
     pub(crate) async fn next(
         &mut self,
         file: &OpenFile,

@@ -2,10 +2,10 @@
 
 use bytes::Bytes;
 
-/// One record. Only the owner of the journal knows its meaning.
+/// One record. The journal does not interpret its content.
 #[derive(Clone, Debug, Default)]
 pub struct Record {
-    /// A number chosen by the owner of the journal.
+    /// The record type, as defined by the user of the journal.
     pub kind: u16,
     /// Copied into the flush and protected by a digest in the record's frame.
     pub head: Bytes,

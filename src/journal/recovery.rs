@@ -2,9 +2,9 @@
 //!
 //! # Crash
 //! Every step may be interrupted and repeated. The newest file is synced before it is sealed, and the seal is a single
-//! sector. A cut that was lost in a crash is made again.
+//! sector. If a crash undoes the truncation, the next recovery repeats it.
 //!
-//! Bytes that the device cannot read count as damage of their file. The other files stay usable.
+//! Bytes that the device cannot read count as damage to their file. The other files stay usable.
 
 use std::io;
 use std::sync::Arc;
@@ -33,18 +33,18 @@ pub struct Recovered {
     pub files: Vec<FileId>,
     /// Damage in file headers and in the newest file. Only a replay or a scrub finds the rest.
     pub damage: Vec<Damage>,
-    /// Where recovery ended the newest file; `None` if it had a seal already.
+    /// Where recovery truncated the newest file; `None` if it had a seal already.
     pub cut: Option<Cut>,
     /// Whether the journal can only be read, because of an earlier failure.
     pub is_fenced: bool,
 }
 
-/// The end that recovery gave to the newest file.
+/// The point at which recovery truncated the newest file.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Cut {
-    /// Nothing behind this position was acknowledged.
+    /// Nothing after this position was acknowledged.
     pub at: Position,
-    /// Whether a torn flush was found behind the cut. A torn flush header cannot be recognized.
+    /// Whether a torn flush was found after the cut. A torn flush header cannot be recognized.
     pub was_torn: bool,
 }
 
@@ -164,8 +164,8 @@ impl Recovery<'_> {
         seal(file, &end).await
     }
 
-    /// Ends the file where the fence file says. Data behind that point was never acknowledged and may not have reached
-    /// the disk. Unreadable data before it is damage.
+    /// Returns the end that the fence file records. Data after that point was never acknowledged and may not have
+    /// reached the disk. Unreadable data before that point is reported as damage.
     async fn end_at_fence(&self, durable: DurableEnd, len: u64, recovered: &mut Recovered) -> io::Result<End> {
         let at = durable.position.offset;
         let mut walk = Walk::new(Arc::clone(self.file), len.min(at), WALK_WINDOW_BYTES, OnUnreadable::TreatAsMissing);
@@ -211,8 +211,8 @@ impl Recovery<'_> {
         Ok(Some(self.before_bad_flush(maybe_torn, &mut walk, recovered).await?.unwrap_or(end)))
     }
 
-    /// Returns the end before the first flush with wrong content, if there is one. A flush with unreadable sectors is
-    /// kept, because it may have been acknowledged.
+    /// Finds the first flush that fails verification, if any, and returns its start as the new end of the file. A flush
+    /// with unreadable sectors is kept, because it may have been acknowledged.
     async fn before_bad_flush(
         &self,
         maybe_torn: Vec<FlushAt>,
@@ -232,7 +232,8 @@ impl Recovery<'_> {
     }
 }
 
-/// Adds `flush` to the list of possibly torn flushes, and removes those that it proves to be synced.
+/// Adds `flush` to the list of possibly torn flushes, and removes the earlier flushes that its header records as
+/// synced.
 fn note_flush(maybe_torn: &mut Vec<FlushAt>, flush: FlushAt) {
     maybe_torn.retain(|earlier: &FlushAt| earlier.header.number > flush.header.synced);
     maybe_torn.push(flush);
@@ -255,8 +256,8 @@ pub(crate) fn seal_sector(header: FlushHeader, salt: u64, offset: u64) -> Bytes 
     sector.into()
 }
 
-/// Truncates a sealed file behind its seal. Allocated space remains there after a clean stop or an interrupted
-/// recovery. A nearly full file keeps it, so that the whole file can be reused later.
+/// Truncates a sealed file after its seal. A clean stop or an interrupted recovery leaves unused space there. A nearly
+/// full file is left as it is, so that it can be reused at its full size later.
 async fn trim_after_seal(file: &OpenFile, len: u64, end: u64) -> io::Result<()> {
     if len.saturating_sub(end) <= len / 8 {
         return Ok(());

@@ -28,7 +28,7 @@ pub enum ReplayDepth {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ReplayedRecord {
     pub place: Place,
-    /// The number that the owner of the journal gave to the record.
+    /// The record type, as defined by the user of the journal.
     pub kind: u16,
     /// The verified head.
     pub head: Bytes,
@@ -75,7 +75,7 @@ impl Replay {
         Self { files, depth, check, unreadable: OnUnreadable::Fail, walk: None, ready: VecDeque::new() }
     }
 
-    /// Reports bytes that the device cannot read as damage and continues behind them. Without this setting, such bytes
+    /// Reports bytes that the device cannot read as damage and continues after them. Without this setting, such bytes
     /// end the replay with an error.
     pub fn past_unreadable(mut self) -> Self {
         self.unreadable = OnUnreadable::TreatAsMissing;
@@ -152,7 +152,8 @@ impl Replay {
             }
             Step::NoMoreHeaders(from) => {
                 let end = walk.walk.window().len();
-                // The current file ends at its durable end, any other one with a seal. Everything else is damage.
+                // The current file must end at its durable end, and every other file must end with a seal. Any other
+                // ending is damage.
                 if walk.is_sealed || from < end {
                     let range = from..end.max(from);
                     self.ready.push_back(ReplayStep::Damage(Damage::Flushes { file, range }));

@@ -1,8 +1,8 @@
 //! Creates the next file of a journal and recycles released ones.
 //!
 //! # Crash
-//! A new file starts as a spare. It gets its `.journal` name by a single rename, after its own header and the seal of
-//! the file before it were synced. A released file is durably renamed to a spare before its space is written again. So
+//! A new file starts as a spare. It gets its `.journal` name by a single rename, once its own header and the previous
+//! file's seal have been synced. A released file is durably renamed to a spare before its space is written again. So
 //! every `.journal` file has a valid header, and only the newest may lack a seal.
 
 use std::io;
@@ -18,12 +18,12 @@ use crate::names::Name;
 use crate::options::{Options, Reserve};
 use crate::position::FileId;
 
-/// A file with a synced header that still has the name of a spare.
+/// A file whose header has been synced, but which is still named `.spare`.
 pub(crate) struct PreparedFile {
     pub(crate) id: FileId,
     pub(crate) salt: u64,
     pub(crate) file: Arc<dyn File>,
-    /// The spare it was made from: its present name and size.
+    /// Current name and size of the spare that the file was made from.
     pub(crate) spare: Spare,
 }
 
@@ -51,14 +51,14 @@ impl Folder {
         Ok(self.disk.space().await?.free_bytes >= bytes)
     }
 
-    /// Returns whether the reserve is free on the device.
+    /// Returns whether the device's free space is at least the reserve.
     pub(crate) async fn has_reserve(&self) -> io::Result<bool> {
         self.has_free(self.options.reserve_bytes).await
     }
 
     /// Returns the new size for a file that has `allocated` bytes (0 for a new file) and must hold `end` bytes. Adds
     /// space for later records if the reserve stays free, otherwise returns just `end`. Returns `None` if the file
-    /// would be too large or the append may not use the reserve.
+    /// would be too large or if it would need the reserve and the append is not allowed to use it.
     pub(crate) async fn length_for(&self, allocated: u64, end: u64, reserve: Reserve) -> io::Result<Option<u64>> {
         let Some(roomy) = self.options.grown(allocated, end) else { return Ok(None) };
         for len in [roomy, end] {

@@ -6,7 +6,7 @@ pub(crate) const fn seed_at(salt: u64, offset: u64) -> u64 {
     mix(salt ^ mix(offset))
 }
 
-/// The finisher of SplitMix64: a bijection in which every input bit changes half of the output bits on average.
+/// The finalizer of SplitMix64: a bijection in which every input bit changes half of the output bits on average.
 const fn mix(mut bits: u64) -> u64 {
     bits = (bits ^ (bits >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     bits = (bits ^ (bits >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);

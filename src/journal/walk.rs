@@ -4,7 +4,7 @@
 //! S6: an unreadable header counts as the end of the file only if no readable header follows. A later header proves
 //! that the unreadable flush was synced, since each flush waits for the sync of the one before. The search for later
 //! headers looks only at sector starts and accepts only headers with a valid digest, so payload bytes are never taken
-//! for a header. Bytes that the device cannot read are no torn end either, see [`Walk::met_unreadable`].
+//! for a header. Bytes that the device cannot read are not treated as a torn end either; see [`Walk::met_unreadable`].
 
 use std::io;
 use std::ops::Range;
@@ -43,7 +43,7 @@ pub(crate) enum Step {
     NoMoreHeaders(u64),
 }
 
-/// A walk over the flushes of a file. Their numbers have no gaps.
+/// A walk over the flushes of a file. Flushes are numbered consecutively.
 pub(crate) struct Walk {
     file: Arc<OpenFile>,
     window: Window,
@@ -55,7 +55,7 @@ pub(crate) struct Walk {
 }
 
 impl Walk {
-    /// Starts at the first flush of `file` and ignores everything behind the first `len` bytes.
+    /// Starts at the first flush of `file` and ignores everything after the first `len` bytes.
     pub(crate) fn new(file: Arc<OpenFile>, len: u64, step: usize, unreadable: OnUnreadable) -> Self {
         let window = Window::new(Arc::clone(&file.file), len, step, unreadable);
         Self { file, window, unreadable, at: SECTOR_BYTES, number: Some(1), met_unreadable: false }
@@ -120,7 +120,7 @@ impl Walk {
         Ok(header.filter(|header| header.len <= self.window.len() - offset))
     }
 
-    /// Searches for the next valid header behind the present offset.
+    /// Searches for the next valid header after the current offset.
     async fn search(&mut self) -> io::Result<Option<u64>> {
         let len = self.window.len();
         let mut window = Window::new(Arc::clone(&self.file.file), len, REPLAY_WINDOW_BYTES, self.unreadable);

@@ -25,7 +25,7 @@ pub(crate) struct Window {
 pub(crate) enum OnUnreadable {
     /// Return the read error.
     Fail,
-    /// Treat them like bytes behind the end of the file.
+    /// Treat them like bytes beyond the end of the file.
     TreatAsMissing,
 }
 
@@ -45,7 +45,7 @@ impl Window {
         std::mem::take(&mut self.met_unreadable)
     }
 
-    /// Returns `len` bytes at `offset`, or `None` if they lie behind the end or count as missing.
+    /// Returns `len` bytes at `offset`, or `None` if they lie beyond the end, or are unreadable and treated as missing.
     pub(crate) async fn get(&mut self, offset: u64, len: usize) -> io::Result<Option<Bytes>> {
         let Some(end) = offset.checked_add(len as u64).filter(|end| *end <= self.len) else {
             return Ok(None);

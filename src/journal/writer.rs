@@ -2,10 +2,10 @@
 //!
 //! # Invariants
 //! Only the last flush may be unsynced. So each flush can record that the one before it is synced. Appends complete in
-//! their order.
+//! the order in which they were queued.
 //!
 //! S4: nothing more is written or acknowledged after a failed write or sync of a file with records, or after a failed
-//! sync of the directory. Any other failure only refuses the append that met it, because it put no record at risk.
+//! sync of the directory. Any other failure puts no record at risk, so only the affected append is refused.
 //!
 //! # Concurrency
 //! While one flush is written and synced, the queue collects the next one. There is no other delay.
@@ -67,7 +67,7 @@ enum Room {
 }
 
 impl Room {
-    /// Translates an error that came before any record was written.
+    /// Translates an error that occurred before any record was written.
     fn after(error: io::Error) -> Self {
         if is_full(&error) { Self::Full } else { Self::Unprepared(error) }
     }
@@ -153,7 +153,8 @@ impl Writer {
         Ok(())
     }
 
-    /// Writes as many appends from the front of `batch` as fit into the current file, or refuses those without space.
+    /// Writes as many appends from the front of `batch` as fit into the current file. Refuses appends for which there
+    /// is no space.
     async fn write_some(&mut self, batch: &mut VecDeque<Queued>) -> io::Result<()> {
         self.check_space().await;
         if self.is_below_reserve {
@@ -175,7 +176,8 @@ impl Writer {
         Ok(())
     }
 
-    /// Returns the error for an append that got no file. Logs only the first of several failures.
+    /// Returns the error for an append for which a file could not be created or enlarged. Logs only the first of
+    /// several failures.
     fn unprepared(&mut self, error: io::Error) -> AppendError {
         if !std::mem::replace(&mut self.is_unprepared, true) {
             let folder = &self.folder.options.folder;
@@ -264,7 +266,7 @@ impl Writer {
             return;
         }
         self.flushes_until_space_check = SPACE_CHECK_FLUSHES;
-        // If the check fails, keep the last answer. An append that needs more space will meet the failure itself.
+        // If the check fails, keep the last answer. An append that needs more space will run into the same error later.
         if let Ok(has_reserve) = self.folder.has_reserve().await {
             self.is_below_reserve = !has_reserve;
         }
@@ -288,7 +290,7 @@ impl Writer {
             self.seal().await?;
             match self.folder.name(&ready).await {
                 Ok(()) => break ready,
-                // The spare file was deleted by somebody else. Try again with other space.
+                // The spare file was deleted by somebody else. Try again with another file.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 Err(error) => {
                     self.folder.files.put_spare(ready.spare);
@@ -305,7 +307,7 @@ impl Writer {
         Ok(Room::Made)
     }
 
-    /// Writes the seal that ends the current file. Nothing will be written behind it.
+    /// Writes the seal that ends the current file. Nothing will be written after it.
     async fn seal(&mut self) -> io::Result<()> {
         let Some(current) = &self.current else { return Ok(()) };
         let header = FlushHeader::seal(current.number);
@@ -355,7 +357,7 @@ impl Drop for StopQueue {
     }
 }
 
-/// Returns the file size needed to add a flush with `records` and a seal behind `end`.
+/// Returns the file size needed to add a flush with `records` and a seal after `end`.
 pub(crate) fn file_end(records: &[Record], end: u64) -> u64 {
     records.iter().fold(end, end_after).next_multiple_of(SECTOR_BYTES) + SECTOR_BYTES
 }

@@ -102,8 +102,8 @@ pub(crate) fn compress<const L: usize>(state: &mut State<L>, bodies: &[&[u8]; L]
     }
 }
 
-/// Writes out the sixteen steps of a round. The compiler keeps the words in registers only if every index is a
-/// constant. Each round reads the words of the message in its own order, `factor * step + first`.
+/// Unrolls the sixteen steps of a round. The compiler keeps the words in registers only if every index is a constant.
+/// Each round reads the words of the message in its own order, `factor * step + first`.
 macro_rules! round {
     ($state:ident, $message:ident, $number:literal, ($factor:literal, $first:literal), $mix:expr) => {
         round!(@four 0, $state, $message, $number, ($factor, $first), $mix);

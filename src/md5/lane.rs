@@ -2,7 +2,7 @@
 
 use crate::block::{BLOCK_BYTES, INITIAL_STATE, compress};
 
-/// Bytes of the length that ends a message.
+/// Size of the length field at the end of MD5's padding.
 const LENGTH_BYTES: usize = 8;
 
 /// Computes an MD5 over bytes that arrive in pieces. Its blocks can be hashed together with those of other bodies
@@ -52,7 +52,8 @@ impl Md5Lane {
         digest
     }
 
-    /// Completes the block in `tail` if there is one. Returns the remaining bytes.
+    /// Fills up the partial block in `tail`, if there is one, and hashes it once it is complete. Returns the unused
+    /// rest of `bytes`.
     pub(crate) fn fill_tail<'a>(&mut self, bytes: &'a [u8]) -> &'a [u8] {
         if self.tail_len == 0 {
             return bytes;

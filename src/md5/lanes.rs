@@ -20,7 +20,8 @@ pub fn update_all(work: &mut [(&mut Md5Lane, &[u8])]) {
 
 fn update_group(group: &mut [(&mut Md5Lane, &[u8])]) {
     let mut count = group.len();
-    // Each pass hashes all blocks of the shortest body, and as many of the others. The next pass leaves that body out.
+    // Each pass hashes all remaining blocks of the shortest body, and the same number of blocks of every other body.
+    // The next pass leaves out the shortest body.
     while count >= vectorized_min() {
         let blocks = group[count - 1].1.len() / BLOCK_BYTES;
         if blocks > 0 {
@@ -53,7 +54,7 @@ fn take_blocks(group: &mut [(&mut Md5Lane, &[u8])], blocks: usize) {
     }
 }
 
-/// Returns the smallest number of bodies for which hashing together is faster than one after the other.
+/// Returns the smallest number of bodies at which hashing them together is faster than hashing them one by one.
 fn vectorized_min() -> usize {
     if has_avx512() { 2 } else { 4 }
 }

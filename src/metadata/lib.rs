@@ -10,8 +10,8 @@
 //! index have the same state).
 //!
 //! # Crash
-//! Acknowledged commands are synced in the logs of a majority. Rows are derived from the log and may be behind it, so
-//! the log is cut only below the flushed state. Damage below the synced end of a log quarantines its node.
+//! Acknowledged commands are synced in the logs of a majority. Rows are derived from the log and may lag behind it, so
+//! entries are purged only after their rows have been flushed. Damage in the synced part of a log quarantines its node.
 //!
 //! # Limits
 //! [`limits`].

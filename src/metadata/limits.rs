@@ -13,37 +13,39 @@ pub const APPEND_ENTRIES_MAX: u64 = 1_024;
 /// Bytes of rows in one message of a snapshot.
 pub const SNAPSHOT_CHUNK_BYTES: usize = MIB as usize;
 
-/// Longest command: the longest document of the root shard and its envelope. Fits into one message.
+/// Maximum size of a command: the root shard's largest document plus the command's other fields. Fits into one message.
 pub const COMMAND_BYTES_MAX: usize = 6 * MIB as usize;
 
-/// Bytes of commands that a node has accepted but not answered. Above this, a call waits for a while and then fails as
-/// busy.
+/// Maximum total size of the commands that a node has accepted but not answered. Above this, a call waits for a while
+/// and then fails as busy.
 pub const PROPOSED_BYTES_MAX: u64 = 64 * MIB;
 
-/// Most commands that wait for one Raft core.
+/// Maximum number of commands that wait for one Raft core.
 pub const RAFT_QUEUE_MAX: u64 = 1_024;
 
-/// Most entries that are applied in one batch of rows.
+/// Maximum number of entries that are applied in one batch of rows.
 pub const APPLY_ENTRIES_MAX: usize = 256;
 
-/// Most bytes of commands that are applied in one batch of rows: keeps a batch well below the size of a memtable.
+/// Maximum total size of the commands that are applied in one batch of rows: keeps a batch well below the size of a
+/// memtable.
 pub const APPLY_BYTES_MAX: usize = 4 * MIB as usize;
 
-/// Entries that the log keeps below the flushed state, so that a member needs no snapshot after a short absence.
+/// Number of entries that the log keeps even though their rows are flushed, so that a member can catch up without a
+/// snapshot after a short absence.
 pub const ENTRIES_KEPT: u64 = 1_000;
 
-/// Bytes of log entries in memory above which the node flushes its state early.
+/// When the log entries in memory exceed this many bytes, the node flushes its state early.
 pub const LOG_BYTES_BEFORE_FLUSH: u64 = 128 * MIB;
 
-/// Log files above which the node cuts the logs of all shards down to the flushed state. Otherwise an idle shard would
-/// keep old files that hold entries of all shards.
+/// When the log has more files than this, the node purges all flushed entries of all shards. The shards share the
+/// files, so an idle shard would otherwise keep old files from being deleted.
 pub const LOG_FILES_MAX: usize = 8;
 
 /// Like [`LOG_FILES_MAX`], but while space is short: the file being written and the one before.
 pub const LOG_FILES_MIN: usize = 2;
 
-/// Free bytes of the log's device below which commands that add data are refused. Commands that free space, fences and
-/// votes are still accepted.
+/// When the log's device has fewer free bytes than this, commands that add data are refused. Commands that free space
+/// are still accepted, as are fences and votes.
 pub const LOG_RESERVE_BYTES: u64 = 256 * MIB;
 
 /// Pause between attempts to write rows to an engine that has no space left.
@@ -55,8 +57,8 @@ pub const FLUSH_INTERVAL: Duration = Duration::from_secs(30);
 /// Interval at which a node checks whether a flush is due.
 pub const FLUSH_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Log indexes that are skipped when one member continues alone after the loss of the others. The lost members may have
-/// had more entries: at most this many, which is a year of 30,000 commands a second.
+/// Number of log indexes to skip when one member continues alone after the others are lost. The lost members may have
+/// had further entries, and the gap must cover all of them. It is enough for a year at 30,000 commands a second.
 pub const RECOVERY_GAP: u64 = 1 << 40;
 
 /// Like [`RECOVERY_GAP`], for versions of maps and of bucket configurations: one change a minute for two years.
@@ -65,19 +67,21 @@ pub const RECOVERY_VERSION_GAP: u64 = 1 << 20;
 /// Like [`RECOVERY_GAP`], for ids of nodes and disks. Small, because people type these ids.
 pub const RECOVERY_ID_GAP: u64 = 1_000;
 
-/// Time between heartbeats of a leader. They go out with the next tick: about every half a second.
+/// Time between heartbeats of a leader. A heartbeat waits for openraft's next timer tick, so the actual interval is
+/// about half a second.
 pub const HEARTBEAT: Duration = Duration::from_millis(400);
 
-/// Shortest sleep of openraft that counts as a pause between two ticks and is lengthened by [`TICK_DELAY`]. With this
-/// heartbeat, openraft's own pauses are 81 ms.
+/// When openraft sleeps for at least this long, the sleep is taken to be the pause between two timer ticks and is
+/// extended by [`TICK_DELAY`]. With our heartbeat interval, openraft asks for pauses of 81 ms.
 pub const TICK_MIN: Duration = Duration::from_millis(10);
 
 /// Time that is added to each pause between two ticks of openraft. With [`TICK_GRID`] the pause is then 180 to 291 ms
 /// instead of 81 ms: a third of the ticks is enough.
 pub const TICK_DELAY: Duration = Duration::from_millis(170);
 
-/// Ticks begin at multiples of this time. So the members of a process tick together, and the process wakes up less
-/// often. With a longer time, two members would more often ask for votes at the same moment, and no one would win.
+/// Ticks are aligned to multiples of this duration, so that all members in a process tick together and the process
+/// wakes up less often. A coarser grid would cause more split votes, because two members would more often start an
+/// election at the same moment.
 pub const TICK_GRID: Duration = Duration::from_millis(40);
 
 /// Shortest wait before an election. The wait starts when the leader's lease has run out, [`ELECTION_MAX`] after the
@@ -103,8 +107,8 @@ pub const SEARCH_TIMEOUT: Duration = Duration::from_secs(1);
 /// seconds.
 pub const LEADERLESS_MAX: Duration = Duration::from_millis(4_500);
 
-/// Time for which a call searches for a leader even if earlier calls have searched in vain for [`LEADERLESS_MAX`].
-/// Enough to ask every member that answers.
+/// Minimum time for which a call searches for a leader even if earlier calls have searched without success for
+/// [`LEADERLESS_MAX`]. Enough to ask every member that answers.
 pub const LEADERLESS_SEARCH: Duration = Duration::from_millis(500);
 
 /// First pause of a caller that found no leader; doubles up to [`RETRY_PAUSE_MAX`].
@@ -132,40 +136,41 @@ pub const LEASE_CHECK_INTERVAL: Duration = Duration::from_secs(3);
 /// abandoned if two checks in a row find it.
 pub const DELETION_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 
-/// Counts of blobs per query.
+/// Maximum number of blob counters that one query returns.
 pub const COUNTS_PER_QUERY: u32 = 10_000;
 
 /// Interval at which a storage node reports to the root's leader.
 pub const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Age at which the healer's summary is not shown any more. The healer makes a new one every few seconds, or every 15 s
-/// while a shard does not answer.
+/// The healer's summary is no longer shown once it is this old. The healer makes a new one every few seconds, or every
+/// 15 s while a shard does not answer.
 pub const SUMMARY_AGE_MAX: Duration = Duration::from_secs(30);
 
-/// Time without a report after which the disks of a node count as missing. Two reports in a row may be lost. Short
-/// enough that status shows a failure within ten seconds.
+/// Time without a report after which the disks of a node count as missing. Longer than two report intervals, but short
+/// enough that the cluster status shows a failure within ten seconds.
 pub const SILENCE_MAX: Duration = Duration::from_secs(5);
 
-/// Longest report, encoded: full lists with keys of full length, and 500 disks.
+/// Maximum size of an encoded report. Enough for 500 disks, with every list full and every key at its maximum length.
 pub const REPORT_BYTES_MAX: usize = 256 * KIB as usize;
 
-/// Most places in one list of a report or of its answer. This is enough work for dozens of disks. The next report
-/// continues with the rest.
+/// Maximum number of places in one list of a report or of its answer. This is enough work for dozens of disks. The next
+/// report continues with the rest.
 pub const REPORT_PLACES_MAX: usize = 1_024;
 
-/// Nodes whose reports the root's leader keeps. A cluster of this size has thousands of disks.
+/// Maximum number of nodes whose reports the root's leader keeps. A cluster of this size has thousands of disks.
 pub const REPORTING_NODES_MAX: usize = 4_096;
 
-/// Most blobs that a report or the summary names as impossible to rebuild: as many as people read.
+/// Maximum number of blobs that a report or the summary lists as impossible to rebuild. Nobody would read a longer
+/// list.
 pub const STUCK_BLOBS_MAX: usize = 100;
 
-/// Longest reason why a blob cannot be rebuilt: two lines of text.
+/// Maximum length of the message that explains why a blob cannot be rebuilt: about two lines of text.
 pub const STUCK_REASON_BYTES_MAX: usize = 256;
 
 /// Interval at which members compare their running digests.
 pub const DIGEST_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Members compare their running digests at multiples of this log index.
+/// Members compare their running digests at every log index that is a multiple of this number.
 pub const DIGEST_EVERY: u64 = 256;
 
 /// Number of digests that a member remembers.
@@ -183,30 +188,31 @@ pub const HELLO_TIMEOUT: Duration = Duration::from_secs(2);
 /// Longest wait of a stopping node for its tasks.
 pub const STOP_GRACE: Duration = Duration::from_secs(10);
 
-/// Data shards of a new cluster, over which bucket ids are spread. Few and large, because each shard costs timers.
+/// Number of data shards in a new cluster. Bucket ids are spread over them. The number is small because each shard runs
+/// its own timers.
 pub const DATA_SHARDS: u32 = 8;
 
-/// Voters of a shard, if there are as many nodes.
+/// Number of voters per shard, if the cluster has enough nodes.
 pub const VOTERS_MAX: usize = 3;
 
-/// Entries that a learner may lack when it becomes a voter: they fit into one call.
+/// A learner may become a voter when it is at most this many entries behind. That many entries fit into one call.
 pub const VOTER_LAG_MAX: u64 = 1_000;
 
 /// Time without a sign of life after which a voter is replaced. Longer than a restart, because the new voter needs a
 /// copy of all rows.
 pub const REPLACE_AFTER: Duration = Duration::from_secs(300);
 
-/// Time without a sign of life after which a voter does not count as live, and a learner gives its place to another.
+/// Time without a sign of life after which a voter no longer counts as live, and a learner is replaced.
 pub const MEMBER_SILENCE_MAX: Duration = Duration::from_secs(10);
 
 /// Interval at which the root's leader looks at the members of all shards.
 pub const MEMBERS_CHECK_INTERVAL: Duration = Duration::from_secs(3);
 
-/// Shards that move to other nodes at the same time only to spread the load. Each move copies all rows of a shard.
+/// Maximum number of shards that are moved at the same time for load balancing. Each move copies all rows of a shard.
 pub const MOVES_MAX: usize = 2;
 
-/// Time for which the root's leader must have led before it moves the leaders of other shards. After a failure, leaders
-/// first settle by themselves.
+/// How long the root's leader waits after its election before it rebalances the leaders of other shards. This lets the
+/// elections that follow a failure finish first.
 pub const LEADERS_SETTLE: Duration = Duration::from_secs(30);
 
 const _: () = assert!(MEMBER_SILENCE_MAX.as_secs() >= 3 * MEMBERS_CHECK_INTERVAL.as_secs());

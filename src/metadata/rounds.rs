@@ -28,7 +28,7 @@ struct Waiting<T> {
 }
 
 impl<T: Clone + Send + 'static> Rounds<T> {
-    /// Creates rounds that run `round` in tasks of `tasks`.
+    /// Creates an instance that calls `round` for each round, in a task spawned on `tasks`.
     pub(crate) fn new<F>(tasks: Tasks, round: impl Fn() -> F + Send + Sync + 'static) -> Arc<Self>
     where
         F: Future<Output = T> + Send + 'static,

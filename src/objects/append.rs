@@ -1,4 +1,4 @@
-//! Appending to an object. The existing bytes stay where they are; the new bytes become one more run behind them.
+//! Appending to an object. The existing bytes stay where they are; the new bytes become one more run after them.
 //!
 //! # Invariants
 //! C1: the ETag, size and checksums of the grown object are computed from the version that was read. The command names
@@ -82,8 +82,8 @@ impl Objects {
         source: Option<&VersionRow>,
         staged: &Staged,
     ) -> Result<Appended, PutError> {
-        // The object was encrypted after our caller looked at it. Plain bytes behind encrypted ones would be
-        // unreadable, so the caller has to decide again.
+        // The object was replaced by an encrypted one after our caller checked it. Plaintext appended to ciphertext
+        // would be unreadable, so the caller must check the request again.
         if source.is_some_and(|source| source.meta.encryption.is_some()) {
             return Err(PutError::SourceChanged);
         }
@@ -128,8 +128,8 @@ fn facts_after_append(source: &BodyFacts, part: &BodyFacts, measured: &Measured)
 }
 
 /// Returns the ETag after an append. The MD5 of the whole cannot be computed from the MD5s of its pieces. So the new
-/// ETag is a hash of the old ETag and the MD5 of the new bytes, with a suffix that marks it as no MD5. An object that
-/// was put in one piece gets `…-2` with the first append, then `…-3`, and so on.
+/// ETag is a hash of the old ETag and the MD5 of the new bytes, with a suffix to show that it is not a plain MD5. An
+/// object that was put in one piece gets `…-2` with the first append, then `…-3`, and so on.
 fn etag_after_append(before: &ETag, measured: &Measured) -> ETag {
     let pieces = before.text.rsplit_once('-').and_then(|(_, count)| count.parse().ok()).unwrap_or(1_u64);
     let hashed = [before.text.as_bytes(), measured.md5.0.as_slice()].concat();

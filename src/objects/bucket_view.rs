@@ -5,8 +5,8 @@ use cairn_catalog::rows::VersioningMode;
 use cairn_types::{BucketId, ConfigVersion, ObjectKey};
 
 /// A bucket, and the configuration under which the caller authorised its request. A shard that knows a newer
-/// configuration refuses the request with [`BucketRefusal::Stale`](crate::BucketRefusal::Stale). The caller then looks
-/// the bucket up, decides again, and calls again.
+/// configuration refuses the request with [`BucketRefusal::Stale`](crate::BucketRefusal::Stale). The caller then
+/// reloads the bucket, authorises the request again, and retries.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct BucketView {
     pub id: BucketId,

@@ -7,7 +7,7 @@ use cairn_metadata::MetadataError;
 use crate::objects::Objects;
 
 impl Objects {
-    /// Returns the number of blobs that miss fragments, by the number of missing fragments. The result is exact: each
+    /// Returns the number of blobs with missing fragments, grouped by how many are missing. The result is exact: each
     /// shard counts its own blobs.
     pub async fn degraded_blobs(&self) -> Result<BTreeMap<u8, u64>, MetadataError> {
         let deadline = self.0.catalog_deadline();

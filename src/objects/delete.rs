@@ -24,7 +24,7 @@ pub struct DeleteRequest {
 }
 
 impl Objects {
-    /// Deletes a key or one version. Succeeds also if there was nothing to delete.
+    /// Deletes a key or one version. Succeeds even if there was nothing to delete.
     ///
     /// # Cancel safety
     /// Dropping the call loses only its reply.

@@ -1,16 +1,16 @@
-//! Data path: bodies become durable blobs, blobs become visible versions, versions become bodies again.
+//! The data path: stores request bodies as durable blobs, publishes them as object versions, and reads them back.
 //!
 //! Callers hold an [`Objects`]. To write, they call [`Objects::stage`] and then [`Objects::put`] or
 //! [`Objects::put_part`]; to read, [`Objects::open`] and then [`ObjectRead::stream`].
 //!
 //! # Invariants
-//! D2: a version is published only when each of its blobs is durable on at least the write floor of disks. D3, L4: a
+//! D2: a version is published only when each of its blobs has enough durable fragments (the write floor). D3, L4: a
 //! write goes to a group with all disks up, if such a group exists. D6: returned bytes were verified. E6: all bytes of
 //! one stream belong to one version.
 //!
 //! # Crash
-//! No row names blobs that were staged and not published. They are collected once their session has ended or has
-//! reported them as resolved.
+//! Blobs that were staged but never published are not referenced by any row. They are collected once their session has
+//! ended or has reported them as no longer in use ("resolved").
 //!
 //! # Limits
 //! See [`limits`]. Memory comes from two budgets ([`Settings`]).

@@ -19,32 +19,33 @@ pub const BLOB_BYTES_SCARCE: u64 = 4 * MIB;
 /// Default memory for the stripes of incoming bodies. With it, 256 simultaneous uploads stay well under 1 GiB.
 pub const STAGE_BYTES_DEFAULT: u64 = 384 * MIB;
 
-/// Smallest memory for the stripes of incoming bodies: two short blobs in three copies, the most expensive geometry.
+/// Minimum memory budget for incoming bodies: enough for two short blobs in the most expensive geometry (three copies).
 pub const STAGE_BYTES_MIN: u64 = 6 * BLOB_BYTES_SCARCE;
 
-/// Length of a blob's beginning, rounded to whole stripes. A body reserves memory for this much before its bytes
-/// arrive. So each of many slow uploads holds only 384 KiB in geometry 4+2.
+/// Length of a blob's *beginning*: the first part, for which memory is reserved before any bytes arrive. It is rounded
+/// to whole stripes. A slow upload therefore holds only 384 KiB in geometry 4+2.
 pub const BEGINNING_BYTES: u64 = 256 * KIB;
 
-/// While memory is scarce, a blob becomes only as long as its body can fill in this time, judged by the speed of the
-/// blob's beginning. So a slow client does not hold memory that a fast one needs.
+/// While memory is scarce, a blob is limited to the bytes that the client can send in this time, estimated from how
+/// fast the blob's beginning arrived. So a slow client does not hold memory that a fast one needs.
 pub const SCARCE_FILL_TIME: Duration = Duration::from_secs(1);
 
-/// Interval at which a body that fills a blob checks whether memory has become scarce. If so, the blob ends with the
-/// bytes that have arrived.
+/// While a blob is being filled, the upload checks at this interval whether memory has become scarce. If so, the blob
+/// ends with the bytes that have arrived.
 pub const SCARCE_LOOK_INTERVAL: Duration = Duration::from_secs(4);
 
 /// Default memory for reading ahead of clients.
 pub const READAHEAD_BYTES_DEFAULT: u64 = 256 * MIB;
 
-/// Bytes that are encoded together in one set of buffers. The buffers come from the pool, and are small enough to stay
-/// in the processor's cache.
+/// Size of a *stretch*: the bytes that are encoded together in one set of buffers. The buffers come from the pool, and
+/// are small enough to stay in the processor's cache.
 pub const STRETCH_BYTES: u64 = MIB;
 
 /// Blobs of one body in flight at once: one is synced while the next one is filled.
 pub const BLOBS_IN_FLIGHT: usize = 2;
 
-/// Length from which a body's MD5 is computed together with those of other bodies. Shorter bodies are hashed directly.
+/// A body of at least this length gets its MD5 from a shared task, which hashes several bodies together. Shorter bodies
+/// are hashed directly.
 pub const MD5_TASK_BYTES_MIN: usize = 512 * KIB as usize;
 
 /// Bodies that one task hashes: two full passes of the vector lanes.
@@ -53,26 +54,27 @@ pub const BODIES_PER_HASHER: usize = 2 * cairn_md5::LANES;
 /// Largest number of hashing tasks. When all are full, a further body joins the task with the fewest bodies.
 pub const HASHERS_MAX: usize = 16;
 
-/// Bytes of one body that are hashed before the next bodies have their turn: about 0.2 ms for all bodies of a task.
+/// Bytes of each body that a hashing task processes in one turn. A turn over all of its bodies takes about 0.2 ms.
 pub const HASHER_TURN_BYTES: usize = 32 * KIB as usize;
 
 /// Longest wait for memory before a body is admitted; then the answer is `Busy`. Long enough for the first blobs of 256
 /// bodies to pass through slow disks, and shorter than the time that clients wait for an answer (60 s in the AWS SDKs).
 pub const ADMISSION_WAIT_MAX: Duration = Duration::from_secs(55);
 
-/// Longest wait for the memory of a blob's rest after its beginning has arrived. If no memory becomes free in this
-/// time, the blob ends after its beginning.
+/// How long to wait for memory for the rest of a blob, once its beginning has arrived. If no memory becomes free in
+/// this time, the blob ends after its beginning.
 pub const REST_MEMORY_WAIT_MAX: Duration = Duration::from_secs(10);
 
-/// Divisor: blob beginnings that wait for more memory hold at most a quarter of all memory for incoming bodies. Further
-/// beginnings become short blobs at once. If waiting beginnings held all memory, none of them would ever get more.
+/// Blobs that are waiting for more memory may together hold at most the budget for incoming bodies divided by this
+/// number. Beyond that, a blob ends after its beginning instead of waiting. If waiting blobs held all the memory, they
+/// would block each other.
 pub const WAITING_BEGINNINGS_PART: u64 = 4;
 
-/// Longest wait of an admitted body for the memory of its next blob. Blobs in flight finish without waiting for other
-/// blobs, so memory keeps coming back.
+/// How long an upload that is already under way waits for memory for its next blob. Blobs in flight finish without
+/// waiting for other blobs, so memory keeps coming back.
 pub const ADMITTED_WAIT_MAX: Duration = Duration::from_secs(120);
 
-/// Longest wait for room on all disks of one group. Then another group is tried.
+/// Longest wait for all disks of a group to reserve memory ("room") for their fragments. Then another group is tried.
 pub const RESERVE_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// Time limit for writing one blob, over all groups that are tried and including the waits for room.
@@ -81,10 +83,11 @@ pub const BLOB_WRITE_MAX: Duration = Duration::from_secs(120);
 /// Time limit for one fragment to become durable.
 pub const FRAGMENT_PUT_MAX: Duration = Duration::from_secs(30);
 
-/// Number of groups that may fail to take a blob. Busy groups do not count.
+/// Writing a blob is abandoned after it has failed in this many groups. Busy groups do not count.
 pub const GROUPS_TRIED_MAX: usize = 4;
 
-/// Once enough fragments are durable, the others get this many times the median duration of the blob's puts.
+/// Once enough fragments are durable, the writer waits a little for the others: the median duration of the finished
+/// puts, multiplied by this factor.
 pub const REST_WAIT_MEDIANS: u32 = 4;
 
 /// Shortest wait for the other fragments. With a shorter one, a pause of the scheduler would leave blobs degraded.
@@ -117,17 +120,18 @@ pub const APPEND_TRIES_MAX: usize = 4;
 /// Bytes of a body that one window of a read covers.
 pub const WINDOW_BYTES: u64 = MIB;
 
-/// Windows that a read fetches ahead while memory is free. Else a window is fetched only when the client asks for it.
+/// Windows that a read fetches ahead while memory is free. Otherwise a window is fetched only when the client asks for
+/// it.
 pub const WINDOWS_AHEAD: usize = 3;
 
 /// Time limit for reading cells of one fragment.
 pub const FRAGMENT_READ_MAX: Duration = Duration::from_secs(10);
 
-/// Shortest time after which a read counts as late, so that other fragments are asked too. With a shorter one, the
-/// extra reads cost more than they save.
+/// Minimum delay before a slow read is hedged by also reading other fragments. With a shorter delay, the extra reads
+/// cost more than they save.
 pub const HEDGE_MIN: Duration = Duration::from_millis(10);
 
-/// Longest time after which a read counts as late.
+/// Maximum delay before a slow read is hedged.
 pub const HEDGE_MAX: Duration = Duration::from_secs(1);
 
 /// Latencies remembered for each disk, to decide when a read is late.
@@ -151,13 +155,14 @@ pub const LOST_SEEN_FOR: Duration = Duration::from_secs(600);
 /// Time limit for a disk to read back one whole fragment.
 pub const FRAGMENT_VERIFY_MAX: Duration = Duration::from_secs(30);
 
-/// Pause between searches for blobs that no longer fit the size of the cluster. A search costs little if there are none.
+/// Pause between searches for blobs whose geometry or placement no longer suits the size of the cluster. A search costs
+/// little if there are none.
 pub const REENCODE_INTERVAL: Duration = Duration::from_secs(15);
 
-/// Blobs that are encoded again at the same time. Each needs memory for a whole blob.
+/// Number of blobs that are re-encoded at the same time. Each needs memory for a whole blob.
 pub const REENCODES_AT_ONCE: usize = 2;
 
-/// Runs per query when outdated blobs are searched.
+/// Number of runs per query during the search for outdated blobs.
 pub const RUNS_PER_PAGE: u32 = 256;
 
 const _: () = assert!(LOST_QUEUED_MAX <= LOST_SEEN_MAX);

@@ -30,7 +30,7 @@ pub(crate) struct Core {
     pub(crate) settings: Settings,
     pub(crate) pool: BufferPool,
     pub(crate) stage_budget: ByteBudget,
-    /// Limits the part of `stage_budget` that is held by bodies while they wait for more of it.
+    /// Limits how much of `stage_budget` may be held by bodies that are waiting for more memory.
     pub(crate) waiting_budget: ByteBudget,
     pub(crate) read_budget: ByteBudget,
     pub(crate) latencies: Latencies,
@@ -112,7 +112,7 @@ impl Core {
     /// Sends a command to the shard that owns the key, and returns the reply.
     ///
     /// The command runs in a task of its own, so it completes even if the caller is dropped. `held` is the staged run
-    /// that the command publishes. The task keeps the run until the reply is there: otherwise its blobs could be
+    /// that the command publishes. The task keeps the run until the reply arrives: otherwise its blobs could be
     /// collected while the command is still being committed. A command without a staged run is tried again under the
     /// next session if its own session ended before the command took effect.
     pub(crate) async fn submit(
@@ -152,7 +152,7 @@ impl Core {
     }
 }
 
-/// Returns the error for an answer whose type does not fit the question.
+/// Returns the error for an answer whose type does not match the request.
 pub(crate) fn unexpected_answer() -> MetadataError {
     MetadataError::UnexpectedAnswer { shard: ShardId::ROOT }
 }

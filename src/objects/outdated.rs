@@ -1,10 +1,10 @@
-//! Finds blobs that no longer fit the size of the cluster, and has them encoded again.
+//! Finds and re-encodes blobs whose geometry or placement no longer suits the size of the cluster.
 //!
 //! An example: a server began with one disk and now has six. New blobs get 4 + 2. The old ones have a single fragment
 //! each, until this task has replaced them. Blobs in 4 + 2 stay as they are when the target becomes 8 + 4.
 //!
 //! # Crash
-//! Nothing is remembered. A turn begins again with the first blob that is still outdated.
+//! No progress is stored. Each pass starts with the first blob that is still outdated.
 
 use std::collections::BTreeSet;
 
@@ -21,7 +21,8 @@ use crate::limits::{REENCODE_INTERVAL, REENCODES_AT_ONCE, RUNS_PER_PAGE};
 use crate::objects::Objects;
 
 impl Objects {
-    /// Encodes outdated blobs again until shutdown, whenever this process has the oldest session of its purpose.
+    /// Starts a task that re-encodes outdated blobs until shutdown. Among processes with the same session purpose, only
+    /// the one with the oldest session does the work.
     pub fn start_reencoding(&self) {
         let objects = self.clone();
         let tasks = self.0.context.tasks.clone();
@@ -54,7 +55,7 @@ impl Objects {
         Ok(())
     }
 
-    /// Encodes the blobs of one shard again that are in `outdated` groups.
+    /// Re-encodes all of a shard's blobs that are in `outdated` groups.
     async fn reencode_shard(&self, shard: ShardId, outdated: &BTreeSet<GroupId>) -> Result<(), MetadataError> {
         let mut query = ListRuns { max: RUNS_PER_PAGE, ..ListRuns::default() };
         loop {
@@ -95,7 +96,7 @@ impl Objects {
         Ok(blobs)
     }
 
-    /// Encodes a blob again, then pauses as long as that took: clients come first.
+    /// Re-encodes a blob, then pauses for as long as that took, to leave capacity for clients.
     async fn reencode_gently(&self, label: Label, old: BlobPlace) {
         let clock = &self.0.context.clock;
         let began = clock.now();

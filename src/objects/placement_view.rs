@@ -101,8 +101,8 @@ impl PlacementView {
         self.known.read().as_ref().map(|(_, table)| Arc::clone(table))
     }
 
-    /// Waits until a running lookup has ended, and returns the known table if it is `enough` then. Else returns the
-    /// newest table, after a lookup that began after this call.
+    /// Waits for any running lookup, then returns the cached table if it satisfies `enough`. Otherwise returns the
+    /// table from a lookup that started after this call.
     async fn refresh_unless(
         &self,
         context: &Context,

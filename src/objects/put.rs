@@ -1,7 +1,7 @@
 //! Publishing: the step that makes an object visible.
 //!
 //! # Invariants
-//! D2: every blob of the version is durable on at least the write floor of disks before the command is sent.
+//! D2: every blob of the version has enough durable fragments (the write floor) before the command is sent.
 //! # Crash
 //! Before the command commits, the fragments are orphans and will be collected. After the commit, the version is
 //! visible and complete.
@@ -37,7 +37,7 @@ pub struct ReplaceObject {
     pub key: ObjectKey,
     /// Condition on the key's latest version.
     pub precondition: Precondition,
-    /// The version that the caller read. It must still be the key's latest version, and its null version.
+    /// The version that the caller read. It must still be the key's latest version, and it must be the null version.
     pub source: VersionOrder,
     /// Metadata that the client sent.
     pub meta: ObjectMeta,
@@ -45,7 +45,7 @@ pub struct ReplaceObject {
 
 impl Objects {
     /// Publishes staged bytes as a version, for PutObject and CopyObject. After an error `staged` can be used again: on
-    /// [`PutError::Bucket`] the caller looks the bucket up, decides again, and calls this function again.
+    /// [`PutError::Bucket`] the caller reloads the bucket, authorises the request again, and retries.
     pub async fn put(&self, bucket: &BucketView, put: PutObject, staged: &Staged) -> Result<Published, PutError> {
         let scope = bucket.key_scope(&put.key);
         let body = CommandBody::PublishVersion(Box::new(PublishVersion {

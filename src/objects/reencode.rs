@@ -1,12 +1,12 @@
-//! Encoding a stored blob again, in the geometry that new blobs get.
+//! Re-encodes a stored blob in the geometry that is used for new blobs.
 //!
 //! An example: a server had one disk and now has six. Its old blobs have a single fragment each, so the loss of one
-//! disk would destroy them. Encoded again in 4 + 2, they survive the loss of any two disks.
+//! disk would destroy them. Once re-encoded in 4 + 2, they survive the loss of any two disks.
 //!
 //! # Invariants
 //! D6: the new blob has the bytes of the old one, whose digest was checked. D7: the new blob is durable with all of its
-//! fragments before it replaces the old one. Reads under way go on: they read the old blob, or find the new one in the
-//! manifest.
+//! fragments before it replaces the old one. Reads in progress continue: they read the old blob, or find the new one in
+//! the manifest.
 //! # Crash
 //! Until the command commits, the new blob is an orphan and will be collected. After the commit, the old one is
 //! garbage.
@@ -19,8 +19,9 @@ use crate::error::ReencodeError;
 use crate::objects::Objects;
 
 impl Objects {
-    /// Stores the bytes of a blob again, as a new blob in the target geometry. Then puts the new blob in the place of
-    /// the old one, if the run still names it. `label` is the label of the run. Returns the place of the new blob.
+    /// Stores the bytes of a blob again, as a new blob in the target geometry. Then replaces the old blob with the new
+    /// one, if the run still references the old blob. `label` is the label of the run. Returns the location of the new
+    /// blob.
     ///
     /// # Cancel safety
     /// Dropping the call may leave an orphan, which is collected.

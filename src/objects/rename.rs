@@ -19,8 +19,8 @@ pub struct RenameObject {
     pub conditions: HttpConditions,
     /// Owner of the delete marker that a versioned bucket gets at the old key.
     pub owner: CanonicalId,
-    /// The version that the access decision was about, if the decision depended on a version. The shard refuses to
-    /// rename another one.
+    /// The version for which the request was authorised, if authorisation depended on a version. The shard refuses to
+    /// rename any other version.
     pub decided: Option<VersionOrder>,
 }
 

@@ -19,7 +19,8 @@ pub(crate) fn sealed(facts: BodyFacts, key: &ChecksumKey, entropy: &Entropy) -> 
     BodyFacts { checksums, crc64_xz: None, sealed_checksums, ..facts }
 }
 
-/// Decrypts the checksum values in `facts`, the facts of a whole object. Facts that are not encrypted stay as they are.
+/// Decrypts the checksum values in `facts`, which must describe a whole object rather than a part. Values that are not
+/// encrypted stay as they are.
 pub(crate) fn opened(facts: BodyFacts, key: &SealingKey) -> Result<BodyFacts, Damaged> {
     let Some(secret) = open(&facts.sealed_checksums, key, PartSalt::Whole)? else { return Ok(facts) };
     let SecretChecksums { checksums, crc64_xz, .. } = secret;

@@ -51,7 +51,7 @@ impl Settings {
         Ok(Self { inline_bytes, blob_bytes, stage_bytes, readahead_bytes })
     }
 
-    /// Returns small limits for tests, so that small bodies take the paths of large ones.
+    /// Returns small limits for tests, so that small bodies exercise the same code paths as large ones.
     pub fn small_for_tests(inline_bytes: u64, blob_bytes: u64, stage_bytes: u64) -> Self {
         Self { inline_bytes, blob_bytes, stage_bytes, readahead_bytes: 4 * STRETCH_BYTES }
     }

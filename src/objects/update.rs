@@ -1,4 +1,4 @@
-//! Changing the attributes of a version: tags, ACL, retention, legal hold. The body stays.
+//! Changes the attributes of a version: tags, ACL, retention and legal hold. The body is not touched.
 
 use cairn_catalog::command::{CommandBody, UpdateTarget, UpdateVersion, VersionChange};
 use cairn_catalog::reply::{Published, Reply};
@@ -14,8 +14,8 @@ pub struct UpdateRequest {
     pub target: UpdateTarget,
     /// Changes that take effect together.
     pub changes: Vec<VersionChange>,
-    /// The version that the access decision was about, if the decision depended on a version. The shard refuses to
-    /// change another one.
+    /// If authorization depended on a specific version, this is that version. The shard then refuses to change any
+    /// other version.
     pub decided: Option<VersionOrder>,
 }
 
@@ -23,7 +23,7 @@ impl Objects {
     /// Changes a version in place and returns its id. Its body, ETag, id and last-modified time stay the same.
     ///
     /// # Cancel safety
-    /// Dropping the call loses only its reply.
+    /// If the future is dropped, only the reply is lost.
     pub async fn update(&self, bucket: &BucketView, update: UpdateRequest) -> Result<Published, UpdateError> {
         let scope = bucket.key_scope(&update.key);
         let body = CommandBody::UpdateVersion(Box::new(UpdateVersion {

@@ -9,8 +9,8 @@ use crate::cluster_map::{ClusterMap, PlacementGroup};
 use crate::group_builder::mix;
 use crate::limits::RANDOM_TRIES;
 
-/// A cluster map whose groups are sorted by preference. The table is created once per version of the map. Then most
-/// choices look at a single group.
+/// A cluster map whose groups are sorted by preference. The table is created once per version of the map. After that,
+/// most choices need to look at only a few groups.
 pub struct PlacementTable {
     map: Arc<ClusterMap>,
     /// Best first: the target geometry before smaller ones, and within a geometry, groups with a better spread over
@@ -36,16 +36,17 @@ struct Candidate {
 pub struct PlacementChoice<'a> {
     /// The blob takes the geometry of this group.
     pub group: &'a PlacementGroup,
-    /// Fragments that cannot be written now. The others reach at least the write floor.
+    /// Fragments that cannot be written now. The remaining fragments are enough to reach the write floor.
     pub missing: Vec<FragmentIndex>,
 }
 
 impl PlacementTable {
-    /// Sorts the groups of `map` that may take new blobs. These are not broken and have the target's parity, at most
-    /// its data cells, and failure domains at least as safe.
+    /// Sorts the groups of `map` that may take new blobs. A group qualifies if it is not broken, has as many parity
+    /// fragments as the target, has no more data fragments than the target, and is spread over failure domains that are
+    /// at least as safe.
     ///
-    /// A cluster of two nodes also has groups on a single node. They come last, for the time when the other node is
-    /// down.
+    /// A cluster of two nodes also has groups on a single node. These groups come last and are used while the other
+    /// node is down.
     pub fn new(map: Arc<ClusterMap>) -> Self {
         let target = map.target;
         let mut tiers: BTreeMap<(bool, u8, usize), Vec<Candidate>> = BTreeMap::new();
@@ -70,14 +71,14 @@ impl PlacementTable {
         &self.map
     }
 
-    /// Chooses a group for a new blob. The first of these kinds that exists wins:
+    /// Chooses a group for a new blob. The order of preference is:
     ///
     /// 1. groups of the target geometry with all disks `up`;
     /// 2. groups of a smaller geometry with all disks up, the widest geometry first;
-    /// 3. groups of the target geometry with at least the write floor up, the most complete first.
+    /// 3. groups of the target geometry with enough disks up to reach the write floor, the most disks up first.
     ///
-    /// Within the kind, `random` picks two groups, and the one with more free space wins. `filled` returns how full a
-    /// disk is, in percent. A group is as full as its fullest disk.
+    /// Among equally good groups, `random` picks two groups, and the one with more free space wins. `filled` returns
+    /// how full a disk is, in percent. A group is as full as its fullest disk.
     ///
     /// Groups in `exclude` are never chosen: the caller has tried them already. Returns `None` if too few domains are
     /// up for any group.
@@ -108,8 +109,8 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
-    /// Returns a group of the tier with all disks up: the less full one of the first two that a few random tries find.
-    /// If they find none, all groups are searched.
+    /// Returns a group of the tier whose disks are all up. Makes a few random tries to find two such groups, and picks
+    /// the emptier one. If the tries find no group, searches the whole tier.
     fn all_up(&self, tier: &Tier) -> Option<usize> {
         let count = tier.groups.len() as u64;
         let is_up = |candidate: &&Candidate| self.up_count(candidate) == u32::from(tier.geometry.fragments());
@@ -119,7 +120,8 @@ impl Search<'_> {
         found.or_else(|| self.pick_evenly(|| tier.groups.iter().filter(is_up))).map(|candidate| candidate.index)
     }
 
-    /// Returns one of the groups with the most disks up, if these reach the write floor.
+    /// Returns one of the groups with the most disks up, or `None` if even that number of disks is below the write
+    /// floor.
     fn most_up<'t>(&self, tiers: impl Iterator<Item = &'t Tier> + Clone) -> Option<usize> {
         let all = || tiers.clone().flat_map(|tier| tier.groups.iter());
         let most = all().map(|candidate| self.up_count(candidate)).max()?;
@@ -154,12 +156,12 @@ impl Search<'_> {
     }
 }
 
-/// Returns a number whose bit `i` tells whether `is_set` holds for disk `i`.
+/// Returns a bit mask in which bit `i` tells whether `is_set` holds for disk `i`.
 fn bits(disks: &[DiskId], is_set: impl Fn(DiskId) -> bool) -> u32 {
     disks.iter().enumerate().fold(0, |bits, (index, disk)| bits | u32::from(is_set(*disk)) << index)
 }
 
-/// Returns how many disks of the group lie in one zone, for the zone with most of them.
+/// Returns the largest number of the group's disks that share a zone.
 fn crowding(map: &ClusterMap, group: &PlacementGroup) -> usize {
     let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
     for disk in &group.disks {

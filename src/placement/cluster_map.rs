@@ -11,7 +11,7 @@ use cairn_types::{DiskId, Epoch, Geometry, GroupCount, GroupId, NodeId};
 record_enum! {
     /// The state that the cluster wants a node to be in. The map does not say whether the node answers right now.
     pub enum NodeState {
-        /// The node takes part.
+        /// The node is in service.
         1 => Active,
         /// The node hands its work over to others and takes nothing new.
         2 => Draining,
@@ -43,7 +43,8 @@ record_enum! {
         1 => Active,
         /// The disk hands its fragments over to others and takes nothing new.
         2 => Draining,
-        /// A sync failed. The disk still serves verified reads, but takes nothing until the root shard admits it again.
+        /// A sync failed. The disk still serves verified reads, but accepts no writes until the root shard admits it
+        /// again.
         3 => Fenced,
         /// The disk will not come back. Its id is never used again.
         4 => Gone,
@@ -63,10 +64,10 @@ record! {
 }
 
 record_enum! {
-    /// The unit that fails as a whole. A greater value is safer.
+    /// The unit that fails as a whole. Spreading fragments over larger units is safer.
     pub enum FailureDomain {
-        /// The fragments of a blob are on different disks of one node, so a failure of that node takes all of them.
-        /// Such a group is flagged, because P1 does not protect it.
+        /// The fragments of a blob are on different disks of one node, so a failure of that node makes all of them
+        /// unavailable. Such a group is called "flagged": it is exempt from invariant P1.
         1 => Disk,
         2 => Node,
         3 => Zone,
@@ -74,15 +75,15 @@ record_enum! {
 }
 
 record! {
-    /// A place that has got another disk. The disk may still lack fragments that belong there.
+    /// A place that was reassigned to a new disk. The new disk may not have all of the place's fragments yet.
     #[derive(Eq)]
     pub struct Filling {
-        /// The place: the index of its fragments.
+        /// The fragment index that identifies the place within its group.
         1 => pub index: u8,
-        /// Disks that had the place before, the newest first, each once. They keep their fragments until the place is
-        /// whole. Disks that are gone stay in the list: it tells which fragments may be lost.
+        /// Disks that held the place before, newest first and without duplicates. They keep their fragments until the
+        /// place is whole. Disks that are gone stay in the list, to show that fragments may have been lost with them.
         2 => pub former: Vec<DiskId>,
-        /// Epoch of the group in which the present disk got the place.
+        /// The group's epoch at which the current disk was given the place.
         3 => pub since: Epoch,
     }
 }
@@ -99,13 +100,13 @@ record! {
         4 => pub disks: Vec<DiskId>,
         /// The disks are in distinct domains of this kind.
         5 => pub domain: FailureDomain,
-        /// Places that are not whole, by index.
+        /// Places that are still being filled, ordered by index.
         6 => pub filling: Vec<Filling>,
     }
 }
 
 impl PlacementGroup {
-    /// Returns whether the loss of one node may take more than one fragment of a blob.
+    /// Returns whether the failure of one node may destroy more than one fragment of a blob.
     pub fn is_flagged(&self) -> bool {
         self.domain == FailureDomain::Disk && self.disks.len() > 1
     }
@@ -152,15 +153,16 @@ impl ClusterMap {
         self.node(self.disk(disk)?.node)
     }
 
-    /// Returns the groups that have blobs or may get some. The others are left over from a smaller cluster, or from lost
-    /// disks, and need no disks any more.
+    /// Returns the groups that have blobs or may get some. The other groups are empty leftovers from before the cluster
+    /// grew or lost disks. They no longer need disks.
     pub fn live_groups(&self, counts: &[GroupCount]) -> BTreeSet<GroupId> {
         let used = counts.iter().filter(|count| count.blobs > 0).map(|count| count.group);
         let usable = self.groups.iter().filter(|group| !self.is_broken(group) && !self.is_outdated(group));
         used.chain(usable.map(|group| group.id)).collect()
     }
 
-    /// Returns the disks that have places in groups, or had them and may have the only copy of a fragment.
+    /// Returns the disks that hold a place in some group. Includes the former disks of places that are being filled,
+    /// because they may have the only copy of a fragment.
     pub fn disks_in_use(&self) -> BTreeSet<DiskId> {
         let former = self.groups.iter().flat_map(|group| &group.filling).flat_map(|filling| &filling.former);
         self.groups.iter().flat_map(|group| &group.disks).chain(former).copied().collect()

@@ -1,4 +1,4 @@
-//! Lists and counts all ways to choose some elements out of many.
+//! Lists and counts combinations ("n choose k").
 
 /// Iterates over the subsets of `0..of` with `size` elements, in lexicographic order.
 pub(crate) struct Combinations {
@@ -11,7 +11,7 @@ impl Combinations {
         Self { of, next: (size <= of).then(|| (0..size).collect()) }
     }
 
-    /// Returns the number of subsets, or `u64::MAX` if there are more.
+    /// Returns the number of subsets, or `u64::MAX` if the computation overflows.
     pub(crate) fn count_of(of: usize, size: usize) -> u64 {
         if size > of {
             return 0;

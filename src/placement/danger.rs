@@ -1,5 +1,5 @@
-//! Tells how close the cluster is to a loss: how many blobs can lose how many more fragments, and which places to fill
-//! first.
+//! Measures how close the cluster is to losing data. Counts blobs by the number of further fragment losses that they
+//! would survive, and decides which places to fill first.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -11,12 +11,12 @@ use crate::cluster_map::{ClusterMap, PlacementGroup};
 
 /// The blobs below full redundancy.
 ///
-/// These are the blobs that miss a fragment, and those that [could be safer](ClusterMap::could_be_safer).
+/// This includes blobs that are missing a fragment, and blobs that [could be safer](ClusterMap::could_be_safer).
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Danger {
     /// Blobs that cannot be read now.
     pub unreadable: u64,
-    /// The readable ones, by the number of fragments that they can still lose.
+    /// Counts of the readable blobs. The key is the number of fragments that a blob can still afford to lose.
     pub can_lose: BTreeMap<u8, u64>,
     /// Places whose disks are up and lack fragments, or may lack some. The most endangered come first.
     pub places: Vec<PlaceToFill>,
@@ -27,18 +27,21 @@ pub struct Danger {
 pub struct PlaceToFill {
     pub group: GroupId,
     pub index: FragmentIndex,
-    /// Epoch of the group since which the disk has the place. For a place that was whole before, the group's epoch.
+    /// The group's epoch at which the disk was given the place. If the place is not being moved, this is the group's
+    /// current epoch.
     pub since: Epoch,
-    /// Fragments that the most endangered blob here can still lose. Blobs that are lost already do not count.
+    /// Number of fragments that the most endangered blob of this place can still afford to lose. Unreadable blobs are
+    /// ignored.
     pub can_lose: u8,
-    /// Readable blobs that may have no fragment here. 0 if a former disk still has them all.
+    /// Number of readable blobs whose fragment in this place may be lost. It is 0 if a former disk still has all the
+    /// fragments.
     pub blobs: u64,
 }
 
 /// Counts the blobs in danger while some disks are `missing`. `counts` has the counts of all shards.
 ///
-/// While a lost place is being filled, all blobs of its group count, so the result is never too low. Returns `None` if
-/// the map is older than the counts and lacks a group.
+/// While a lost place is being filled, all blobs of its group count as endangered, so the result is never too low.
+/// Returns `None` if the map is older than the counts and lacks a group.
 pub fn danger(map: &ClusterMap, missing: &dyn Fn(DiskId) -> bool, counts: &[GroupCount]) -> Option<Danger> {
     let mut survey = Survey { map, missing, danger: Danger::default(), places: BTreeMap::new() };
     map.groups.iter().for_each(|group| survey.add_filling(group));

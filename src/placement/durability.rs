@@ -1,4 +1,4 @@
-//! How many failures a geometry survives, and how often more of them happen.
+//! Computes how many failures a geometry survives, and estimates how often data is lost.
 
 use cairn_types::Geometry;
 
@@ -17,9 +17,9 @@ pub struct DiskFailures {
 
 /// Returns how many times per year a placement group is expected to lose data.
 ///
-/// Data is lost when one of the `n` disks fails and `m` more fail before the rebuild, which takes the time `T`, is
-/// done: `n·λ · Π (n−i)·λ·T` for `i` from 1 to `m`. The formula assumes independent failures, so reality is worse. Use
-/// the result to compare geometries, not as a promise.
+/// Data is lost when one of the `n` disks fails and `m` more fail before the rebuild is done. With the failure rate `λ`
+/// and the rebuild time `T`, the result is `n·λ · Π (n−i)·λ·T` for `i` from 1 to `m`. The formula assumes independent
+/// failures, so reality is worse. Use the result to compare geometries, not as a promise.
 pub fn loss_per_year(geometry: Geometry, failures: DiskFailures) -> f64 {
     let (disks, rebuild_years) = (f64::from(geometry.fragments()), failures.rebuild_hours / (365.25 * 24.0));
     let further = (1..=geometry.parity()).map(|lost| (disks - f64::from(lost)) * failures.per_year * rebuild_years);
@@ -43,7 +43,7 @@ mod tests {
     }
 
     #[test]
-    fn more_parity_and_faster_rebuild_lose_less() {
+    fn more_parity_and_faster_rebuilds_make_data_loss_less_likely() {
         let failures = DiskFailures { per_year: 0.02, rebuild_hours: 24.0 };
         let loss = |data, parity| loss_per_year(geometry(data, parity), failures);
         assert!((loss(1, 0) - 0.02).abs() < 1e-12);

@@ -1,4 +1,5 @@
-//! Chooses the geometry that fits the number of failure domains, and finds blobs that deserve a better one.
+//! Chooses the geometry that fits the number of failure domains, and finds blobs that should be re-encoded with a
+//! better geometry.
 
 use cairn_types::Geometry;
 
@@ -7,8 +8,9 @@ use crate::topology::{Topology, distinct};
 
 /// Returns the target geometry for a number of failure domains, or `None` for 0.
 ///
-/// From three domains on, writes continue while any single one is down. 4+2 takes as much space as 2+1 but survives the
-/// loss of any two domains. 8+4 takes the same space again and survives any four, but needs twelve domains.
+/// With three or more domains, writes continue while any one domain is down. 4+2 takes as much space as 2+1 but
+/// survives the loss of any two domains. 8+4 takes the same space again and survives any four, but needs twelve
+/// domains.
 pub fn geometry_of(domains: usize) -> Option<Geometry> {
     let (data, parity) = match domains {
         0 => return None,
@@ -22,16 +24,15 @@ pub fn geometry_of(domains: usize) -> Option<Geometry> {
     Some(Geometry::new(data, parity).expect("within the bounds of a geometry"))
 }
 
-/// Lists the geometries to write in while too few domains are up for `target`, best first. They have the same parity,
-/// so their blobs survive as many losses.
+/// Lists the fallback geometries that are used while too few domains are up for `target`, best first. They have the
+/// same parity, so their blobs survive as many losses.
 pub fn smaller_geometries(target: Geometry) -> Vec<Geometry> {
-    // From 8+4, going down by one data cell at a time would enlarge the map for little: a step of two costs only a few
-    // percent of space.
+    // For 8+4, skip the widths 7, 5 and 3. Their groups would enlarge the map and save little disk space.
     let widths: Vec<u8> = match target.data() {
         8 => vec![6, 4, 2, 1],
         data => (1..data).rev().collect(),
     };
-    let smaller = |data| Geometry::new(data, target.parity()).expect("smaller than a geometry");
+    let smaller = |data| Geometry::new(data, target.parity()).expect("a narrower form of a valid geometry is valid");
     widths.into_iter().map(smaller).collect()
 }
 
@@ -54,9 +55,9 @@ pub fn fitting_target(map: &ClusterMap) -> Option<Target> {
 
 /// Returns the target that the cluster should have from now on, or `None` if no disk takes writes.
 ///
-/// The target only gets better. After the loss of a node it stays: until a new node comes, blobs are written in the
-/// smaller geometries, and nothing that is stored has to be encoded again. To give up the old target, an administrator
-/// sets the map's target to [`fitting_target`].
+/// The target is never downgraded automatically, even after the loss of a node. Until a new node is added, blobs are
+/// written with the smaller geometries, and nothing that is stored has to be encoded again. To give up the old target,
+/// an administrator sets the map's target to [`fitting_target`].
 pub(crate) fn next_target(map: &ClusterMap) -> Option<Target> {
     let quality = |target: &Target| (target.domain > FailureDomain::Disk, target.geometry.fragments(), target.domain);
     let fitting = fitting_target(map)?;
@@ -64,20 +65,22 @@ pub(crate) fn next_target(map: &ClusterMap) -> Option<Target> {
 }
 
 impl ClusterMap {
-    /// Returns whether the cluster could keep the group's blobs safer than they are: they can lose fewer than two
-    /// fragments, or a failed node takes all of them. Such blobs come from a smaller cluster, or were written while a
-    /// node was down. They count as below full redundancy.
+    /// Returns whether the cluster could store the group's blobs more safely. This is the case if the group has fewer
+    /// than two parity fragments and the target has more, or if the group is on a single node and the target spans
+    /// several. Such blobs come from a smaller cluster, or were written while a node was down. They count as below full
+    /// redundancy.
     pub fn could_be_safer(&self, group: &PlacementGroup) -> bool {
         let parity = group.geometry.parity();
         let is_on_one_node = group.domain == FailureDomain::Disk && self.target.domain > FailureDomain::Disk;
         is_on_one_node || parity < 2 && parity < self.target.geometry.parity()
     }
 
-    /// Returns whether the group's blobs should be encoded again for the present target: because they
-    /// [could be safer](Self::could_be_safer), because they take a third more space than new ones, or because the
-    /// cluster has become too small for their geometry.
+    /// Returns whether the group's blobs should be encoded again for the current target. There are three reasons: they
+    /// [could be safer](Self::could_be_safer), they take at least a third more space than new blobs, or the cluster has
+    /// become too small for their geometry.
     ///
-    /// Blobs in 4 + 2 stay when the target becomes 8 + 4: rewriting a whole cluster would gain too little.
+    /// Blobs in 4 + 2 are left as they are when the target becomes 8 + 4: rewriting a whole cluster would gain too
+    /// little.
     pub fn is_outdated(&self, group: &PlacementGroup) -> bool {
         let (old, new) = (group.geometry, self.target.geometry);
         let space = |of: Geometry, per: Geometry| u32::from(of.fragments()) * u32::from(per.data());

@@ -4,13 +4,14 @@
 //! use yet. The best candidate is chosen by these criteria, in this order:
 //!
 //! 1. its zone has the fewest disks in the group;
-//! 2. it is in the fewest new groups for its capacity;
+//! 2. it is in the fewest new groups relative to its capacity;
 //! 3. it shares the fewest new groups with the disks already chosen, so that all other disks help to rebuild a dead
 //!    one;
 //! 4. a pseudorandom number.
 //!
-//! Zones come before capacity. A small zone that holds its share of every blob fills up early, which an operator
-//! notices. But a zone with too many fragments of a blob takes the blob with it when it fails.
+//! Spreading over zones has priority over balancing by capacity. As a result, a small zone may fill up early, but an
+//! operator will notice that. The alternative is worse: if a zone with too many fragments of a blob fails, the blob
+//! becomes unreadable.
 
 use std::collections::BTreeSet;
 
@@ -38,8 +39,8 @@ pub(crate) struct GroupBuilder<'a> {
     /// The best spread over zones that a group can have ([`Topology::crowding`]). `loads`, `data_loads` and `shared`
     /// count only groups with this spread. The other groups are chosen only while zones are down.
     crowding_min: usize,
-    /// For each disk, the number of new groups it is in. Existing groups do not count: moving their places evens them
-    /// out, so the new groups must be even among themselves.
+    /// For each disk, the number of new groups it is in. Existing groups are ignored, because the planner balances them
+    /// by moving their places. The new groups must therefore be balanced on their own.
     loads: Vec<u64>,
     /// For each disk, the number of new groups in which it holds data and not parity.
     data_loads: Vec<u64>,
@@ -70,7 +71,8 @@ impl<'a> GroupBuilder<'a> {
         }
     }
 
-    /// Counts an existing group. A group with a disk that takes no writes counts as well: its places get other disks.
+    /// Counts an existing group. A group with a disk that takes no writes counts as well: the planner will replace that
+    /// disk.
     pub(crate) fn add_existing(&mut self, disks: &[DiskId]) {
         self.count += 1;
         if let Some(set) = disks.iter().map(|disk| self.topology.index_of(*disk)).collect::<Option<Vec<_>>>() {
@@ -107,8 +109,9 @@ impl<'a> GroupBuilder<'a> {
         (self.role == GeometryRole::Smaller && enough && zone < self.topology.zone_count).then_some(zone)
     }
 
-    /// Gives every combination of domains a group, unless there are too many combinations. If there are enough groups
-    /// already, some of them have the same domains. The planner then moves places of these groups to cover the rest.
+    /// Gives every combination of domains a group, unless there are too many combinations. Stops when `wanted` groups
+    /// exist. If combinations are still uncovered then, some groups share a combination, and the planner later moves
+    /// their places to cover the rest.
     fn cover_all_domain_sets(&mut self, fragments: usize, wanted: u64) {
         let domains = self.topology.domains.len();
         if Combinations::count_of(domains, fragments) > SMALLER_GROUPS_MIN {
@@ -185,14 +188,14 @@ impl<'a> GroupBuilder<'a> {
         }
     }
 
-    /// Notes that the domains of these disks have a group.
+    /// Records that a group exists for the combination of domains that these disks are in.
     fn cover(&mut self, set: &[Index]) {
         let mut domains: Vec<Index> = set.iter().map(|index| self.topology.slots[*index].domain).collect();
         domains.sort_unstable();
         self.covered.insert(domains);
     }
 
-    /// Scales `load` to the largest disk: half the capacity doubles the load.
+    /// Returns `load` weighted by capacity: on a disk half the size of the largest disk, the load counts double.
     fn relative_load(&self, index: Index, load: u64) -> u64 {
         let scaled = u128::from(load) * u128::from(self.topology.weight_max);
         u64::try_from(scaled / u128::from(self.topology.slots[index].weight)).unwrap_or(u64::MAX >> 8)
@@ -206,7 +209,7 @@ impl<'a> GroupBuilder<'a> {
     }
 }
 
-/// The finisher of SplitMix64.
+/// Scrambles `bits` with the mixing function of SplitMix64.
 pub(crate) const fn mix(mut bits: u64) -> u64 {
     bits = bits.wrapping_add(0x9e37_79b9_7f4a_7c15);
     bits = (bits ^ (bits >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);

@@ -16,12 +16,12 @@ use crate::topology::Topology;
 pub struct Growth {
     /// The best placement for new blobs from now on.
     pub target: Target,
-    /// New groups. Their ids follow the map's last one. A large map may take them in several steps.
+    /// New groups. Their ids continue after the map's highest id. A long list may be added to the map in several steps.
     pub groups: Vec<PlacementGroup>,
 }
 
-/// Returns the target from now on, and the missing groups of the target geometry and its smaller ones. Returns `None`
-/// if no disk takes writes.
+/// Returns the new target and the groups that are missing, both for the target geometry and for its smaller fallback
+/// geometries. Returns `None` if no disk takes writes.
 ///
 /// Existing groups stay as they are. Once the missing groups are added, a second call finds none.
 pub fn growth(map: &ClusterMap) -> Option<Growth> {
@@ -46,8 +46,8 @@ pub fn growth(map: &ClusterMap) -> Option<Growth> {
 }
 
 impl Target {
-    /// Returns whether a blob needs both nodes of a cluster of two. While one of them is down, blobs go to two disks of
-    /// the other, and are spread later.
+    /// Returns whether this is the target of a two-node cluster, in which each blob needs both nodes. While one node is
+    /// down, blobs go to two disks of the other node, and are spread over both nodes later.
     pub(crate) fn needs_both_nodes(&self) -> bool {
         self.geometry.fragments() == 2 && self.domain > FailureDomain::Disk
     }
@@ -61,8 +61,8 @@ struct Grower<'a> {
 }
 
 impl Grower<'_> {
-    /// Adds the groups that the disks of `topology` lack. `serves` tells which existing groups of the same geometry
-    /// serve the same purpose.
+    /// Builds the missing groups on the disks of `topology`. An existing group of the same geometry counts towards the
+    /// required number if `serves` returns true for it.
     fn add(
         &mut self,
         topology: &Topology,

@@ -1,10 +1,10 @@
-//! Decides where data lies: which disks form a placement group, which group takes a new blob, which places get other
-//! disks, and which shard holds a key.
+//! Decides where data is stored: which disks form a placement group, which group takes a new blob, which places move to
+//! other disks, and which shard holds a key.
 //!
 //! # Invariants
 //! P1: the disks of a group are in distinct failure domains. Each group says whether its domains are disks, nodes or
-//! zones. Existing groups stay: at one epoch, a group's id always means the same disks. The same map gives the same
-//! groups everywhere.
+//! zones. Groups are never removed, and a given group id and epoch always refer to the same disks. The same map gives
+//! the same groups everywhere.
 //!
 //! # Limits
 //! [`limits`]: groups per disk and per geometry, how full the planner makes a disk.

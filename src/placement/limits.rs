@@ -1,12 +1,12 @@
-//! Bounds the number of placement groups, and says how full and how even the planner makes the disks.
+//! Limits on the number of placement groups, and the planner's thresholds for filling and balancing disks.
 
-/// Groups of the target geometry that each disk is in, roughly. Up to 64 × (k + m − 1) other disks rebuild a dead one.
-/// And a place has about a 64th of what is on a disk. So moving places can make all disks equally full within 5 % of
-/// their capacity, also those that have only a quarter of the usual size.
+/// Approximate number of groups of the target geometry per disk. With 64, up to 64 × (k + m − 1) other disks share the
+/// work of rebuilding a dead disk. Also, each place holds about 1/64 of a disk's data. These units are small enough to
+/// balance all disks to within 5 % of their capacity, even disks of a quarter of the usual size.
 pub const GROUPS_PER_DISK: u64 = 64;
 
-/// Groups of each smaller geometry that a disk is in, roughly. Few are enough: they take writes only while domains are
-/// down.
+/// Approximate number of groups per disk for each smaller geometry. A few are enough, because they take writes only
+/// while domains are down.
 pub const SMALLER_GROUPS_PER_DISK: u64 = 4;
 
 /// If the failure domains can be combined in at most this many ways, every combination gets a group of each smaller
@@ -14,17 +14,19 @@ pub const SMALLER_GROUPS_PER_DISK: u64 = 4;
 /// at least this many groups exist.
 pub const SMALLER_GROUPS_MIN: u64 = 256;
 
-/// Most groups that are built for one geometry. A group takes about 60 bytes in the map, which every gateway holds.
+/// Maximum number of groups that are built for one geometry. A group takes about 60 bytes in the map, which every
+/// gateway holds.
 pub const GROUPS_PER_GEOMETRY_MAX: u64 = 8192;
 
 /// Number of random groups to look at before searching all groups for one whose disks are all up.
 pub(crate) const RANDOM_TRIES: u64 = 8;
 
-/// The part of a disk's capacity that the planner gives away. The rest is for new blobs and for compaction.
+/// The planner moves data onto a disk only up to this fraction of its capacity. The rest is for new blobs and for
+/// compaction.
 pub const FILLED_MAX: f64 = 0.95;
 
-/// Smaller differences between the levels of two disks are left alone. 0.01 is one percent of the capacity. Estimates
-/// are less exact than that, and moving data for them would never end.
+/// The planner ignores differences in fill level below this threshold (0.01 is one percent of the capacity). Its
+/// estimates are not precise enough for smaller differences, so it would never stop moving data.
 pub const UNEVEN_MIN: f64 = 0.01;
 
 const _: () = assert!(SMALLER_GROUPS_MIN <= GROUPS_PER_GEOMETRY_MAX);

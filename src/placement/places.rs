@@ -1,9 +1,9 @@
-//! Places of a group get another disk, and become whole.
+//! Moves a place (one fragment position in a placement group) to another disk, and marks the move as finished.
 //!
-//! All movement of data is one change of the map: a place gets another disk. The new disk then takes over the fragments
-//! that belong there. An example: disk 4 holds fragment 2 of group 17 and is to be emptied. The map gives the place to
-//! disk 9 and remembers disk 4 as the former one. New blobs go to disk 9 at once; older ones are still read from disk 4
-//! until disk 9 has them all.
+//! Every movement of data starts with the same change to the map: a place is assigned to another disk. The new disk
+//! then takes over the fragments that belong there. An example: disk 4 holds fragment 2 of group 17 and is to be
+//! emptied. The map gives the place to disk 9 and remembers disk 4 as the former one. New blobs go to disk 9 at once;
+//! older ones are still read from disk 4 until disk 9 has them all.
 //!
 //! # Invariants
 //! P2: each change of a group's disks raises the group's epoch. P3: a former disk is forgotten only when the place is
@@ -24,8 +24,8 @@ pub struct PlaceMove {
 }
 
 impl PlacementGroup {
-    /// Gives the place `index` to the disk `to`. The group's epoch rises. Returns `false`, and changes nothing, if the
-    /// disk has the place.
+    /// Gives the place `index` to the disk `to`. The group's epoch rises. Returns `false`, and changes nothing, if `to`
+    /// already holds the place.
     pub fn give_place(&mut self, index: FragmentIndex, to: DiskId) -> bool {
         let place = usize::from(index.get());
         let Some(present) = self.disks.get(place).copied().filter(|present| *present != to) else { return false };
@@ -42,21 +42,22 @@ impl PlacementGroup {
         true
     }
 
-    /// Declares the place whole: its disk has every fragment that belongs there. Returns `false` if the place got
-    /// another disk after `since`, or was whole already.
+    /// Declares the place whole: its disk has every fragment that belongs there. Returns `false` if the place was
+    /// reassigned after the epoch `since`, or was whole already.
     pub fn finish_place(&mut self, index: FragmentIndex, since: Epoch) -> bool {
         let before = self.filling.len();
         self.filling.retain(|filling| (filling.index, filling.since) != (index.get(), since));
         self.filling.len() < before
     }
 
-    /// Returns the entry of a place that is not whole.
+    /// Returns the state of the move if the place is being filled, otherwise `None`.
     pub fn filling_of(&self, index: FragmentIndex) -> Option<&Filling> {
         self.filling.iter().find(|filling| filling.index == index.get())
     }
 
-    /// Returns how many places may be filled at the same time. With so many, the others still have `k` fragments of
-    /// each blob, even if the new disks fail. A group without parity moves its only place.
+    /// Returns how many places may be filled at the same time. Within this limit, the remaining places still hold `k`
+    /// fragments of each blob, even if all the new disks fail. For a group without parity the limit is 1, so that its
+    /// only place can move.
     pub fn filling_max(&self) -> usize {
         usize::from(self.geometry.parity().max(1))
     }
@@ -76,7 +77,7 @@ impl PlacementGroup {
 }
 
 impl ClusterMap {
-    /// Gives places other disks. The map's epoch rises by one if anything changes.
+    /// Reassigns places to other disks. The map's epoch rises by one if anything changes.
     pub fn move_places(&mut self, moves: &[PlaceMove]) {
         let mut is_changed = false;
         for PlaceMove { group, index, to } in moves {
@@ -104,8 +105,9 @@ impl ClusterMap {
     /// Returns the places of a group whose fragments may be lost, if the disks that are gone and those that are
     /// `missing` do not come back.
     ///
-    /// A place that is being filled counts as soon as any former disk is missing or gone: that disk may have had the
-    /// only copy of a fragment. So the result may name a place that is nearly whole, but never leaves out a lost one.
+    /// A place that is being filled counts as lost as soon as any former disk is missing or gone: that disk may have
+    /// had the only copy of a fragment. So the result may name a place that is nearly whole, but never leaves out a
+    /// lost one.
     pub fn lost_places(&self, group: &PlacementGroup, missing: &dyn Fn(DiskId) -> bool) -> FragmentSet {
         let is_absent = |disk: &DiskId| missing(*disk) || self.is_gone(*disk);
         let is_lost = |index: FragmentIndex, disk: &DiskId| {
@@ -115,10 +117,10 @@ impl ClusterMap {
         places.filter(|(index, disk)| is_lost(*index, disk)).map(|(index, _)| index).collect()
     }
 
-    /// Returns whether more places of the group are lost for good than it has parity. Some of its blobs can never be
-    /// rebuilt, so the group takes no new ones.
+    /// Returns whether the group has permanently lost more places than it has parity fragments. Some of its blobs can
+    /// never be rebuilt, so the group takes no new ones.
     ///
-    /// An example is the only disk of a group without parity that was removed. If an administrator admits the disk
+    /// For example, a group without parity is broken once its only disk is removed. If an administrator admits the disk
     /// again, the group takes blobs again.
     pub fn is_broken(&self, group: &PlacementGroup) -> bool {
         self.lost_places(group, &|_| false).count() > group.geometry.parity()
@@ -198,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn a_place_is_lost_with_its_disk_until_it_is_whole_on_another() {
+    fn the_place_of_a_missing_disk_counts_as_lost_until_another_disk_has_filled_it() {
         let mut map = map();
         assert_eq!(lost(&map, &[3, 5]), [2, 4]);
         map.move_places(&[PlaceMove { group: GroupId(17), index: index(2), to: DiskId(9) }]);
@@ -210,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn a_place_that_moves_twice_is_lost_if_any_former_disk_is() {
+    fn a_place_that_moves_twice_is_lost_if_any_former_disk_is_missing() {
         let mut map = map();
         let place = |to| PlaceMove { group: GroupId(17), index: index(2), to: DiskId(to) };
         map.move_places(&[place(9), place(10)]);

@@ -1,8 +1,8 @@
 //! Finds the shard that holds a key.
 //!
 //! A position in the metadata key space is the bucket id (8 bytes, big-endian) followed by the bytes of the key. A
-//! prefix or a marker of a listing can stand for the key. Each data shard holds one range of positions. The root shard
-//! has no range.
+//! listing's prefix or marker can be used in place of the key. Each data shard holds one range of positions. The root
+//! shard has no range.
 
 use std::cmp::Ordering;
 
@@ -69,8 +69,8 @@ record! {
 }
 
 impl ShardMap {
-    /// Creates the map of a new cluster: `shards` data shards with ids from 1 on, all with the same members. Each gets
-    /// an equal range of bucket ids, which are random.
+    /// Creates the map of a new cluster: `shards` data shards numbered from 1, all with the same members. Each gets an
+    /// equal range of bucket ids. Bucket ids are random, so this spreads the buckets evenly.
     pub fn initial(shards: u32, members: &[NodeId]) -> Self {
         let bound = |number: u32| {
             let first = (u128::from(number) << 64) / u128::from(shards.max(1));
@@ -122,8 +122,8 @@ impl ShardMap {
         self.shard(id).map(|shard| shard.members.as_slice())
     }
 
-    /// Returns whether every position is in exactly one range, and all ids differ from each other and from the root's
-    /// (E4).
+    /// Returns whether every position is in exactly one range (invariant E4), and all shard ids, including the root
+    /// shard's, are distinct.
     pub fn is_partition(&self) -> bool {
         let joins = |pair: &[ShardInfo]| pair[0].range.end.as_ref() == Some(&pair[1].range.start);
         let is_range = |shard: &ShardInfo| shard.range.end.as_ref().is_none_or(|end| shard.range.start < *end);

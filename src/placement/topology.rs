@@ -1,4 +1,4 @@
-//! The disks that take writes, with their failure domains and zones. All three are numbered from 0.
+//! The disks that take writes, with their failure domains and zones. Disks, domains and zones are each numbered from 0.
 
 use cairn_types::{DiskId, NodeId};
 
@@ -64,15 +64,15 @@ impl Topology {
         self.slots.binary_search_by_key(&id, |slot| slot.id).ok()
     }
 
-    /// Returns how many disks of `set` lie in one zone, for the zone with most of them. Fewer is better: a failed zone
-    /// takes less of a blob.
+    /// Returns the largest number of disks in `set` that share a zone. Lower is better, because a zone failure then
+    /// affects fewer fragments of a blob.
     pub(crate) fn crowding(&self, set: &[Index]) -> usize {
         let mut counts = vec![0; self.zone_count];
         set.iter().for_each(|index| counts[self.slots[*index].zone] += 1);
         counts.into_iter().max().unwrap_or(0)
     }
 
-    /// Returns the least [`Self::crowding`] that a group with so many fragments can have.
+    /// Returns the least [`Self::crowding`] that a group with this many fragments can have.
     pub(crate) fn crowding_min(&self, fragments: usize) -> usize {
         let mut domains = vec![Vec::new(); self.zone_count];
         for slot in &self.slots {

@@ -39,13 +39,14 @@ impl ResourceArns {
         Self { short: arn(BucketRef { namespace: "", ..bucket }, key), full }
     }
 
-    /// Returns the ARNs for the bucket's own policy and for policies of the bucket's account. Both forms name this
-    /// bucket there.
+    /// Returns the ARNs for the bucket's own policy and for policies of the bucket's account. In these policies, both
+    /// the short and the full form refer to this bucket.
     pub(crate) fn for_own_account(&self) -> AcceptedArns<'_> {
         AcceptedArns { short: Some(&self.short), full: self.full.as_deref() }
     }
 
-    /// Returns the ARNs for policies of other accounts. There the short form means a bucket in the shared namespace.
+    /// Returns the ARNs for policies of other accounts. In these policies, the short form means a bucket in the shared
+    /// namespace.
     pub(crate) fn for_other_accounts(&self) -> AcceptedArns<'_> {
         match &self.full {
             None => self.for_own_account(),

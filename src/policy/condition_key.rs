@@ -1,8 +1,8 @@
 //! All condition keys that a policy may name.
 //!
 //! # Invariants
-//! An accepted key has a value whenever AWS would give it one. A policy with any other key is refused, because a
-//! condition that never applies protects less than its author believes.
+//! Each key in this module has a value whenever AWS would give it one. A policy with any other key is refused, because
+//! a condition that never applies protects less than its author believes.
 
 use std::fmt;
 
@@ -29,7 +29,7 @@ pub enum Fact {
     CurrentTime,
     /// The current time in seconds since 1970.
     EpochTime,
-    /// Whether the caller is an AWS service, for itself or for a principal.
+    /// Whether the caller is an AWS service, acting on its own or on behalf of a principal.
     IsService,
     /// `prefix` of a listing.
     Prefix,
@@ -40,11 +40,11 @@ pub enum Fact {
     /// The version that the request names.
     VersionId,
     SignatureVersion,
-    /// The place of the signature: in a header, in the URL or in a form.
+    /// Where the request carries its signature: in a header, in the URL or in a form.
     AuthType,
     /// Milliseconds since a presigned URL or a form was signed.
     SignatureAge,
-    /// How the signature covers the body.
+    /// The value of `x-amz-content-sha256`, which tells how the signature covers the body.
     ContentSha256,
     /// The object that a copy reads.
     CopySource,
@@ -58,7 +58,7 @@ pub enum Fact {
     LockMode,
     /// The end of the retention that the request sets.
     LockRetainUntil,
-    /// The same end in days from now.
+    /// The number of days until the retention that the request sets will end.
     LockRemainingDays,
     /// Whether the request sets a legal hold.
     LegalHold,
@@ -66,12 +66,13 @@ pub enum Fact {
     KmsKey,
     /// The value of a header. A presigned URL or a form can give the value in a parameter or field instead.
     Header(&'static str),
-    /// Information that no request to this server has, such as a second factor, a private network or an organisation.
-    /// The key is always absent, as on AWS for a request without that information.
+    /// Information that no request to this server has, such as multi-factor authentication, a VPC or an AWS
+    /// organisation. The key is always absent, as on AWS for a request without that information.
     AlwaysAbsent,
 }
 
-/// The name of each key in lower case. Keys about one tag ([`Fact::has_tag`]) go on with `/` and the key of the tag.
+/// The name of each key in lower case. Keys about one tag ([`Fact::has_tag`]) are followed by `/` and the key of the
+/// tag.
 const KEYS: &[(&str, Fact)] = &[
     ("aws:username", Fact::UserName),
     ("aws:userid", Fact::UserId),
@@ -170,7 +171,7 @@ impl ConditionKey {
         self.fact
     }
 
-    /// Returns the part after `/` as written. Only keys about one tag have it.
+    /// Returns the part after `/` as written. Returns `None` unless the condition key refers to a specific tag.
     pub fn tag(&self) -> Option<&str> {
         self.tag.as_deref()
     }

@@ -1,4 +1,4 @@
-//! The values that a request gives to condition keys and variables.
+//! The values of condition keys and policy variables for a request.
 
 use std::borrow::Cow;
 use std::cell::RefCell;
@@ -69,8 +69,8 @@ impl<'a> Values<'a> {
     }
 }
 
-/// Answers condition keys for one request. Only keys that a policy names are asked for, so an implementation may
-/// compute expensive values on demand.
+/// Provides the values of condition keys for one request. Only keys that a policy names are asked for, so an
+/// implementation may compute expensive values on demand.
 pub trait RequestContext {
     /// Returns the values of `key`, or [`Values::Absent`] if the request has none. The keys about the caller's name,
     /// id, ARN, account and type are never asked for: they are taken from the [`Principal`].
@@ -87,8 +87,8 @@ impl RequestContext for NoContext {
     }
 }
 
-/// Asks the request only once for each condition key during a decision. A policy may name a key in hundreds of places,
-/// and finding its value may mean reading all headers.
+/// Caches the value of each condition key for the duration of one decision. A policy may name a key in hundreds of
+/// places, and finding its value may mean reading all headers.
 pub(crate) struct CachedContext<'a> {
     context: &'a dyn RequestContext,
     cached: RefCell<BTreeMap<ConditionKey, Values<'a>>>,
@@ -111,7 +111,8 @@ impl RequestContext for CachedContext<'_> {
     }
 }
 
-/// Answers all condition keys of a request: those about the caller from `principal`, all others from `context`.
+/// Provides the values of all condition keys of a request. Values that describe the caller come from `principal`, and
+/// all others from `context`.
 #[derive(Clone, Copy)]
 pub(crate) struct Keys<'a> {
     pub(crate) principal: &'a Principal,

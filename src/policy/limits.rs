@@ -2,28 +2,30 @@
 
 use cairn_types::KIB;
 
-/// Bytes of a bucket policy (S3's limit).
+/// Maximum size of a bucket policy (S3's limit).
 pub const BUCKET_POLICY_BYTES_MAX: usize = 20 * KIB as usize;
-/// Characters of an identity policy, without white space (IAM's limit for a managed policy).
+/// Maximum number of characters in an identity policy, without white space (IAM's limit for a managed policy).
 pub const IDENTITY_POLICY_CHARACTERS_MAX: usize = 6_144;
-/// Bytes of an identity policy, white space included. Leaves room for [`IDENTITY_POLICY_CHARACTERS_MAX`] characters of
-/// four bytes each and for indentation.
+/// Maximum size of an identity policy, white space included. Leaves room for [`IDENTITY_POLICY_CHARACTERS_MAX`]
+/// characters of four bytes each and for indentation.
 pub const IDENTITY_POLICY_BYTES_MAX: usize = 64 * KIB as usize;
-/// Levels of nested lists and objects. The deepest valid one is the list of values in a condition, on level 6.
+/// Maximum nesting depth of lists and objects. A valid policy needs at most 6 levels, for the list of values in a
+/// condition.
 pub const JSON_DEPTH_MAX: u8 = 8;
-/// Statements of one policy. The shortest statement has about 75 bytes, so a bucket policy cannot hold more.
+/// Maximum number of statements in a policy. The shortest statement has about 75 bytes, so a bucket policy cannot hold
+/// more.
 pub const STATEMENTS_MAX: usize = 300;
-/// Values of one element of a statement. A value takes at least three bytes. This limit keeps one list from filling the
-/// whole policy.
+/// Maximum number of values in one element of a statement. A value takes at least three bytes. This limit keeps one
+/// list from filling the whole policy.
 pub const VALUES_MAX: usize = 2_000;
-/// Bytes of one value. Enough for an ARN with a key of 1,024 bytes.
+/// Maximum length of one value, in bytes. Enough for an ARN with a key of 1,024 bytes.
 pub const VALUE_BYTES_MAX: usize = 2_048;
-/// Variables of one policy. Each decision replaces them anew, perhaps with several KiB of a header that a stranger
-/// sent. A policy for users' home directories needs only a few.
+/// Maximum number of variables in a policy. Every decision expands them again, and each may expand to several KiB from
+/// an untrusted header. A policy for users' home directories needs only a few.
 pub const VARIABLES_MAX: usize = 100;
-/// Characters of a number in a condition. A 64-bit number has up to 20.
+/// Maximum length of a number in a condition. A 64-bit number has up to 20 digits.
 pub const NUMBER_BYTES_MAX: usize = 64;
-/// Grants of one ACL (S3's limit).
+/// Maximum number of grants in an ACL (S3's limit).
 pub const ACL_GRANTS_MAX: usize = 100;
 
 const _: () = assert!(BUCKET_POLICY_BYTES_MAX / STATEMENTS_MAX < 75, "a bucket policy's size bounds its statements");

@@ -4,7 +4,7 @@ use cairn_types::CanonicalId;
 
 use crate::acl::{Acl, CannedAcl, Grantee, Permission};
 
-/// The ownership controls of a bucket: who owns new objects, and whether ACLs count.
+/// The ownership controls of a bucket: who owns new objects, and whether ACLs are enabled.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub enum Ownership {
     /// The writer owns the object.
@@ -26,7 +26,7 @@ pub enum NewAcl<'a> {
 }
 
 impl Ownership {
-    /// Returns whether ACLs count.
+    /// Returns whether ACLs are enabled.
     pub fn has_acls(self) -> bool {
         self != Self::BucketOwnerEnforced
     }
@@ -54,7 +54,7 @@ impl Ownership {
         bucket_owner: &'a CanonicalId,
         given: NewAcl<'_>,
     ) -> &'a CanonicalId {
-        // Only the canned ACL hands the object over. The same grants in headers do not.
+        // Only the canned ACL transfers ownership. Setting the same grants through `x-amz-grant-*` headers does not.
         let hands_over = given == NewAcl::Canned(CannedAcl::BucketOwnerFullControl);
         match self {
             Self::ObjectWriter => writer,

@@ -2,7 +2,7 @@
 
 use cairn_types::{AccountId, CanonicalId};
 
-/// The caller, as authentication has established it.
+/// The identity of the caller, as established by authentication.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Principal {
     /// The request carries no credentials.
@@ -20,7 +20,7 @@ pub enum Principal {
         /// The path before the user's name: `/`, or names between slashes such as `/team/`.
         path: String,
         name: String,
-        /// The user's unique id. A user who is created again under the same name gets another one.
+        /// The user's unique id. A user who is created again under the same name gets a new id.
         user_id: String,
     },
 }

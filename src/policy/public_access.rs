@@ -1,4 +1,4 @@
-//! Recognises public policies and ACLs, and blocks them if a bucket asks for that.
+//! Recognises public policies and ACLs, and blocks them according to the bucket's public access block.
 
 use crate::acl::Acl;
 use crate::condition::{Comparison, Condition, Test};
@@ -9,7 +9,7 @@ use crate::document::{BucketPolicy, Effect, Policy, Statement};
 pub struct PublicAccessBlock {
     /// Refuse requests that set a public ACL.
     pub block_public_acls: bool,
-    /// Ignore grants of ACLs to public groups.
+    /// Ignore ACL grants to public groups.
     pub ignore_public_acls: bool,
     /// Refuse requests that set a public policy.
     pub block_public_policy: bool,

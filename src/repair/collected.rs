@@ -1,4 +1,4 @@
-//! The result of a round.
+//! The result of one round of garbage collection.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use crate::limits::FAILURES_NAMED_MAX;
 /// The work that a round did, and its failures.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct CollectionReport {
-    /// Garbage rows of uploads and buckets that were replaced by rows of single runs.
+    /// Garbage rows of whole uploads or buckets that were split into one row per run ("unrolled").
     pub rows_unrolled: u64,
     /// Garbage runs that were deleted.
     pub runs: u64,
@@ -24,14 +24,13 @@ pub struct CollectionReport {
     pub orphans_deleted: u64,
     /// Payload bytes of the orphans that the sweep deleted.
     pub orphan_bytes: u64,
-    /// Late fragments that were noted in the catalog as present.
+    /// Fragments that were listed as missing, but were found on their disks and are now recorded as present.
     pub cleared: u64,
-    /// Garbage runs that stay for another round, because a disk is busy or their group is unknown.
+    /// Garbage runs that were postponed to a later round, because a disk is busy or their group is unknown.
     pub runs_kept: u64,
     /// Shards in which garbage waits for open reads.
     pub shards_awaiting_readers: u64,
-    /// Disks that were skipped because they are down or fenced. Their next sweep finds the fragments that they still
-    /// have.
+    /// Disks that were skipped because they are down or fenced. A later sweep finds the garbage that remains on them.
     pub disks_down: BTreeSet<DiskId>,
     /// The first failures, at most [`FAILURES_NAMED_MAX`].
     pub failed: Vec<CollectError>,

@@ -34,8 +34,9 @@ pub(crate) struct Core {
 }
 
 impl Collector {
-    /// Creates a collector. It asks shards through `client` and disks through `services`, to which it passes newer
-    /// placement maps. It starts to work with [`Collector::run`] or [`Collector::collect_once`].
+    /// Creates a collector. It reaches shards through `client` and disks through `services`, and keeps `services`
+    /// informed of new placement maps. The collector is idle until [`Collector::run`] or [`Collector::collect_once`] is
+    /// called.
     pub fn new(
         context: Context,
         client: MetadataClient,
@@ -46,8 +47,8 @@ impl Collector {
     }
 
     /// Runs one complete round without a speed limit. The round unrolls garbage rows, sweeps every disk that is up,
-    /// corrects the rows of blobs with late fragments, and deletes all garbage that existed at its beginning. If there
-    /// is garbage, the round takes at least as long as the grace period for readers.
+    /// corrects the rows of blobs with late fragments, and deletes all garbage that existed when the round began. If
+    /// there is garbage, the round takes at least as long as the grace period for readers.
     ///
     /// # Cancel safety
     /// Dropping the future ends the round. The next round does the rest.
@@ -74,7 +75,7 @@ async fn whole_round(round: &Round) -> CollectionReport {
 }
 
 impl Core {
-    /// Gives access to the remembered progress in one shard.
+    /// Calls `of` with this process's in-memory progress for `shard`.
     pub(crate) fn progress<T>(&self, shard: ShardId, of: impl FnOnce(&mut Progress) -> T) -> T {
         of(self.progress.lock().entry(shard).or_default())
     }

@@ -1,8 +1,8 @@
 //! Corrects the rows of blobs whose missing fragments became durable late.
 //!
-//! A gateway publishes a blob before all of its fragments are durable, and names the others as missing. If it crashes
-//! before it can note the late ones, the blob counts as degraded for no reason. This module asks the disks for such
-//! fragments.
+//! A gateway may publish a blob before all of its fragments are durable. It lists the outstanding fragments as missing,
+//! and corrects the list when they arrive. If the gateway crashes in between, the blob wrongly counts as degraded. This
+//! module asks the disks whether they have such fragments.
 //!
 //! # Invariants
 //! E8: a fragment is noted as present only after its disk has read the whole fragment back. Fragments that the disk
@@ -23,8 +23,8 @@ use crate::limits::{DEGRADED_PER_PAGE, FRAGMENTS_PER_CALL, FRAGMENTS_PER_VERIFY}
 use crate::places::BlobGroup;
 use crate::round::{Round, unexpected_answer};
 
-/// Checks the degraded blobs of every shard. With `pages`, checks only the next pages of each shard and continues there
-/// the next time.
+/// Checks the degraded blobs of every shard. If `pages` is set, checks at most that many pages per shard, and the next
+/// call resumes where this one stopped.
 pub(crate) async fn clear(round: &Round, pages: Option<u32>) -> CollectionReport {
     let mut collected = CollectionReport::default();
     let disks = round.disks();
@@ -73,7 +73,7 @@ async fn list(round: &Round, shard: ShardId, after: Bytes) -> Result<DegradedPag
     }
 }
 
-/// A missing fragment, and the note for the catalog in case its disk has it.
+/// A fragment that is listed as missing, and the note to send to the catalog if its disk turns out to have it.
 struct Suspect {
     name: FragmentName,
     note: FragmentNote,
@@ -136,8 +136,8 @@ async fn clear_on(
     Ok(())
 }
 
-/// Returns those fragments that the disk has and can read back. Asks for their existence first, because most do not
-/// exist and a fragment that does not exist costs no reading.
+/// Returns the fragments that the disk has and can read back. Starts with a cheap existence check, because most of the
+/// fragments do not exist.
 async fn present(
     disks: &Disks<'_>,
     disk: DiskId,

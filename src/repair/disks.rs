@@ -1,8 +1,8 @@
-//! Calls to disks. Each call has a deadline. A disk that does not answer counts as down for the rest of this part of
-//! the round.
+//! Calls to disks. Each call has a deadline. A disk that does not answer counts as down for the rest of the current
+//! phase of the collection round, for example the sweep.
 //!
-//! A disk that is down keeps fragments of runs whose rows are deleted meanwhile. These fragments do not leak: when the
-//! disk is back, its sweep asks the shards, which have no row for them.
+//! While a disk is down, the rows of garbage runs are deleted anyway, so the disk keeps their fragments. These
+//! fragments do not leak: once the disk is back, the sweep finds that no row references them and deletes them.
 
 use std::collections::BTreeSet;
 use std::future::Future;
@@ -19,7 +19,7 @@ use crate::round::Round;
 
 pub(crate) type FragmentName = (BlobId, FragmentIndex);
 
-/// The disks, as one part of a round sees them.
+/// Calls disks during one phase of a round, and remembers which disks are down.
 pub(crate) struct Disks<'a> {
     round: &'a Round,
     down: Mutex<BTreeSet<DiskId>>,
@@ -57,7 +57,7 @@ impl<'a> Disks<'a> {
         Ok(())
     }
 
-    /// Returns a page of the disk's fragments; empty at the end.
+    /// Returns a page of the disk's fragments. An empty page marks the end of the list.
     pub(crate) async fn list(
         &self,
         disk: DiskId,
@@ -69,8 +69,8 @@ impl<'a> Disks<'a> {
         self.call(disk, DiskStep::List, call).await
     }
 
-    /// Returns those of `names` that the disk has. Does not read the fragments. Takes at most [`FRAGMENTS_PER_CALL`]
-    /// names.
+    /// Returns the fragments in `names` that the disk has. Does not read the fragments. Takes at most
+    /// [`FRAGMENTS_PER_CALL`] names.
     pub(crate) async fn contained(
         &self,
         disk: DiskId,
@@ -82,7 +82,7 @@ impl<'a> Disks<'a> {
         accepted(disk, DiskStep::Contains, names, &present)
     }
 
-    /// Returns those of `names` that the disk can read back undamaged. Takes at most
+    /// Returns the fragments in `names` that the disk can read back undamaged. Takes at most
     /// [`FRAGMENTS_PER_VERIFY`](crate::limits::FRAGMENTS_PER_VERIFY) names.
     pub(crate) async fn verified(
         &self,

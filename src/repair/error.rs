@@ -12,7 +12,7 @@ pub enum ShardStep {
     ListGarbage,
     /// List the runs of objects and parts.
     ListRuns,
-    /// Replace a garbage row of an upload or bucket by rows of runs.
+    /// Split the garbage row of an upload or bucket into one row per run.
     Unroll,
     /// Read the blobs of a run.
     ReadRun,
@@ -70,10 +70,10 @@ pub enum CollectError {
     Maps(#[source] MetadataError),
     #[error("the cluster has no placement map")]
     NoPlacementMap,
-    /// The oldest open reads are unknown, so garbage that a reader may need was kept.
+    /// The oldest reads in progress could not be determined, so garbage that a reader may still need was kept.
     #[error("could not ask for the oldest open reads")]
     OldestReads(#[source] MetadataError),
-    /// A shard did not do a step.
+    /// A call to a shard failed.
     #[error("could not {step} in shard {shard}")]
     Shard {
         shard: ShardId,
@@ -81,7 +81,7 @@ pub enum CollectError {
         #[source]
         source: MetadataError,
     },
-    /// A disk that is up did not do a step.
+    /// A call to a disk failed, although the disk is up.
     #[error("could not {step} on disk {disk}")]
     Disk {
         disk: DiskId,
@@ -99,7 +99,7 @@ pub enum CollectError {
         /// Number of fragments.
         fragments: u64,
     },
-    /// The round reached its time limit, or a row its limit of steps.
+    /// The round reached its time limit, or unrolling one row took too many steps.
     #[error("the round reached its limit of time or steps; the next round goes on")]
     Deadline,
 }

@@ -2,21 +2,21 @@
 //!
 //! A [`Healer`] runs beside the leader of the root shard. It decides which disk gets which place of a placement group,
 //! and counts the blobs in danger. A [`Filler`] runs on each storage node. It gives the node's disks the fragments that
-//! they lack, in the order that the healer names.
+//! they lack, in the order set by the healer.
 //!
 //! [`DegradedMarks`] notes in the catalog which fragments the disks found damaged.
 //!
 //! A [`Collector`] does three things. It deletes the fragments of runs that are on the garbage tables of the shards. It
 //! sweeps the disks for fragments that no row names, for example those of a crashed gateway. And it corrects the rows
-//! of blobs whose missing fragments became durable late. Its memory only saves work: it may be restarted at any time,
-//! and several may run at once.
+//! of blobs whose missing fragments became durable late. The collector's in-memory state is only an optimisation, so a
+//! collector may be restarted at any time, and several may run at once.
 //!
 //! # Invariants
-//! D5: a fragment is deleted only in two cases: a garbage row holds its run, or the shard that owns it answered, after
-//! the fragment was listed, that no run row names its blob and none ever will. Age, clocks and remembered state never
-//! decide this. D7: a former disk keeps its fragments until the new disk has them all. D8: after quiescence, one
-//! complete round leaves no orphan on the disks that are up. E10: a garbage row waits for readers for one day at most,
-//! and never for a disk that is down.
+//! D5: a fragment is deleted only in two cases. Either a garbage row holds its run, or the owning shard has confirmed
+//! that no run references its blob and none ever will. That confirmation must come after the fragment was listed. Age,
+//! clocks and remembered state never decide this. D7: a former disk keeps its fragments until the new disk has them
+//! all. D8: once writes have stopped, one complete round leaves no orphan on the disks that are up. E10: a garbage row
+//! waits for readers for one day at most, and never for a disk that is down.
 //!
 //! # Crash
 //! Fragments are deleted before the row that names them. After a crash at any point the row is still there, and the

@@ -1,4 +1,4 @@
-//! Limits of garbage collection, of filling places and of the healer.
+//! Limits and timeouts of the garbage collector, the filler and the healer.
 
 use std::time::Duration;
 
@@ -6,25 +6,25 @@ use cairn_catalog::limits::{BLOBS_PER_CHECK_MAX, BLOBS_PER_PAGE, ENTRIES_PER_QUE
 use cairn_metadata::limits::{LEASE, RENEW_INTERVAL};
 use cairn_storage::limits::LIST_FRAGMENTS_MAX;
 
-/// Default pause between checks of the garbage tables. A check costs one read in each shard, and a busy disk needs its
-/// space back soon.
+/// Default pause between checks of the garbage tables. A check costs one read in each shard, and frequent checks free
+/// disk space sooner.
 pub const GARBAGE_INTERVAL_DEFAULT: Duration = Duration::from_secs(15);
 
-/// Default pause between sweeps of the disks. Orphans are rare: they need a crash or a failure.
+/// Default pause between sweeps of the disks. Orphans are rare: only a crash or a failure leaves them behind.
 pub const SWEEP_INTERVAL_DEFAULT: Duration = Duration::from_secs(3_600);
 
 /// Default number of fragments that the background task checks or deletes per second and disk. At this rate a disk with
 /// a million fragments is swept in less than ten minutes.
 pub const FRAGMENTS_PER_SECOND_DEFAULT: u32 = 2_000;
 
-/// Default time for which new garbage is kept before the oldest open reads are asked for. By then every live session
-/// has reported its reads that began before the garbage was made.
+/// Default time that the collector waits between seeing new garbage and asking for the oldest open reads. By then every
+/// live session has reported its reads that began before the garbage was made.
 pub const READER_GRACE_DEFAULT: Duration = Duration::from_secs(12);
 
 /// Longest time for which garbage waits for open reads.
 pub const READERS_AWAITED_MAX: Duration = Duration::from_secs(24 * 3_600);
 
-/// Precision of [`READERS_AWAITED_MAX`].
+/// Interval at which each shard's log position is sampled. This is the precision of [`READERS_AWAITED_MAX`].
 pub const AWAITED_MARK_SPACING: Duration = Duration::from_secs(3_600);
 
 /// Longest wait for the answer of a disk. A slower disk counts as down.
@@ -33,23 +33,25 @@ pub const DISK_CALL_MAX: Duration = Duration::from_secs(10);
 /// Longest wait for the answer of a shard: longer than an election.
 pub const SHARD_CALL_MAX: Duration = Duration::from_secs(15);
 
-/// Longest wait for the oldest open reads. A new leader of the root shard knows them only after a whole lease.
+/// Longest wait for the oldest open reads. A new leader of the root shard knows them only after one full lease period.
 pub const OLDEST_READS_MAX: Duration = LEASE.saturating_add(SHARD_CALL_MAX);
 
-/// Garbage rows per query. With the first blobs of each run, an answer has about half a MiB.
+/// Garbage rows per query. Each row comes with the first blobs of its run, so an answer is about half a MiB.
 pub const GARBAGE_ROWS_PER_PAGE: u32 = 128;
 
-/// Steps that one round spends on unrolling one row; the next round goes on. The longest upload takes 157.
+/// Maximum number of steps that one round spends on unrolling one row. The next round continues the work. The largest
+/// possible upload takes 157 steps.
 pub const UNROLL_STEPS_MAX: u32 = 4_096;
 
-/// Fragments of garbage runs that are collected in memory before they are deleted. The last run of a batch may exceed
+/// Fragments of garbage runs that are gathered in memory before they are deleted. The last run of a batch may exceed
 /// this.
 pub const FRAGMENTS_PER_BATCH: usize = 16_384;
 
 /// Fragments in one call to a disk.
 pub const FRAGMENTS_PER_CALL: usize = 1_000;
 
-/// Fragments that a disk reads back in one call. Even the longest ones take less than [`DISK_CALL_MAX`].
+/// Fragments that a disk reads back in one call. Even with the largest fragments, the call takes less than
+/// [`DISK_CALL_MAX`].
 pub const FRAGMENTS_PER_VERIFY: usize = 8;
 
 /// Disks that are swept at the same time.
@@ -58,7 +60,7 @@ pub const SWEEPS_AT_ONCE: usize = 4;
 /// Degraded runs per query.
 pub const DEGRADED_PER_PAGE: u32 = 128;
 
-/// Pages of degraded runs that the background task checks in a shard before it continues elsewhere.
+/// Pages of degraded runs that the background task checks in a shard before it moves on to the next shard.
 pub const DEGRADED_PAGES_PER_TURN: u32 = 16;
 
 /// Time limit for one background check of the garbage tables.
@@ -70,41 +72,43 @@ pub const SWEEP_TURN_MAX: Duration = Duration::from_secs(24 * 3_600);
 /// Places that a node fills at the same time. Each reads from other disks of its group.
 pub const FILLS_AT_ONCE: usize = 4;
 
-/// Fragments that are written again at the same time in one place. Each keeps its whole fragment in memory, and a
-/// window of the others.
+/// Number of fragments of one place that are restored concurrently. Each restore holds the whole new fragment in
+/// memory, plus one window of each source fragment.
 pub const RESTORES_AT_ONCE: usize = 2;
 
 /// Stripes that are read from the other disks at once: 1 MiB of each fragment.
 pub const RESTORE_STRIPES: u32 = 16;
 
-/// Pause of a node that has nothing to fill.
+/// How long an idle filling task sleeps before it looks for work again.
 pub const FILL_PAUSE: Duration = Duration::from_secs(1);
 
 /// Pause before a place that could not be filled is tried again. By then a missing disk may be back.
 pub const FILL_RETRY: Duration = Duration::from_secs(10);
 
-/// Longest wait for the answer to a report. A later report says the same.
+/// Longest wait for the answer to a report. A timeout is harmless, because the next report repeats the information.
 pub const REPORT_WAIT_MAX: Duration = Duration::from_secs(5);
 
-/// Time between two plans of the healer. Operators read the number of endangered blobs within 10 s of a failure.
+/// Time between two plans of the healer. It is short enough that operators see the number of endangered blobs within 10
+/// s of a failure.
 pub const HEAL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Longest time for one plan: longer than an election.
 pub const HEAL_TURN_MAX: Duration = Duration::from_secs(15);
 
-/// Longest wait for the counts of all shards. After it, the rest of the plan still has time.
+/// Longest wait for the counts of all shards. It is short enough to leave time for the rest of the healer's turn.
 pub const COUNTS_WAIT_MAX: Duration = Duration::from_secs(5);
 
-/// Default time for which a missing disk is waited for. Most missing disks are back after a restart of their node.
+/// Default time to wait for a missing disk before its data is rebuilt elsewhere. Most missing disks are back after a
+/// restart of their node.
 pub const REBUILD_AFTER_DEFAULT: Duration = Duration::from_secs(15 * 60);
 
-/// Nothing moves while more than this part of all disks is missing: 3 means a third.
+/// No place moves while more than 1/N of all disks are missing, where N is this value.
 pub const MISSING_DISKS_MAX_DIVISOR: usize = 3;
 
-/// Places that one plan moves. The map that gateways fetch changes at most once for each plan.
+/// Maximum number of places that one plan moves. The map that gateways fetch changes at most once for each plan.
 pub const MOVES_PER_TURN_MAX: usize = 1_024;
 
-/// Places that are being filled at the same time in the whole cluster.
+/// Maximum number of places that are being filled at the same time in the whole cluster.
 pub const PLACES_FILLING_MAX: usize = 65_536;
 
 /// Time over which the rate of rebuilding is measured.
@@ -113,7 +117,7 @@ pub const RATE_WINDOW: Duration = Duration::from_secs(60);
 /// Runs per query when all blobs are compared with the disks.
 pub const RUNS_PER_PAGE: u32 = 256;
 
-/// Failures that a result lists. Further ones are only counted.
+/// Maximum number of failures that a report lists. Further failures are only counted.
 pub const FAILURES_NAMED_MAX: usize = 64;
 
 const _: () = assert!(FRAGMENTS_PER_CALL <= BLOBS_PER_CHECK_MAX && FRAGMENTS_PER_CALL <= LIST_FRAGMENTS_MAX);

@@ -14,7 +14,7 @@ use cairn_types::{Epoch, ShardId};
 /// again with the present map. All registered nodes and disks are on the map that `change` gets.
 ///
 /// # Errors
-/// Those of the root shard, and those of `change`.
+/// Fails if a call to the root shard fails, or if `change` returns an error.
 pub async fn change_map<E: From<MetadataError>>(
     client: &MetadataClient,
     deadline: Instant,
@@ -42,15 +42,15 @@ pub async fn grow_map(client: &MetadataClient, deadline: Instant) -> Result<Clus
     .await
 }
 
-/// A new map, and the epoch of the one that it was made from.
+/// A new map, and the epoch of the map that it is based on.
 pub(crate) struct MapUpdate<'a> {
     pub(crate) expected: Epoch,
     pub(crate) map: &'a ClusterMap,
 }
 
 impl MapUpdate<'_> {
-    /// Writes the map. Returns `false` if another process has changed the map. It may also have been this one, in an
-    /// attempt whose answer was lost.
+    /// Writes the map. Returns `false` if the stored map is no longer at the expected epoch. Either another process has
+    /// changed it, or an earlier attempt of this call succeeded and its reply was lost.
     pub(crate) async fn submit(&self, client: &MetadataClient, deadline: Instant) -> Result<bool, MetadataError> {
         let mut map = self.map.clone();
         map.epoch = self.expected.next();
@@ -65,7 +65,7 @@ impl MapUpdate<'_> {
     }
 }
 
-/// Returns the present map and its epoch; an empty one before there is any.
+/// Returns the current map and its epoch, or an empty map if none has been stored yet.
 pub(crate) async fn current_map(
     client: &MetadataClient,
     deadline: Instant,

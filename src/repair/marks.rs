@@ -1,4 +1,4 @@
-//! Notes lost fragments, as disks report them, in the shards that own their blobs.
+//! When a disk reports a lost fragment, records the loss in the shard that owns the blob.
 
 use async_trait::async_trait;
 use cairn_catalog::command::{CommandBody, FragmentNote};
@@ -38,7 +38,7 @@ impl LostFragments for DegradedMarks {
         let marked = self.client.submit(Route::of_label(&lost.label), CommandBody::MarkDegraded(note), deadline).await;
         match marked {
             Ok(_) => Noted::Yes,
-            // The shard would refuse the same note again, and repeating it would stop the scrub for ever.
+            // Treat the note as delivered. The shard would refuse it again, so retrying would block the scrub forever.
             Err(MetadataError::Refused(refusal)) => {
                 tracing::error!(
                     disk = %lost.disk,

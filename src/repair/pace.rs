@@ -1,11 +1,10 @@
-//! The speed of background work.
+//! Rate limiting for background work.
 
 use std::num::NonZeroU32;
 use std::time::Duration;
 
 use cairn_runtime::Clock;
 
-/// Limits the speed of work.
 #[derive(Clone)]
 pub(crate) enum Pace {
     Unlimited,
@@ -14,7 +13,7 @@ pub(crate) enum Pace {
 }
 
 impl Pace {
-    /// Waits for the time that `fragments` fragments may take at this speed.
+    /// Sleeps for `fragments / rate` seconds. Returns at once if the pace is unlimited.
     pub(crate) async fn spend(&self, clock: &Clock, fragments: usize) {
         if let Self::PerSecond(rate) = self {
             clock.sleep(time_for(*rate, fragments)).await;
@@ -31,7 +30,7 @@ mod tests {
     use super::{Duration, NonZeroU32, time_for};
 
     #[test]
-    fn a_rate_gives_each_fragment_its_share_of_a_second() {
+    fn the_pause_is_the_number_of_fragments_divided_by_the_rate() {
         let rate = NonZeroU32::new(2_000).unwrap();
         assert_eq!(time_for(rate, 1_000), Duration::from_millis(500));
         assert_eq!(time_for(rate, 0), Duration::ZERO);

@@ -88,7 +88,8 @@ impl Places {
         Ok(())
     }
 
-    /// Returns the disk that has taken over the place of a fragment from `disk` and is whole; `None` if there is none.
+    /// Returns the disk that now holds the fragment's place. Returns `None` if that is still `disk`, if the new disk is
+    /// gone, or if the place is not whole yet.
     pub(crate) fn successor(&self, disk: DiskId, found: &FoundFragment) -> Option<DiskId> {
         let map = self.map.read();
         let group = map.group(found.group.0)?;
@@ -97,7 +98,7 @@ impl Places {
         (present != disk && is_whole).then_some(present)
     }
 
-    /// Returns the disks to sweep: all that may have fragments and can delete them.
+    /// Returns the disks to sweep: all disks except the fenced and removed ones.
     pub(crate) fn disks_to_sweep(&self) -> Vec<DiskId> {
         let map = self.map.read();
         let disks = map.disks.iter().filter(|disk| disk.state != DiskState::Fenced && is_not_gone(&map, disk.id));

@@ -1,4 +1,4 @@
-//! State that all parts of a round share.
+//! State that is shared by all phases of one garbage collection round.
 
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ pub(crate) struct Round {
     pub(crate) shards: Vec<ShardId>,
 }
 
-/// A shard's answer, and the index of the last command that the answer takes into account.
+/// A shard's answer, and the log index at which the answer was read.
 pub(crate) type Answered = cairn_metadata::Answered;
 
 impl Round {
@@ -53,7 +53,8 @@ impl Round {
         self.core.context.clock.sleep_until(when.min(self.deadline)).await;
     }
 
-    /// Returns the disks for the next part of the round. Disks that were down for an earlier part are tried again.
+    /// Returns a new view of the disks for the next phase of the round. Disks that were down in an earlier phase are
+    /// tried again.
     pub(crate) fn disks(&self) -> Disks<'_> {
         Disks::new(self)
     }
@@ -64,7 +65,7 @@ impl Round {
         answered.map_err(|source| CollectError::Shard { shard, step, source })
     }
 
-    /// Returns a further page of blobs of a run; `None` if the run was deleted.
+    /// Returns the given page of a run's blobs, or `None` if the run was deleted.
     pub(crate) async fn run_page(
         &self,
         shard: ShardId,
@@ -96,7 +97,7 @@ impl Round {
     }
 }
 
-/// Returns the error for an answer whose type does not fit the question.
+/// Returns the error for an answer whose type does not match the request.
 pub(crate) fn unexpected_answer(shard: ShardId, step: ShardStep) -> CollectError {
     CollectError::Shard { shard, step, source: MetadataError::UnexpectedAnswer { shard } }
 }

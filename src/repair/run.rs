@@ -1,7 +1,8 @@
 //! Garbage collection in the background.
 //!
-//! Two loops run side by side. One checks the garbage tables and the degraded blobs, often. The other sweeps the disks,
-//! seldom. Before each turn, a loop checks whether this process is the one that has to do the work.
+//! Two loops run side by side. The first runs often and checks the garbage tables and the degraded blobs. The second
+//! runs rarely and sweeps the disks. Before each turn, a loop checks whether this process is the one that has to do the
+//! work.
 //!
 //! # Cancel safety
 //! Shutdown cancels a turn at any point.
@@ -22,8 +23,8 @@ use crate::round::Round;
 use crate::sweep;
 
 impl Collector {
-    /// Collects until shutdown, whenever `session` is the oldest session of its purpose. Every process that opens
-    /// sessions for this purpose should call this.
+    /// Collects garbage until shutdown. Of all sessions that were opened with the same `purpose`, only the oldest does
+    /// the work. Every process that opens such a session should call this function, so that it can take over.
     pub async fn run(self, session: WriterSession) {
         join(self.garbage_turns(&session), self.sweep_turns(&session)).await;
     }
@@ -43,12 +44,13 @@ impl Collector {
     }
 
     async fn sweep_turns(&self, session: &WriterSession) {
-        // The first sweep comes soon, because much may have been left behind while this process was away.
+        // Run the first sweep soon, because orphans may have piled up while this process was down.
         let mut pause = self.0.settings.interval;
         while self.pause(pause).await {
             pause = self.0.settings.sweep_interval;
             if !self.is_chosen(session).await {
-                // The chosen process may end at any time. Check again soon, to take over from it.
+                // Another process is collecting, but it may stop at any time. Check again soon, in case this process
+                // has to take over.
                 pause = self.0.settings.interval;
                 continue;
             }
@@ -94,7 +96,7 @@ impl Collector {
         Round::begin(std::sync::Arc::clone(&self.0), pace, deadline).await.map_err(CollectionReport::failed)
     }
 
-    /// Waits between half and one and a half times `mean`, so that processes do not act in step. Returns `false` at
+    /// Waits between half and one and a half times `mean`, so that processes do not act in lockstep. Returns `false` at
     /// shutdown.
     async fn pause(&self, mean: Duration) -> bool {
         let context = &self.0.context;

@@ -16,8 +16,8 @@ pub struct CollectorSettings {
     /// Fragments that the background task checks or deletes per second and disk.
     /// [`Collector::collect_once`](crate::Collector::collect_once) has no such limit.
     pub fragments_per_second: NonZeroU32,
-    /// Time for which new garbage is kept before the oldest open reads are asked for. If this is less than two renewals
-    /// of a session, a reader may be cut off, but never gets wrong bytes.
+    /// How long the collector waits between seeing new garbage and asking for the oldest open reads. If this is shorter
+    /// than two session renewal intervals, a read may fail midway, but it never returns wrong bytes.
     pub reader_grace: Duration,
 }
 

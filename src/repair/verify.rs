@@ -1,7 +1,7 @@
 //! Compares the blobs of all objects with the fragments that the disks have.
 //!
-//! The number of blobs in danger is normally counted from rows and the placement map. This is the check of that number:
-//! slow, and exact for a cluster at rest.
+//! The number of blobs in danger is normally counted from rows and the placement map. This module checks that number
+//! against the disks. The check is slow, but it is exact if the cluster is idle.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -26,14 +26,16 @@ pub struct VerifiedRedundancy {
     pub blobs: u64,
     /// Blobs that cannot be read now.
     pub unreadable: u64,
-    /// Other blobs below full redundancy, by the number of fragments that they can still lose.
+    /// Counts of the readable blobs below full redundancy. The key is the number of fragments that a blob can still
+    /// afford to lose.
     pub can_lose: BTreeMap<u8, u64>,
     /// Disks that did not answer. Their fragments count as lost.
     pub disks_down: BTreeSet<DiskId>,
 }
 
 impl Collector {
-    /// Asks the disks for the fragments of every blob. Fragments are looked up, not read back.
+    /// Asks the disks whether they have the fragments of every blob. Only checks that each fragment exists, without
+    /// reading its data.
     pub async fn verify_redundancy(&self, deadline: Instant) -> Result<VerifiedRedundancy, CollectError> {
         let round = Round::begin(Arc::clone(&self.0), Pace::Unlimited, deadline).await?;
         let disks = round.disks();
@@ -110,8 +112,8 @@ async fn count(
     Ok(())
 }
 
-/// Returns for each blob whether an object still uses it. Fragments of objects that were deleted meanwhile are rightly
-/// gone.
+/// Returns for each blob whether an object still uses it. If an object was deleted during the check, its missing
+/// fragments are not a loss.
 async fn still_used(
     round: &Round,
     shard: ShardId,

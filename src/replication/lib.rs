@@ -1,1 +1,1 @@
-//! The place for replication to another region. Empty so far.
+//! Placeholder for replication to another region, which is not implemented yet.

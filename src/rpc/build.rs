@@ -1,7 +1,8 @@
-//! Compiles `proto/` without a protoc on the machine.
+//! Compiles `proto/` without needing `protoc` to be installed.
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
-    // Read at run time: the script may have been compiled for another checkout that shares the target directory.
+    // Read the variable at run time instead of using `env!`: the script may have been compiled for another checkout
+    // that shares the target directory.
     let root = format!("{}/../../proto", std::env::var("CARGO_MANIFEST_DIR")?);
     println!("cargo:rerun-if-changed={root}");
     let files = protox::compile(["cairn/rpc/v1/peer.proto"], [&root])?;

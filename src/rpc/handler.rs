@@ -12,8 +12,8 @@ use crate::message::{Failure, Message};
 /// A service that answers calls.
 #[async_trait]
 pub trait Handler: Send + Sync + 'static {
-    /// Answers one call; `method` comes without the service's name. The caller gives up at `deadline`, but the handler
-    /// keeps running: where it waits, it must check the deadline itself.
+    /// Answers one call. `method` does not include the service's name. The caller gives up at `deadline`, but the
+    /// handler keeps running. A handler that waits must therefore check the deadline itself.
     async fn handle(&self, method: &str, message: Message, deadline: Instant) -> Result<Message, Failure>;
 }
 
@@ -35,12 +35,14 @@ impl Router {
         let unknown = || Failure::plain(ErrorKind::Invalid, "no such method on this node");
         let (name, method) = path.split_once('/').ok_or_else(unknown)?;
         let answer = self.services.get(name).ok_or_else(unknown)?.handle(method, message, deadline).await?;
-        // The caller would cut the connection at a message that is too large. A failure tells it the reason.
+        // An oversized answer would make the caller drop the connection. Send a failure that explains the problem
+        // instead.
         answer.check_size().map_err(|refused| Failure::plain(ErrorKind::Bug, refused.text))?;
         Ok(answer)
     }
 
-    /// Runs [`Router::handle`] in a task of its own, which keeps `held` until the answer is there.
+    /// Runs [`Router::handle`] in a task of its own. The task keeps `held`, such as a memory permit, alive until the
+    /// answer is ready.
     ///
     /// # Cancel safety
     /// The server drops this future when the caller's connection closes. The task goes on, so that no handler is

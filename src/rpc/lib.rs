@@ -1,12 +1,12 @@
 //! Calls between the processes of a cluster.
 //!
-//! A call is a method, an encoded head and payload bytes that are never encoded. Two transports carry calls: gRPC
-//! (tonic) for control, HTTP/1.1 for fragments. In simulation HTTP/1.1 carries both, because tonic and h2 have clocks
-//! and random choices of their own. Services depend on neither: they implement [`Handler`] to answer calls and use
-//! [`Transport`] to make them.
+//! A call consists of a method name, a head that the service encodes, and a payload of raw bytes. Two transports carry
+//! calls: gRPC (tonic) for control, HTTP/1.1 for fragments. In simulation HTTP/1.1 carries both, because tonic and h2
+//! use their own clocks and randomness. Services are independent of the transport: they implement [`Handler`] to answer
+//! calls and use [`Transport`] to make them.
 //!
 //! # Invariants
-//! L3: no call outlives its deadline. A failure says whether the call may have happened: [`CallError`].
+//! L3: no call outlives its deadline. A failure says whether the call may have taken effect: [`CallError`].
 //!
 //! # Limits
 //! `limits.rs`: message sizes, connections per peer, bytes being received per process.

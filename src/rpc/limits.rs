@@ -5,17 +5,17 @@ use std::time::Duration;
 /// Largest head: a shard's answer with a complete manifest, or one Raft message.
 pub const HEAD_BYTES_MAX: usize = 8 << 20;
 
-/// Largest payload: one fragment of the largest blob in the narrowest geometry (64 MiB on 1+m), with some room.
+/// Largest payload: one fragment of the largest blob in the narrowest geometry (64 MiB with a single data fragment),
+/// plus some headroom.
 pub const PAYLOAD_BYTES_MAX: usize = 65 << 20;
 
 /// Largest message over gRPC, envelope included: control calls carry heads and small payloads.
 pub const CONTROL_BYTES_MAX: usize = 2 * HEAD_BYTES_MAX;
 
-/// Longest time that a caller may say it waits; longer times are cut to this.
+/// Longest timeout that a caller may request. Longer timeouts are clamped to this value.
 pub const CALL_WAIT_MAX: Duration = Duration::from_secs(3_600);
 
-/// Pause after a connection could not be accepted: while the process has no free file descriptor, the next one fails as
-/// well.
+/// Pause after a failed `accept`. If the process has run out of file descriptors, an immediate retry would fail too.
 pub(crate) const ACCEPT_PAUSE: Duration = Duration::from_millis(20);
 
 /// Connections of a process to one peer for control calls; further calls wait in line.
@@ -24,18 +24,20 @@ pub const CONNECTIONS_FOR_CONTROL_MAX: usize = 32;
 /// Connections of a process to one peer for each of its disks; further calls wait in line. Enough to keep a disk busy.
 pub const CONNECTIONS_PER_DISK_MAX: usize = 16;
 
-/// Bytes of calls that a process receives at once; further calls wait unread in the kernel's buffers.
+/// Maximum total size of the incoming calls that a process holds in memory. Further calls wait unread in the kernel's
+/// buffers.
 pub const RECEIVING_BYTES_MAX: u64 = 512 << 20;
 
-/// Calls up to this length are received without a share of [`RECEIVING_BYTES_MAX`], so that a node that is full still
-/// answers status calls. They take no more than the read buffer of their connection.
+/// Calls up to this length do not count against [`RECEIVING_BYTES_MAX`], so that an overloaded node still answers
+/// status calls. They take no more memory than the read buffer of their connection.
 pub const SMALL_CALL_BYTES_MAX: u64 = 4 << 10;
 
-/// Payloads from this length are received into aligned buffers, which a disk writes without another copy. Shorter ones
-/// are copied into a flush anyway.
+/// Payloads of at least this length are received into aligned buffers, which a disk writes without another copy.
+/// Shorter payloads would gain nothing, because the journal copies them anyway.
 pub const ALIGNED_PAYLOAD_BYTES_MIN: usize = 64 << 10;
 
-/// Length of one aligned buffer. The cells of one read window fit in, and a long fragment wastes little.
+/// Length of one aligned buffer. It is large enough for the cells of one read window, and small enough that a partly
+/// filled last buffer wastes little memory.
 pub const RECEIVE_BUFFER_BYTES: usize = 1 << 20;
 
 /// Bytes of free aligned buffers that a client or a server keeps for later payloads.
@@ -48,11 +50,12 @@ pub const IDLE_CLOSE: Duration = Duration::from_secs(50);
 /// Longest wait for a connection. A dead host never answers, and the caller has other hosts to ask.
 pub const CONNECT_WAIT_MAX: Duration = Duration::from_secs(2);
 
-/// Silence on a control connection after which the peer is pinged.
+/// The peer is pinged after a control connection has been silent for this long.
 pub const PING_AFTER: Duration = Duration::from_secs(2);
 
-/// Longest wait for the answer to a ping; then the connection is closed. Both times together are five seconds. This
-/// leaves time for an election: every shard must have a leader again within ten seconds.
+/// Longest wait for the answer to a ping; then the connection is closed. Together with `PING_AFTER`, a dead connection
+/// is detected in five seconds. This leaves time for an election: every shard must have a leader again within ten
+/// seconds.
 pub const PING_WAIT_MAX: Duration = Duration::from_secs(3);
 
 /// Longest time that a peer may take to send a request's body.

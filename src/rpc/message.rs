@@ -13,7 +13,7 @@ pub type Method = &'static str;
 pub struct Message {
     /// Encoded by the service.
     pub head: Bytes,
-    /// Bytes that are sent without encoding, in pieces that are never joined on the way.
+    /// Raw bytes that are sent without encoding. They are kept as separate pieces to avoid copying.
     pub payload: Vec<Bytes>,
 }
 
@@ -57,7 +57,7 @@ pub struct Failure {
     pub kind: ErrorKind,
     /// The error, encoded by its service.
     pub detail: Bytes,
-    /// Text for people.
+    /// A human-readable message.
     pub text: String,
 }
 

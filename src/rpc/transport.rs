@@ -8,19 +8,19 @@ use cairn_types::{DiskId, ErrorKind, HasKind};
 
 use crate::message::{Failure, Message, Method};
 
-/// Reason why a call failed; tells whether the call may have happened.
+/// Why a call failed. The variant tells whether the call may have taken effect.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CallError {
     /// The service answered with a failure of its own.
     #[error(transparent)]
     Failed(Failure),
-    /// No connection: nothing happened.
+    /// No connection could be made, so the call had no effect.
     #[error("{peer} cannot be reached: {reason}")]
     Unreachable { peer: SocketAddr, reason: String },
-    /// The request was sent, but no answer came: the call may have happened.
+    /// The request was sent, but no answer came: the call may have taken effect.
     #[error("the answer of {peer} was lost: {reason}")]
     Lost { peer: SocketAddr, reason: String },
-    /// The deadline passed: the call may have happened, or may still happen.
+    /// The deadline passed: the call may have taken effect, or may still do so.
     #[error("{peer} did not answer in time")]
     Deadline { peer: SocketAddr },
 }
@@ -35,13 +35,13 @@ impl HasKind for CallError {
     }
 }
 
-/// Resource of the peer that a call may have to wait for. Calls of different classes never wait for each other's
-/// connections.
+/// Classifies a call by the resource that it may have to wait for on the peer. Calls of different classes never wait
+/// for each other's connections.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum CallClass {
-    /// No resource: the peer answers at once.
+    /// The call waits for no resource, so the peer answers at once.
     Control,
-    /// A disk of the peer.
+    /// The call may wait for this disk.
     Disk(DiskId),
 }
 
@@ -51,7 +51,7 @@ pub trait Transport: Send + Sync + 'static {
     /// Calls `method` at `peer`.
     ///
     /// # Cancel safety
-    /// Dropping the call loses only its answer.
+    /// If the future is dropped, the peer may still complete the call. Only the answer is lost.
     async fn call(
         &self,
         peer: SocketAddr,
@@ -60,8 +60,8 @@ pub trait Transport: Send + Sync + 'static {
         deadline: Instant,
     ) -> Result<Message, CallError>;
 
-    /// Makes a call of the given class. A transport with one call per connection must keep the classes apart.
-    /// Transports whose calls never wait for each other may ignore the class.
+    /// Makes a call of the given class. A transport with one call per connection must use separate connections for each
+    /// class. Transports whose calls never wait for each other may ignore the class.
     async fn call_of_class(
         &self,
         _class: CallClass,

@@ -145,7 +145,7 @@ struct Block {
     len: usize,
 }
 
-// SAFETY: a block is plain memory that it alone owns; nothing about it belongs to a thread.
+// SAFETY: a block exclusively owns its memory and has no thread-specific state.
 unsafe impl Send for Block {}
 // SAFETY: shared access only reads.
 unsafe impl Sync for Block {}
@@ -164,8 +164,8 @@ impl Block {
     }
 
     fn bytes(&self) -> &[u8] {
-        // SAFETY: `start` points to `len` bytes that were zeroed at birth and are only ever written as bytes. The
-        // borrow of `self` keeps them alive and unwritten.
+        // SAFETY: `start` points to `len` bytes that were zeroed on allocation and are only ever written as bytes. The
+        // borrow of `self` keeps them alive and prevents writes.
         unsafe { std::slice::from_raw_parts(self.start.as_ptr(), self.len) }
     }
 

@@ -1,4 +1,5 @@
-//! Time. Clocks serve for signature windows, expiry and `LastModified`, never for safety or for ordering.
+//! Time. Clocks are used for the validity period of signatures, expiry and `LastModified`, never for safety or for
+//! ordering.
 //!
 //! Both production and simulation use tokio's timer. The simulator runs tokio's single-threaded scheduler with a paused
 //! clock, so time advances only when no task can run.

@@ -73,8 +73,9 @@ impl<F: Future> Future for InContext<F> {
     }
 }
 
-/// Makes the context in `slot` the current one until the drop, then restores both. Works during a panic, too. The
-/// context is moved instead of cloned, so that a poll changes no reference count.
+/// A guard that makes the context in `slot` current. When the guard is dropped, even during a panic, it moves that
+/// context back into `slot` and restores the previous context. The context is moved instead of cloned, so that a poll
+/// changes no reference count.
 struct Entered<'a> {
     slot: &'a mut Option<Context>,
     outer: Option<Context>,

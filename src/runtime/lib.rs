@@ -1,12 +1,13 @@
-//! The seams between Cairn and the operating system. Everything that a simulation must control reaches the other crates
-//! only through this one.
+//! The seams between Cairn and the operating system: interfaces that have both a real and a simulated implementation.
+//! Other crates use these interfaces for everything that a simulation must control.
 //!
-//! Time, randomness, tasks, disks, sockets and the key-value engine are values that constructors receive. In production
-//! [`production`] builds them, in simulation `sim` (feature `sim`). The code above cannot tell the difference.
+//! Time, randomness, tasks, disks, sockets and the key-value engine are passed to constructors as values. They come
+//! from [`production`] in a real process, and from `sim` (feature `sim`) in a simulation. The code that uses them
+//! cannot tell the difference.
 //!
 //! # Invariants
-//! One seed gives one run. Therefore no crate above this one may ask the operating system for time, randomness,
-//! threads, files or sockets. `clippy.toml` bans the direct calls and names the replacement in this crate.
+//! The same seed always gives the same run. Therefore no crate above this one may ask the operating system for time,
+//! randomness, threads, files or sockets. `clippy.toml` bans the direct calls and names the replacement in this crate.
 
 pub mod buffers;
 pub mod clock;

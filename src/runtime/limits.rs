@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-/// Time that a shutdown waits for aborted tasks. A task is dropped after one poll, unless it never yields.
+/// Time that a shutdown waits for aborted tasks. An aborted task ends the next time it yields, so this limit matters
+/// only for a task that blocks.
 pub const ABORT_WAIT: Duration = Duration::from_secs(1);
 
 /// Threads of one disk for everything except writes and syncs. They keep the queue of a flash device filled with reads
@@ -11,7 +12,7 @@ pub const DISK_THREADS: usize = 8;
 /// Threads of one disk for writes and syncs. They are separate, so that no acknowledgement waits behind reads. One is
 /// enough, because a journal writes one flush at a time.
 pub const DISK_WRITE_THREADS: usize = 1;
-/// Calls in the queue of each of a disk's two thread pools. Further callers wait.
+/// Capacity of the queue of each of a disk's two thread pools. Further callers wait.
 pub const DISK_QUEUE_MAX: usize = 1_024;
 
 /// Threads of one key-value engine for blocking reads.
@@ -19,12 +20,12 @@ pub const KV_READ_THREADS: usize = 4;
 /// Threads of one key-value engine for stalled and large writes, flushes and replacements. They are separate, so that a
 /// stalled write delays no read.
 pub const KV_WRITE_THREADS: usize = 3;
-/// Calls in the queue of each of an engine's two thread pools.
+/// Capacity of the queue of each of an engine's two thread pools.
 pub const KV_QUEUE_MAX: usize = 1_024;
-/// Values of at least this size are stored in blob files, so that compaction does not copy them.
+/// Values of at least this size are stored in RocksDB's blob files, so that compaction does not copy them.
 pub const KV_BLOB_BYTES_MIN: u64 = 4_096;
-/// Rows with an unwanted prefix that a scan reads before it seeks to the next prefix. Reading a row costs about a tenth
-/// of a seek.
+/// When a scan skips a prefix, it steps over up to this many rows before it uses a seek instead. Reading a row costs
+/// about a tenth of a seek.
 pub const KV_STEPS_BEFORE_SEEK: usize = 8;
 /// Bytes of rows that a replacement collects in memory before it writes them as one file.
 pub const KV_REPLACE_FILE_BYTES: usize = 32 * 1024 * 1024;
@@ -39,12 +40,12 @@ pub const DISK_POOL_BYTES: usize = 16 * 1024 * 1024;
 pub const LISTEN_BACKLOG: i32 = 4_096;
 /// Idle time after which the kernel checks whether the peer still exists.
 pub const TCP_KEEPALIVE: Duration = Duration::from_secs(60);
-/// Pause between two such checks.
+/// Interval between keepalive probes.
 pub const TCP_KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
-/// Unanswered checks after which the kernel closes the connection. A vanished peer then holds a connection for 90
-/// seconds instead of 12 minutes.
+/// Number of unanswered keepalive probes after which the kernel closes the connection. A vanished peer then holds a
+/// connection for 90 seconds instead of 12 minutes.
 pub const TCP_KEEPALIVE_RETRIES: u32 = 3;
-/// Most slices in one vectored write, equal to Linux's `IOV_MAX`.
+/// Maximum number of slices in one vectored write, equal to Linux's `IOV_MAX`.
 pub const IO_SLICES_MAX: usize = 1_024;
 
 const _: () = assert!(LISTEN_BACKLOG >= 1_024, "all clients may reconnect at once after a restart");

@@ -1,5 +1,6 @@
-//! Budgets for memory. A caller takes a permit before it buffers anything; dropping the permit gives the bytes back.
-//! With an empty budget a caller waits until its own deadline and then answers `Busy`, but never uses more memory.
+//! Budgets for memory. A caller takes a permit before it buffers anything; dropping the permit gives the bytes back. If
+//! the budget is exhausted, the caller waits until its own deadline and then answers `Busy`. It never exceeds the
+//! budget.
 
 use std::sync::Arc;
 
@@ -30,7 +31,7 @@ impl ByteBudget {
     /// Takes `bytes` from the budget, waiting if necessary. A request larger than the whole budget takes all of it.
     ///
     /// # Cancel safety
-    /// Cancel-safe, but the place in the queue is lost.
+    /// Cancel-safe, but the caller loses its position in the queue.
     pub async fn take(&self, bytes: u64) -> BytePermit {
         let permit = Arc::clone(&self.semaphore).acquire_many_owned(self.units_of(bytes)).await;
         BytePermit(permit.expect("the semaphore of a budget is never closed"))
@@ -83,7 +84,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_dropped_request_leaves_the_line() {
+    async fn a_dropped_request_leaves_the_queue() {
         let budget = ByteBudget::new(2_048);
         let held = budget.take(2_048).await;
         let mut first = Box::pin(budget.take(2_048));

@@ -4,7 +4,7 @@
 //! A queued call runs even if its caller is dropped. A panic in a call only fails that call.
 //!
 //! # Limits
-//! The queue is bounded. Further callers wait for a place in it.
+//! The queue is bounded. When it is full, callers wait for a free slot.
 
 use std::collections::VecDeque;
 use std::io;
@@ -36,7 +36,7 @@ struct Queue {
 
 impl ThreadPool {
     pub(crate) fn start(name: &str, count: usize, queue_max: usize) -> io::Result<Self> {
-        // Create the value first. If a thread cannot be started, dropping the value ends the others.
+        // Create the pool first: if a thread fails to start, dropping the pool stops the threads that already run.
         let threads = Self { shared: Arc::default(), room: Arc::new(Semaphore::new(queue_max)) };
         for number in 0..count {
             let shared = Arc::clone(&threads.shared);
@@ -104,7 +104,7 @@ mod tests {
     use super::ThreadPool;
 
     #[tokio::test]
-    async fn a_panic_in_a_call_is_the_error_of_that_call_alone() {
+    async fn a_panic_fails_only_the_call_that_panicked() {
         let threads = ThreadPool::start("t", 1, 4).unwrap();
         let failed: io::Result<()> = threads.run(|| panic!("bad call")).await;
         assert!(failed.is_err());
@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn calls_over_the_queue_wait_and_all_run() {
+    async fn calls_wait_when_the_queue_is_full_and_all_run() {
         let threads = ThreadPool::start("t", 2, 1).unwrap();
         let sum = futures::future::join_all((0..100_u64).map(|i| threads.run(move || Ok(i)))).await;
         assert_eq!(sum.into_iter().map(|i| i.unwrap()).sum::<u64>(), 4_950);

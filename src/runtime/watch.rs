@@ -24,7 +24,7 @@ pub struct Closed;
 /// Changes the value. Clones change the same value.
 pub struct Sender<T>(Arc<Shared<T>>);
 
-/// Watches the value. A clone has seen the same version as its original.
+/// Watches the value. A clone starts with the same last-seen version as the original.
 pub struct Receiver<T> {
     shared: Arc<Shared<T>>,
     seen: u64,
@@ -42,7 +42,7 @@ struct Shared<T> {
     receivers: AtomicUsize,
 }
 
-/// Creates a value with one sender and one receiver. The receiver has seen the first value.
+/// Creates a value with one sender and one receiver. The initial value is already marked as seen.
 pub fn channel<T>(value: T) -> (Sender<T>, Receiver<T>) {
     let sender = Sender::new(value);
     let receiver = sender.subscribe();
@@ -74,7 +74,7 @@ impl<T> Sender<T> {
         });
     }
 
-    /// Changes the value and wakes the receivers if `modify` returns `true`. Returns the same answer.
+    /// Calls `modify` on the value, and wakes the receivers if it returns `true`. Returns the result of `modify`.
     pub fn send_if_modified(&self, modify: impl FnOnce(&mut T) -> bool) -> bool {
         let mut value = self.0.value.write();
         if !modify(&mut value) {
@@ -86,12 +86,12 @@ impl<T> Sender<T> {
         true
     }
 
-    /// Returns the present value.
+    /// Returns the current value.
     pub fn borrow(&self) -> Ref<'_, T> {
         self.0.look()
     }
 
-    /// Returns a receiver that has seen the present value.
+    /// Returns a new receiver, with the current value marked as seen.
     pub fn subscribe(&self) -> Receiver<T> {
         self.0.receivers.fetch_add(1, Ordering::AcqRel);
         let seen = self.0.version.load(Ordering::Acquire);
@@ -104,22 +104,22 @@ impl<T> Sender<T> {
 }
 
 impl<T> Receiver<T> {
-    /// Returns the present value. Does not mark it as seen.
+    /// Returns the current value. Does not mark it as seen.
     pub fn borrow(&self) -> Ref<'_, T> {
         self.shared.look()
     }
 
-    /// Returns the present value and marks it as seen.
+    /// Returns the current value and marks it as seen.
     pub fn borrow_and_update(&mut self) -> Ref<'_, T> {
         self.shared.see(&mut self.seen)
     }
 
-    /// Marks the present value as seen.
+    /// Marks the current value as seen.
     pub fn mark_unchanged(&mut self) {
         self.seen = self.shared.version.load(Ordering::Acquire);
     }
 
-    /// Waits until the value differs from the one last seen, then marks it as seen.
+    /// Waits for a change that this receiver has not seen yet, then marks the value as seen.
     ///
     /// # Cancel safety
     /// Cancel-safe: a change that was not reported yet will be reported by the next call.
@@ -131,7 +131,7 @@ impl<T> Receiver<T> {
     /// seen.
     ///
     /// # Cancel safety
-    /// Cancel-safe: the next call checks the present value before it waits.
+    /// Cancel-safe: the next call checks the current value before it waits.
     pub async fn wait_for(&mut self, mut is_wanted: impl FnMut(&T) -> bool) -> Result<Ref<'_, T>, Closed> {
         loop {
             {
@@ -162,7 +162,7 @@ impl<T> Shared<T> {
             let mut notified = pin!(self.changed.notified());
             // Register before reading the version. Otherwise a change in between would be missed.
             notified.as_mut().enable();
-            // Count the senders before reading the version. Otherwise the last one could send a value and go away in
+            // Count the senders before reading the version. Otherwise the last sender could send a value and go away in
             // between, and its value would never be seen.
             let senders = self.senders.load(Ordering::Acquire);
             let version = self.version.load(Ordering::Acquire);
@@ -291,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn the_end_of_the_senders_ends_the_wait() {
+    fn dropping_the_last_sender_ends_the_wait() {
         sim::run(2, |context| async move {
             let (sender, mut receiver) = channel(1);
             let second = sender.clone();

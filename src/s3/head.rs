@@ -27,13 +27,13 @@ impl<'a> RequestHead<'a> {
         Self { method, authority, path: uri.path(), query: uri.query(), headers }
     }
 
-    /// Returns the decoded value of a query parameter. `None` also if the query is malformed.
+    /// Returns the decoded value of a query parameter, or `None` if it is absent or the query is malformed.
     pub fn parameter(&self, name: &str) -> Option<String> {
         Query::parse(self.query).ok()?.get(name).map(str::to_owned)
     }
 
-    /// Returns the value of a header, or of the query parameter that replaces it in a presigned URL. The operations
-    /// read the same value. `None` also if the value is empty or malformed.
+    /// Returns the value of a header, or of the query parameter that replaces it in a presigned URL. This is the same
+    /// value that the operation parsers see. Returns `None` if the value is absent, empty or malformed.
     pub fn header(&self, name: &'static str) -> Option<String> {
         let query = Query::parse(self.query).ok()?;
         let headers = RequestHeaders::new(self.headers, &query).ok()?;

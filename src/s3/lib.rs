@@ -5,7 +5,7 @@
 //! - [`operation`] parses the head of the request into an [`operation::S3Request`].
 //! - [`auth`] checks the signature.
 //! - [`payload`] decodes the body into plain bytes.
-//! - [`response`] turns the result into an answer. Every refusal is an [`S3Error`].
+//! - [`response`] turns the result into a response. Every refusal is an [`S3Error`].
 //!
 //! # Invariants
 //!
@@ -14,7 +14,7 @@
 //!
 //! # Not here
 //!
-//! Sockets, clocks, and every decision that depends on the bucket or the object.
+//! This crate uses no sockets or clocks, and makes no decisions that depend on the stored state of a bucket or object.
 
 pub mod acl;
 pub mod address;

@@ -26,7 +26,7 @@ pub const USER_METADATA_BYTES_MAX: usize = 2 * KIB as usize;
 pub const HEADER_SECTION_BYTES_MAX: usize = 8 * KIB as usize;
 /// Parameters in one query string. No operation of S3 has more than about twelve, and signatures add eight.
 pub const QUERY_PARAMETERS_MAX: usize = 64;
-/// Entity tags in one `If-Match` or `If-None-Match`. Each is compared with the object's, so longer lists are refused.
+/// Entity tags in one `If-Match` or `If-None-Match`. This limits the number of comparisons with the object's ETag.
 pub const CONDITION_ETAGS_MAX: usize = 64;
 
 /// Tags of an object (S3's limit).
@@ -37,8 +37,8 @@ pub const BUCKET_TAGS_MAX: usize = 50;
 pub const TAG_KEY_UNITS_MAX: usize = 128;
 /// Value of a tag, in UTF-16 code units (S3's limit).
 pub const TAG_VALUE_UNITS_MAX: usize = 256;
-/// Tags that are read from one document. A document with more gets `MalformedXML`. A document with fewer, but more than
-/// a bucket or an object may have, gets the error for too many tags.
+/// Tags that the parser reads from one document before it gives up with `MalformedXML`. The much lower limits per
+/// bucket and per object are checked afterwards and have their own error.
 pub const TAG_ELEMENTS_MAX: usize = 1_000;
 /// Grants of one ACL (S3's limit).
 pub const ACL_GRANTS_MAX: usize = 100;
@@ -46,8 +46,8 @@ pub const ACL_GRANTS_MAX: usize = 100;
 pub const CORS_RULES_MAX: usize = 100;
 /// Id of a CORS rule, in characters (S3's limit).
 pub const RULE_ID_CHARS_MAX: usize = 255;
-/// Origins, methods or headers of one CORS rule. A document has room for thousands, and each is compared with each
-/// request.
+/// Origins, methods or headers of one CORS rule. Without this limit a document could hold thousands, and every request
+/// would be matched against all of them.
 pub const CORS_PATTERNS_MAX: usize = 1_000;
 /// Header names in one preflight request. Anyone can send such a request, and each name is compared with each pattern
 /// in the bucket's rules. A page that sets all possible headers of an upload needs about 60.
@@ -56,7 +56,7 @@ pub const CORS_ASKED_HEADERS_MAX: usize = 128;
 pub const RETENTION_DAYS_MAX: u32 = 36_500;
 /// Years of a default retention (S3's limit).
 pub const RETENTION_YEARS_MAX: u32 = 100;
-/// Location to which a website redirects a reader (S3's limit).
+/// Length of a website redirect location (S3's limit).
 pub const WEBSITE_REDIRECT_BYTES_MAX: usize = 2_048;
 /// Policy of a bucket (S3's limit).
 pub const POLICY_BYTES_MAX: usize = 20 * KIB as usize;
@@ -64,8 +64,8 @@ pub const POLICY_BYTES_MAX: usize = 20 * KIB as usize;
 pub const FORM_FIELDS_BYTES_MAX: usize = 20 * KIB as usize;
 /// Boundary between the fields of a form (RFC 2046).
 pub const FORM_BOUNDARY_BYTES_MAX: usize = 70;
-/// Conditions in the policy of a posted form. The size of the policy is limited by that of the fields; this number
-/// limits the time for comparing them.
+/// Conditions in the policy of a posted form. `FORM_FIELDS_BYTES_MAX` already limits the policy's size; this constant
+/// limits the time spent checking the conditions.
 pub const POST_CONDITIONS_MAX: usize = 1_000;
 /// Idempotency token of a rename (S3's limit).
 pub const CLIENT_TOKEN_BYTES_MAX: usize = 64;
@@ -75,7 +75,7 @@ pub const KEY_ID_BYTES_MAX: usize = 2_048;
 pub const KEY_CONTEXT_BYTES_MAX: usize = 4_096;
 
 /// XML body of `DeleteObjects`. The worst case is 6 MiB: 1,000 keys of 1,024 bytes, each six times as long after
-/// escaping. But AWS documents 2 MiB, and real clients stay far below.
+/// escaping. But AWS documents 2 MiB, and real clients stay far below that size.
 pub const DELETE_OBJECTS_BODY_BYTES_MAX: usize = 2 * MIB as usize;
 /// XML body of `CompleteMultipartUpload`: 10,000 parts of about 300 bytes each, with checksum and indentation.
 pub const COMPLETE_BODY_BYTES_MAX: usize = 4 * MIB as usize;
@@ -83,11 +83,12 @@ pub const COMPLETE_BODY_BYTES_MAX: usize = 4 * MIB as usize;
 pub const CONFIGURATION_BODY_BYTES_MAX: usize = 64 * KIB as usize;
 /// Form body of an STS request.
 pub const STS_BODY_BYTES_MAX: usize = 8 * KIB as usize;
-/// Nesting of XML elements. No document of S3 has more than eight levels, so a hostile one is refused early.
+/// Nesting of XML elements. Valid S3 documents have at most eight levels, so this low limit stops only malicious ones.
 pub const XML_DEPTH_MAX: usize = 16;
 /// Attributes of one XML element. No document of S3 has more than four: namespaces and `xsi:type`.
 pub const XML_ATTRIBUTES_MAX: usize = 16;
-/// Elements in one XML document. The largest has 10,000 parts with 11 children each; the rest is reserve.
+/// Elements in one XML document. The largest valid document lists 10,000 parts with 11 child elements each, so this
+/// leaves some headroom.
 pub const XML_ELEMENTS_MAX: usize = 200_000;
 /// Text of one XML element. The longest is an escaped key.
 pub const XML_TEXT_BYTES_MAX: usize = 8 * KIB as usize;
@@ -99,12 +100,12 @@ pub const PRESIGNED_EXPIRES_SECONDS_MAX: u64 = 7 * 24 * 60 * 60;
 /// Default size of the cache for signing keys. A signing key takes about 500 bytes, and each access key needs one per
 /// day and region.
 pub const SIGNING_KEYS_DEFAULT: usize = 4_096;
-/// Smallest chunk of a signed body, except for the last chunk (S3's limit). Each chunk has a signature, so small chunks
-/// would make each byte expensive.
+/// Smallest chunk of a signed body, except for the last chunk (S3's limit). Each chunk has a signature, so many small
+/// chunks would be expensive to verify.
 pub const CHUNK_BYTES_MIN: u64 = 8 * KIB;
 /// First line of a chunk. 16 digits for the size and a signature take about 100 bytes.
 pub const CHUNK_HEADER_BYTES_MAX: usize = 1_024;
-/// Trailers of a body together. A checksum and a signature take about 200 bytes.
+/// Total size of a body's trailers. A checksum and a signature take about 200 bytes.
 pub const TRAILER_BYTES_MAX: usize = 4_096;
 
 const _: () = assert!(DELETE_OBJECTS_BODY_BYTES_MAX > DELETE_OBJECTS_MAX * (cairn_types::KEY_BYTES_MAX + 64));

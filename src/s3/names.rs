@@ -1,15 +1,15 @@
 //! Lists all known names in requests: operations, headers and query parameters.
 //!
 //! `tests/clients/test_service_model.py` compares these lists with the service model of the installed SDK. It fails if
-//! a new SDK has a name that is in none of them. Then build the feature, or add the name to the harmless names or to
-//! those that are not built.
+//! a new SDK has a name that is missing here. To fix the test, implement the feature, or add the name to
+//! `HEADERS_HARMLESS` or one of the `*_NOT_BUILT` lists.
 //!
 //! # Invariants
 //!
-//! X1: a request for a feature that is known but not built gets `501 NotImplemented` before anything is authorised,
-//! read or stored. To switch a feature on, move its names to the lists of served or read names.
+//! X1: a request for a feature that is known but not implemented gets `501 NotImplemented` before anything is
+//! authorised, read or stored. To switch a feature on, move its names to the `*_SERVED` or `*_READ` lists.
 //!
-//! All lists are sorted, because they are searched by bisection.
+//! All lists must be sorted, because lookups use binary search.
 
 /// Operations that are served. SDKs send these names in the query parameter `x-id`.
 pub(crate) const OPERATIONS_SERVED: &[&str] = &[
@@ -96,7 +96,7 @@ pub(crate) const OPERATIONS_SERVED: &[&str] = &[
     "UploadPartCopy",
 ];
 
-/// Operations that are not built.
+/// Operations that are not implemented.
 pub(crate) const OPERATIONS_NOT_BUILT: &[&str] = &[
     "CreateBucketMetadataConfiguration",
     "CreateBucketMetadataTableConfiguration",
@@ -243,7 +243,7 @@ pub(crate) const HEADERS_HARMLESS: &[&str] = &[
     "x-amz-version-id",
 ];
 
-/// Headers that ask for something that is not built.
+/// Headers that ask for something that is not implemented.
 pub(crate) const HEADERS_NOT_BUILT: &[&str] = &[
     "x-amz-create-session-mode",
     "x-amz-if-match-initiated-time",
@@ -258,8 +258,8 @@ pub(crate) const HEADERS_NOT_BUILT: &[&str] = &[
     "x-amz-transition-default-minimum-object-size",
 ];
 
-/// Prefixes of headers that ask for something that is not built. `x-amz-fwd-` is for functions that rewrite objects
-/// (`WriteGetObjectResponse`).
+/// Prefixes of headers that ask for something that is not implemented. `x-amz-fwd-` is for functions that rewrite
+/// objects (`WriteGetObjectResponse`).
 pub(crate) const HEADER_FAMILIES_NOT_BUILT: &[&str] = &["x-amz-fwd-"];
 
 /// Parameters that refine an operation, such as `prefix`. `bucket`, `key` and `etag` are in the URL to which a browser
@@ -335,7 +335,7 @@ pub(crate) const SUB_RESOURCES: &[&str] = &[
     "website",
 ];
 
-/// Parameters that select or refine an operation that is not built.
+/// Parameters that select or refine an operation that is not implemented.
 pub(crate) const PARAMETERS_NOT_BUILT: &[&str] = &[
     "annotation",
     "annotation-prefix",
@@ -378,7 +378,7 @@ mod tests {
     ];
 
     #[test]
-    fn lists_are_sorted_and_each_name_stands_in_one() {
+    fn lists_are_sorted_and_no_name_appears_twice() {
         for list in ALL {
             assert!(list.is_sorted_by(|before, after| before < after), "{list:?}");
         }

@@ -6,7 +6,7 @@ use crate::header::is_hoisted;
 use crate::limits::QUERY_PARAMETERS_MAX;
 use crate::names::{PARAMETERS_READ, SUB_RESOURCES, has};
 
-/// Names and values in the order sent. `?acl` and `?acl=` mean the same, as for S3.
+/// Names and values in the order sent. `?acl` and `?acl=` are equivalent, as in S3.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub(crate) struct Query {
     pairs: Vec<(String, String)>,
@@ -15,7 +15,7 @@ pub(crate) struct Query {
 impl Query {
     /// Decodes the text after the `?`.
     ///
-    /// A known parameter must not come twice; otherwise two readers of the query could pick different values. The
+    /// A known parameter must not appear twice; otherwise two readers of the query could pick different values. The
     /// parameters of a signature are left out, because `auth` parses them and has its own error codes for them.
     pub(crate) fn parse(raw: Option<&str>) -> Result<Self, S3Error> {
         let mut pairs: Vec<(String, String)> = Vec::new();
@@ -42,7 +42,7 @@ impl Query {
         self.pairs.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
     }
 
-    /// Returns the value of a parameter, and `None` also for an empty value.
+    /// Returns the value of a parameter, or `None` if it is absent or empty.
     pub(crate) fn nonempty(&self, name: &str) -> Option<&str> {
         self.get(name).filter(|value| !value.is_empty())
     }
@@ -69,8 +69,8 @@ fn is_signature(name: &str) -> bool {
         "X-Amz-Signature",
         "X-Amz-Security-Token",
     ];
-    // Parameters of signature version 2. Its `x-amz-security-token` matches an entry above, where upper and lower case
-    // are the same.
+    // Parameters of SigV2. Its `x-amz-security-token` is already covered by `NAMES`, which is matched
+    // case-insensitively.
     const OLD_NAMES: [&str; 3] = ["AWSAccessKeyId", "Signature", "Expires"];
     NAMES.iter().any(|known| known.eq_ignore_ascii_case(name)) || OLD_NAMES.contains(&name)
 }
@@ -83,8 +83,8 @@ fn must_be_single(name: &str) -> bool {
 fn decoded(text: &str) -> Result<String, S3Error> {
     let bytes = form_decode(text).map_err(|_| S3ErrorCode::InvalidURI)?;
     let text = String::from_utf8(bytes.into_owned()).map_err(|_| S3ErrorCode::InvalidURI)?;
-    // Keys cannot contain NUL, so prefixes and markers do not need it. Refusing it here keeps it away from all later
-    // code.
+    // Keys cannot contain NUL, so no valid prefix or marker does either. Refuse it here, so that later code never sees
+    // it.
     if text.contains('\0') { Err(S3ErrorCode::InvalidURI.into()) } else { Ok(text) }
 }
 

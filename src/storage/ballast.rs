@@ -1,12 +1,12 @@
 //! Keeps a ballast file on each device: space that Cairn frees when other programs have filled the device.
 //!
-//! Each disk keeps a reserve, so Cairn itself never fills a device. Other programs ignore the reserve. Once they have
-//! taken the last byte, no delete can be written and no index opened, so nothing could ever become free. Removing the
-//! ballast frees enough space for both.
+//! Each disk leaves some space free as a reserve, so Cairn itself never fills a device. Other programs can still fill
+//! it. On a completely full device, Cairn can neither record a delete nor open an index, so it could never free any
+//! space. Removing the ballast makes both possible again.
 //!
 //! # Limits
-//! One file of [`BALLAST_BYTES`] per device, made once less than [`BALLAST_FREE_MAX`] and less than half of the device
-//! is free.
+//! One file of [`BALLAST_BYTES`] per device. It is created when free space falls below both [`BALLAST_FREE_MAX`] and
+//! half of the device's capacity.
 
 use std::io;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ pub const BALLAST_NAME: &str = "ballast";
 
 pub(crate) struct Ballast {
     directory: Arc<dyn Disk>,
-    /// Whether this process made the file. A file of an earlier process may be too short and is made again.
+    /// Whether this process created the file. A file left by an earlier process may be incomplete, so it is recreated.
     is_made: bool,
 }
 
@@ -41,7 +41,7 @@ impl Ballast {
         Self { directory, is_made: false }
     }
 
-    /// Makes and removes the ballast as free space changes, until shutdown.
+    /// Creates and removes the ballast as free space changes, until shutdown.
     pub(crate) async fn keep(mut self, context: Context) {
         loop {
             if let Err(error) = self.adjust().await {
@@ -57,7 +57,7 @@ impl Ballast {
         }
     }
 
-    /// Makes the ballast while there is space for it, and removes it when the device is full.
+    /// Creates the ballast when the device starts to fill up, and removes it when the device is full.
     async fn adjust(&mut self) -> io::Result<()> {
         let directory = self.directory.as_ref();
         let space = directory.space().await?;
@@ -94,7 +94,7 @@ mod tests {
     use super::Ballast;
 
     #[test]
-    fn a_device_that_another_program_fills_has_some_space_again() {
+    fn the_ballast_is_removed_when_another_program_fills_the_device() {
         SimWorld::run(1, |_| async {
             let disk = SimDisk::new("disk", 7);
             disk.set_capacity(4 * GIB);

@@ -69,7 +69,8 @@ impl StorageDirectory {
         routes.disks.values_mut().filter(|route| route.node == node).for_each(|route| route.down_until = down_until);
     }
 
-    /// Takes over the status that a node reported. A disk that is missing in the report counts as down.
+    /// Updates the routes with the disk states that a node reported. A disk that is missing from the report counts as
+    /// down.
     pub(crate) fn note_disks(&self, node: NodeId, found: &[DiskStatus]) {
         let down_until = self.down_until(false);
         let mut routes = self.routes.write();
@@ -91,8 +92,8 @@ impl StorageDirectory {
         nodes.into_iter().collect()
     }
 
-    /// Returns the service of a node: the local one, or a client. A client in `known` is used again if its address is
-    /// the same.
+    /// Returns the node's service if it runs in this process, otherwise a network client for it. Reuses the client in
+    /// `known` if the node's address is unchanged.
     fn service(
         &self,
         map: &ClusterMap,
@@ -120,7 +121,8 @@ impl StorageDirectory {
     }
 }
 
-/// Parses an address of the cluster map. It is always numeric: a node resolves its own name before it registers.
+/// Parses an address from the cluster map. No DNS lookup is needed, because a node resolves its own host name before it
+/// registers.
 fn resolve(address: &str) -> Option<SocketAddr> {
     address.parse().ok()
 }

@@ -8,22 +8,23 @@ pub enum StorageError {
     NoSuchDisk(DiskId),
     #[error("the disk does not have this fragment")]
     NoSuchFragment,
-    /// Waiting for room or for the disk took longer than the deadline.
+    /// The deadline passed while waiting for room (memory for an incoming fragment) or for the disk.
     #[error("the disk is busy: it gave no room or no answer within the deadline")]
     Busy,
-    /// Only the disk's reserve is free.
+    /// The disk has no free space left apart from its reserve.
     #[error("the disk is full")]
     Full,
-    /// The disk failed a sync and takes no writes until it is admitted again.
+    /// A sync failed on the disk, so it refuses writes until it is put back into service.
     #[error("the disk is fenced after a failed sync and takes no writes")]
     Fenced,
-    /// The sender knows an older epoch of the placement group than the disk.
+    /// The sender's epoch for the placement group is older than the epoch that the disk has recorded.
     #[error("the sender's placement group is outdated: the disk knows a newer epoch")]
     StaleEpoch,
-    /// The blob's sequence is below the swept floor of its session: the blob can never be published.
+    /// The blob can never be published: its sequence number is below its session's swept floor, the point up to which
+    /// orphans have already been collected.
     #[error("the blob is below the swept floor of its session")]
     BelowSweptFloor,
-    /// Length, geometry or digests do not fit together.
+    /// Length, geometry or digests are inconsistent.
     #[error("the fragment is invalid: {0}")]
     Invalid(String),
     #[error("the fragment is damaged on disk")]
@@ -31,7 +32,7 @@ pub enum StorageError {
     /// The node could not be reached; nothing happened.
     #[error("the storage node cannot be reached")]
     Unreachable,
-    /// The call may or may not have happened.
+    /// No usable answer arrived, so the call may or may not have taken effect.
     #[error("the answer of the storage node was lost")]
     Lost,
     #[error("input/output error of the disk: {0}")]

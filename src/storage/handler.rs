@@ -1,4 +1,4 @@
-//! Answers calls of other processes with the storage service of this process.
+//! Serves RPCs from other processes by passing them to the local storage service.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -27,8 +27,9 @@ use crate::wire_error::to_failure;
 /// Answers `storage/…` calls with a node's own service.
 ///
 /// # Limits
-/// Room promised to other processes is kept for at most [`RESERVATION_KEEP_MAX`], in at most [`RESERVATIONS_MAX`]
-/// promises. So the room of a crashed gateway becomes free by itself.
+/// Other processes can reserve room (memory for an incoming fragment). At most [`RESERVATIONS_MAX`] such reservations,
+/// called promises, exist at once. Each expires within [`RESERVATION_KEEP_MAX`], so room reserved by a crashed gateway
+/// is released automatically.
 pub struct StorageHandler {
     service: Arc<dyn FragmentService>,
     clock: Clock,
@@ -51,8 +52,8 @@ impl StorageHandler {
         if self.promises.lock().kept.len() >= RESERVATIONS_MAX {
             return Err(to_failure(&StorageError::Busy));
         }
-        // Wait for only three quarters of the time: the answer `Busy` must still reach the caller. Without an answer,
-        // the node would look dead.
+        // Wait for only three quarters of the remaining time, so that a `Busy` answer reaches the caller before its
+        // deadline. Without an answer, the node would look dead.
         let now = self.clock.now();
         let until = now + deadline.saturating_duration_since(now) * 3 / 4;
         let room = self.service.reserve(call.disk, call.bytes, until).await.map_err(|error| to_failure(&error))?;
@@ -105,14 +106,16 @@ impl StorageHandler {
             payload: message.payload,
             digests: split_digests(&call.digests).ok_or_else(|| invalid("the digests are not 16 bytes each"))?,
         };
-        // Verify fragments that crossed a network. Callers in this process have just computed the digests.
+        // Verify the digests, because this fragment crossed the network. Local callers skip this check: they have just
+        // computed the digests themselves.
         verify(&fragment).map_err(|error| to_failure(&error))?;
         self.service.put(room, fragment, deadline).await.map_err(|error| to_failure(&error))?;
         Ok(Message::default())
     }
 
-    /// Returns the room for a received fragment: the promised room, or room that is free right now. Never waits,
-    /// because the fragment already takes memory here. On `Busy` the sender waits with a `reserve` call instead.
+    /// Returns the reservation for a fragment that has arrived. If the sender made none, tries to reserve room now.
+    /// Never waits, because the fragment already occupies memory. After `Busy`, the sender can wait for room by calling
+    /// `reserve`.
     async fn room(&self, call: &PutCall, bytes: u64) -> Result<Reservation, StorageError> {
         if call.number == NO_PROMISE {
             return self.service.reserve(call.disk, bytes, self.clock.now()).await;

@@ -1,14 +1,15 @@
 //! Storage node: the fragment service, and its client.
 //!
 //! # Invariants
-//! D2: a put that returned is durable. D6: cells travel with their digests, and the reader verifies them. A fragment
-//! that came over a network is verified before it is stored. P2: a put under an older epoch of its group is refused.
+//! D2: a fragment is durable once its put has succeeded. D6: cells travel with their digests, and the reader verifies
+//! them. A fragment that came over a network is verified before it is stored. P2: a put with an outdated placement
+//! group epoch is refused.
 //!
 //! # Crash
-//! A crash loses promised room and keeps stored fragments. The node has no other state.
+//! Stored fragments survive a crash. Memory reservations for incoming fragments are lost. The node has no other state.
 //!
 //! # Limits
-//! [`limits`]: for each disk, the bytes of all fragments that are being received are bounded.
+//! Each disk limits the total size of the fragments that it is receiving. See [`limits`].
 //!
 //! # Not here
 //! Segments and their index are in `cairn-fragments`. `cairn-placement` and `cairn-objects` choose the disks of a blob.

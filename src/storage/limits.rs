@@ -7,17 +7,17 @@ use cairn_types::{GIB, KIB, MIB};
 /// Default number of blobs that a disk receives at once: enough to keep a device busy, few enough to bound memory.
 pub const BLOBS_IN_FLIGHT_DEFAULT: u32 = 32;
 
-/// Longest time that a node keeps promised room for another process.
+/// Longest time that a node keeps room (memory for an incoming fragment) reserved for another process.
 pub const RESERVATION_KEEP_MAX: Duration = Duration::from_secs(120);
 
-/// Promises of room to other processes at once; further reservations are refused as `Busy`.
+/// Maximum number of reservations that other processes can hold at once. Further requests are refused as `Busy`.
 pub const RESERVATIONS_MAX: usize = 4_096;
 
-/// Longest fragment that is sent without reserving room first. If the disk has no room, the transfer was in vain. For
-/// short fragments this costs less than a reservation before every put.
+/// Longest fragment that is sent without reserving room first. If the disk has no room, the transfer is wasted. For
+/// short fragments, an occasional wasted transfer costs less than a reservation before every put.
 pub const ROOM_WITH_DATA_BYTES_MAX: u64 = 256 * KIB;
 
-/// For this long after a disk had no room for such a fragment, callers reserve room there before they send one.
+/// After a disk refuses a fragment for lack of room, callers reserve room before every put to that disk for this long.
 pub const ROOM_SHORT_FOR: Duration = Duration::from_secs(10);
 
 /// Deadline of the call that gives unused room back.
@@ -29,23 +29,24 @@ pub const DOWN_RETRY: Duration = Duration::from_secs(2);
 /// Interval at which a disk looks for segments to compact.
 pub const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(10);
 
-/// An idle disk ends its newest segment early, so that it can be compacted, if the segment has at least this many dead
-/// bytes.
+/// Minimum number of dead (deleted) bytes at which an idle disk closes its newest segment early, to allow compaction.
 pub const IDLE_SEGMENT_DEAD_BYTES_MIN: u64 = 16 * MIB;
 
 /// Size of the ballast file. The key-value engine of a metadata shard resumes once 256 MiB are free.
 pub const BALLAST_BYTES: u64 = 320 * MIB;
 
-/// A device with more free bytes needs no ballast yet: no program fills so much within [`BALLAST_INTERVAL`].
+/// A device with more free space than this needs no ballast yet: no program writes that much within
+/// [`BALLAST_INTERVAL`].
 pub const BALLAST_FREE_MAX: u64 = 32 * GIB;
 
-/// The ballast is removed when fewer bytes are free. Below 128 MiB a metadata node on the device refuses deletes.
+/// The ballast is removed when free space falls below this value. Below 128 MiB a metadata node on the device refuses
+/// deletes.
 pub const BALLAST_FREE_MIN: u64 = 160 * MIB;
 
 /// Interval at which the free space of a device is checked.
 pub const BALLAST_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Pause before a segment whose compaction failed is tried again: each try may read the whole segment.
+/// Delay before retrying a failed compaction. It is long because each attempt may read the whole segment.
 pub const COMPACTION_RETRY: Duration = Duration::from_secs(6 * 3_600);
 
 /// Longest time between two reads of the same byte by the scrub.
@@ -57,31 +58,32 @@ pub const SCRUB_INTERVAL: Duration = Duration::from_secs(7 * 24 * 3_600);
 /// Longest duration of a scrub round. The scrub chooses its pace accordingly.
 pub const SCRUB_ROUND: Duration = Duration::from_secs(5 * 24 * 3_600);
 
-/// Slowest pace of the scrub. A disk of 1 TiB needs more than twice this pace to be read in five days; a small disk is
-/// done within minutes.
+/// Minimum read rate of the scrub, which lets it finish a small disk quickly. Large disks are read faster: 1 TiB in
+/// five days needs more than twice this rate.
 pub const SCRUB_BYTES_PER_SECOND_MIN: u64 = MIB;
 
-/// Pause before the scrub tries segments again that it could not read to their end.
+/// Delay before the scrub retries segments that it could not read completely.
 pub const SCRUB_RETRY: Duration = Duration::from_secs(3_600);
 
-/// Bytes that the scrub reads between two pauses, unless one record is longer: a tenth of a second of a slow disk at
-/// most.
+/// Bytes that the scrub reads between two pauses. Even a slow disk reads this much in 0.1 seconds. A longer record is
+/// still read in one go.
 pub const SCRUB_BURST_BYTES: u64 = MIB;
 
-/// Bytes that the scrub reads before it saves its progress. A restart reads at most these again.
+/// Bytes that the scrub reads before it saves its progress. After a restart, at most this many bytes are read a second
+/// time.
 pub const SCRUB_SAVE_BYTES: u64 = 256 * MIB;
 
 /// Pause before the scrub reads an unreadable fragment again. This is enough time to reset a controller or to plug in a
 /// loose cable.
 pub const SCRUB_RECHECK_PAUSE: Duration = Duration::from_secs(600);
 
-/// Unreadable fragments that a scrub remembers before it reads them again.
+/// Maximum number of unreadable fragments that the scrub collects before it rechecks them.
 pub const SCRUB_SUSPECTS_MAX: usize = 65_536;
 
-// A byte may be read at the start of one round and at the end of the next.
+// Worst case for the time between two reads: a byte is read at the start of one round and at the end of the next.
 const _: () = assert!(SCRUB_INTERVAL.as_secs() + SCRUB_ROUND.as_secs() <= SCRUB_WITHIN.as_secs());
 
-/// Most fragments in one answer of a listing: about 1 MiB of labels at the usual key length.
+/// Maximum number of fragments in one page of a listing. With typical key lengths, their labels total about 1 MiB.
 pub const LIST_FRAGMENTS_MAX: usize = 4_096;
 
 /// Interval at which every node is asked for its status.
@@ -93,11 +95,11 @@ pub const PING_WAIT_MAX: Duration = Duration::from_millis(800);
 /// Time for which a device may answer reads with errors before its disk counts as missing.
 pub const READ_ERRORS_MAX: Duration = Duration::from_secs(4);
 
-/// Time for which a device may leave reads unanswered before its disk counts as missing. An overloaded device is slow
-/// for a while.
+/// Time for which a device may leave reads unanswered before its disk counts as missing. The limit is generous because
+/// a healthy device can stall under heavy load.
 pub const READ_STALL_MAX: Duration = Duration::from_secs(30);
 
-/// Longest wait for the device in a status call. After it, the last known free space is reported.
+/// Longest wait for the device in a status call. On timeout, the last known free space is reported.
 pub const SPACE_WAIT_MAX: Duration = Duration::from_millis(200);
 
 const _: () = assert!(SPACE_WAIT_MAX.as_millis() < PING_WAIT_MAX.as_millis());

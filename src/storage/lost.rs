@@ -21,7 +21,7 @@ pub enum Noted {
     Later,
 }
 
-/// Records lost fragments in the catalog, which counts blobs below full redundancy.
+/// Records lost fragments in the catalog, which counts the blobs that have lost redundancy.
 #[async_trait]
 pub trait LostFragments: Send + Sync + 'static {
     /// Records one lost fragment. Recording the same fragment again changes nothing.

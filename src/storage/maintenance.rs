@@ -5,8 +5,8 @@
 //! segment that cannot be compacted is skipped for a while, so that it does not block the others.
 //!
 //! # Concurrency
-//! Disks on one device compact one after the other: the reserve that they share has space for the copies of one
-//! segment.
+//! Disks on one device compact one after the other: they share a reserve of free space that is only large enough to
+//! compact one segment at a time.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -30,7 +30,7 @@ type Turn = Arc<tokio::sync::Mutex<()>>;
 /// Runs compaction and scrub for the disks of a process, until shutdown.
 pub struct Maintenance {
     context: Context,
-    /// Records the fragments that the scrub finds lost.
+    /// Records the lost fragments that the scrub detects.
     lost: Arc<dyn LostFragments>,
     /// The lock of each device.
     turns: Mutex<BTreeMap<u64, Turn>>,
@@ -41,7 +41,7 @@ impl Maintenance {
         Self { context, lost, turns: Mutex::default() }
     }
 
-    /// Starts the work on a disk.
+    /// Starts the background tasks for a disk.
     pub fn start(&self, disk: &MountedDisk) {
         let context = &self.context;
         let mut turns = self.turns.lock();
@@ -56,7 +56,7 @@ impl Maintenance {
         let mut compaction = DiskCompaction::new(context.clone(), disk.id, Arc::clone(&disk.store), turn);
         let tasks = context.tasks.clone();
         context.tasks.spawn("compaction", OnExit::Report, async move {
-            // A compaction may be dropped at any point.
+            // Compaction is cancel-safe, so shutdown can interrupt it at any point.
             select(tasks.shutdown_requested(), compaction.run()).await;
         });
     }
@@ -89,8 +89,8 @@ impl DiskCompaction {
         }
     }
 
-    /// Ends the newest segment if it is mostly dead and the disk is idle. Only an ended segment can be compacted:
-    /// otherwise an emptied disk would keep the space until somebody writes more.
+    /// Closes the newest segment if it holds mostly deleted data and the disk is idle. Only closed segments can be
+    /// compacted, so without this step the space would stay in use until new writes fill the segment.
     async fn end_idle_segment(&mut self) {
         let newest = self.store.segments().last().copied();
         let is_idle = newest == std::mem::replace(&mut self.newest, newest);
@@ -107,7 +107,7 @@ impl DiskCompaction {
         }
     }
 
-    /// Compacts segments until no other is worth it.
+    /// Compacts segments until there are no candidates left.
     pub(crate) async fn compact_all(&mut self) {
         while let Some(segment) = self.next() {
             let _turn = Arc::clone(&self.turn).lock_owned().await;

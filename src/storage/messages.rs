@@ -18,14 +18,14 @@ pub(crate) const NOTE_SWEPT: &str = "storage/note-swept";
 pub(crate) const RAISE_EPOCHS: &str = "storage/raise-epochs";
 pub(crate) const STATUS: &str = "storage/status";
 
-/// `number` of a [`PutCall`] without promised room; promises are numbered from 1.
+/// The `number` in a [`PutCall`] that has no reservation ("promise"). Real reservations are numbered from 1.
 pub(crate) const NO_PROMISE: u64 = 0;
 
 record! {
-    /// Asks a disk to promise room for a fragment.
+    /// Asks a disk to reserve room (memory) for an incoming fragment. The reservation is called a promise.
     pub struct ReserveCall {
         1 => pub disk: DiskId,
-        /// Length of the fragment to come.
+        /// Length of the fragment that will be sent.
         2 => pub bytes: u64,
         /// Time for which the promised room is kept, in milliseconds.
         3 => pub keep_ms: u64,
@@ -33,7 +33,7 @@ record! {
 }
 
 record! {
-    /// Promises room.
+    /// Confirms a reservation.
     pub struct ReserveAnswer {
         /// Number of the promise, which the [`PutCall`] must name.
         1 => pub number: u64,
@@ -117,7 +117,7 @@ record! {
         1 => pub disk: DiskId,
         /// The answer begins after this fragment; `None` begins with the first one.
         2 => pub after: Option<FragmentName>,
-        /// Most fragments in the answer.
+        /// Maximum number of fragments in the answer.
         3 => pub limit: u64,
         /// Only the fragments of this placement group; `None` for those of all groups.
         4 => pub group: Option<GroupId>,
@@ -149,16 +149,16 @@ record! {
 }
 
 record! {
-    /// Tells a disk how far the blobs of sessions were swept.
+    /// Tells a disk, for each session, the blob sequence number up to which orphans have been collected.
     pub struct NoteSweptCall {
         1 => pub disk: DiskId,
-        /// Each session with its swept floor: the disk refuses later fragments of blobs below this sequence.
+        /// Each session with its swept floor. From now on, the disk refuses fragments of blobs below that floor.
         2 => pub swept: Vec<(SessionId, u64)>,
     }
 }
 
 record! {
-    /// Tells a disk the epochs of placement groups. The disk refuses fragments under older ones.
+    /// Tells a disk the epochs of placement groups. From then on, the disk refuses puts with an older epoch.
     pub struct RaiseEpochsCall {
         1 => pub disk: DiskId,
         2 => pub epochs: BTreeMap<GroupId, Epoch>,
@@ -173,9 +173,9 @@ record! {
         3 => pub capacity_bytes: u64,
         /// Bytes taken by segments.
         4 => pub used_bytes: u64,
-        /// Payload bytes of fragments not deleted.
+        /// Payload bytes of fragments that are not deleted.
         5 => pub live_bytes: u64,
-        /// Fragments not deleted.
+        /// Number of fragments that are not deleted.
         6 => pub fragments: u64,
         /// Bytes that must become free before the disk takes new fragments again.
         7 => pub missing_bytes: u64,
@@ -200,17 +200,17 @@ record! {
         1 => pub number: u32,
         /// The disk, if the error names one.
         2 => pub disk: DiskId,
-        /// Text for people.
+        /// A human-readable explanation.
         3 => pub text: String,
     }
 }
 
-/// Writes digests one after the other.
+/// Concatenates the digests.
 pub(crate) fn join_digests(digests: &[Digest128]) -> Bytes {
     digests.iter().flat_map(|digest| digest.to_be_bytes()).collect()
 }
 
-/// Splits the result of [`join_digests`]; `None` if the length is no multiple of 16.
+/// Splits the result of [`join_digests`]; `None` if the length is not a multiple of 16.
 pub(crate) fn split_digests(joined: &[u8]) -> Option<Vec<Digest128>> {
     let (digests, rest) = joined.as_chunks::<16>();
     rest.is_empty().then(|| digests.iter().map(|digest| Digest128::from_be_bytes(*digest)).collect())

@@ -1,11 +1,12 @@
 //! The disks of one storage node.
 //!
 //! # Invariants
-//! Room is promised before a fragment is received, and given back when the fragment is stored or refused. So the
-//! fragments that a disk holds in memory never exceed its budget.
+//! Memory ("room") is reserved before a fragment is received, and released when the fragment is stored or refused. So
+//! the fragments that a disk holds in memory never exceed its budget.
 //!
 //! # Limits
-//! [`crate::limits::BLOBS_IN_FLIGHT_DEFAULT`] blobs of the default size per disk, unless set otherwise.
+//! By default, each disk's memory budget is sized for [`crate::limits::BLOBS_IN_FLIGHT_DEFAULT`] blobs of the default
+//! size.
 
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -34,14 +35,14 @@ use crate::service::{
 pub struct MountedDisk {
     pub id: DiskId,
     pub store: Arc<FragmentStore>,
-    /// Directory of the disk, which knows the free space of the device.
+    /// The disk's directory, used to query the device's free space.
     pub directory: Arc<dyn Disk>,
 }
 
 /// Serves the fragments on the disks of this process. Disks may be added while it runs.
 pub struct StorageNode {
     clock: Clock,
-    /// Most bytes of fragments that each disk receives at once.
+    /// Memory budget of each disk for the fragments that it is receiving.
     room_bytes: u64,
     disks: RwLock<BTreeMap<DiskId, Arc<Mounted>>>,
 }
@@ -50,10 +51,10 @@ struct Mounted {
     store: Arc<FragmentStore>,
     directory: Arc<dyn Disk>,
     room: ByteBudget,
-    /// Last known space of the device.
+    /// Last known total and free space of the device.
     space: Mutex<Space>,
     probe: Mutex<Probe>,
-    /// Whether the last line about this disk in the log says that the disk is full.
+    /// Whether the disk was last logged as full. Used to log only changes.
     is_full: AtomicBool,
 }
 
@@ -61,13 +62,13 @@ struct Mounted {
 #[derive(Default)]
 struct Probe {
     file: Arc<OnceLock<Arc<dyn File>>>,
-    /// The read under way, and when it began. It waits behind the reads of clients.
+    /// The probe read in progress, and its start time. It may be queued behind client reads.
     reading: Option<(Instant, Reading)>,
-    /// Begin of the first read that failed since the last good one.
+    /// Start time of the first failed read since the last successful read.
     errors_since: Option<Instant>,
 }
 
-/// Ends with whether the device has answered without an error.
+/// A probe read. Resolves to `true` if the device responded without an error.
 type Reading = Shared<BoxFuture<'static, bool>>;
 
 impl Probe {
@@ -82,7 +83,7 @@ impl Probe {
                         Err(error) => return error.kind() == io::ErrorKind::NotFound,
                     },
                 };
-                // Not from the page cache: it would answer for a dead device.
+                // Bypass the page cache, which could serve the read even if the device is dead.
                 file.read_at(0, 1, ReadMode::Direct).await.is_ok()
             };
             (now, read.boxed().shared())
@@ -90,7 +91,8 @@ impl Probe {
         self.reading.get_or_insert_with(begin).1.clone()
     }
 
-    /// Takes the result of the read; `None` if it has not ended. Returns whether the device counts as readable.
+    /// Records the outcome of the probe read; `result` is `None` if the read is still running. Returns whether the
+    /// device counts as readable.
     fn note(&mut self, result: Option<bool>, now: Instant) -> bool {
         if result.is_some() {
             let began = self.reading.take().map(|(began, _)| began);
@@ -109,8 +111,8 @@ impl Mounted {
         self.probe.lock().note(result, clock.now())
     }
 
-    /// Returns the space of the device, or the last known value if the device is slow: one slow disk must not delay the
-    /// status and make the whole node look dead.
+    /// Returns the total and free space of the device, or the last known value if the device is slow: one slow disk
+    /// must not delay the status and make the whole node look dead.
     async fn space(&self, clock: &Clock) -> Space {
         let asked = clock.within(SPACE_WAIT_MAX, self.directory.space()).await;
         let mut known = self.space.lock();
@@ -155,7 +157,7 @@ impl StorageNode {
         node
     }
 
-    /// Takes another disk into use.
+    /// Starts serving an additional disk.
     pub fn add(&self, disk: MountedDisk) {
         let MountedDisk { id, store, directory } = disk;
         let room = ByteBudget::new(self.room_bytes);
@@ -265,7 +267,7 @@ impl FragmentService for StorageNode {
             return Err(StorageError::Invalid("the fragment is longer than its room".to_owned()));
         }
         let put = mounted.store.put(fragment_of(fragment));
-        // After the deadline the fragment may still become durable, just as after a lost answer.
+        // On timeout the fragment may still become durable, so report `Lost` (outcome unknown).
         let put = self.clock.until(deadline, put).await.map_err(|_| StorageError::Lost)?;
         drop(room);
         put.map_err(|error| put_error(&error))

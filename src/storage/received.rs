@@ -9,8 +9,8 @@ use cairn_types::DigestBuilder;
 use crate::error::StorageError;
 use crate::service::PutFragment;
 
-/// Refuses a fragment whose cells do not match their digests: it was changed on the way and must not be acknowledged.
-/// Reads the payload in the pieces in which it came, without joining them.
+/// Refuses a fragment whose cells do not match their digests: it was corrupted in transit and must not be acknowledged.
+/// Hashes the payload buffers in place, without concatenating them.
 pub(crate) fn verify(fragment: &PutFragment) -> Result<(), StorageError> {
     let invalid = |text: &str| StorageError::Invalid(text.to_owned());
     let layout = BlobLayout::new(fragment.geometry, fragment.blob_bytes)
@@ -53,7 +53,7 @@ mod tests {
     use crate::tests::fragment;
 
     #[test]
-    fn a_fragment_is_good_in_whatever_pieces_it_comes() {
+    fn a_fragment_verifies_however_its_payload_is_split() {
         let whole = fragment(1, 0, 1_000_000);
         assert_eq!(verify(&whole), Ok(()));
         for len in [1_000, 65_536, 70_000] {

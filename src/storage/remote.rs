@@ -29,8 +29,8 @@ pub struct RemoteStorage {
     context: Context,
     transport: Arc<dyn Transport>,
     peer: SocketAddr,
-    /// Disks that had no room for a short fragment. Until the given time, room is reserved there before a fragment is
-    /// sent.
+    /// Disks that recently had no room (memory) for a fragment sent without a reservation. Until the stored time, every
+    /// put to such a disk reserves room first.
     short_of_room: Mutex<BTreeMap<DiskId, Instant>>,
 }
 
@@ -53,7 +53,7 @@ impl RemoteStorage {
         Ok((head, answer.into_payload()))
     }
 
-    /// Makes a call without payload that concerns one disk.
+    /// Sends a call about one disk. The call has a head but no payload.
     async fn ask<A: Record>(
         &self,
         disk: DiskId,
@@ -94,7 +94,7 @@ impl RemoteStorage {
         })
     }
 
-    /// Sends a fragment. `number` is that of the promised room, or [`NO_PROMISE`].
+    /// Sends a fragment. `number` identifies the reservation, or is [`NO_PROMISE`] if there is none.
     async fn send_fragment(
         &self,
         number: u64,
@@ -127,10 +127,12 @@ impl RemoteStorage {
     }
 }
 
-/// Stands for an answer without a head. `ReleaseCall` can be decoded from zero bytes.
+/// The type used to decode empty answers. It reuses `ReleaseCall` only because that record can be decoded from zero
+/// bytes.
 type EmptyAnswer = ReleaseCall;
 
-/// Treats an unreadable answer as lost: the node runs another version, and the call may have happened.
+/// Maps an undecodable answer to `Lost`: the node probably runs a different software version, and the call may have
+/// taken effect.
 fn unreadable_answer(_: FieldError) -> StorageError {
     StorageError::Lost
 }
@@ -162,7 +164,7 @@ struct Promise {
 }
 
 impl Promise {
-    /// Returns the number that the put call names, and marks the promise as used.
+    /// Marks the reservation as used, and returns its number for the put call.
     fn redeem(mut self) -> u64 {
         self.used = true;
         self.number
@@ -204,7 +206,7 @@ impl FragmentService for RemoteStorage {
         let guard = guard.into_any().downcast::<RemoteGuard>().map_err(|_| StorageError::NoSuchDisk(disk))?;
         let promise = match *guard {
             RemoteGuard::Promised(promise) => promise,
-            // Send the fragment at once. Reserve room and send it again only if the disk has none.
+            // Try without a reservation first. If the disk has no room, reserve room and send the fragment again.
             RemoteGuard::WithData => match self.send_fragment(NO_PROMISE, disk, fragment.clone(), deadline).await {
                 Err(StorageError::Busy) => {
                     self.short_of_room.lock().insert(disk, self.context.clock.now() + ROOM_SHORT_FOR);
@@ -323,8 +325,8 @@ fn found(listed: crate::messages::ListedFragment) -> Option<FoundFragment> {
     })
 }
 
-/// Returns `raw` as an index if any geometry has it. The disk that has the fragment checks it against the blob's
-/// geometry.
+/// Converts `raw` to a fragment index without knowing the blob's geometry. Returns `None` if it is too large for even
+/// the widest geometry. The disk that has the fragment does the exact check.
 pub(crate) fn any_index(raw: u8) -> Option<FragmentIndex> {
     let widest = cairn_types::Geometry::new(cairn_types::FRAGMENTS_MAX, 0).ok()?;
     widest.index(raw)

@@ -2,17 +2,18 @@
 //! left to rebuild from.
 //!
 //! # Invariants
-//! D4: every byte on a disk that runs is read and compared at least once within
+//! D4: every byte on a running disk is read and checked against its digest at least once within
 //! [`SCRUB_WITHIN`](crate::limits::SCRUB_WITHIN): a round begins every [`SCRUB_INTERVAL`] and is paced to take
 //! [`SCRUB_ROUND`] at most. Data written after a round began is read by the next round. Data moved by compaction was
 //! verified when it was moved. A lost fragment is recorded before the scrub goes on.
 //!
 //! # Crash
-//! After a restart, the scrub continues with the flush that was next when progress was last saved.
+//! After a restart, the scrub resumes from the last saved position, which is always the start of a flush (one journal
+//! write).
 //!
 //! # Limits
-//! Reads at most [`SCRUB_BURST_BYTES`] and one record between pauses, by direct I/O, and at least
-//! [`SCRUB_BYTES_PER_SECOND_MIN`].
+//! The scrub uses direct I/O. Between pauses it reads at most [`SCRUB_BURST_BYTES`] plus one record. Its target rate is
+//! at least [`SCRUB_BYTES_PER_SECOND_MIN`].
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -40,7 +41,7 @@ pub(crate) struct DiskScrub {
     suspects: Vec<(BlobId, FragmentIndex)>,
 }
 
-/// The process shuts down.
+/// Signals that the process is shutting down.
 struct Stopped;
 
 /// Reason why the scrub of a segment ended early.
@@ -80,7 +81,7 @@ impl DiskScrub {
         }
     }
 
-    /// Reads all segments, or the remaining ones of a round that a restart interrupted.
+    /// Runs one round over all segments. If a restart interrupted the previous round, finishes that round instead.
     async fn round(&mut self, now: UnixMillis) -> Result<(), Stopped> {
         let mut progress = self.store.scrub_progress();
         if progress.next.is_none() {
@@ -120,7 +121,7 @@ impl DiskScrub {
         Ok(())
     }
 
-    /// Scrubs a segment. Returns whether that is done.
+    /// Scrubs a segment. Returns `false` if the attempt failed and must be retried.
     async fn is_scrubbed(&mut self, begin: Position, progress: &mut ScrubProgress) -> Result<bool, Stopped> {
         match self.segment(begin, progress).await {
             Ok(()) => Ok(true),
@@ -171,8 +172,8 @@ impl DiskScrub {
         Ok(())
     }
 
-    /// Reads the suspects again, after a pause in which a temporary failure of the device should end. Reports those
-    /// that are lost.
+    /// Waits for temporary device failures to clear, then reads the suspect fragments again. Reports the fragments that
+    /// turn out to be lost.
     async fn recheck_suspects(&mut self) -> Result<(), Stopped> {
         let suspects = std::mem::take(&mut self.suspects);
         if !suspects.is_empty() {
@@ -214,7 +215,7 @@ impl DiskScrub {
         Ok(())
     }
 
-    /// Reports a lost fragment, again and again until it is recorded.
+    /// Reports a lost fragment, and retries until the loss is recorded.
     async fn report(&self, lost: &LostFragment) -> Result<(), Stopped> {
         metrics::counter!("cairn_scrub_bad_fragments_total").increment(1);
         while self.lost.note(lost).await == Noted::Later {

@@ -1,14 +1,14 @@
-//! The interface of a storage node. Behind it is the node itself (same process, shared payloads, nothing encoded) or an
-//! HTTP/1.1 client of a node in another process; in simulation the same client uses the simulated network.
+//! The interface of a storage node. It has two implementations. Callers in the same process use the node directly,
+//! without encoding or copying payloads. Other processes use an HTTP/1.1 client, which also runs over the simulated
+//! network.
 //!
 //! # Invariants
 //! D2: `put` returns after the fragment is durable on its disk. D6: a cell travels with its digest, and the reader
-//! verifies it. P2: a put under an older epoch of its group is refused.
+//! verifies it. P2: a put with an outdated placement group epoch is refused.
 //!
 //! # Cancel safety
-//! Dropping a call loses only the answer: the fragment may still be stored. It stays invisible until a version names
-//! its blob. If no version ever does, the fragment is collected once it is certain that none can name the blob any
-//! more.
+//! Dropping a call loses only the answer: the fragment may still be stored. It stays invisible until a version
+//! references its blob. An unreferenced fragment is garbage-collected once its blob can no longer be published.
 
 use std::sync::Arc;
 
@@ -31,7 +31,7 @@ pub struct PutFragment {
     pub geometry: Geometry,
     /// Placement group, and its epoch as the sender knows it.
     pub group: (GroupId, Epoch),
-    /// Length of the blob, from which the lengths of all cells follow.
+    /// Length of the blob, which determines the lengths of all cells.
     pub blob_bytes: u64,
     /// All cells, one after the other; 4 KiB-aligned pieces are written without a copy.
     pub payload: Vec<Bytes>,
@@ -58,16 +58,17 @@ pub struct Cells {
     pub digests: Vec<Digest128>,
 }
 
-/// Room for one fragment on a disk, given back on drop. Another node keeps promised room only until the deadline of the
-/// `reserve` call. Room for a short fragment on another node is not promised: see [`RoomGuard::is_promised`].
+/// Memory ("room") reserved for one incoming fragment, released on drop. A remote node keeps the reservation only until
+/// the deadline of the `reserve` call. For a short fragment, the client may skip the remote reservation: see
+/// [`RoomGuard::is_promised`].
 pub struct Reservation {
     pub disk: DiskId,
     pub bytes: u64,
-    /// Gives the room back on drop. Only the service that made it looks inside.
+    /// Releases the room on drop. Opaque to everyone except the service that created it.
     pub guard: Box<dyn RoomGuard>,
 }
 
-/// Guards reserved room. It holds a permit of this process, or the number of a promise from another process.
+/// Keeps room reserved. Holds a memory permit for a local disk, or a reservation number for a remote disk.
 pub trait RoomGuard: std::any::Any + Send + Sync {
     /// Returns whether the disk has promised the room. Otherwise the put call asks for room, and the caller learns only
     /// then that the disk is full, fenced or gone.
@@ -75,7 +76,7 @@ pub trait RoomGuard: std::any::Any + Send + Sync {
         true
     }
 
-    /// Converts to `Any`, so that the service that made the guard can look inside.
+    /// Converts to `Any`, so that the service that made the guard can downcast it.
     fn into_any(self: Box<Self>) -> Box<dyn std::any::Any>;
 }
 
@@ -84,7 +85,7 @@ pub trait RoomGuard: std::any::Any + Send + Sync {
 pub struct ListRange {
     /// Only the fragments of this placement group; `None` for those of all groups.
     pub group: Option<GroupId>,
-    /// Only the fragments behind this one.
+    /// Start the listing after this fragment.
     pub after: Option<(BlobId, FragmentIndex)>,
 }
 
@@ -122,9 +123,9 @@ pub struct DiskStatus {
     pub capacity_bytes: u64,
     /// Bytes taken by segments.
     pub used_bytes: u64,
-    /// Payload bytes of fragments not deleted.
+    /// Total payload size of the live (not deleted) fragments.
     pub live_bytes: u64,
-    /// Fragments not deleted.
+    /// Number of live fragments.
     pub fragments: u64,
 }
 
@@ -149,8 +150,9 @@ pub trait FragmentService: Send + Sync + 'static {
         deadline: Instant,
     ) -> Result<Vec<bool>, StorageError>;
 
-    /// Returns for each of `fragments` whether the disk can read it back whole. Every cell is read and compared, so ask
-    /// for few. A fragment found damaged counts as missing for [`FragmentService::contains`] from then on.
+    /// Returns for each of `fragments` whether the disk can read it back whole. Every cell is read and checked against
+    /// its digest, so keep the list short. A fragment found damaged counts as missing for [`FragmentService::contains`]
+    /// from then on.
     async fn verify(
         &self,
         disk: DiskId,
@@ -175,7 +177,7 @@ pub trait FragmentService: Send + Sync + 'static {
         deadline: Instant,
     ) -> Result<Vec<FoundFragment>, StorageError>;
 
-    /// Durably notes the epochs of placement groups. From then on the disk refuses fragments under older epochs.
+    /// Durably records the epochs of placement groups. From then on, the disk refuses puts with an older epoch.
     async fn raise_epochs(
         &self,
         disk: DiskId,
@@ -183,8 +185,8 @@ pub trait FragmentService: Send + Sync + 'static {
         deadline: Instant,
     ) -> Result<(), StorageError>;
 
-    /// Durably notes for each session the sequence up to which its blobs were swept. Later fragments of blobs below it
-    /// are refused.
+    /// Durably records each session's swept floor: the blob sequence number up to which orphans have been collected.
+    /// From then on, the disk refuses fragments of blobs below that floor.
     async fn note_swept(
         &self,
         disk: DiskId,
@@ -201,7 +203,8 @@ pub trait FragmentServices: Send + Sync + 'static {
     /// Returns the service that has the disk; `None` if the disk is not on the map.
     fn of(&self, disk: DiskId) -> Option<Arc<dyn FragmentService>>;
 
-    /// Returns whether the disk seems to be up. A wrong answer costs a retry, never safety.
+    /// Returns whether the disk seems to be up. This is only a hint: a wrong answer can cause a retry but cannot affect
+    /// correctness.
     fn is_up(&self, disk: DiskId) -> bool;
 
     /// Returns whether the disk seems to be up and takes new fragments. Full, fenced and draining disks only serve
@@ -211,6 +214,6 @@ pub trait FragmentServices: Send + Sync + 'static {
     /// Notes whether a call to the disk worked, so that later choices use or avoid the disk.
     fn note(&self, disk: DiskId, worked: bool);
 
-    /// Takes over a newer cluster map; an older one changes nothing.
+    /// Switches to `map`, unless it is older than the current cluster map.
     fn follow(&self, map: &ClusterMap);
 }

@@ -29,7 +29,7 @@ use crate::{
 const DISK: DiskId = DiskId(4);
 const PORT: u16 = 7_100;
 const ROOM: u64 = 512 * KIB;
-/// Shortest fragment whose room is promised before it is sent.
+/// Smallest fragment size for which the client always reserves room before sending.
 const LONG: u64 = ROOM_WITH_DATA_BYTES_MAX + 1;
 
 fn geometry() -> Geometry {
@@ -69,7 +69,8 @@ async fn storage_node(host: &SimNode) -> Arc<StorageNode> {
     Arc::new(StorageNode::new(context.clock.clone(), vec![mounted], ROOM))
 }
 
-/// Starts a node on a host of its own. Returns the host, the node, and a client of it on the test's host.
+/// Starts a node on a host of its own. Returns the host, the node, and a client that connects to the node from the
+/// test's host.
 async fn remote(world: &SimWorld) -> (SimNode, Arc<dyn FragmentService>, Arc<dyn FragmentService>) {
     let host = world.add_node("storage");
     let node = storage_node(&host).await;
@@ -131,7 +132,7 @@ async fn stores_reads_and_deletes(service: &Arc<dyn FragmentService>) {
 }
 
 #[test]
-fn a_node_does_the_same_for_its_process_and_for_others() {
+fn a_node_behaves_the_same_for_local_and_remote_callers() {
     SimWorld::run(1, |world| async move {
         let host = world.add_node("local");
         let local: Arc<dyn FragmentService> = storage_node(&host).await;
@@ -156,7 +157,7 @@ fn a_fragment_that_was_changed_on_its_way_is_not_stored() {
 }
 
 #[test]
-fn room_is_bounded_and_comes_back() {
+fn reserved_room_is_limited_and_released_after_use() {
     SimWorld::run(3, |world| async move {
         let (_host, service, client) = remote(&world).await;
         let first = client.reserve(DISK, ROOM - 1_024, after(60_000)).await.unwrap();
@@ -232,7 +233,7 @@ fn a_node_reports_its_status_while_calls_wait_for_a_disk() {
     });
 }
 
-/// Makes a client of the node on `host` that records the methods it calls.
+/// Creates a client of the node on `host` that records the methods it calls.
 fn recording_client(host: &SimNode) -> (Arc<dyn FragmentService>, Arc<Mutex<Vec<Method>>>) {
     let (here, methods) = (Context::current(), Arc::default());
     let transport = RecordingTransport { inner: HttpTransport::new(here.clone()), methods: Arc::clone(&methods) };
@@ -259,7 +260,7 @@ impl Transport for RecordingTransport {
     }
 }
 
-/// Makes a reservation of one byte, which is too small for the fragment.
+/// Creates a reservation of one byte, which is too small for the fragment.
 async fn too_small_room(service: &Arc<dyn FragmentService>) -> crate::Reservation {
     crate::Reservation { disk: DISK, bytes: 1, guard: Box::new(NoGuard(Arc::clone(service))) }
 }
@@ -273,7 +274,7 @@ impl crate::RoomGuard for NoGuard {
 }
 
 #[test]
-fn room_of_a_caller_that_died_comes_back_when_its_time_is_over() {
+fn the_reservation_of_a_crashed_caller_expires() {
     SimWorld::run(4, |world| async move {
         let (_host, service, client) = remote(&world).await;
         let caller = world.add_node("caller");
@@ -327,7 +328,7 @@ fn a_node_that_went_away_is_noticed_and_so_is_its_return() {
 }
 
 #[test]
-fn a_node_that_is_late_once_is_not_taken_for_down() {
+fn one_missed_ping_does_not_mark_a_node_as_down() {
     SimWorld::run(7, |world| async move {
         let (host, ..) = remote(&world).await;
         let gateway = world.add_node("gateway");
@@ -338,9 +339,9 @@ fn a_node_that_is_late_once_is_not_taken_for_down() {
         directory.ping(&mut late).await;
         world.net().cut(gateway.address(), host.address());
         directory.ping(&mut late).await;
-        assert!(directory.is_up(DISK), "it may be busy");
+        assert!(directory.is_up(DISK), "after one missed ping, the node may just be busy");
         directory.ping(&mut late).await;
-        assert!(!directory.is_up(DISK), "it is gone, or might as well be");
+        assert!(!directory.is_up(DISK), "two missed pings mark the node as down");
         world.net().heal(gateway.address(), host.address());
         directory.ping(&mut late).await;
         assert!(directory.is_up(DISK));
@@ -348,7 +349,7 @@ fn a_node_that_is_late_once_is_not_taken_for_down() {
 }
 
 #[test]
-fn a_disk_that_its_node_does_not_have_is_down() {
+fn a_disk_missing_from_the_node_status_counts_as_down() {
     SimWorld::run(8, |world| async move {
         let (host, ..) = remote(&world).await;
         let context = Context::current();
@@ -359,7 +360,7 @@ fn a_disk_that_its_node_does_not_have_is_down() {
         directory.follow(&map);
         directory.ping(&mut BTreeSet::new()).await;
         assert!(directory.is_up(DISK));
-        assert!(!directory.is_up(DiskId(9)), "its directory was emptied");
+        assert!(!directory.is_up(DiskId(9)), "the node does not report disk 9");
     });
 }
 

@@ -1,4 +1,4 @@
-//! Pings all storage nodes, so that calls learn early which nodes went away or came back.
+//! Pings all storage nodes, to detect early when a node goes down or comes back.
 //!
 //! # Concurrency
 //! All nodes are asked at once. The results are noted when every node has answered or is late.
@@ -18,15 +18,15 @@ use crate::service::{DiskStatus, FragmentService};
 enum PingResult {
     /// The node answered with the status of its disks.
     Answered(Vec<DiskStatus>),
-    /// No node listens there, or it answered with an error.
+    /// The node is unreachable, or it answered with an error.
     Gone,
     /// No answer came in time: the node may be dead or only busy.
     Late,
 }
 
 impl StorageDirectory {
-    /// Asks every node for its status again and again until shutdown. So writes avoid a dead node without having to
-    /// fail first, and use it again when it is back.
+    /// Polls the status of every node until shutdown. This lets writes avoid a dead node without failing on it first,
+    /// and use the node again once it is back.
     pub fn watch(self: &Arc<Self>) {
         let directory = Arc::clone(self);
         self.context().tasks.spawn("storage ping", OnExit::Report, async move {
@@ -41,7 +41,7 @@ impl StorageDirectory {
         });
     }
 
-    /// Asks every node once. `late` holds the nodes that were late the last time.
+    /// Pings every node once. `late` holds the nodes whose previous ping timed out.
     pub(crate) async fn ping(&self, late: &mut BTreeSet<NodeId>) {
         let each = self.nodes().into_iter().map(async |(node, service)| (node, self.ask(service).await));
         for (node, result) in futures::future::join_all(each).await {
@@ -58,8 +58,8 @@ impl StorageDirectory {
         }
     }
 
-    /// Notes the result of a ping. A node that is late once may only be short of CPU time: it counts as down when it is
-    /// late twice in a row.
+    /// Records the result of a ping. After one timeout the node may merely be short of CPU time, so it counts as down
+    /// only after two timeouts in a row.
     fn note_ping(&self, node: NodeId, result: PingResult, late: &mut BTreeSet<NodeId>) {
         let was_late = late.remove(&node);
         match result {

@@ -58,7 +58,7 @@ fn from_failure(failure: Failure) -> StorageError {
     }
 }
 
-/// Translates a failure of the RPC layer, which did not reach the storage service.
+/// Translates an error that comes from the RPC layer itself rather than from the storage service.
 fn of_kind(kind: ErrorKind, text: String) -> StorageError {
     match kind {
         ErrorKind::Busy => StorageError::Busy,

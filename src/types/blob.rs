@@ -5,7 +5,7 @@ use std::fmt;
 use crate::SessionId;
 use crate::record::record;
 
-/// Number of a blob within the session that introduced it. Starts at 1.
+/// Number of a blob within the session that wrote it. Starts at 1.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Debug)]
 pub struct BlobSequence(pub u64);
 
@@ -25,8 +25,8 @@ impl crate::record::Field for BlobSequence {
 }
 
 record! {
-    /// Names a blob: an immutable stretch of one version's or part's bytes. An id is never reused, because the sequence
-    /// only grows within a session and a session never comes back.
+    /// Identifies a blob: an immutable piece of the body of one version or part. An id is never reused, because
+    /// sequence numbers only grow within a session, and session ids are never reused.
     #[derive(Copy, Eq, PartialOrd, Ord, Hash)]
     pub struct BlobId without unknown {
         /// Session that introduced the blob.
@@ -58,7 +58,8 @@ impl BlobId {
     /// Returns the seed of every digest over this blob's bytes. Seeds differ between blobs, so the bytes of another
     /// blob never verify as this one's.
     pub fn digest_seed(self) -> u64 {
-        // Session ids grow by one per registration. The rotation moves the bits in which they differ to the upper half.
+        // Session ids are small numbers that differ only in their low bits. The rotation moves these bits into the
+        // upper half of the seed.
         self.session.0.rotate_left(40) ^ self.sequence.0.wrapping_mul(0x9e37_79b9_7f4a_7c15)
     }
 }
@@ -69,7 +70,7 @@ impl fmt::Display for BlobId {
     }
 }
 
-/// Names a run by its first blob.
+/// Identifies a run (the blobs of one body) by the id of its first blob.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Debug)]
 pub struct RunId(pub BlobId);
 

@@ -66,14 +66,14 @@ impl DigestBuilder {
     }
 }
 
-/// Bytes together with the digest recorded for them. Reading the bytes means verifying them ([`Digested::verify`]).
+/// Bytes together with the digest recorded for them. Readers get the bytes by calling [`Digested::verify`].
 #[derive(Clone, Debug)]
 pub struct Digested {
     bytes: Bytes,
     digest: Digest128,
 }
 
-/// The bytes differ from the bytes that the digest was made of.
+/// The bytes do not match their recorded digest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("{len} bytes are damaged: their digest differs from the recorded one")]
 pub struct DigestMismatch {
@@ -127,7 +127,7 @@ mod tests {
     use super::{Digest128, DigestBuilder, Digested};
 
     #[test]
-    fn pieces_digest_like_the_whole() {
+    fn hashing_in_pieces_gives_the_same_digest_as_hashing_at_once() {
         let mut builder = DigestBuilder::new(7);
         builder.update(b"hello ");
         builder.update(b"world");
@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn another_seed_or_other_bytes_do_not_verify() {
+    fn verification_fails_with_a_different_seed_or_different_bytes() {
         let good = Digested::of(1, Bytes::from_static(b"x"));
         assert!(good.clone().verify(1).is_ok());
         assert!(good.clone().verify(2).is_err());

@@ -1,7 +1,7 @@
 //! Tells the receiver of an error what to do next.
 
-/// Sorts errors by the receiver's next step. Every transport and S3 use this one table (`docs/architecture.md`,
-/// errors).
+/// Classifies errors by what the receiver should do next. All transports and the S3 API share these kinds (see "Errors"
+/// in `docs/architecture.md`).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum ErrorKind {
     /// The request is wrong: fix it.
@@ -18,9 +18,9 @@ pub enum ErrorKind {
     Unavailable,
     /// The request may or may not have taken effect. Read the state before sending a different command.
     Unknown,
-    /// Stored bytes differ from the bytes that were written: a person must look.
+    /// Stored bytes differ from the bytes that were written: an operator must investigate.
     Corrupt,
-    /// Our own mistake: a person must look.
+    /// A bug in Cairn: a person must investigate.
     Bug,
 }
 
@@ -30,7 +30,7 @@ impl ErrorKind {
         matches!(self, Self::Busy | Self::Unavailable | Self::Unknown)
     }
 
-    /// Returns the number that stands for this kind between processes. Numbers are never reused.
+    /// Returns the number that encodes this kind on the wire. Numbers are never reused.
     pub fn to_wire(self) -> u8 {
         match self {
             Self::Invalid => 1,

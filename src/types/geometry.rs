@@ -10,8 +10,8 @@ pub const FRAGMENTS_MAX: u8 = 32;
 
 /// Number of data cells (`k`) and parity cells (`m`) in a stripe, written `k+m`.
 ///
-/// `4+2` stores four data cells and two parity cells. `1+2` is three copies. `1+0` is valid too: one disk, which
-/// detects damage by digests and cannot repair it.
+/// `4+2` stores four data cells and two parity cells. `1+2` is three copies. `1+0` is valid too: a single copy, in
+/// which digests detect damage but nothing can repair it.
 ///
 /// Invariant: `1 <= data`, `data + parity <= FRAGMENTS_MAX`.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -53,8 +53,8 @@ impl Geometry {
         self.data + self.parity
     }
 
-    /// Returns the fewest distinct failure domains that must hold a fragment before a blob may be published:
-    /// `min(k+m, k + max(1, ceil(m/2)))`. For 4+2 that is 5.
+    /// Returns the minimum number of fragments, each in a different failure domain, that must be durable before a blob
+    /// may be published: `min(k+m, k + max(1, ceil(m/2)))`. For 4+2 the result is 5.
     pub const fn write_floor(self) -> u8 {
         let half = self.parity.div_ceil(2);
         let above = if half == 0 { 1 } else { half };
@@ -113,7 +113,8 @@ impl Field for Geometry {
     }
 }
 
-/// Position of a cell in its stripe, and so of a fragment in its blob. Counts from 0. Only [`Geometry`] creates one.
+/// Position of a cell in its stripe, and so of a fragment in its blob. Counts from 0. Indexes are created only by
+/// [`Geometry`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct FragmentIndex(u8);
 
@@ -149,12 +150,10 @@ impl<T> PerFragment<T> {
         self.0.iter_mut().enumerate().map(|(index, value)| (FragmentIndex(index as u8), value))
     }
 
-    /// Returns a plain slice, for code that takes one.
     pub fn as_mut_slice(&mut self) -> &mut [T] {
         &mut self.0
     }
 
-    /// Returns a plain slice, for code that takes one.
     pub fn as_slice(&self) -> &[T] {
         &self.0
     }

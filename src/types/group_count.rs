@@ -4,7 +4,7 @@ use crate::record::record;
 use crate::{FragmentSet, GroupId};
 
 record! {
-    /// Number of blobs of a placement group that miss the same fragments.
+    /// Number of blobs in a placement group that lack the same set of fragments.
     #[derive(Copy, Eq)]
     pub struct GroupCount without unknown {
         1 => pub group: GroupId,

@@ -51,13 +51,13 @@ macro_rules! number_id {
 }
 
 number_id!(
-    /// A bucket for all its life: random and never reused. A bucket's name is only an entry in the root shard that
+    /// The permanent id of a bucket: random and never reused. A bucket's name is only an entry in the root shard that
     /// points to this id.
     BucketId(u64), "{:016x}"
 );
 number_id!(
     /// A process that takes part in the cluster. Ids are never reused: a node that was quarantined rejoins under a new
-    /// one.
+    /// id.
     NodeId(u64), "n{}"
 );
 number_id!(
@@ -74,17 +74,17 @@ number_id!(
     Epoch(u64), "e{}"
 );
 number_id!(
-    /// Number of a process's start on the same directory.
+    /// Counts how many times a process has started on the same directory.
     Generation(u64), "{}"
 );
 number_id!(
-    /// One registration of a gateway, or of another process that writes, in the root shard. The id is the log index of
-    /// the registration.
+    /// Identifies a session. Every process that writes, such as a gateway, registers a session in the root shard. The
+    /// id is the log index of that registration.
     SessionId(u64), "w{}"
 );
 number_id!(
-    /// Number of a command within its session, from 1 on. The command gets it when it is first sent, and a retry keeps
-    /// it.
+    /// Number of a command within its session, starting at 1. It is assigned when the command is first sent, and
+    /// retries reuse it.
     RequestNumber(u64), "{}"
 );
 number_id!(
@@ -96,12 +96,12 @@ number_id!(
     LogIndex(u64), "{}"
 );
 number_id!(
-    /// Number of a region, given at `cluster init`. Decides between versions of equal time.
+    /// Number of a region, given at `cluster init`. Breaks ties between versions with the same timestamp.
     RegionNumber(u16), "r{}"
 );
 
 impl From<u64> for NodeId {
-    /// The test suite of openraft for log stores creates node ids from numbers.
+    /// Needed by openraft's test suite for log stores, which creates node ids from numbers.
     fn from(id: u64) -> Self {
         Self(id)
     }

@@ -4,8 +4,8 @@ use crate::record::record;
 use crate::{BucketId, ObjectKey, RunId};
 
 record! {
-    /// Place of a run's row in the catalog. Every fragment carries the label of its run, so one point read in one shard
-    /// tells whether the fragment is still referenced.
+    /// Location of a run's row in the catalog. Every fragment carries the label of its run, so one point read in one
+    /// shard tells whether the fragment is still referenced.
     #[derive(Eq, PartialOrd, Ord, Hash)]
     pub struct Label without unknown {
         1 => pub bucket: BucketId,

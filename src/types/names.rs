@@ -22,8 +22,8 @@ pub enum NameError {
     KeyText,
 }
 
-/// A bucket's name by today's rules of AWS: 3 to 63 characters of `a-z0-9.-`; each part between dots starts and ends
-/// with a letter or digit; no IPv4 address, no reserved prefix or suffix.
+/// A bucket name that follows the current AWS rules: 3 to 63 characters of `a-z0-9.-`, where each part between dots
+/// starts and ends with a letter or digit. IPv4 addresses and reserved prefixes or suffixes are not allowed.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub struct BucketName(String);
 
@@ -73,8 +73,8 @@ impl Field for BucketName {
     }
 }
 
-/// An object's key: UTF-8 of 1 to 1,024 bytes without NUL, kept exactly as sent. Keys sort by their bytes, as LIST
-/// needs them.
+/// An object's key: UTF-8 of 1 to 1,024 bytes without NUL, kept exactly as sent. Keys sort by their bytes, which is the
+/// order that LIST requires.
 ///
 /// Clones share the bytes.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]

@@ -15,7 +15,7 @@ pub use self::with_bugs::Planted;
 pub enum Bug {
     /// Deleting a version by its id ignores the version's object lock.
     LockIgnored,
-    /// A new version takes its order from the clock alone, even if the latest version has a greater time.
+    /// A new version is ordered by the clock alone, even if the key's latest version has a later timestamp.
     OrderByClock,
     /// A conditional delete reports a delete marker but does not write it.
     MarkerLost,
@@ -23,25 +23,27 @@ pub enum Bug {
     ConfigurationNeverRefreshed,
     /// A rename leaves the version under the old key too.
     SecondHolder,
-    /// A disk that is missing is removed without a command.
+    /// A missing disk is removed from the cluster although no operator asked for it.
     AbsentDiskRemoved,
-    /// A rebuilt fragment counts before its disk has read it back. So a former disk may be released too early.
+    /// A rebuilt fragment counts as present before its new disk has read it back, so the old disk may be released too
+    /// early.
     CopyNotReadBack,
-    /// A disk takes fragments under an older epoch of their placement group.
+    /// A disk accepts fragments that were written with an outdated epoch of their placement group.
     OldEpochAccepted,
-    /// A place becomes whole although enough disks still take blobs under an older epoch.
+    /// A place (one position in a placement group) is marked as fully rebuilt while writes with an older epoch can
+    /// still succeed.
     WholeTooEarly,
-    /// A place that moves a second time forgets the disk that it had first.
+    /// When a place in a placement group moves to a new disk for the second time, its original disk is forgotten.
     FirstDiskForgotten,
     /// A fragment is rebuilt from a cell that does not match its digest.
     DamagedCellUsed,
-    /// The sweep deletes a moved copy although the new disk lacks the fragment.
+    /// The sweep deletes a fragment from its old disk although the new disk lacks the fragment.
     OnlyCopySwept,
-    /// The sweep never deletes moved copies.
+    /// The sweep never deletes the old copies of fragments that have moved to another disk.
     MovedCopiesKept,
-    /// The number of blobs in danger leaves out the fragments on missing disks.
+    /// The count of blobs in danger ignores that fragments on missing disks are unavailable.
     MissingDisksNotCounted,
-    /// A blob is encoded again and swapped into its run, although the run has become garbage meanwhile.
+    /// A re-encoded blob replaces the original in its run, although the run has meanwhile become garbage.
     SwappedIntoGarbage,
 }
 

@@ -4,8 +4,8 @@
 //! length-delimited values only; <https://protobuf.dev/programming-guides/encoding/>). Any tool that reads that format
 //! reads our records. A missing field has its default value, and a tag is never reused.
 //!
-//! During an upgrade an old member may rewrite a row that a newer member wrote. So that nothing gets lost, a reader
-//! keeps the fields that it does not know and writes them back ([`Unknown`]).
+//! During an upgrade an old member may rewrite a row that a newer member wrote. To avoid losing data, a reader keeps
+//! the fields that it does not know and writes them back ([`Unknown`]).
 //!
 //! # Limits
 //! The types themselves bound the nesting. Every length is checked against the bytes at hand before anything is
@@ -65,7 +65,7 @@ impl Writer {
         self.out.extend_from_slice(value);
     }
 
-    /// Writes a field that holds a record. `write` writes the fields of that record.
+    /// Writes a field that holds a nested record. The closure `write` supplies the fields of the nested record.
     pub fn nested_field(&mut self, tag: u32, write: impl FnOnce(&mut Self)) {
         self.varint(u64::from(tag) << 3 | 2);
         let start = self.out.len();
@@ -322,7 +322,7 @@ impl<T: Field> Field for Option<T> {
     }
 }
 
-/// A list is one field per element, never a packed field.
+/// A list is encoded as one field per element. The packed encoding of Protocol Buffers is not used.
 impl<T: Field> Field for Vec<T> {
     fn is_absent(&self) -> bool {
         self.is_empty()
@@ -356,7 +356,7 @@ impl<T: Field> Field for Box<T> {
     }
 }
 
-/// A pair is a record with the fields 1 and 2.
+/// A pair is encoded as a record with the fields 1 and 2.
 impl<A: Field, B: Field> Field for (A, B) {
     fn is_absent(&self) -> bool {
         false
@@ -383,7 +383,7 @@ impl<A: Field, B: Field> Field for (A, B) {
     }
 }
 
-/// A map is one field per entry, each a pair of key and value.
+/// A map is encoded as one field per entry. Each field holds a key-value pair.
 impl<K: Field + Ord, V: Field> Field for BTreeMap<K, V> {
     fn is_absent(&self) -> bool {
         self.is_empty()
@@ -481,7 +481,7 @@ macro_rules! __record {
     };
 }
 
-/// Lets a record stand as a field of another record: length-delimited.
+/// Lets a record be nested in another record, as a length-delimited field.
 #[macro_export]
 #[doc(hidden)]
 macro_rules! __record_as_field {
@@ -540,8 +540,8 @@ macro_rules! __record_enum {
 /// Declares an enum in which every variant holds one value. It is encoded as a record with exactly one field, whose tag
 /// is the variant's number. The default is the first variant with its default value.
 ///
-/// A variant that this version does not know is refused. Members never see one, because a leader proposes only commands
-/// that every member has announced to understand.
+/// A variant that this version does not know is refused. Shard members never receive such a variant: a leader proposes
+/// a command only if every member has announced support for it.
 #[macro_export]
 #[doc(hidden)]
 macro_rules! __record_choice {
@@ -596,7 +596,7 @@ macro_rules! __record_choice {
 }
 
 #[cfg(test)]
-// The macros declare public types, also in this private module.
+// The macros always declare public types, even in this private module.
 #[allow(unreachable_pub)]
 mod tests {
     use bytes::Bytes;
@@ -644,7 +644,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn records_round_trip_and_survive_an_older_rewrite(
+        fn records_round_trip_and_survive_a_rewrite_by_an_older_version(
             number in any::<u64>(), text in any::<Option<String>>(), inner in any::<Vec<u64>>(), inline in any::<Vec<u8>>(),
         ) {
             let list = inner.into_iter().map(|number| Old { number, ..Old::default() }).collect();
@@ -661,7 +661,7 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_text_is_not_an_absent_one() {
+    fn an_empty_string_does_not_decode_as_none() {
         let row = Old { text: Some(String::new()), ..Old::default() };
         assert_eq!(Old::decode(row.encode()), Ok(row));
     }

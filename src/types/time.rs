@@ -48,7 +48,7 @@ impl Field for UnixMillis {
 }
 
 /// Converts days since 1970-01-01 into year, month (1–12) and day of the month (1–31), in the proleptic Gregorian
-/// calendar. The arithmetic is Hinnant's, "chrono-compatible low-level date algorithms".
+/// calendar. The formulas come from Howard Hinnant's "chrono-compatible low-level date algorithms".
 pub fn civil_from_unix_days(days: u64) -> (u64, u64, u64) {
     let shifted = days + 719_468;
     let (era, day_of_era) = (shifted / 146_097, shifted % 146_097);

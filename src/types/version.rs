@@ -7,7 +7,7 @@ use crate::record::record;
 
 record! {
     /// Orders the versions of one key: by hybrid logical time, then region, then log index. Inside a region the Raft
-    /// log alone decides which write is last. The time only places versions that arrive from other regions.
+    /// log alone decides which write is last. The time is needed only to order versions that arrive from other regions.
     #[derive(Copy, Eq, PartialOrd, Ord, Hash)]
     pub struct VersionOrder without unknown {
         /// Milliseconds. Greater than the time of the key's latest version, and never below the clock of the leader
@@ -50,7 +50,7 @@ pub enum VersionId {
     Ordered(VersionOrder),
 }
 
-/// The text is no version id (S3: `400 InvalidArgument`).
+/// The text is not a version id (S3: `400 InvalidArgument`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("not a version id")]
 pub struct VersionIdError;
@@ -73,7 +73,7 @@ impl VersionId {
     }
 }
 
-/// Sixteen letters instead of hexadecimal digits, so that no client takes an id for a number.
+/// Sixteen letters instead of hexadecimal digits, so that no client mistakes an id for a number.
 const DIGITS: &[u8; 16] = b"ABCDEFGHJKLMNPQR";
 
 fn digit(letter: u8) -> Result<u8, VersionIdError> {

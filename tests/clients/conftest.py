@@ -32,7 +32,7 @@ def pytest_configure(config):
 
 
 def seed_of(config):
-    """Returns the seed from the command line, from the process that distributes the tests, or a new random one."""
+    """Returns the seed given by the pytest-xdist controller, by `--seed` or by $SEED, or else a random seed."""
     distributed = getattr(config, "workerinput", {}).get("seed", 0)
     return distributed or config.getoption("--seed") or int(os.environ.get("SEED", 0)) or random.randrange(1, 2**32)
 
@@ -65,8 +65,8 @@ def pytest_report_header(config):
 
 @pytest.hookimpl(trylast=True)
 def pytest_collection_modifyitems(config, items):
-    """Sorts tests: fast ones first, then heavy ones, then faults. Within a stage, tests of one store stand together, so
-    that each store starts only a few times."""
+    """Sorts tests: fast ones first, then heavy ones, then faults. Within a stage, tests are grouped by store, so that
+    each store starts only a few times."""
     skips = tomllib.loads((HERE.parent / "skips.toml").read_text())
     still_open = tomllib.loads((HERE.parent / "open.toml").read_text()).get("open", [])
     for item in items:
@@ -76,8 +76,8 @@ def pytest_collection_modifyitems(config, items):
 
 
 def order_of(item):
-    """Returns the sort key of a test. Heavy tests take the stores in reverse order: the store that ran last is still
-    up."""
+    """Returns the sort key of a test. Heavy tests go through the stores in reverse order, so that they begin with the
+    store that is still running after the fast tests."""
     stage = next((n for n, name in reversed(list(enumerate(STAGES))) if item.get_closest_marker(name)), 0)
     kind = kind_of(item)
     place = KINDS.index(kind) if kind in KINDS else -1
@@ -85,12 +85,12 @@ def order_of(item):
 
 
 def kind_of(item):
-    """Returns the kind of store that a test shares with others, or an empty text."""
+    """Returns the kind of store that a test shares with others, or an empty string."""
     return item.callspec.params.get("store", "") if hasattr(item, "callspec") else ""
 
 
 def mark_skips(item, skipped):
-    """Skips a test whose client is listed in skips.toml with its reason."""
+    """Skips a test if its client is listed in skips.toml, with the reason given there."""
     marker = item.get_closest_marker("client")
     names = list(marker.args) if marker else []
     if hasattr(item, "callspec") and "client" in item.callspec.params:
@@ -101,7 +101,7 @@ def mark_skips(item, skipped):
 
 
 def mark_open(item, still_open):
-    """Marks a test that open.toml lists as an expected failure."""
+    """Marks a test as an expected failure if it is listed in open.toml."""
     for entry in still_open:
         if entry["test"] in item.nodeid:
             item.add_marker(pytest.mark.xfail(reason=entry["reason"], strict=False))
@@ -138,7 +138,7 @@ def store(request, work_directory):
 
 @pytest.fixture
 def own_cluster(request, work_directory):
-    """A cluster for this test alone, which may kill and wipe it."""
+    """A cluster for this test alone. The test may kill its processes and wipe its data."""
     yield from closed_after_test(request, Cluster(Path(tempfile.mkdtemp(prefix="faults-", dir=work_directory))))
 
 
@@ -187,7 +187,7 @@ def bucket(store, s3):
 
 
 def fits_xml(key):
-    """Returns whether XML can hold a key. It cannot hold control characters, not even escaped."""
+    """Returns whether a key can be written in XML. XML forbids control characters, even when they are escaped."""
     return all(character >= " " for character in key)
 
 

@@ -83,7 +83,7 @@ def install_javascript():
 
 
 def javascript_is_current():
-    """Returns whether the installed packages are those of our package.json."""
+    """Returns whether the installed packages match our package.json."""
     installed = NPM_DIRECTORY / "package.json"
     return (
         (NPM_DIRECTORY / "node_modules" / "@aws-sdk" / "client-s3").is_dir()
@@ -119,7 +119,8 @@ def build_go(sources, target):
 
 
 def build_java(sources, target):
-    """Downloads the packages of the Java driver and compiles it, on a copy: Maven must not write to the source tree."""
+    """Downloads the Java driver's dependencies and compiles the driver. Maven runs on a copy of pom.xml, so that it
+    writes nothing to the source tree."""
     shutil.rmtree(target, ignore_errors=True)
     target.mkdir(parents=True)
     shutil.copy(sources / "pom.xml", target / "pom.xml")

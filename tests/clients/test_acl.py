@@ -220,7 +220,7 @@ def test_the_writer_owns_an_object_unless_ownership_controls_say_otherwise(store
         s3.get_bucket_ownership_controls(Bucket=bucket)
 
 
-def test_a_bucket_is_made_with_its_acl(s3, bucket_names, anonymous):
+def test_create_bucket_applies_the_requested_acl(s3, bucket_names, anonymous):
     name = bucket_names()
     with refused(400, "InvalidBucketAclWithObjectOwnership"):
         s3.create_bucket(Bucket=name, ACL="public-read", ObjectOwnership="BucketOwnerEnforced")

@@ -23,7 +23,7 @@ def admin(store):
 
 @pytest.fixture(scope="module")
 def shared_account(request, store):
-    """An account that the tests of this file share per store."""
+    """An account shared by the tests in this file, created once for each store."""
     return new_account(store)
 
 
@@ -124,7 +124,7 @@ def test_a_user_has_at_most_two_active_keys(admin, shared_account):
     assert states == {user.access_key: "active", second["access_key"]: "active", third["access_key"]: "disabled"}
 
 
-def test_a_secret_is_shown_once(admin, shared_account):
+def test_a_secret_key_is_never_shown_after_its_creation(admin, shared_account):
     user = shared_account.user()
     of = ["--account", shared_account.account_id]
     for command in (
@@ -160,8 +160,8 @@ def refusal_of(client):
 
 
 def all_refused(clients):
-    """Returns whether every client is refused. Asks all of them each time, so that those still served keep their
-    connections busy."""
+    """Returns whether every client is refused. Sends a request from every client on each call, so that no connection
+    goes idle."""
     return all([refusal_of(client) == "InvalidAccessKeyId" for client in clients])
 
 

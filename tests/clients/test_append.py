@@ -14,7 +14,7 @@ PART = 5 * 1024 * 1024
 
 
 def append(s3, bucket, body, offset, key="object", **options):
-    """Appends to an object; returns the size in the answer."""
+    """Appends to an object; returns the new size that the response reports."""
     answer = s3.put_object(Bucket=bucket, Key=key, Body=body, WriteOffsetBytes=offset, **options)
     return answer["Size"]
 

@@ -15,10 +15,11 @@ MIB = 1024 * 1024
 
 
 class WatchedArena:
-    """An arena, with a record of its contents at the last look."""
+    """An arena (buckets with known contents), and a snapshot of its contents at the last check."""
 
     arena_buckets = set()
-    """Buckets of all arenas. A new arena may appear between two looks, so these buckets are compared separately."""
+    """The buckets of all arenas. They are left out of the list of other buckets, because a new arena may be created
+    between two snapshots."""
 
     def __init__(self, store, kind):
         self.s3 = store.s3()
@@ -35,15 +36,15 @@ class WatchedArena:
         return {"held": [self.fingerprint(self.s3, bucket) for bucket in held], "beside": beside}
 
     def assert_unchanged(self):
-        """Fails if something changed since the last look. The next case is compared with the state after this one."""
+        """Fails if anything has changed since the last snapshot. Also takes a new snapshot for the next case."""
         before, self.last = self.last, self.contents()
         assert self.last == before
 
 
 @pytest.fixture(scope="module")
 def arenas(store):
-    """Returns the arena of each kind, made when a case first asks for it. Locked versions cannot be deleted, so only
-    the plain arena is removed at the end."""
+    """A function that returns the arena of a given kind, creating it on first use. Locked versions cannot be deleted,
+    so only the plain arena is removed at the end."""
     made = {}
 
     def arena(kind):
@@ -80,7 +81,7 @@ def test_a_bad_request_gets_its_error_and_changes_nothing(arenas, bad):
 
 
 def assert_error_shape(response):
-    """Checks that the answer is an S3 error document, with the same ids as its headers."""
+    """Checks that the response is an S3 error document whose request id and host id match the headers."""
     assert response.header("content-type").startswith("application/xml"), response
     root = response.xml()
     assert root.tag == "Error", response
@@ -96,7 +97,7 @@ def test_every_row_has_a_test_or_a_reason_for_having_none():
 
 
 @pytest.mark.parametrize("row", IN_OTHER_FILES)
-def test_the_tests_named_for_a_row_outside_the_table_exist(row):
+def test_every_test_that_the_table_refers_to_exists(row):
     file, *functions = IN_OTHER_FILES[row]
     source = (Path(__file__).parent / file).read_text()
     missing = [name for name in functions if f"\ndef {name}(" not in source]

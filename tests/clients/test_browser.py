@@ -20,7 +20,7 @@ def page_bytes(length):
 
 @pytest.fixture(scope="module")
 def browser(work_directory):
-    """One browser for all tests. Each test has its own bucket, so answers in the cache of the browser do not matter."""
+    """One browser for all tests. Each test has its own bucket, so the browser's cache cannot affect other tests."""
     directory = work_directory / "browser"
     directory.mkdir(exist_ok=True)
     with ThreadPoolExecutor(1) as tasks:
@@ -125,7 +125,7 @@ def test_a_page_posts_form_data(browser, s3, open_bucket, length):
     assert (found["Body"].read(), found["ContentType"]) == (page_bytes(length), "image/png")
 
 
-def test_a_page_reads_that_its_file_is_too_large(browser, s3, open_bucket):
+def test_a_page_can_read_the_error_for_an_oversized_file(browser, s3, open_bucket):
     form = s3.generate_presigned_post(open_bucket, "key", Conditions=[["content-length-range", 1, 99]])
     answer = browser.run(BYTES + FORM_DATA, url=form["url"], fields=form["fields"], length=100)
     assert answer["status"] == 400 and "<Code>EntityTooLarge</Code>" in answer["text"]

@@ -223,7 +223,7 @@ def test_get_object_attributes_needs_known_attribute_names(store, s3, bucket, na
     assert (answer.status, answer.error_code()) == (400, code), answer
 
 
-def test_the_checksums_of_these_tests_are_right():
+def test_the_checksum_helpers_match_known_test_vectors():
     check = {"CRC32": "cbf43926", "CRC32C": "e3069283", "CRC64NVME": "ae8b14860a799888"}
     for algorithm, value in check.items():
         assert base64.b64decode(checksum(algorithm, b"123456789")).hex() == value

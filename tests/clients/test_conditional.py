@@ -118,14 +118,14 @@ def test_a_delete_with_if_match_keeps_an_object_with_another_etag(s3, bucket):
 
 @pytest.fixture
 def condition_values(s3, bucket):
-    """An object's ETag and the times around its last change."""
+    """Values for conditions: the object's ETag, a wrong ETag, its modification time, and an earlier time."""
     etag = put(s3, bucket, body=b"0123456789")
     modified = s3.head_object(Bucket=bucket, Key="object")["LastModified"]
     return {"etag": etag, "other": OTHER_ETAG, "at": modified, "before": modified - timedelta(hours=1)}
 
 
 READS = [
-    # (conditions, status). The precedence is that of RFC 9110, as S3 applies it.
+    # Pairs of (conditions, expected status). Conditions follow the precedence rules of RFC 9110, as on S3.
     ({"IfMatch": "etag"}, 200),
     ({"IfMatch": "other"}, 412),
     ({"IfNoneMatch": "etag"}, 304),
@@ -240,7 +240,7 @@ def test_a_delete_can_have_conditions_on_time_and_size(s3, bucket):
         with refused(412, "PreconditionFailed"):
             s3.delete_object(Bucket=bucket, Key="object", **conditions)
     s3.delete_object(Bucket=bucket, Key="object", IfMatch="*", IfMatchSize=5, IfMatchLastModifiedTime=modified)
-    # For a missing object, conditions on time and size hold, but a condition on the ETag fails.
+    # For a missing object, conditions on time and size are satisfied, but a condition on the ETag fails.
     s3.delete_object(Bucket=bucket, Key="object", IfMatchSize=5, IfMatchLastModifiedTime=modified)
     with refused(404, "NoSuchKey"):
         s3.delete_object(Bucket=bucket, Key="object", IfMatch="*")

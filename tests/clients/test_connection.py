@@ -79,7 +79,7 @@ def test_a_connection_serves_many_requests(store, s3, bucket):
 
 
 def chunked(body, size):
-    """Encodes a body in the chunks of plain HTTP/1.1, not of aws-chunked."""
+    """Encodes a body with HTTP/1.1 chunked transfer encoding (not aws-chunked)."""
     pieces = [body[start : start + size] for start in range(0, len(body), size)]
     return b"".join(f"{len(piece):x}\r\n".encode() + piece + b"\r\n" for piece in pieces) + b"0\r\n\r\n"
 

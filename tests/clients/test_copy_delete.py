@@ -20,7 +20,7 @@ def source(s3, bucket):
     return {"Bucket": bucket, "Key": "source"}, body
 
 
-def test_a_copy_takes_bytes_and_metadata(s3, bucket, source):
+def test_a_copy_has_the_bytes_and_metadata_of_its_source(s3, bucket, source):
     answer = s3.copy_object(
         Bucket=bucket, Key="copy", CopySource=source[0], Metadata={"dropped": "x"}, ContentType="dropped/x"
     )
@@ -76,7 +76,7 @@ def test_a_copy_of_a_multipart_object_has_a_plain_etag(s3, bucket):
 
 
 @pytest.mark.parametrize("form", ["{b}/{k}", "/{b}/{k}", "%2F{b}/{k}", "{b}%2F{k}", "{b}/{k}?versionId=null"])
-def test_a_copy_source_has_many_forms(store, s3, bucket, source, form):
+def test_every_spelling_of_a_copy_source_is_accepted(store, s3, bucket, source, form):
     value = form.format(b=bucket, k="source")
     request = plain("PUT", f"/{bucket}/copy", store.host, headers=[("x-amz-copy-source", value)])
     answer = send(store.address, store.signer().sign(request))
@@ -120,7 +120,7 @@ def test_delete_objects_deletes_awkward_keys(s3, bucket):
     for key in keys:
         s3.put_object(Bucket=bucket, Key=key, Body=b"")
     filler = [f"missing-{number}" for number in range(1000 - len(keys))]
-    # XML cannot hold control characters other than tab and line ends, so the key with one is deleted separately.
+    # Most control characters cannot be written in XML, so the key that contains them is deleted separately.
     s3.delete_object(Bucket=bucket, Key=AWKWARD_KEYS["control"])
     doomed = [{"Key": key} for key in [*keys, *filler] if key != AWKWARD_KEYS["control"]]
     assert len(s3.delete_objects(Bucket=bucket, Delete={"Objects": doomed})["Deleted"]) == 999

@@ -1,4 +1,4 @@
-"""CORS: the rules of buckets, unsigned preflights, and the headers on answers to pages of other origins."""
+"""CORS: bucket rules, unsigned preflight requests, and response headers for cross-origin requests."""
 
 import pytest
 from botocore.exceptions import ClientError
@@ -197,8 +197,8 @@ def test_answers_to_unauthenticated_requests_have_cors_headers(store, s3, cors_b
 
 
 def test_new_cors_rules_apply_at_once_on_every_gateway(store, s3, bucket):
-    """Every gateway has the bucket in its cache. It must still notice new rules, although a preflight or a refused
-    request asks no shard."""
+    """Every gateway has the bucket cached. It must still notice new rules, even for preflights and refused requests,
+    which never look up an object."""
     gateways = range(len(store.endpoints))
     s3.put_object(Bucket=bucket, Key="key", Body=b"x")
     for gateway in gateways:
@@ -245,7 +245,7 @@ def test_faulty_rules_are_refused_and_change_nothing(store, s3, cors_bucket, inn
     assert s3.get_bucket_cors(Bucket=cors_bucket)["CORSRules"] == RULES
 
 
-def test_a_missing_document_of_rules_is_refused(store, s3, cors_bucket):
+def test_put_bucket_cors_without_a_body_is_refused(store, s3, cors_bucket):
     request = plain("PUT", f"/{cors_bucket}", store.host, query=[("cors", None)])
     answer = send(store.address, store.signer().sign(request))
     assert (answer.status, answer.error_code()) == (400, "MissingRequestBodyError"), answer

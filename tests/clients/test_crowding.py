@@ -19,12 +19,13 @@ from harness.waiting import wait_until
 CONNECTIONS = 16  # the smallest limit that a server accepts
 DOCUMENT_BYTES = 2 * 1024 * 1024  # the longest DeleteObjects document
 DOWNLOADS = 40
-DOWNLOAD_BYTES = 24 * 1024 * 1024  # more than sockets and the gateway's read-ahead hold
+DOWNLOAD_BYTES = 24 * 1024 * 1024  # too large to fit in socket buffers and the gateway's read-ahead
 PAUSE_SECONDS = 15
 
 
 def announce_document(server, bucket):
-    """Opens a connection that announces a long DeleteObjects document without credentials, and sends its first byte."""
+    """Starts an anonymous DeleteObjects request with a large Content-Length, and sends only the first byte of the body.
+    Returns the connection."""
     md5 = base64.b64encode(hashlib.md5(b"").digest()).decode()
     headers = [("Host", server.host), ("Content-MD5", md5), ("Content-Length", str(DOCUMENT_BYTES))]
     connection = connect(server.address)
@@ -44,7 +45,7 @@ def test_clients_that_send_documents_slowly_do_not_block_others(store, s3, bucke
             connection.close()
 
 
-def test_idle_connections_make_room_for_new_ones(own_server):
+def test_idle_connections_are_closed_to_admit_new_ones(own_server):
     own_server.extra = ["--connections-max", str(CONNECTIONS)]
     server = own_server.start()
     idle = [connect(server.address) for _ in range(3 * CONNECTIONS)]
@@ -60,7 +61,7 @@ def test_idle_connections_make_room_for_new_ones(own_server):
             connection.close()
 
 
-def test_anonymous_clients_that_send_no_body_make_room_for_new_connections(own_server):
+def test_stalled_anonymous_requests_do_not_block_new_connections(own_server):
     own_server.extra = ["--connections-max", str(CONNECTIONS)]
     server = own_server.start()
     server.s3().create_bucket(Bucket="photos")
@@ -81,7 +82,7 @@ def test_anonymous_clients_that_send_no_body_make_room_for_new_connections(own_s
         for number in range(2 * CONNECTIONS):
             answer = send(server.address, server.signer().sign(plain("GET", "/", server.host)))
             assert answer.status == 200, (number, answer)
-        # The server waits 30 seconds for a missing body. The requests above did not have to wait for that.
+        # The server waits 30 seconds for a missing body. The requests above must not have been held up by that timeout.
         assert time.monotonic() - began < 15
     finally:
         for connection in strangers:

@@ -1,4 +1,4 @@
-"""Encryption at rest: every kind of it, and a search of all files for plain bytes."""
+"""Encryption at rest: tests every mode, and searches the store's files for plaintext."""
 
 import base64
 import json
@@ -43,8 +43,8 @@ def read_options(kind):
 
 
 def header_options(customer):
-    """Returns the options of a customer's key in the form of the headers. boto3 converts them only for some
-    operations."""
+    """Returns the SSE-C options with the key in base64 and with its MD5, as the headers need them. boto3 does this
+    conversion itself only for some operations."""
     if not customer:
         return {}
     text = {"SSECustomerKey": base64.b64encode(KEY).decode(), "SSECustomerKeyMD5": md5_base64(KEY)}
@@ -89,7 +89,7 @@ def test_an_encrypted_object_can_be_read_whole_and_in_ranges(s3, bucket, kind):
 
 
 def ranges_of(size):
-    """Returns ranges within a body: some around the borders of encrypted segments, some random."""
+    """Returns ranges within a body: some around the boundaries of encrypted segments, some random."""
     if size == 0:
         return []
     chosen = random.Random(size)
@@ -106,7 +106,7 @@ def test_the_etag_is_the_md5_only_for_plain_and_sse_s3_objects(s3, bucket):
 
 
 @pytest.mark.parametrize("kind", ENCRYPTED)
-def test_checksums_are_those_of_the_plain_bytes(s3, bucket, kind):
+def test_checksums_are_computed_over_the_plaintext(s3, bucket, kind):
     body = pattern(200_000, "sums")
     plain = s3.put_object(Bucket=bucket, Key="plain", Body=body, ChecksumAlgorithm="SHA256")
     put = s3.put_object(Bucket=bucket, Key="key", Body=body, ChecksumAlgorithm="SHA256", **WRITE[kind])
@@ -272,7 +272,7 @@ ENCRYPTION_HEADERS = {
 
 
 @pytest.mark.parametrize("kind", ENCRYPTION_HEADERS)
-def test_a_part_cannot_name_another_encryption_than_its_upload(store, s3, bucket, kind):
+def test_a_part_must_use_the_same_encryption_as_its_upload(store, s3, bucket, kind):
     at = {"Bucket": bucket, "Key": "key"}
     upload = s3.create_multipart_upload(**at, **WRITE[kind])["UploadId"]
 
@@ -373,12 +373,12 @@ def test_another_account_needs_the_kms_key_besides_the_bucket_policy(store, s3, 
         theirs.put_object(Bucket=bucket, Key="other", Body=b"y")
     admin.call("kms", "share", key["key_name"], "--with", other.account_id)
     wait_until(lambda: get_error_code(theirs, bucket) is None, "the key is known to be shared", 10)
-    # The bucket's rule names a key of the bucket's owner. It applies also when another account writes.
+    # The bucket's default encryption uses a key of the bucket's owner, even when another account writes.
     assert theirs.put_object(Bucket=bucket, Key="other", Body=b"y")["SSEKMSKeyId"] == key["arn"]
     assert theirs.get_object(Bucket=bucket, Key="other")["Body"].read() == b"y"
 
 
-def test_a_disabled_key_does_nothing_until_it_is_enabled(s3, bucket, named_key):
+def test_a_disabled_kms_key_is_unusable_until_it_is_enabled(s3, bucket, named_key):
     key, admin = named_key
     name = key["key_name"]
     write = {"Bucket": bucket, "Key": "key", "ServerSideEncryption": "aws:kms", "SSEKMSKeyId": name}
@@ -409,7 +409,7 @@ def test_the_deletion_of_a_key_waits_and_can_be_cancelled(s3, bucket, named_key)
     wait_until(lambda: get_error_code(s3, bucket) is None, "the key is known to serve again", 10)
 
 
-def test_deleting_a_kms_key_at_once_needs_its_name_twice(s3, bucket, named_key):
+def test_immediate_deletion_of_a_kms_key_must_be_confirmed_with_its_name(s3, bucket, named_key):
     key, admin = named_key
     name = key["key_name"]
     s3.put_object(Bucket=bucket, Key="key", Body=b"x", ServerSideEncryption="aws:kms", SSEKMSKeyId=name)
@@ -466,7 +466,7 @@ def test_a_bucket_encrypts_by_default(s3, bucket):
     assert shows_encryption(s3.put_object(Bucket=bucket, Key="key", Body=b"plain"), "plain")
 
 
-def test_a_bucket_refuses_customers_keys(store, bucket):
+def test_a_bucket_can_block_sse_c(store, bucket):
     s3 = store.s3()
     body = (
         b"<ServerSideEncryptionConfiguration><Rule><BlockedEncryptionTypes><EncryptionType>SSE-C</EncryptionType>"
@@ -497,7 +497,7 @@ def test_no_plain_byte_of_an_encrypted_object_reaches_a_file(store, s3, bucket):
 
 
 def store_marked_object(s3, bucket, kind, size):
-    """Stores an object whose text exists nowhere else; returns the text."""
+    """Stores an object that contains a unique marker string; returns the marker."""
     marker = f"marker-{secrets.token_hex(24)}"
     key = f"{kind}-{size}"
     # The marker appears once in every 4 KiB, so that every cell contains it.
@@ -513,7 +513,7 @@ def store_marked_object(s3, bucket, kind, size):
 
 
 def files_containing(directory, markers):
-    """Returns, for each text, the files below a directory that contain it."""
+    """Returns {marker: the files below `directory` that contain the marker}."""
     markers = list(markers)
     found = {marker: set() for marker in markers}
     texts = [argument for marker in markers for argument in ("--regexp", marker)]

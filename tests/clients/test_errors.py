@@ -1,4 +1,4 @@
-"""Errors have the same details as those of AWS: elements beside `<Code>` and `<Message>`, such as `<Key>`."""
+"""Error documents have the same extra elements as on AWS, such as `<Key>`, besides `<Code>` and `<Message>`."""
 
 import pytest
 

@@ -51,7 +51,7 @@ def multipart_object(store, bucket, key="parts"):
 
 
 def create_filled_bucket(store):
-    """Makes a bucket with objects of every stored form; returns it with {key: digest}."""
+    """Creates a bucket with inline, erasure-coded and multipart objects; returns its name and {key: digest}."""
     bucket = create_bucket(store)
     return bucket, {**put_all(store, bucket, OBJECTS), **multipart_object(store, bucket)}
 
@@ -101,8 +101,7 @@ def test_two_dead_storage_nodes_of_six_do_no_harm_and_three_cause_503(own_cluste
 
 
 def put_when_possible(store, bucket, items, seconds=30):
-    """Puts objects. Tries again while the store answers 500 or 503, because it has not noticed the dead processes
-    yet."""
+    """Puts objects, retrying on 500 and 503. The store may return these errors until it notices the dead processes."""
 
     def attempt():
         try:
@@ -121,8 +120,8 @@ def wrong_or_missing(store, bucket, expected):
 
 
 def assert_right_or_503(store, bucket, expected):
-    """Checks that every read gives the right bytes, answers 503 or breaks off, and that objects without a lost fragment
-    can be read."""
+    """Checks that every read returns the right bytes, fails with 503 or is cut off. At least one read must fail, and
+    inline objects must stay readable."""
     failed = wrong_or_missing(store, bucket, expected)
     for name, outcome in failed.items():
         assert not isinstance(outcome, str), f"{name}: wrong bytes"
@@ -130,7 +129,7 @@ def assert_right_or_503(store, bucket, expected):
             assert outcome.response["ResponseMetadata"]["HTTPStatusCode"] == 503, (name, outcome)
     assert failed, "all objects were read, although 4+2 blobs need four of six nodes and three are down"
     inline = [name for name, size in OBJECTS if size <= 16_384]
-    assert not [name for name in inline if name in failed], "inline objects lie in the metadata, which is up"
+    assert not [name for name in inline if name in failed], "inline objects must stay readable"
 
 
 def test_writes_resume_within_ten_seconds_after_a_leader_dies(own_cluster):
@@ -154,8 +153,8 @@ def test_writes_resume_within_ten_seconds_after_a_leader_dies(own_cluster):
 
 
 def wait_until_every_shard_takes_writes(cluster, bucket, since):
-    """Waits until all shards take writes, and fails after the deadline. Different buckets lie in different shards, so
-    this function writes to many new buckets."""
+    """Waits until all shards accept writes, and fails after the deadline. Buckets are spread over the shards, so this
+    function writes to many new buckets."""
 
     def attempt():
         try:
@@ -189,8 +188,8 @@ def empty(directory):
 
 
 def unmount(disks):
-    """Replaces the directory of each disk with an empty one, as an unmounted device looks. Returns the moved
-    directories for `mount`."""
+    """Simulates unmounting: moves each disk's directory aside and leaves an empty directory in its place. Returns the
+    moved directories, to be passed to `mount`."""
     aside = {disk: disk.with_name(disk.name + "-unmounted") for disk in disks}
     for disk, elsewhere in aside.items():
         disk.rename(elsewhere)
@@ -206,13 +205,13 @@ def mount(aside):
 
 
 def disk_states(server):
-    """Returns the state of each disk in the status, by the name of its directory."""
+    """Returns {directory name: disk state}, as reported by `cairn admin status`."""
     return {Path(disk["directory"]).name: disk["state"] for disk in server.admin.status()["disks"]}
 
 
 def wait_for_members(server, given_up=()):
-    """Waits until the metadata has three members, none of which is in `given_up`. The server replaces lost members
-    while it serves."""
+    """Waits until the root shard has three members, none of which is in `given_up`. The server replaces lost members in
+    the background."""
 
     def is_complete():
         members = {member["node"] for member in server.admin.status()["shards"][0]["members"]}
@@ -261,7 +260,7 @@ def test_an_empty_directory_replaces_a_disk_that_was_removed_by_command(own_serv
     assert_all_read(server, bucket, expected)
 
 
-def test_metadata_members_that_a_recovery_gave_up_never_run_again(own_server):
+def test_metadata_members_dropped_by_a_recovery_never_rejoin(own_server):
     server = own_server.start()
     bucket, expected = create_filled_bucket(server)
     assert server.stop() == 0
@@ -301,7 +300,7 @@ def test_a_server_loses_no_object_if_any_two_of_its_six_disks_are_wiped(own_serv
 
 
 def copy_server(server, directory):
-    """Returns a server on a copy of the directories of another one, which must be stopped."""
+    """Copies the data directories of a stopped server, and returns a new `Server` that uses the copies."""
     copy = Server(directory)
     for disk in server.disks():
         copy_directory(disk, directory / disk.name)
@@ -328,7 +327,7 @@ def test_a_graceful_stop_finishes_every_accepted_request(own_server):
 
 
 def key_count(store, bucket):
-    """Returns the number of keys in a bucket with at most 1,000."""
+    """Returns the number of keys in a bucket, counting no further than 1,000."""
     return store.s3().list_objects_v2(Bucket=bucket)["KeyCount"]
 
 

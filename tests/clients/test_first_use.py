@@ -47,7 +47,7 @@ def minimal_configuration(tmp_path):
 
 
 def printed_configuration(tmp_path, **environment):
-    """Returns the complete configuration that `cairn config print` derives from a file with only the directories."""
+    """Returns the output of `cairn config print` for a file that sets only the data directories."""
     done, said = config_command(tmp_path, minimal_configuration(tmp_path), "print", "--redacted", **environment)
     assert done.returncode == 0, said
     return said
@@ -117,7 +117,7 @@ def test_the_help_lists_every_subcommand():
         assert word in said
 
 
-def test_six_directories_come_from_one_pattern(own_server):
+def test_a_data_pattern_expands_to_six_directories(own_server):
     own_server.start()
     assert all(any(disk.iterdir()) for disk in own_server.disks())
     assert len(own_server.admin.status()["disks"]) == 6
@@ -129,7 +129,7 @@ def test_the_server_warns_about_several_directories_on_one_device(own_server):
 
 
 def server_command(data, port, admin_port, *more):
-    """Returns the command line of `cairn server` on one pattern of directories."""
+    """Returns the command line of `cairn server`. `data` is a directory pattern such as `disk{1...6}`."""
     listen = ["--listen", f"127.0.0.1:{port}", "--admin-listen", f"127.0.0.1:{admin_port}"]
     return [cairn_binary(), "server", "--data", data, *listen, *more]
 
@@ -250,7 +250,7 @@ def test_a_stop_is_quiet_and_quick(own_server):
     assert "stopped" in tail and "WARN" not in tail and "ERROR" not in tail, tail
 
 
-def test_a_port_in_use_is_the_last_line_and_only_error_in_the_log(start_server, tmp_path):
+def test_a_port_conflict_is_logged_once_as_the_last_line(start_server, tmp_path):
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = taken.getsockname()[1]
         daemon = start_server(admin_port=port)
@@ -260,7 +260,7 @@ def test_a_port_in_use_is_the_last_line_and_only_error_in_the_log(start_server, 
     assert not list(tmp_path.glob("disk*")), "the server created directories"
 
 
-def test_settings_that_an_existing_cluster_ignores_are_named(own_server):
+def test_the_log_lists_settings_that_an_existing_cluster_ignores(own_server):
     own_server.start()
     assert own_server.stop() == 0
     assert "ignored" not in own_server.logs()
@@ -363,7 +363,7 @@ def test_a_bad_pattern_is_refused(start_server):
     assert daemon.wait(GONE_SECONDS) != 0
 
 
-def test_a_server_can_have_another_region_than_us_east_1(own_server):
+def test_a_server_can_use_a_region_other_than_us_east_1(own_server):
     own_server.extra = ["--region", "eu-test-7"]
     own_server.region = "eu-test-7"
     own_server.start()
@@ -444,7 +444,7 @@ def test_a_second_signal_ends_the_server_at_once(own_server):
         own_server.daemon.wait(10)
 
 
-def test_a_stopped_server_starts_again_with_everything(own_server):
+def test_a_restarted_server_keeps_all_objects(own_server):
     own_server.start()
     bucket = new_bucket_name()
     own_server.s3().create_bucket(Bucket=bucket)
@@ -458,7 +458,7 @@ def test_a_stopped_server_starts_again_with_everything(own_server):
         )
 
 
-def test_status_tells_disks_shards_and_redundancy(store):
+def test_status_reports_disks_shards_and_redundancy(store):
     status = store.admin.status()
     assert len([disk for disk in status["disks"] if disk["capacity_bytes"] > 0]) == 6
     assert len(status["shards"]) == 9, "expected the root shard and 8 data shards"
@@ -484,7 +484,7 @@ def test_ctrl_c_stops_a_cluster_and_it_starts_again(own_cluster):
     assert own_cluster.s3(gateway=1).get_object(Bucket=bucket, Key="object")["Body"].read() == b"kept" * 30_000
 
 
-def test_space_of_deleted_objects_comes_back(store, s3, bucket):
+def test_deleted_objects_are_garbage_collected(store, s3, bucket):
     s3.put_object(Bucket=bucket, Key="object", Body=b"x" * 3_000_000)
     upload = s3.create_multipart_upload(Bucket=bucket, Key="parts")["UploadId"]
     s3.upload_part(Bucket=bucket, Key="parts", UploadId=upload, PartNumber=1, Body=b"y" * 2_000_000)

@@ -1,5 +1,5 @@
-"""Lost, late, new and drained disks. The store moves and rebuilds data by itself. `cairn admin heal status` tells the
-truth about this: if it shows 0 endangered blobs, two more disks can be lost."""
+"""Disks that are lost, mounted late, added or drained. The store moves and rebuilds data automatically. `cairn admin
+heal status` must be accurate: if it shows 0 endangered blobs, the store must survive the loss of two more disks."""
 
 import json
 import os
@@ -31,7 +31,7 @@ def endangered_blobs(store):
 
 
 def wait_until_healed(store, seconds=HEAL_SECONDS):
-    """Waits until no blob is in danger and no data is still on its way."""
+    """Waits until every blob has its full redundancy and all data movement has finished."""
 
     def is_healed():
         return endangered_blobs(store) == 0 and store.admin.show("heal", "status")["places_not_whole"] == 0
@@ -42,12 +42,12 @@ def wait_until_healed(store, seconds=HEAL_SECONDS):
 
 
 def disks_without_metadata(server):
-    """Returns the disks that hold no metadata member."""
+    """Returns the disks that hold no copy of the metadata."""
     return [disk for disk in server.disks() if not (disk / "metadata").exists()]
 
 
 def assert_survives_the_loss_of_two_disks(server, bucket, expected):
-    """Starts the server without two of its disks. All objects must still read."""
+    """Starts the server without two of its disks. All objects must still be readable."""
     assert server.stop() == 0
     aside = unmount(disks_without_metadata(server)[-2:])
     server.start()

@@ -117,6 +117,6 @@ def test_each_account_lists_its_own_buckets(s3, stranger, strangers_bucket, buck
     assert bucket in names(s3) and strangers_bucket not in names(s3)
 
 
-def test_a_name_that_another_account_has_is_taken(stranger, bucket):
+def test_a_bucket_name_used_by_another_account_is_refused(stranger, bucket):
     with refused(409, "BucketAlreadyExists"):
         stranger.create_bucket(Bucket=bucket)

@@ -1,4 +1,4 @@
-"""Creates, reads, copies and deletes buckets and objects with each real client, also under awkward keys."""
+"""Creates, reads, copies and deletes buckets and objects with each real client, including objects with awkward keys."""
 
 import pytest
 
@@ -28,7 +28,7 @@ def client(request, store, tmp_path_factory):
 
 @pytest.fixture
 def write_file(tmp_path):
-    """A function that writes a file with random bytes, which depend on size and name."""
+    """A function that writes a file of pseudo-random bytes. The same size and name give the same bytes."""
 
     def write(size, name="upload"):
         path = tmp_path / f"{name}.bin"

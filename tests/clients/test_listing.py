@@ -44,15 +44,15 @@ LISTS = {
 
 
 def random_key(generator):
-    """Returns a random key. Its pieces repeat, so that many keys share prefixes. It contains no `..`, which the server
-    refuses."""
+    """Returns a random key, built from a small set of pieces so that many keys share prefixes. The key never contains
+    `..`, because the server refuses such keys."""
     key = "".join(generator.choice(PIECES) for _ in range(generator.randint(1, 9)))
     return key if ".." not in key else key.replace(".", "x")
 
 
 @pytest.fixture(scope="module")
 def bucket_and_keys(store, seed):
-    """A bucket of random keys, and the keys."""
+    """The name of a bucket filled with random keys, and the set of those keys."""
     generator = random.Random(f"{seed} listing")
     keys = {random_key(generator) for _ in range(KEY_COUNT)} | {"a/b/c", "a/b/d", "a/", "/", "a"}
     s3, bucket = store.s3(), f"listing-{random.SystemRandom().randrange(16**10):x}"
@@ -121,7 +121,7 @@ def next_query(root, request, page):
         assert root.findtext("NextVersionIdMarker") is not None or page.last in page.prefixes
         return request.query(request.decode(root.findtext("NextKeyMarker")))
     given = root.findtext("NextMarker")
-    assert (given is not None) == bool(request.delimiter), "NextMarker must appear exactly if there is a delimiter"
+    assert (given is not None) == bool(request.delimiter), "NextMarker must appear with a delimiter, and only then"
     return request.query(request.decode(given) if given is not None else page.last)
 
 
@@ -204,7 +204,7 @@ def test_an_empty_token_counts_as_absent_and_is_echoed(store, bucket_and_keys):
     assert root.find("ContinuationToken") is not None and len(root.findall("Contents")) == 1
 
 
-def test_a_token_of_one_gateway_is_good_at_another(store, bucket_and_keys):
+def test_a_continuation_token_works_on_every_gateway(store, bucket_and_keys):
     bucket, keys = bucket_and_keys
     found, token, gateway = [], [], 0
     while token is not None:
@@ -226,7 +226,7 @@ def test_more_than_a_thousand_keys_come_in_pages(s3, bucket):
         assert [e["Key"] for page in pages for e in page.get("Contents", page.get("Versions", []))] == names
 
 
-def test_entries_tell_size_etag_time_and_class(s3, bucket):
+def test_entries_show_size_etag_time_and_storage_class(s3, bucket):
     put = s3.put_object(Bucket=bucket, Key="a", Body=b"12345")
     head = s3.head_object(Bucket=bucket, Key="a")
     for entry in (

@@ -34,7 +34,7 @@ def begin(store, bucket, key, length):
 
 
 def peak_bytes(pid):
-    """Returns the largest resident memory that a process has had."""
+    """Returns the peak resident memory of a process, in bytes."""
     status = Path(f"/proc/{pid}/status").read_text()
     return int(next(line for line in status.splitlines() if line.startswith("VmHWM:")).split()[1]) * 1024
 

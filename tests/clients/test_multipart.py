@@ -131,7 +131,7 @@ def test_a_part_sent_again_replaces_the_first(s3, bucket, bodies):
     assert s3.get_object(Bucket=bucket, Key="object")["Body"].read() == bodies[2]
 
 
-def test_parts_that_complete_does_not_name_are_dropped(s3, bucket, bodies):
+def test_completing_an_upload_drops_unlisted_parts(s3, bucket, bodies):
     upload = Upload(s3, bucket)
     for number, body in enumerate(bodies, 1):
         upload.part(number, body)

@@ -27,8 +27,8 @@ def other_account(store):
 
 @pytest.fixture
 def common_name(store, s3, namespaced_account, bucket_names):
-    """The name of two buckets. One belongs to the root account and is in the shared namespace. The other one belongs to
-    `namespaced_account` and is in its namespace."""
+    """A name shared by two buckets: the root account's bucket in the shared namespace, and a bucket of
+    `namespaced_account` in that account's own namespace."""
     name, mine = bucket_names(), namespaced_account.client(store)
     s3.create_bucket(Bucket=name)
     mine.create_bucket(Bucket=name)
@@ -96,7 +96,7 @@ def test_a_copy_source_can_name_a_bucket_in_another_namespace(store, s3, namespa
         s3.copy_object(Bucket=common_name, Key="copy", CopySource=source)
 
 
-def test_nobody_makes_buckets_in_a_namespace_of_others(store, namespaced_account, other_account, bucket_names):
+def test_only_the_owner_can_create_buckets_in_a_namespace(store, namespaced_account, other_account, bucket_names):
     name = bucket_names()
     assert send_raw(store, store, "PUT", f"/{namespaced_account.namespace}:{name}").status == 403
     assert send_raw(store, other_account, "PUT", f"/{namespaced_account.namespace}:{name}").status == 403

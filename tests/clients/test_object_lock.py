@@ -11,7 +11,8 @@ DAY = timedelta(days=1)
 
 
 def in_days(days):
-    """Returns a time some days from now, without fractions of a second, because some dates in requests have none."""
+    """Returns the time `days` from now, truncated to whole seconds, because some date formats in requests cannot
+    express fractions."""
     return (datetime.now(timezone.utc) + days * DAY).replace(microsecond=0)
 
 

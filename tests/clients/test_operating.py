@@ -14,7 +14,7 @@ pytestmark = pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="sta
 
 MIB = 1024 * 1024
 DEVICE_BYTES = 1536 * MIB
-FULL_DISK = "disk6"  # holds only fragments: the metadata lies on the first three disks
+FULL_DISK = "disk6"  # holds only fragments: the metadata is on the first three disks
 
 
 def metrics(deployment):
@@ -58,7 +58,7 @@ def test_the_status_check_fails_while_a_node_is_down(own_cluster):
 
 @pytest.fixture
 def small_device(tmp_path):
-    """A small file system of its own, which a test can fill."""
+    """A small, separate file system that a test can fill up."""
     image, mounted = tmp_path / "device", tmp_path / "mounted"
     mounted.mkdir()
     with image.open("wb") as file:
@@ -106,8 +106,8 @@ def test_a_full_disk_is_reported_and_used_again_when_it_has_space(small_device, 
 
 
 def allocated_bytes(directory):
-    """Returns the bytes that files below a directory occupy on the device. Leaves out the ballast file, which only
-    exists on devices with little free space."""
+    """Returns the bytes that files below a directory occupy on the device. Leaves out the ballast file (an emergency
+    reserve of space), which exists only on devices with little free space."""
     files = (path for path in directory.rglob("*") if path.is_file() and path.name != "ballast")
     return sum(path.lstat().st_blocks * 512 for path in files)
 

@@ -212,8 +212,8 @@ def test_policies_decide_which_objects_may_be_copied(store, s3, bucket, other_ac
     copy("public/a b")
     with refused(403, "AccessDenied"):
         copy("private/a")
-    # The policy allows only sources below a prefix, however the header spells the source (encoded, or with a leading
-    # slash).
+    # The policy allows only sources below a prefix, no matter how the header spells the source (encoded, or with a
+    # leading slash).
     tied = {"StringNotLike": {"s3:x-amz-copy-source": f"{bucket}/public/*"}}
     set_policy(reader, own, statement(own, "Deny", "*", "s3:PutObject", Condition=tied))
     copy("public/a b")
@@ -422,7 +422,7 @@ def test_a_user_that_is_created_again_inherits_nothing(store, s3, bucket, other_
     assert read(second.client(store), bucket) == b"body"
 
 
-def test_an_old_url_is_refused_where_the_policy_says_so(store, s3, bucket):
+def test_a_policy_can_limit_the_age_of_a_presigned_url(store, s3, bucket):
     put(s3, bucket)
     for age, status in [(0, 403), (600_000, 200)]:
         old = {"Condition": {"NumericGreaterThanEquals": {"s3:signatureAge": age}}}

@@ -171,7 +171,7 @@ def test_fields_after_the_file_are_ignored(store, s3, bucket):
     assert [entry["Key"] for entry in s3.list_objects_v2(Bucket=bucket)["Contents"]] == ["first"]
 
 
-def test_fields_to_be_ignored_need_no_condition(store, bucket):
+def test_x_ignore_fields_need_no_policy_condition(store, bucket):
     fields = signed(store, bucket, [("key", "a")]) + [("x-ignore-foo", "bar")]
     assert send_form(store, bucket, fields).status == 204
 
@@ -205,7 +205,7 @@ def test_a_form_can_name_the_bucket_in_the_host(store, s3, bucket):
 
 @pytest.fixture(scope="module")
 def watched_bucket(store):
-    """A bucket, and a record of its contents, which no bad form may change."""
+    """A bucket and a snapshot of its contents. Bad forms must leave the contents unchanged."""
     s3, name = store.s3(), new_bucket_name("forms")
     s3.create_bucket(Bucket=name)
     s3.put_object(Bucket=name, Key="key", Body=b"before")
@@ -219,7 +219,7 @@ def conditioned(store, bucket, *conditions, key="key", more=(), **changes):
 
 
 def with_policy(store, text):
-    """Returns the fields of a form with a correct signature over any text as its policy."""
+    """Returns the fields of a correctly signed form whose policy is `text`, which may be malformed."""
     return sign_v4(store, [("key", "key"), *claims(store)], text)
 
 
@@ -227,7 +227,7 @@ KEY = {"key": "key"}
 DENIED = (403, "AccessDenied")
 POLICY_REFUSED = (400, "InvalidPolicyDocument")
 BAD_FORMS = {
-    # Row 87.
+    # Forms that violate their policy (row 87 of the bad inputs, see bad_inputs/table.py).
     "expired": (*DENIED, lambda s, b: conditioned(s, b, KEY, minutes=-1)),
     "another key": (*DENIED, lambda s, b: conditioned(s, b, {"key": "other"})),
     "key outside the prefix": (*DENIED, lambda s, b: conditioned(s, b, ["starts-with", "$key", "user/"])),
@@ -255,7 +255,7 @@ BAD_FORMS = {
             document([KEY, *({name: value} for name, value in claims(s))]),
         ),
     ),
-    # Row 88.
+    # Size limits and malformed policies (row 88).
     "too large": (400, "EntityTooLarge", lambda s, b: conditioned(s, b, KEY, ["content-length-range", 0, 7])),
     "too small": (400, "EntityTooSmall", lambda s, b: conditioned(s, b, KEY, ["content-length-range", 9, 10])),
     "no base64": (*POLICY_REFUSED, lambda s, b: with_policy(s, "***")),
@@ -372,7 +372,7 @@ def valid_form(store, bucket):
 
 
 BAD_BODIES = {
-    # Row 89.
+    # Malformed multipart bodies (row 89).
     "no file": (400, "InvalidArgument", lambda s, b: body_of(signed(s, b, [("key", "key")]), data=None)),
     "long fields": (
         400,
@@ -409,7 +409,7 @@ def test_a_malformed_form_body_gets_its_error_and_stores_nothing(store, watched_
 
 
 def presigned(store, bucket, request):
-    """Returns the form, sent to a presigned URL."""
+    """Returns the form request with a presigned URL as its target."""
     return store.signer().presign(request)
 
 
@@ -443,7 +443,7 @@ def test_a_form_that_breaks_off_stores_nothing(store, watched_bucket):
 
 
 def test_a_file_over_the_size_limit_is_refused_before_all_of_it_arrives(store, watched_bucket):
-    """The client never sends the rest of the file, so the test only ends if the server answers without it."""
+    """The client never sends the rest of the file, so the test passes only if the server answers early."""
     fields = conditioned(store, watched_bucket[0], KEY, ["content-length-range", 0, 1000])
     body = body_of(fields, data=b"x" * 500_000)
     request = post(store, watched_bucket[0], body[:200_000]).without_header("Content-Length")

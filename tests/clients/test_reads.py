@@ -17,7 +17,7 @@ SIZES = (1, 100, 16_384, 16_385, 65_536, 262_144, 262_145, SIZE)
 
 @pytest.fixture(scope="module")
 def objects(store):
-    """A bucket with objects of the sizes at which the stored form changes."""
+    """A bucket with objects whose sizes lie at the limits of inline storage, of a cell and of a stripe."""
     s3, bucket = store.s3(), f"reads-{random.SystemRandom().randrange(16**10):x}"
     s3.create_bucket(Bucket=bucket)
     bodies = {f"size-{size}": pattern(size, size) for size in SIZES}
@@ -30,7 +30,8 @@ def objects(store):
 
 
 def interesting_ranges(size, generator):
-    """Yields (header, first, last) of ranges around the borders of cells, stripes and objects, and of random ones."""
+    """Yields (Range header, first byte, last byte) for random ranges, and for ranges around the boundaries of cells,
+    stripes and the object."""
     edges = sorted({p for e in (0, 1, 65_536, 131_072, 262_144, size) for p in (e - 1, e, e + 1) if 0 <= p < size})
     pairs = [(a, b) for a in edges for b in edges if a <= b]
     pairs += [tuple(sorted((generator.randrange(size), generator.randrange(size)))) for _ in range(20)]
@@ -136,7 +137,7 @@ def test_standard_headers_come_back_as_sent(s3, bucket):
         assert answer["ResponseMetadata"]["HTTPHeaders"]["expires"] == "Wed, 21 Oct 2099 07:28:00 GMT"
 
 
-def test_an_expires_that_is_no_date_comes_back_as_sent(store, s3, bucket):
+def test_an_invalid_expires_header_is_returned_unchanged(store, s3, bucket):
     headers = [("Expires", "0"), ("x-amz-content-sha256", "UNSIGNED-PAYLOAD")]
     request = store.signer().sign(plain("PUT", f"/{bucket}/object", store.host, headers=headers, body=b"x"))
     assert send(store.address, request).status == 200

@@ -1,4 +1,5 @@
-"""Synchronises 5,000 real files to the store, then again without changes, and back. Also moves a file of 1 GiB."""
+"""Syncs 5,000 real files to the store, checks that a second sync transfers nothing, and downloads them again. Also
+uploads and downloads a 1 GiB file."""
 
 import shutil
 
@@ -67,7 +68,7 @@ BIG_FILES = [
 
 
 @pytest.mark.parametrize("store, transfer", BIG_FILES, indirect=["store"], scope="session")
-def test_a_file_of_a_gibibyte_comes_back(store, s3, bucket, gibibyte, tmp_path, transfer):
+def test_a_1_gib_file_survives_a_round_trip(store, s3, bucket, gibibyte, tmp_path, transfer):
     source, digest = gibibyte
     target = tmp_path / "down.bin"
     transfer(store, bucket, source, target)

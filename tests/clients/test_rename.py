@@ -14,7 +14,7 @@ PART = 5 * 1024 * 1024
 
 @pytest.fixture
 def rename(store, bucket):
-    """A function that renames an object and returns (status, code). It uses plain HTTP, because boto3 sends this
+    """A function that renames an object and returns (status, code). It uses raw HTTP, because boto3 sends this
     operation only to directory buckets."""
 
     def ask(source, key, gateway=0, **headers):
@@ -32,7 +32,7 @@ def keys(s3, bucket):
 
 
 @pytest.mark.parametrize("size", [10, 300_000], ids=["inline", "stripes"])
-def test_a_renamed_object_keeps_all_it_has(s3, bucket, rename, size):
+def test_a_renamed_object_keeps_its_bytes_metadata_and_tags(s3, bucket, rename, size):
     body = pattern(size, "rename")
     s3.put_object(Bucket=bucket, Key="old", Body=body, ContentType="text/x", Metadata={"a": "1"}, Tagging="t=1")
     before = s3.head_object(Bucket=bucket, Key="old")
@@ -98,7 +98,7 @@ def test_a_rename_can_be_repeated_with_the_same_client_token(s3, bucket, rename)
     assert keys(s3, bucket) == ["new"]
 
 
-def test_a_rename_onto_itself_or_from_elsewhere_is_refused(s3, bucket, rename):
+def test_a_rename_onto_itself_or_from_another_bucket_is_refused(s3, bucket, rename):
     s3.put_object(Bucket=bucket, Key="old", Body=b"bytes")
     assert rename("old", "old") == (400, "InvalidRequest")
     assert rename("/another-bucket/old", "new") == (400, "InvalidArgument")

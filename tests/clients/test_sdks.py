@@ -33,7 +33,7 @@ def refused(*codes):
     return pytest.raises(ClientFailed, match="|".join(codes))
 
 
-def test_a_range_of_a_text_comes_back(client, bucket):
+def test_a_range_read_returns_the_requested_bytes(client, bucket):
     client.put_text(bucket, "object", "0123456789")
     assert client.get_text(bucket, "object") == "0123456789"
     assert client.get_text(bucket, "object", range="bytes=2-5") == "2345"

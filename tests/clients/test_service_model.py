@@ -1,7 +1,8 @@
 """Compares the service model of the installed SDK with the names that Cairn knows.
 
-A new SDK brings new names. Each operation, header and parameter of its model must be in a list of `src/s3/names.rs`: as
-served or read, as harmless, or as not built. The lists must also be true: a header listed as read must really be read.
+A new SDK version may add operations, headers and parameters. Each of them must appear in one of the lists in
+`src/s3/names.rs`: supported ("served" or "read"), harmless to ignore, or not implemented ("not built"). The lists must
+also be accurate: if a header is listed as read, the code must really read it.
 """
 
 import re

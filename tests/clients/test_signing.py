@@ -32,7 +32,7 @@ BODY = pattern(200_000, "signing")
 
 
 def fetch(url, method="GET", body=b"", headers=()):
-    """Sends a request to a presigned URL exactly as it stands."""
+    """Sends a request to a presigned URL without re-encoding the URL."""
     scheme, _, rest = url.partition("://")
     host, _, target = rest.partition("/")
     name, _, port = host.partition(":")
@@ -57,7 +57,8 @@ def test_our_signer_agrees_with_botocore():
 
 
 DOCUMENTED = {
-    # The two worked examples of AWS's documentation: 65,536 and 1,024 letters a, without and with a trailer.
+    # The two examples from the AWS documentation, one without a trailer and one with. Both send two chunks, of 65,536
+    # and 1,024 bytes, filled with the letter "a".
     "plain": (
         "4f232c4386841ef735655705268965c44a0e4690baa4adea153f7db9fa80a0a9",
         None,

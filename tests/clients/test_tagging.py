@@ -11,7 +11,7 @@ from harness.signing import plain
 
 
 def tag_set(**tags):
-    """Returns tags in the form of boto3."""
+    """Returns tags in the format that boto3 expects."""
     return [{"Key": key, "Value": value} for key, value in tags.items()]
 
 

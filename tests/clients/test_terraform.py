@@ -28,7 +28,7 @@ class Replay:
         }
 
     def fill(self, text):
-        """Inserts the values of this run into a stored text."""
+        """Replaces placeholders such as `{bucket}` with the values of this test run."""
         for name, value in self.values.items():
             text = text.replace("{" + name + "}", value)
         return text

@@ -1,4 +1,4 @@
-"""Unknown headers and parameters, as a newer SDK, a cache or a web page adds them to a request."""
+"""Requests with unknown headers and parameters, such as a newer SDK, a cache or a web page might add."""
 
 import pytest
 
@@ -49,7 +49,7 @@ def test_an_unknown_parameter_of_a_read_is_ignored(store, s3, bucket):
     listing = ask(store, "GET", f"/{bucket}", [("v", "1"), ("prefix", "k")])
     assert [entry.text for entry in listing.xml().iter("Key")] == ["key"]
     for path in (f"/{bucket}", "/"):
-        assert ask(store, "GET", path, [("tomorrow", None)]).status == 501, "this means a sub-resource"
+        assert ask(store, "GET", path, [("tomorrow", None)]).status == 501, "a bare name is a sub-resource"
 
 
 def test_a_write_with_an_unknown_parameter_does_nothing(store, s3, bucket):
@@ -61,7 +61,7 @@ def test_a_write_with_an_unknown_parameter_does_nothing(store, s3, bucket):
     assert s3.get_object(Bucket=bucket, Key="key")["Body"].read() == b"kept"
 
 
-def test_an_unsupported_operation_gets_501_and_not_the_answer_of_another(store):
+def test_an_unsupported_operation_gets_501_and_is_not_mistaken_for_another(store):
     for query in ([("x-id", "ListDirectoryBuckets")], [("max-directory-buckets", "7")]):
         answer = ask(store, "GET", "/", query)
         assert (answer.status, answer.error_code()) == (501, "NotImplemented"), answer

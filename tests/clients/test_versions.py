@@ -34,7 +34,7 @@ def listed(s3, bucket):
 
 
 def test_a_version_of_another_store_is_not_found(s3, bucket):
-    """Clients that moved here from another store keep its version ids in their databases, and can handle a 404."""
+    """Applications that migrated from another store may still use its version ids. They must get a 404."""
     s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
     s3.put_object(Bucket=bucket, Key="key", Body=b"kept")
     at = {"Bucket": bucket, "Key": "key", "VersionId": "3sL4kqtJlcpXroDTDmJrmSpXd3dIbrHY"}
@@ -109,7 +109,7 @@ def test_a_delete_marker_hides_the_key_and_its_removal_shows_it_again(s3, versio
     assert get(s3, versioned) == b"hidden"
 
 
-def test_a_version_removed_by_its_id_is_gone_and_the_one_before_is_the_latest(s3, versioned):
+def test_deleting_the_latest_version_by_id_restores_the_previous_one(s3, versioned):
     first, second = put(s3, versioned, b"first"), put(s3, versioned, b"second")
     removed = s3.delete_object(Bucket=versioned, Key="object", VersionId=second)
     assert removed["VersionId"] == second and "DeleteMarker" not in removed

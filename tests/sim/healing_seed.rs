@@ -1,5 +1,5 @@
-//! Runs a whole cluster from one seed and destroys every disk that it began with, one after the other, while clients
-//! work. The cluster must return to full redundancy after each loss, and every object must still be readable.
+//! Runs a whole cluster from one seed and destroys each of its original disks, one after the other, while clients work.
+//! The cluster must return to full redundancy after each loss, and every object must still be readable.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -22,7 +22,7 @@ const CLIENTS: usize = 3;
 const KEPT: &str = "kept";
 const KEPT_KEYS: &[&str] = &["1", "2", "3", "4", "5", "6", "7", "8", "9", "10", "11", "12"];
 
-/// Length of a kept object: two blobs.
+/// Length of each object in the `KEPT` bucket: long enough for two blobs.
 const KEPT_LEN: usize = 300_000;
 
 /// Seeds that every test run tries, unless `CAIRN_SIM_SEED` names a single one.
@@ -35,12 +35,12 @@ fn seeds() -> Vec<u64> {
     }
 }
 
-/// Runs a seed and checks every promise.
+/// Runs the simulation with one seed and checks every invariant.
 fn run(seed: u64) -> Outcome<()> {
     watched_run(&LogWatch::install(), seed)
 }
 
-/// As [`run`], with the caller's `watch`, which still has the logged errors if the run panics.
+/// Like [`run`], but uses the caller's `watch`, so that the caller can read the logged errors even after a panic.
 pub(crate) fn watched_run(watch: &LogWatch, seed: u64) -> Outcome<()> {
     let outcome = SimWorld::run(seed, |world| async move { scenario(&world).await });
     watch.no_unexpected_errors(seed);
@@ -93,7 +93,7 @@ async fn every_object_reads(s3: &S3Client, bodies: &Bodies) {
     }
 }
 
-/// Clients that work while disks are lost. Between two losses they pause, so that the checks find the cluster at rest.
+/// Clients that work while disks are lost. They pause between losses, so that the checks see an idle cluster.
 struct Clients {
     nodes: Vec<SimNode>,
     actors: Vec<Actor>,
@@ -106,7 +106,7 @@ impl Clients {
             let node = world.add_node(&format!("client-{id}"));
             let (endpoints, random) = (cluster.endpoints(), world.random());
             let (bodies, history) = (bodies.clone(), history.clone());
-            // A client of S3 belongs to the node on which it is made.
+            // An `S3Client` sends from the simulated node that created it, so create it in a task of `node`.
             let actor = async move { Actor::new(id, S3Client::new(endpoints), random, bodies, history) };
             clients.actors.push(node.spawn("client", actor).await.expect("a client starts"));
             clients.nodes.push(node);
@@ -114,7 +114,7 @@ impl Clients {
         clients
     }
 
-    /// Has all clients send requests until `work` has ended. Returns when every request has its answer.
+    /// Keeps all clients sending requests until `work` completes, then waits for their last requests to finish.
     async fn work_during(&mut self, work: impl Future<Output = ()>) {
         let is_over = Arc::new(AtomicBool::new(false));
         let actors = self.actors.drain(..);
@@ -138,7 +138,7 @@ fn one_seed_keeps_every_promise_while_all_disks_are_lost() {
 
 #[test]
 fn one_seed_gives_one_log_while_all_disks_are_lost() {
-    // One seed is enough: the runs are long, and both tests of other workloads compare several seeds.
+    // Use only one seed: these runs are long, and the other two workloads already test determinism with several seeds.
     let seed = seeds()[0];
     println!("seed {seed}, twice");
     let (first, second) = (run(seed), run(seed));

@@ -14,7 +14,7 @@ use tracing::span::{Attributes, Id, Record};
 use tracing::subscriber::DefaultGuard;
 use tracing::{Event, Level, Metadata, Subscriber};
 
-/// Errors that injected faults may cause: the beginning of the log target, and a part of the line.
+/// Errors that injected faults may cause, as pairs of (prefix of the log target, substring of the log line).
 const EXPECTED: &[(&str, &str)] = &[];
 
 /// Collects what this thread logs, until dropped.

@@ -1,11 +1,12 @@
-//! A whole cluster in one thread: three metadata nodes, six storage nodes, two gateways, all their real code above the
-//! seams; clock, randomness, network, disks and engines are simulated. Clients speak S3 to the gateways.
+//! Simulates a whole cluster in one thread: three metadata nodes, six storage nodes and two gateways. The nodes run
+//! their production code, but the clock, randomness, network, disks and key-value engines are simulated. Clients speak
+//! S3 to the gateways.
 //!
 //! # Invariants
-//! One seed gives one run. `checks/` holds one file per promise; the table is in `README.md`.
+//! The same seed always gives the same run. `checks/` has one file per invariant; `README.md` lists them.
 //!
 //! # Limits
-//! Faults keep within what the promises allow (`faults/budget.rs`, `faults/losses.rs`), so a red run is a bug.
+//! Faults never exceed what the cluster must survive (`faults/budget.rs`, `faults/losses.rs`), so any failure is a bug.
 
 mod checks;
 mod client;

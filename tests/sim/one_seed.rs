@@ -1,4 +1,4 @@
-//! Runs a whole cluster from one seed: clients work while nodes crash and links fail. Then every promise is checked.
+//! Runs a whole cluster from one seed: clients work while nodes crash and links fail. Then every invariant is checked.
 
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ const RECOVERY_MAX: Duration = Duration::from_secs(30);
 /// Seeds that every test run tries, unless `CAIRN_SIM_SEED` names a single one.
 const SEEDS: &[u64] = &[1, 2, 3, 4, 5];
 
-/// Client number under which the checks read after the run.
+/// The client id recorded in the history for the final reads that the checks make.
 const READER: usize = CLIENTS;
 
 fn seeds() -> Vec<u64> {
@@ -35,7 +35,7 @@ fn seeds() -> Vec<u64> {
     }
 }
 
-/// Runs a seed and checks every promise.
+/// Runs the simulation with one seed and checks every invariant.
 fn run(seed: u64) -> Outcome<()> {
     let watch = LogWatch::install();
     let outcome = SimWorld::run(seed, |world| async move { scenario(&world).await });
@@ -94,7 +94,7 @@ async fn recovers(s3: &S3Client, history: &History) {
     }
 }
 
-/// Checks every promise when the clients have ended and all nodes run.
+/// Checks every invariant. The clients must have finished, and all nodes must be running.
 pub(crate) async fn check(cluster: &SimCluster, s3: &S3Client, bodies: &Bodies, history: &History) {
     let mut ends = Vec::new();
     for gateway in 0..s3.gateways() {

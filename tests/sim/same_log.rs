@@ -66,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn runs_that_differ_only_in_their_digest_differ() {
+    fn different_digests_are_reported_even_if_the_logs_match() {
         let error = logs_are_equal(&outcome(&["a"], 1), &outcome(&["a"], 2)).unwrap_err();
         assert!(error.contains("after the last of 1 equal lines"), "{error}");
     }

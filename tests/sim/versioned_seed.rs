@@ -1,5 +1,5 @@
 //! Runs a whole cluster from one seed, with versioning: clients write, delete, lock and rename versions while nodes
-//! crash, links fail, clocks differ and versioning is switched. Then every promise about versions is checked.
+//! crash, links fail, clocks differ and versioning is switched. Then every invariant about versions is checked.
 
 use cairn_runtime::sim::{Outcome, Random, SimWorld, log};
 use cairn_types::ShardId;
@@ -25,11 +25,11 @@ const OPERATIONS: usize = 40;
 /// Number of times that versioning is switched during a run.
 const SWITCHES: usize = 5;
 
-/// Client number under which the checks read after the run.
+/// The client id recorded in the history for the final reads that the checks make.
 const READER: usize = CLIENTS;
 
-/// Largest clock error of a metadata node: longer than an election takes, so that a new leader's clock can be behind
-/// the old leader's.
+/// Maximum clock skew of a metadata node. It exceeds the duration of an election, so a new leader's clock can show a
+/// time before the old leader's last write.
 const SKEW_MAX_MS: u64 = 30_000;
 
 /// Seeds that every test run tries, unless `CAIRN_SIM_SEED` names a single one.
@@ -42,12 +42,12 @@ fn seeds() -> Vec<u64> {
     }
 }
 
-/// Runs a seed and checks every promise about versions.
+/// Runs the simulation with one seed and checks every invariant about versions.
 fn run(seed: u64) -> Outcome<()> {
     watched_run(&LogWatch::install(), seed)
 }
 
-/// As [`run`], with the caller's `watch`, which still has the logged errors if the run panics.
+/// Like [`run`], but uses the caller's `watch`, so that the caller can read the logged errors even after a panic.
 pub(crate) fn watched_run(watch: &LogWatch, seed: u64) -> Outcome<()> {
     let outcome = SimWorld::run(seed, |world| async move { scenario(&world).await });
     watch.no_unexpected_errors(seed);
@@ -83,7 +83,8 @@ async fn scenario(world: &SimWorld) {
     check(&cluster, &s3, &shared).await;
 }
 
-/// Makes the buckets. The one with locks gets an object before its versioning is enabled: a null version.
+/// Creates the buckets. The bucket with object lock gets an object before versioning is enabled, so that it contains a
+/// null version.
 async fn make_buckets(s3: &S3Client, shared: &Shared, random: &mut Random) {
     for bucket in BUCKETS {
         let created = s3.create_bucket(0, bucket).await.expect("a whole cluster answers");

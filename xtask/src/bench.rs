@@ -10,11 +10,11 @@ use anyhow::{Context, Result};
 use crate::places::Places;
 use crate::run::{Profile, binary};
 
-/// Builds the binary and replaces this process by `cairn bench table`, with `arguments` added.
+/// Builds the binary and replaces this process with `cairn bench table`, with `arguments` added.
 pub(crate) fn bench(places: &Places, arguments: &[String]) -> Result<()> {
     let binary = binary(places, Profile::Release)?;
-    // The directory is not in /tmp, which is in memory on many machines. There a sync would cost nothing, and the
-    // numbers would be wrong.
+    // Avoid /tmp: on many machines it is an in-memory file system, where syncs cost nothing and would distort the
+    // results.
     let directory = places.cache.join("bench");
     fs::create_dir_all(&directory).with_context(|| format!("cannot create {}", directory.display()))?;
     let error = Command::new(&binary).args(["bench", "table", "--dir"]).arg(&directory).args(arguments).exec();

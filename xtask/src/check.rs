@@ -86,7 +86,7 @@ fn documentation(places: &Places) -> Result<()> {
     run(doc.env("RUSTDOCFLAGS", "--deny warnings"))
 }
 
-/// Formats the sources, and applies the fixes that clippy is sure of.
+/// Formats the sources, and applies clippy's automatic fixes.
 pub(crate) fn fix(places: &Places) -> Result<()> {
     packages::ensure_build()?;
     rocksdb::ensure(places)?;

@@ -13,8 +13,8 @@ use crate::packages;
 use crate::places::Places;
 use crate::tally::Tally;
 
-/// One process for the tests on a shared server, one for those on a shared cluster, one for tests that start servers of
-/// their own. More processes than cores are fine, because the tests wait most of the time.
+/// Number of pytest workers: one for the shared server, one for the shared cluster, and one for tests that start their
+/// own servers. More processes than cores are fine, because the tests wait most of the time.
 const TEST_PROCESSES: &str = "3";
 
 /// Installs every client that is missing.
@@ -24,7 +24,7 @@ pub(crate) fn ensure(places: &Places) -> Result<()> {
     run(python(places).arg("install.py"))
 }
 
-/// Runs the suites against a binary. `arguments` are added to those of pytest.
+/// Runs the suites against a binary. `arguments` are passed on to pytest.
 pub(crate) fn run_suites(places: &Places, binary: &Path, arguments: &[String]) -> Result<Tally> {
     let mut pytest = python(places);
     pytest.args(["-m", "pytest", "--numprocesses", TEST_PROCESSES, "--dist", "loadgroup"]).args(arguments);
@@ -32,7 +32,7 @@ pub(crate) fn run_suites(places: &Places, binary: &Path, arguments: &[String]) -
     Tally::of(&mut pytest, Tally::from_pytest)
 }
 
-/// Returns the Python of the virtual environment, started in the folder of the suites.
+/// Returns a command that runs the virtual environment's Python in `tests/clients`.
 fn python(places: &Places) -> Command {
     let mut python = Command::new(places.venv().join("bin/python"));
     // Without this variable Python would write compiled files into the checkout.

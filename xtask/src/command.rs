@@ -13,8 +13,8 @@ pub(crate) fn cargo(places: &Places) -> Command {
     let program = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let mut command = Command::new(program);
     command.current_dir(&places.checkout).env("CARGO_TARGET_DIR", &places.target);
-    // cargo has set variables about the package `xtask` for this process. If the new cargo inherited them, it would
-    // rebuild crates that read them.
+    // Remove the variables that cargo set to describe the `xtask` package. If the child cargo inherited them, it would
+    // rebuild every crate that reads them.
     for (name, _) in std::env::vars_os().filter(|(name, _)| is_about_xtask(name)) {
         command.env_remove(name);
     }

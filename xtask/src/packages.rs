@@ -1,5 +1,5 @@
-//! Installs Debian packages that a build or the client suites need. If this user may not install packages, an error
-//! names the command to run.
+//! Installs Debian packages that a build or the client suites need. If the user lacks the privileges, the error message
+//! shows the command to run.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -15,7 +15,8 @@ struct Need {
     packages: &'static [&'static str],
 }
 
-/// If this variable is set, `tikv-jemalloc-sys` links the library that it names instead of compiling jemalloc.
+/// Environment variable with the path of a prebuilt jemalloc. If it is set, `tikv-jemalloc-sys` links that library
+/// instead of compiling its own.
 const OWN_JEMALLOC: &str = "JEMALLOC_OVERRIDE";
 
 /// Installs everything that a build needs: compilers for the C and C++ dependencies, libclang for their bindings, and
@@ -35,8 +36,8 @@ pub(crate) fn ensure_build() -> Result<()> {
     ])
 }
 
-/// Returns the variable that makes a build link the distribution's jemalloc. `None` if it is not installed, or the user
-/// has named another library.
+/// Returns the variable that makes a build link the distribution's jemalloc. Returns `None` if that library is missing,
+/// or if the user has already set the variable.
 pub(crate) fn jemalloc() -> Option<(&'static str, PathBuf)> {
     let folder = format!("/usr/lib/{}-linux-gnu", std::env::consts::ARCH);
     let library = Path::new(&folder).join("libjemalloc_pic.a");
@@ -53,8 +54,8 @@ fn has_python() -> bool {
     succeeds(Command::new("python3").args(["-c", "import venv, ensurepip"]))
 }
 
-/// Returns whether libclang is installed with the headers of its compiler. The package `libclang1` has no headers:
-/// without this check, the build would fail late with an unclear error.
+/// Returns whether libclang is installed together with clang's built-in headers. The package `libclang1` has no
+/// headers: without this check, the build would fail late with an unclear error.
 fn has_libclang() -> bool {
     if std::env::var_os("LIBCLANG_PATH").is_some() {
         return true;

@@ -8,7 +8,7 @@ use anyhow::{Context, Result};
 #[derive(Debug, Clone)]
 pub(crate) struct Places {
     pub checkout: PathBuf,
-    /// Contains only files that can be made again: builds, clients, downloads. All checkouts of a user share it.
+    /// Contains only files that can be recreated: builds, clients, downloads. All checkouts of a user share it.
     pub cache: PathBuf,
     /// cargo's target directory.
     pub target: PathBuf,
@@ -16,13 +16,13 @@ pub(crate) struct Places {
 }
 
 impl Places {
-    /// Finds the directories with the help of the environment.
+    /// Determines the directories from environment variables.
     pub(crate) fn find() -> Result<Self> {
         let home = PathBuf::from(env::var_os("HOME").context("HOME is not set")?);
         let cache = absolute("XDG_CACHE_HOME").unwrap_or_else(|| home.join(".cache")).join("cairn");
         let target = absolute("CARGO_TARGET_DIR").unwrap_or_else(|| cache.join("target"));
-        // Read when the program runs, not when it is compiled: the binary may come from another checkout that shares
-        // the target directory.
+        // Read the variable at run time, not at compile time: the binary may come from another checkout that shares the
+        // target directory.
         let manifest = env::var_os("CARGO_MANIFEST_DIR").context("xtask was not started by cargo")?;
         let manifest = Path::new(&manifest);
         let checkout = manifest.parent().context("the folder of xtask has no parent")?.to_path_buf();
@@ -48,7 +48,7 @@ impl Places {
     }
 }
 
-/// Returns the directory that a variable names. Ignores empty and relative values, which would lead into the checkout.
+/// Returns the path in an environment variable. Ignores empty and relative paths, which would point into the checkout.
 fn absolute(variable: &str) -> Option<PathBuf> {
     env::var_os(variable).map(PathBuf::from).filter(|path| path.is_absolute())
 }

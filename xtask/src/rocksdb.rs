@@ -1,9 +1,10 @@
-//! Compiles RocksDB once per machine, and not once per profile and checkout: it takes as long as all of our own code.
+//! Compiles RocksDB once per machine instead of once per profile and checkout, because it takes as long to compile as
+//! all of our own code.
 //!
-//! The sources are those of the `librocksdb-sys` in our lock file: 342 files that include the same headers again and
-//! again. They are compiled in ten units, each of which includes many of the files, in a quarter of the time. The
-//! archive goes to the user's cache, and every build links it through `ROCKSDB_LIB_DIR`. A stamp file beside it names
-//! the version and the recipe.
+//! The sources come from the `librocksdb-sys` version in our lock file. Its 342 files include mostly the same headers,
+//! so we combine them into ten compilation units (a unity build), which cuts the build time to a quarter. The archive
+//! goes to the user's cache, and every build links it through `ROCKSDB_LIB_DIR`. A stamp file next to the archive
+//! records the crate version and the `RECIPE` number.
 //!
 //! # Crash
 //! The archive is renamed into place before the stamp is written, so a stamp never belongs to an incomplete archive.
@@ -26,8 +27,8 @@ const ARCHIVE: &str = "librocksdb.a";
 const OWN_LIBRARY: &str = "ROCKSDB_LIB_DIR";
 /// Increase this number when the compiler flags or the units change, so that existing archives are built again.
 const RECIPE: u32 = 2;
-/// With more units, more headers are compiled several times. With fewer, cores are idle at the end, and a unit needs
-/// more than 1.3 GB of memory.
+/// Number of compilation units. More units would recompile the shared headers more often. Fewer units would leave cores
+/// idle at the end, and would need more than 1.3 GB of memory per unit.
 const UNITS: usize = 10;
 
 /// The macros that the build script of `librocksdb-sys` defines on Linux. `LZ4` belongs to the feature `lz4` of the
@@ -46,7 +47,8 @@ const DEFINITIONS: [&str; 11] = [
     "ROCKSDB_RANGESYNC_PRESENT",
 ];
 
-/// Instructions for checksums, which every 64-bit server since 2011 has. RocksDB looks for them when it is compiled.
+/// Compiler flags that enable the CPU's checksum instructions, which every 64-bit server has had since 2011. RocksDB
+/// decides at compile time whether to use them.
 #[cfg(target_arch = "x86_64")]
 const PROCESSOR: &[&str] = &["-msse4.2", "-mpclmul"];
 #[cfg(target_arch = "aarch64")]
@@ -105,7 +107,7 @@ fn locked_version(lock: &Path) -> Result<String> {
     Ok(version.with_context(|| format!("the lock file does not list {CRATE}"))?.to_owned())
 }
 
-/// Compiles the units and packs them into an archive, which is still to be renamed into place.
+/// Compiles the units and packs them into an archive. Returns a temporary path, which the caller renames into place.
 fn build(places: &Places) -> Result<PathBuf> {
     let sources = Sources::find(places)?;
     let build_folder = places.rocksdb().join("build");
@@ -136,7 +138,7 @@ impl Sources {
         Ok(Self { rocksdb: folder_of(&metadata, CRATE)?, lz4: folder_of(&metadata, "lz4-sys")?.join("liblz4/lib") })
     }
 
-    /// Writes the units: files that each include a share of the sources, of about the same size.
+    /// Writes the compilation units. Each unit is a file that `#include`s a roughly equal share of the sources.
     fn write_units(&self, build_folder: &Path) -> Result<Vec<PathBuf>> {
         let list = self.rocksdb.join("rocksdb_lib_sources.txt");
         let list = fs::read_to_string(&list).with_context(|| format!("cannot read {}", list.display()))?;
@@ -176,7 +178,7 @@ fn folder_of(metadata: &Metadata, name: &str) -> Result<PathBuf> {
     Ok(folder.as_std_path().to_path_buf())
 }
 
-/// Cuts a list into at most `count` neighbouring shares whose sizes have about the same sum.
+/// Splits a list of files into at most `count` consecutive groups of roughly equal total size.
 fn shares<'a>(sized: &[(&'a str, u64)], count: usize) -> Vec<Vec<&'a str>> {
     let total = sized.iter().map(|(_, size)| size).sum::<u64>().max(1);
     let mut shares = vec![Vec::new(); count];
@@ -190,7 +192,7 @@ fn shares<'a>(sized: &[(&'a str, u64)], count: usize) -> Vec<Vec<&'a str>> {
     shares
 }
 
-/// Compiles one unit per core at the same time, and prints the progress after each.
+/// Compiles the units in parallel, one per core, and prints the progress after each unit.
 fn compile_all(sources: &Sources, units: &[PathBuf]) -> Result<()> {
     let start = Instant::now();
     let waiting = Mutex::new(units.iter().collect::<VecDeque<_>>());

@@ -12,7 +12,7 @@ use crate::packages;
 use crate::places::Places;
 use crate::rocksdb;
 
-/// Replaces this process by `cairn server`, so that Ctrl-C reaches the server directly. `arguments` are passed on to
+/// Replaces this process with `cairn server`, so that Ctrl-C reaches the server directly. `arguments` are passed on to
 /// the server.
 pub(crate) fn run(places: &Places, arguments: &[String]) -> Result<()> {
     let binary = binary(places, Profile::Quick)?;

@@ -1,5 +1,5 @@
-//! `make sim` and `make sim-meta`: run the simulator with a seed that is given or random. The seed repeats a failure
-//! exactly, so it is printed first.
+//! `make sim` and `make sim-meta`: run the simulator with a given or random seed. The seed is printed first, because it
+//! is needed to reproduce a failure.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -11,9 +11,9 @@ use crate::places::Places;
 use crate::rocksdb;
 use crate::tally::Tally;
 
-/// Part of the name of the test that runs the whole cluster with the seed in `CAIRN_SIM_SEED`.
+/// Name filter for the tests that run the whole cluster with the seed in `CAIRN_SIM_SEED`.
 const ONE_SEED: &str = "one_seed_keeps_every_promise";
-/// Part of the name of the test that runs the seed twice and compares the logs byte by byte.
+/// Name filter for the tests that run the seed twice and compare the logs byte by byte.
 const SAME_SEED_TWICE: &str = "one_seed_gives_one_log";
 
 pub(crate) fn one_seed(places: &Places, arguments: &[String]) -> Result<()> {

@@ -9,7 +9,7 @@ use anyhow::{Context, Result};
 
 use crate::command::shown;
 
-/// Numbers of tests. `Display` gives the last line of `make test`, which CI reads.
+/// Counts of passed and failed tests. `Display` gives the last line of `make test`, which CI reads.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Tally {
     pub passed: u64,
@@ -17,7 +17,7 @@ pub(crate) struct Tally {
 }
 
 impl Tally {
-    /// One failure that no test runner has counted.
+    /// Stands for a failure outside any test, such as a build error.
     pub(crate) const ONE_FAILURE: Self = Self { passed: 0, failed: 1 };
 
     /// Runs a test runner, shows its output and adds up its summary lines, which `read` parses. If the runner fails
@@ -49,7 +49,7 @@ impl Tally {
         Some(Self::sum(counts.split(';')))
     }
 
-    /// Parses a line such as `==== 12 passed, 1 failed, 1 error in 3.21s ====`, also without the `=`.
+    /// Parses a line such as `==== 12 passed, 1 failed, 1 error in 3.21s ====`. The `=` signs are optional.
     pub(crate) fn from_pytest(line: &str) -> Option<Self> {
         let counts = line.trim().trim_matches('=').trim().rsplit_once(" in ")?.0;
         let is_summary = counts.split(',').all(|count| number_and_word(count).is_some());

@@ -77,8 +77,8 @@ fn build(places: &Places) -> Result<PathBuf> {
     own_copy(places)
 }
 
-/// Copies the binary to a place of this checkout alone. Another checkout may replace the one in the shared target
-/// directory during the tests.
+/// Copies the binary to a directory that only this checkout uses. The target directory is shared, so another checkout
+/// could overwrite the original while the tests run.
 fn own_copy(places: &Places) -> Result<PathBuf> {
     let built = places.target.join("debug/cairn");
     let name = places.checkout.to_string_lossy().replace('/', "-");

@@ -68,7 +68,7 @@ fn set(client: &SignedClient, output: OutputFormat, matches: &ArgMatches, state:
     output.print(&client.call(&SetAccountState { account: account_reference(matches)?, state })?, info)
 }
 
-/// Returns the accounts of all pages.
+/// Fetches all accounts, page by page.
 fn all(client: &SignedClient) -> Result<AccountList> {
     let mut list = AccountList { accounts: Vec::new(), more: true };
     while list.more {

@@ -1,7 +1,7 @@
 //! Formats the status page as metrics, in the text format of Prometheus.
 //!
-//! The whole text is written each time, so that a removed node or disk leaves no metrics behind. An unknown
-//! number has no sample; `cairn_problems{kind="unknown"}` reports it.
+//! The text is generated from scratch each time, so that a removed node or disk leaves no metrics behind. If a value is
+//! unknown, its sample is omitted; `cairn_problems{kind="unknown"}` signals that data is missing.
 
 use std::fmt::{Display, Write as _};
 use std::sync::Arc;
@@ -13,14 +13,15 @@ use tokio::sync::Mutex;
 use super::problems::{ProblemKind, problems};
 use super::status::{DiskLine, StatusPage, StatusSource};
 
-/// Age up to which a text is used again. A status page costs a question to every node, and every gateway may be
-/// scraped.
+/// How long the metrics text is cached. Building a status page sends a request to every node, and Prometheus may scrape
+/// every gateway.
 const FRESH_MAX: Duration = Duration::from_secs(10);
 
 pub(super) struct ClusterMetrics {
     clock: Clock,
     source: Arc<dyn StatusSource>,
-    /// Locked while a text is made, so that requests which come meanwhile wait for that text.
+    /// The cached text and its creation time. The lock is held during a refresh, so concurrent requests wait for the
+    /// new text.
     last: Mutex<Option<(Instant, String)>>,
 }
 
@@ -95,7 +96,7 @@ fn disks(disks: &[DiskLine], out: &mut Exposition) {
     ];
     for (name, help, value) in values {
         out.gauge(name, help);
-        // The numbers of an unreachable disk are unknown: the page has zeros for them.
+        // Skip unreachable disks. The status page shows zeros for them, but the real values are unknown.
         for disk in disks.iter().filter(|disk| !matches!(disk.state.as_str(), "down" | "missing")) {
             out.sample(&[("disk", &disk.disk), ("node", &disk.node)], value(disk));
         }
@@ -113,14 +114,14 @@ impl Exposition {
     /// Begins a metric. The samples that follow belong to it.
     fn gauge(&mut self, name: &'static str, help: &str) {
         self.name = name;
-        writeln!(self.text, "# HELP {name} {help}\n# TYPE {name} gauge").expect("a string takes everything");
+        writeln!(self.text, "# HELP {name} {help}\n# TYPE {name} gauge").expect("a String write cannot fail");
     }
 
     fn sample(&mut self, labels: &[(&str, &dyn Display)], value: u64) {
         let label = |(name, value): &(&str, &dyn Display)| format!("{name}=\"{}\"", escaped(&value.to_string()));
         let labels = labels.iter().map(label).collect::<Vec<_>>().join(",");
         let labels = if labels.is_empty() { labels } else { format!("{{{labels}}}") };
-        writeln!(self.text, "{}{labels} {value}", self.name).expect("a string takes everything");
+        writeln!(self.text, "{}{labels} {value}", self.name).expect("a String write cannot fail");
     }
 }
 

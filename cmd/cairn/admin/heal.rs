@@ -1,4 +1,4 @@
-//! `cairn admin heal status`: how many objects are in danger, and how far rebuilding is.
+//! `cairn admin heal status`: shows how much data is at risk, and the progress of rebuilding it.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -16,19 +16,19 @@ use super::client::ask;
 use super::show::{OutputFormat, gib};
 use super::signed_client::SignedClient;
 
-/// The healer's summary as `--json` prints it.
+/// The summary from the healer (the component that plans rebuilds), in the form that `--json` prints.
 #[derive(Serialize, Deserialize, Default, Debug)]
 pub(crate) struct HealPage {
     pub(super) disks: Vec<DiskSummary>,
     pub(super) nodes: Vec<NodeSummary>,
-    /// Blobs that cannot be read now. Absent if a shard did not answer: unknown is not zero.
+    /// Number of blobs that cannot be read now. `None` if the number is unknown because a shard did not answer.
     unreadable: Option<u64>,
-    /// Readable blobs below full redundancy, by the number of fragments that they can still lose.
+    /// Counts of readable blobs below full redundancy. The key is how many more fragments such a blob can lose.
     can_lose: Option<BTreeMap<u8, u64>>,
     /// Shards that did not answer.
     silent_shards: Vec<u32>,
     shards: u64,
-    /// Live metadata members of the shard that has the fewest. Absent while unknown.
+    /// The lowest number of live voters in any shard. `None` if unknown.
     fewest_voters: Option<u64>,
     places_not_whole: u64,
     rebuilt_bytes: u64,
@@ -50,17 +50,17 @@ pub(super) struct DiskSummary {
     pub(super) directory: String,
     /// `active`, `draining`, `fenced` or `removed`.
     pub(super) state: String,
-    /// Absent while the disk is there.
+    /// `None` unless the disk is missing.
     pub(super) missing_minutes: Option<u64>,
     pub(super) takes_writes: bool,
     pub(super) capacity_bytes: u64,
     pub(super) used_bytes: u64,
-    /// Places in placement groups that the disk holds.
+    /// Number of places (positions in placement groups) assigned to the disk.
     pub(super) places: u64,
-    /// Those of them whose data is still to be copied or rebuilt.
+    /// Number of the disk's places whose data still has to be copied or rebuilt.
     pub(super) places_not_whole: u64,
     pub(super) left_bytes: u64,
-    /// Disks that are taking over data of this one.
+    /// Number of disks that are taking over data from this disk.
     pub(super) successors: u64,
 }
 
@@ -72,13 +72,13 @@ pub(super) struct NodeSummary {
     pub(super) zone: String,
     /// `active`, `draining` or `removed`.
     pub(super) state: String,
-    /// Minutes of planned work that are left. Absent if no work is planned.
+    /// Remaining minutes of planned maintenance. `None` if no maintenance is planned.
     pub(super) held_minutes: Option<u64>,
 }
 
 #[derive(Serialize, Deserialize, Debug)]
 struct StuckLine {
-    /// Number of the bucket.
+    /// Id of the bucket.
     bucket: u64,
     key: String,
     blob: String,
@@ -232,7 +232,7 @@ impl Operation for Verify {
     type Answer = Verified;
 }
 
-/// Has all blobs compared with the disks, and prints the result.
+/// Asks the server to check every blob against the fragments on the disks, and prints the result.
 pub(super) fn verify(client: &SignedClient, output: OutputFormat) -> Result<()> {
     output.print(&client.call(&Verify {})?, |verified| {
         let down = match verified.disks_down {
@@ -247,7 +247,7 @@ pub(super) fn verify(client: &SignedClient, output: OutputFormat) -> Result<()> 
     })
 }
 
-/// Describes a missing disk; `None` for a disk that is there or was removed.
+/// Describes a missing disk. Returns `None` if the disk is present or was removed.
 fn missing(disk: &DiskSummary) -> Option<String> {
     let minutes = disk.missing_minutes.filter(|_| disk.state != "removed")?;
     let rebuilt = match disk.successors {
@@ -354,7 +354,7 @@ mod tests {
     }
 
     #[test]
-    fn a_number_that_a_shard_did_not_confirm_is_unknown() {
+    fn blob_counts_are_unknown_if_a_shard_does_not_answer() {
         let silent = SilentShards { shards: vec![ShardId(3)], ..SilentShards::default() };
         let missing = TooManyMissing { missing: 3, disks: 6, ..TooManyMissing::default() };
         let notices = vec![Notice::TooManyMissing(missing)];

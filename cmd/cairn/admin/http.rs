@@ -7,13 +7,13 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 
 const CONNECT_WAIT_MAX: Duration = Duration::from_secs(5);
-/// Some commands start work that takes long and answer at its end.
+/// This timeout is long because some commands answer only after a slow job has finished.
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(3_600);
 
 pub(super) struct Request<'a> {
     pub(super) method: &'a str,
     pub(super) path: &'a str,
-    /// Without `host` and `content-length`, which are added.
+    /// All headers except `host` and `content-length`, which are added when the request is sent.
     pub(super) headers: Vec<(String, String)>,
     pub(super) body: &'a [u8],
 }

@@ -5,13 +5,13 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, bail};
 
-/// The key pair of an administrator. It has no `Debug`, so that no log can contain it.
+/// The key pair of an administrator. It does not implement `Debug`, to keep the secret out of logs.
 pub(super) struct Administrator {
     pub(super) access_key: String,
     pub(super) secret_key: String,
 }
 
-/// Returns the pair in `CAIRN_ADMIN_…` or, if that is not set, the one in `CAIRN_ROOT_…`.
+/// Reads the key pair from the `CAIRN_ADMIN_…` variables, falling back to `CAIRN_ROOT_…`.
 pub(super) fn from_environment() -> Result<Administrator> {
     for owner in ["ADMIN", "ROOT"] {
         let access = value(&format!("CAIRN_{owner}_ACCESS_KEY"))?;
@@ -30,7 +30,7 @@ pub(super) fn from_environment() -> Result<Administrator> {
     )
 }
 
-/// Returns the value of a variable, or the content of the file that the variable with `_FILE` names.
+/// Returns the value of the environment variable `name`, or the content of the file whose path is in `{name}_FILE`.
 fn value(name: &str) -> Result<Option<String>> {
     let file_name = format!("{name}_FILE");
     match (env::var(name).ok(), env::var_os(&file_name)) {

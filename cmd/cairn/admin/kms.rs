@@ -85,7 +85,7 @@ fn deletion(matches: &ArgMatches) -> KmsKeyDeletion {
     }
 }
 
-/// Returns the keys of all pages.
+/// Fetches all keys, page by page.
 fn all(client: &SignedClient, account: Option<&AccountReference>) -> Result<KmsKeyList> {
     let mut list = KmsKeyList { keys: Vec::new(), more: true };
     while list.more {

@@ -1,7 +1,8 @@
 //! The admin listener: health checks, metrics, status and the admin API.
 //!
-//! Requests below `/admin/v1/` must be signed by an administrator, except for `status` and `heal`, which only read. The
-//! signature is needed even on 127.0.0.1: web pages in the browser of an operator can send requests to this port too.
+//! Requests for paths under `/admin/v1/` must be signed by an administrator, except for `status` and `heal`, which only
+//! read. The signature is needed even on 127.0.0.1: web pages in an operator's browser can send requests to this port
+//! too.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -24,7 +25,7 @@ use tokio::net::TcpListener;
 use super::exposition::ClusterMetrics;
 use super::status::StatusSource;
 
-/// Whether the process serves, as `/health/ready` shows it. Clones share the state.
+/// Whether the process is ready to serve requests, as reported by `/health/ready`. Clones share the state.
 #[derive(Clone, Default)]
 pub(crate) struct Readiness(Arc<Flags>);
 
@@ -35,12 +36,12 @@ struct Flags {
 }
 
 impl Readiness {
-    /// Says that the process has started, or that it is about to stop.
+    /// Marks the process as started (`true`) or as about to stop (`false`).
     pub(crate) fn set(&self, started: bool) {
         self.0.started.store(started, Ordering::SeqCst);
     }
 
-    /// Says whether the process still waits to join a cluster. Meanwhile it is not ready, even if it has started.
+    /// Sets whether the process is waiting to join a cluster. A waiting process is reported as not ready.
     pub(crate) fn set_waits_for_cluster(&self, waits: bool) {
         self.0.waits_for_cluster.store(waits, Ordering::SeqCst);
     }
@@ -50,7 +51,7 @@ impl Readiness {
     }
 }
 
-/// Work that an administrator starts, and that needs more than the catalog. Takes and returns JSON.
+/// An admin operation that involves more than the catalog, such as garbage collection. Takes and returns JSON.
 pub(crate) type Job = Arc<dyn Fn(Bytes) -> BoxFuture<'static, Result<serde_json::Value>> + Send + Sync>;
 
 #[derive(Clone)]
@@ -58,7 +59,7 @@ pub(crate) struct AdminListener {
     pub(crate) readiness: Readiness,
     pub(crate) status: Arc<dyn StatusSource>,
     pub(crate) metrics: PrometheusHandle,
-    /// The jobs of this process by their paths, such as `heal/verify`. Metadata and storage nodes have none.
+    /// The jobs of this process, keyed by a URL path such as `heal/verify`. Metadata and storage nodes have none.
     pub(crate) jobs: BTreeMap<&'static str, Job>,
     /// `None` in metadata and storage nodes.
     pub(crate) api: Option<AdminApi>,
@@ -70,7 +71,7 @@ impl AdminListener {
         TcpListener::bind(address).await.with_context(|| format!("cannot listen on {address}"))
     }
 
-    /// Serves until the process ends, so that health checks also work while it stops.
+    /// Serves requests until the process exits, so that health checks keep working during shutdown.
     pub(crate) fn start(self, context: &Context, listener: TcpListener) {
         // Every process shows metrics of its own. Gateways add the metrics of the whole cluster.
         let cluster = ClusterMetrics::new(context.clock.clone(), Arc::clone(&self.status));
@@ -142,6 +143,6 @@ fn answered(answer: AdminAnswer) -> Response {
 }
 
 fn json(value: &impl serde::Serialize) -> Response {
-    let body = serde_json::to_vec(value).expect("texts and numbers make JSON");
+    let body = serde_json::to_vec(value).expect("strings and numbers always serialise");
     ([(header::CONTENT_TYPE, "application/json")], body).into_response()
 }

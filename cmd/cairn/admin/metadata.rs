@@ -49,13 +49,13 @@ struct MetadataNodeLine {
     name: String,
     address: String,
     up: bool,
-    /// Shards that have a member on the node.
+    /// Number of shards that have a member on the node.
     members: u64,
-    /// Those of them that the node leads.
+    /// Number of shards that the node leads.
     leads: u64,
 }
 
-/// Prints the metadata nodes with their numbers of shards.
+/// Prints each metadata node and how many shards it serves.
 pub(super) fn list(endpoint: &str, output: OutputFormat) -> Result<()> {
     let page = status_page(endpoint)?;
     let (mut members, mut leads): (BTreeMap<u64, u64>, BTreeMap<u64, u64>) = Default::default();

@@ -1,4 +1,4 @@
-//! Starts the recorder of metrics, which `/metrics` shows to Prometheus.
+//! Starts recording the metrics that `/metrics` exposes to Prometheus.
 
 use std::time::Duration;
 
@@ -10,7 +10,8 @@ use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle};
 /// Pause between two clean-ups of old histogram samples, which would otherwise pile up.
 const UPKEEP: Duration = Duration::from_secs(5);
 
-/// Bucket bounds of histograms in seconds. Prometheus can add up fixed buckets of several processes, but not quantiles.
+/// Histogram bucket bounds, in seconds. We export buckets instead of quantiles because Prometheus can aggregate buckets
+/// across processes.
 const SECONDS: [f64; 14] = [0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0];
 
 pub(crate) fn start_metrics(context: &Context) -> Result<PrometheusHandle> {

@@ -11,11 +11,11 @@ use super::status::{DiskLine, NodeLine, ShardLine, StatusPage};
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Problem {
     pub(crate) kind: ProblemKind,
-    /// Names the thing, what is wrong with it, and what to do.
+    /// A message that says which component is affected, what is wrong, and what to do.
     pub(crate) text: String,
 }
 
-/// Kinds of problems. Alerts of operators use their labels, so the labels must not change.
+/// Kinds of problems. Their metric labels must not change, because operators' alert rules depend on them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ProblemKind {
     NodeDown,
@@ -117,8 +117,8 @@ fn of_shard(line: &ShardLine) -> Option<Problem> {
     line.leader.is_none().then(|| problem(ProblemKind::ShardWithoutLeader, text()))
 }
 
-/// Reports a failed metadata member once for each reason, not once for each shard. Skips members whose node is down:
-/// that is reported already.
+/// Reports failed metadata members, once per node and reason instead of once per shard. Skips members on nodes that are
+/// down, because `of_node` already reports those nodes.
 fn of_members(page: &StatusPage) -> Vec<Problem> {
     let mut failed: BTreeMap<(u64, &str), usize> = BTreeMap::new();
     for member in page.shards.iter().flat_map(|shard| &shard.members) {
@@ -145,7 +145,7 @@ fn of_redundancy(page: &StatusPage) -> Option<Problem> {
     Some(problem(ProblemKind::BelowFullRedundancy, text))
 }
 
-/// Reports missing numbers. An unknown number may hide any problem.
+/// Reports values that are missing from the page, because a missing value could hide a problem.
 fn unknowns(page: &StatusPage) -> Vec<Problem> {
     let mut unknown = Vec::new();
     if page.cluster.is_none() || page.shards.is_empty() {
@@ -180,12 +180,12 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_that_is_well_has_no_problem() {
+    fn a_healthy_cluster_has_no_problems() {
         assert_eq!(problems(&well()), []);
     }
 
     #[test]
-    fn everything_that_is_wrong_is_named() {
+    fn every_problem_on_the_page_is_reported() {
         let mut page = well();
         page.nodes.push(NodeLine { node: 7, name: "storage-3".to_owned(), ..NodeLine::default() });
         page.disks = vec![disk(3, "down", 0), disk(6, "missing", 0), disk(4, "fenced", 0), disk(5, "active", 2 * GIB)];

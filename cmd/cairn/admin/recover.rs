@@ -1,7 +1,8 @@
-//! `cairn admin metadata recover` lets the last metadata member continue alone; `remove` gives up a single member.
+//! `cairn admin metadata recover` lets the last metadata member continue alone; `remove` gives up (permanently
+//! excludes) a single member.
 //!
-//! Only an operator may start these commands. Changes that only the lost members had stored are lost, and only a person
-//! can know that those members will not return. At the next start the remaining member leads all shards, and new
+//! These steps are never automatic. Recovery loses any change that was stored only on the missing members, and only a
+//! person can know that those members will not return. At the next start the remaining member leads all shards, and new
 //! members are added.
 
 use std::collections::BTreeSet;
@@ -25,7 +26,7 @@ struct Member {
     quarantine: Option<String>,
 }
 
-/// Recovers the one directory whose metadata member can continue alone, and prints what is lost.
+/// Finds the metadata member that can continue alone, recovers its directory, and prints which changes are lost.
 pub(crate) fn recover(data: &[PathBuf]) -> Result<()> {
     roles::run_client(async |context| {
         let members = members(&context, data).await?;
@@ -51,8 +52,8 @@ pub(crate) fn recover(data: &[PathBuf]) -> Result<()> {
     })
 }
 
-/// Records with all other members that `member` is given up. They refuse it from now on, and the next start replaces
-/// it.
+/// Marks `member` as given up in the directories of all other members. They reject it from now on, and the server
+/// replaces it at the next start.
 pub(crate) fn remove(data: &[PathBuf], member: NodeId) -> Result<()> {
     roles::run_client(async |context| {
         let members = members(&context, data).await?;
@@ -65,7 +66,7 @@ pub(crate) fn remove(data: &[PathBuf], member: NodeId) -> Result<()> {
     })
 }
 
-/// Reads the members in these directories. A member that cannot be read is reported and left out.
+/// Reads the members in these directories. A member that cannot be read is reported and skipped.
 async fn members(context: &Context, data: &[PathBuf]) -> Result<Vec<Member>> {
     let mut members = Vec::new();
     // The directory of a metadata node has the same layout as a data directory of `cairn server`.
@@ -93,14 +94,14 @@ async fn member(context: &Context, data_directory: &Path) -> Result<Option<Membe
     }))
 }
 
-/// Returns the members that no other member has on its list of given-up ones.
+/// Filters out every member that another member has marked as given up.
 fn not_given_up(members: &[Member]) -> Vec<&Member> {
     let given_up: BTreeSet<NodeId> = members.iter().flat_map(|member| &member.given_up).copied().collect();
     members.iter().filter(|member| !given_up.contains(&member.node)).collect()
 }
 
-/// Returns the member that continues alone: the only one that can be used or, if all are damaged, the only one there
-/// is.
+/// Chooses the member that continues alone. Normally this is the only usable member. A damaged member is chosen only if
+/// it is the sole candidate.
 fn survivor(members: &[Member]) -> Result<&Member> {
     let candidates = not_given_up(members);
     let usable: Vec<&Member> = candidates.iter().copied().filter(|member| member.quarantine.is_none()).collect();
@@ -151,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn the_last_member_that_can_be_used_goes_on_alone() {
+    fn the_only_usable_member_is_chosen_as_the_survivor() {
         let damaged = || member(2, Some("its log is damaged"));
         let chosen =
             |members: &[Member]| survivor(members).map(|member| member.node.0).map_err(|error| error.to_string());
@@ -163,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_that_was_given_up_neither_goes_on_nor_is_counted() {
+    fn recovery_and_removal_ignore_members_that_were_given_up() {
         let survived = Member { given_up: vec![NodeId(2), NodeId(3)], ..member(1, None) };
         let all = [survived, member(2, None), member(3, None)];
         assert_eq!(survivor(&all).map(|member| member.node.0).map_err(drop), Ok(1));

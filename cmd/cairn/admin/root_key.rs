@@ -1,7 +1,7 @@
 //! `cairn admin root-key`: gives the root account a new key pair when the old one is lost.
 //!
-//! The command needs the cluster key and no access key. That is safe: anyone with the cluster key and access to the
-//! metadata could decrypt every secret anyway.
+//! The command requires only the cluster key, not an access key. That is safe: anyone with the cluster key and access
+//! to the metadata could decrypt every secret anyway.
 
 use std::time::Duration;
 

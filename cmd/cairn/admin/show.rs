@@ -5,7 +5,7 @@ use serde::Serialize;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum OutputFormat {
-    /// One line.
+    /// JSON on a single line.
     Json,
     Text,
 }
@@ -53,7 +53,7 @@ mod tests {
     use super::{fields, table};
 
     #[test]
-    fn values_stand_under_each_other() {
+    fn values_are_aligned_in_columns() {
         assert_eq!(fields(&[("name", "a"), ("account id", "1")]), "name        a\naccount id  1\n");
         let rows = [["alice".to_owned(), "active".to_owned()], ["b".to_owned(), String::new()]];
         assert_eq!(table(["name", "state"], &rows), "name   state\nalice  active\nb\n");

@@ -12,7 +12,7 @@ use sha2::{Digest, Sha256};
 use super::http::{Request, exchange, host};
 use super::key_source::Administrator;
 
-/// Region in the signatures. Every admin listener accepts this one, whatever the region of its cluster is.
+/// Region used to sign requests. Every admin listener accepts it, regardless of the cluster's real region.
 const REGION: &str = "us-east-1";
 
 pub(super) struct SignedClient {

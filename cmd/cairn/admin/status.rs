@@ -8,17 +8,17 @@ use super::heal::HealPage;
 
 #[async_trait]
 pub(crate) trait StatusSource: Send + Sync + 'static {
-    /// Asks all nodes, within a bounded time. A node that does not answer is down.
+    /// Collects the status of all nodes. A node that does not answer in time is reported as down.
     async fn status(&self) -> StatusPage;
 
     /// Returns the healer's summary.
     async fn heal(&self) -> Result<HealPage, MetadataError>;
 }
 
-/// A number is absent if a shard does not answer: unknown is not zero.
+/// The status of a cluster. A count is `None` if it is unknown because a shard did not answer.
 #[derive(Serialize, Deserialize, Default, Debug)]
 pub(crate) struct StatusPage {
-    /// Absent before the cluster is made.
+    /// Absent before the cluster is created.
     pub(crate) cluster: Option<String>,
     pub(crate) region: Option<String>,
     pub(crate) nodes: Vec<NodeLine>,
@@ -40,7 +40,7 @@ pub(crate) struct NodeLine {
     pub(crate) name: String,
     /// The roles, separated by spaces.
     pub(crate) role: String,
-    /// Empty for a metadata member inside `cairn server`, which listens nowhere.
+    /// Empty for a metadata member inside `cairn server`, which has no network address.
     pub(crate) address: String,
     pub(crate) up: bool,
 }
@@ -56,7 +56,7 @@ pub(crate) struct DiskLine {
     pub(crate) directory: String,
     /// Size of the device.
     pub(crate) capacity_bytes: u64,
-    /// Bytes that the fragments take, deleted ones included.
+    /// Bytes occupied by fragments, including deleted fragments whose space is not yet reclaimed.
     pub(crate) used_bytes: u64,
     /// Payload bytes of the fragments that are not deleted.
     pub(crate) live_bytes: u64,
@@ -84,9 +84,10 @@ pub(crate) struct ShardLine {
 #[derive(Serialize, Deserialize, Default, Debug)]
 pub(crate) struct MemberLine {
     pub(crate) node: u64,
-    /// Log entries that the member lacks. Absent if the shard has no leader that could know.
+    /// Number of log entries by which the member lags behind the leader. `None` if the shard has no leader.
     pub(crate) lag_entries: Option<u64>,
-    /// Why the member takes no part; absent if it does its work. A failed member still counts for the majority.
+    /// Why the member has failed; `None` if it is healthy. A failed member still counts when the size of a majority is
+    /// calculated.
     #[serde(default)]
     pub(crate) failure: Option<String>,
 }

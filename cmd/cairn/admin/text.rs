@@ -8,7 +8,7 @@ use super::status::{DiskLine, MemberLine, NodeLine, ShardLine, StatusPage};
 
 pub(super) fn text(page: &StatusPage) -> String {
     let mut text = String::new();
-    write(page, &mut text).expect("a string takes everything");
+    write(page, &mut text).expect("a String write cannot fail");
     text
 }
 

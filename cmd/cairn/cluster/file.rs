@@ -12,7 +12,7 @@ pub(crate) struct ClusterFile {
     pub(crate) endpoints: Vec<String>,
     pub(crate) root_credentials_file: PathBuf,
     pub(crate) processes: Vec<ProcessEntry>,
-    /// Whether the cluster is still to be made, or an earlier attempt to make it crashed.
+    /// True until the cluster is fully initialised. Stays true if initialisation crashes.
     #[serde(default)]
     pub(crate) is_unfinished: bool,
 }
@@ -22,19 +22,19 @@ pub(crate) struct ProcessEntry {
     /// Role and number, such as `storage-1`.
     pub(crate) name: String,
     pub(crate) role: String,
-    /// A gateway serves S3 here. Every other process serves the requests of its peers here.
+    /// The S3 address of a gateway. For other roles, the address for requests from other nodes.
     pub(crate) address: String,
     pub(crate) admin_address: String,
     pub(crate) pid: Option<u32>,
     /// Start time of the process in ticks since boot. The system may give the same process id to another process later;
-    /// the start time tells them apart.
+    /// the start time tells the two processes apart.
     pub(crate) started: Option<u64>,
     pub(crate) data: Vec<PathBuf>,
     pub(crate) config: PathBuf,
     pub(crate) log: PathBuf,
 }
 
-/// Identifies one process, even if the system uses its process id again.
+/// Identifies one process, even if the system reuses its process id.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct ProcessId {
     pub(crate) pid: u32,
@@ -71,10 +71,10 @@ impl ClusterFile {
         }
     }
 
-    /// Writes a new file and renames it into place, so that readers never see a part of it.
+    /// Writes a new file and renames it into place, so that readers never see a partly written file.
     pub(crate) fn write(&self, directory: &Path) -> Result<()> {
         let (path, new) = (Self::path(directory), directory.join("cluster.json.new"));
-        let bytes = serde_json::to_vec_pretty(self).expect("texts and numbers make JSON");
+        let bytes = serde_json::to_vec_pretty(self).expect("strings and numbers always serialise");
         std::fs::write(&new, bytes).with_context(|| format!("cannot write {}", new.display()))?;
         std::fs::rename(&new, &path).with_context(|| format!("cannot write {}", path.display()))
     }
@@ -95,7 +95,7 @@ mod tests {
     #[test]
     fn a_written_file_reads_back_and_a_missing_file_is_none() {
         let directory = tempfile::tempdir().expect("a temporary directory");
-        assert_eq!(ClusterFile::read(directory.path()).expect("no file is no error"), None);
+        assert_eq!(ClusterFile::read(directory.path()).expect("a missing file is fine"), None);
         let file = ClusterFile {
             region: "eu-1".into(),
             endpoints: vec!["http://127.0.0.1:1".into()],

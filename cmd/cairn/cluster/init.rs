@@ -1,10 +1,10 @@
-//! `cairn cluster init` makes a cluster of waiting metadata nodes; `cairn cluster grow` takes new disks into use.
+//! `cairn cluster init` forms a cluster from new metadata nodes; `cairn cluster grow` puts new disks into service.
 //!
-//! A new metadata node never makes a cluster by itself, even if all its peers are new too. Only `cluster init`,
+//! A new metadata node never creates a cluster by itself, even if all its peers are new too. Only `cluster init`,
 //! `cluster up` and the first start of `cairn server` do.
 //!
 //! # Crash
-//! If an `init` crashes, the next one finishes the cluster. An `init` on a complete cluster changes nothing.
+//! If `init` crashes, running it again completes the setup. On a fully initialised cluster, `init` changes nothing.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -25,14 +25,14 @@ use crate::credentials::{self, RootPair};
 use crate::founding::{self, ClusterKeySource, FounderNode, Founding};
 use crate::roles::{self, register};
 
-/// Longest time of the whole command.
+/// Timeout for the whole command.
 const INIT_WAIT_MAX: Duration = Duration::from_secs(60);
 
-/// Longest wait for one answer, and the pause before the next question.
+/// Timeout for one request. `PAUSE` is the delay before the next attempt.
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// A cluster that is to be made of running metadata nodes.
+/// The parameters for creating a cluster from running metadata nodes.
 pub(crate) struct InitRequest<'a> {
     /// Addresses of the metadata nodes.
     pub(crate) metadata: Vec<String>,
@@ -117,7 +117,7 @@ pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
     Ok(())
 }
 
-/// Returns the settings of the root key pair in the environment.
+/// Reads the settings for the root key pair from the environment.
 pub(crate) fn root_pair_source() -> RootPairSource {
     let variable = |name: &str| std::env::var(name).ok();
     RootPairSource {
@@ -134,13 +134,13 @@ pub(crate) fn run_grow(matches: &ArgMatches) -> Result<()> {
 
 /// The result of [`initialise`].
 pub(crate) enum Initialised {
-    /// This call has made the cluster, or has finished it.
+    /// This call created the cluster, or completed an interrupted setup.
     Created,
-    /// The cluster was complete before, and nothing was changed.
+    /// The cluster was already initialised, and nothing was changed.
     AlreadyExists(ClusterId),
 }
 
-/// Makes a cluster of waiting metadata nodes, or finishes one whose making was interrupted.
+/// Creates a cluster from waiting metadata nodes, or completes an interrupted setup.
 pub(crate) fn initialise(request: &InitRequest<'_>) -> Result<Initialised> {
     let key = request.cluster_key.read(&roles::entropy())?;
     roles::run_client(async |context| {
@@ -169,7 +169,7 @@ pub(crate) fn initialise(request: &InitRequest<'_>) -> Result<Initialised> {
     })
 }
 
-/// Asks the metadata node at an address for its status until it answers.
+/// Requests the status of the metadata node at `address`, retrying until `deadline`.
 async fn answer(
     context: &Context,
     transport: &Arc<dyn Transport>,
@@ -196,16 +196,16 @@ fn founders(waiting: &[(SocketAddr, NodeStatus)]) -> Vec<FounderNode> {
     let taken: BTreeSet<NodeId> = waiting.iter().map(|(_, status)| status.node).collect();
     let mut free = (1..).map(NodeId).filter(|node| !taken.contains(node));
     let founder = |(address, status): &(SocketAddr, NodeStatus)| {
-        let node = if status.node == NodeId(0) { free.next().expect("numbers do not end") } else { status.node };
+        let node = if status.node == NodeId(0) { free.next().expect("the range is endless") } else { status.node };
         let profile = register::profile(&format!("metadata {address}"), address.to_string(), &["metadata"], "");
-        // Derived from the address and not random: a repeated attempt must register the same node.
+        // The claim identifies the node. It is derived from the address, so that a retry registers the same node.
         let claim = Bytes::copy_from_slice(&Digest128::of(0, address.to_string().as_bytes()).to_be_bytes());
         FounderNode { node, profile, claim }
     };
     waiting.iter().map(founder).collect()
 }
 
-/// Waits until `disks` disks are registered, and takes all registered disks into use.
+/// Waits until `disks` disks are registered, and then puts all registered disks into service.
 pub(crate) fn grow(metadata: &[String], disks: usize) -> Result<()> {
     roles::run_client(async |context| {
         let deadline = context.clock.now() + INIT_WAIT_MAX;
@@ -232,7 +232,7 @@ pub(crate) fn grow(metadata: &[String], disks: usize) -> Result<()> {
     })
 }
 
-/// Prints what a command waits for, once for each change.
+/// Prints progress messages, skipping a message that equals the previous one.
 #[derive(Default)]
 struct Progress(String);
 

@@ -19,7 +19,7 @@ pub(crate) struct Shape {
     storage: u16,
     gateways: u16,
     region: String,
-    /// Arguments that the operator gave: the others are defaults.
+    /// Names of the arguments that the operator set explicitly. The other arguments have their default values.
     given: Vec<&'static str>,
 }
 
@@ -38,8 +38,8 @@ impl Shape {
         }
     }
 
-    /// Returns the given arguments that have no effect, because the cluster was made with other values. Each comes
-    /// with the cluster's value.
+    /// Returns the explicit arguments that are ignored because the existing cluster was created with different values.
+    /// Each entry is the argument's name and the cluster's actual value.
     pub(crate) fn ignored_by(&self, file: &ClusterFile) -> Vec<(&'static str, String)> {
         let count = |role| file.addresses(role).len();
         let differs = |name: &&str| match *name {
@@ -59,8 +59,8 @@ impl Shape {
 /// Name of the file with the cluster key.
 const CLUSTER_KEY_FILE: &str = "cluster-key";
 
-/// Lays out a new cluster in `directory`: keys, configurations, empty data directories. If an earlier attempt was cut
-/// short, its keys are kept.
+/// Lays out a new cluster in `directory`: keys, configurations, empty data directories. If an earlier attempt was
+/// interrupted, its keys are kept.
 pub(crate) fn lay_out(
     directory: &Path,
     shape: &Shape,
@@ -128,20 +128,20 @@ fn write_config(directory: &Path, process: &ProcessEntry, file: &ClusterFile) ->
         text += &format!("node-listen = {:?}\ndata = {:?}\n", process.address, process.data);
     }
     if process.role == "storage" {
-        // A node keeps the space of two segments free. With small segments, a small device is enough for a trial.
+        // A node reserves free space for two segments. Small segments let a trial cluster run on a small device.
         text += "segment-size = \"64MiB\"\n";
     }
     std::fs::write(&process.config, text).with_context(|| format!("cannot write {}", process.config.display()))
 }
 
-/// Ports that processes listen on. They are below 32,768, because Linux uses the higher ones for
-/// outgoing connections. Such a connection could take the port of a process that is not running.
+/// Ports that processes listen on. They are below 32,768, because Linux uses the higher ones for outgoing connections.
+/// Such a connection could otherwise take a process's port while the process is stopped.
 const LISTENING_PORTS: Range<u16> = 15_000..32_000;
 
-/// Most ports that are tried before giving up. The range has 17,000.
+/// How many random ports to try before giving up. The range contains 17,000 ports.
 const PORT_ATTEMPTS_MAX: usize = 1_000;
 
-/// Draws free ports. All are held until the last one was drawn, so that none is handed out twice.
+/// Picks free ports at random. Each port stays bound until this value is dropped, so no port is handed out twice.
 struct Ports<'a> {
     entropy: &'a Entropy,
     held: Vec<TcpListener>,

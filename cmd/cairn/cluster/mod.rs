@@ -1,4 +1,4 @@
-//! `cairn cluster`: makes clusters, and runs a cluster of many processes on this machine.
+//! `cairn cluster`: creates clusters, and runs a cluster of many processes on this machine.
 
 mod file;
 mod init;

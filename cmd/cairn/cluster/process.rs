@@ -14,19 +14,19 @@ use tokio::net::unix::pipe::Receiver;
 
 use super::file::{ProcessEntry, ProcessId};
 
-/// Longest wait for a process to answer.
+/// How long to wait for a process to answer.
 pub(crate) const READY_WAIT_MAX: Duration = Duration::from_secs(60);
 
-/// Environment variable of a child process. If it is set, the child stops when its standard input ends, which happens
-/// when the supervisor ends.
+/// Environment variable that tells a child process to stop when its standard input is closed. The input is a pipe from
+/// the supervisor, so it closes when the supervisor exits.
 const SUPERVISED: &str = "CAIRN_SUPERVISED";
 
-/// Whether a process ends together with the process that started it.
+/// Whether a child process stops together with its parent.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Lifetime {
-    /// The process stops when the process that started it ends, even if that one was killed.
+    /// The child stops when its parent exits or is killed.
     Supervised,
-    /// The process outlives the process that started it.
+    /// The child outlives its parent.
     Independent,
 }
 
@@ -39,7 +39,7 @@ pub(crate) fn spawn(entry: &ProcessEntry, lifetime: Lifetime) -> Result<Child> {
         .arg(&entry.role)
         .arg("--config")
         .arg(&entry.config)
-        // The settings of this process are not for its children: those have configuration files.
+        // Do not pass on the `CAIRN_` variables: each child has its own configuration file.
         .env_clear()
         .envs(std::env::vars_os().filter(|(name, _)| !name.to_string_lossy().starts_with("CAIRN_")))
         .envs((lifetime == Lifetime::Supervised).then_some((SUPERVISED, "1")))
@@ -47,8 +47,8 @@ pub(crate) fn spawn(entry: &ProcessEntry, lifetime: Lifetime) -> Result<Child> {
         .stdin(if lifetime == Lifetime::Supervised { Stdio::piped() } else { Stdio::null() })
         .stdout(log.try_clone().context("cannot share the log")?)
         .stderr(log)
-        // A group of its own, so that Ctrl-C at the terminal reaches only the supervisor. It stops its children in
-        // order.
+        // Use a separate process group, so that Ctrl-C reaches only the supervisor. The supervisor then stops its
+        // children in order.
         .process_group(0)
         .spawn()
         .with_context(|| format!("cannot start {}", entry.name))
@@ -102,12 +102,12 @@ fn signal(process: ProcessId, signal: Signal) {
         return;
     }
     if let Some(pid) = i32::try_from(process.pid).ok().and_then(Pid::from_raw) {
-        // A process that ended meanwhile needs no signal.
+        // Ignore errors: the process may have exited since the check above.
         let _ = kill_process(pid, signal);
     }
 }
 
-/// Returns whether this very process still runs. Zombies count as ended.
+/// Returns whether the process is still running. Returns `false` for a zombie, or if the process id was reused.
 pub(crate) fn is_alive(process: ProcessId) -> bool {
     stat(process.pid).is_some_and(|(state, started)| !matches!(state, 'Z' | 'X') && started == process.started)
 }

@@ -1,7 +1,8 @@
 //! `cairn cluster up` and `start`: run a cluster of many processes on this machine.
 //!
-//! `up` starts metadata nodes, storage nodes and gateways in this order, and stops them in reverse. It restarts no
-//! process: one that was killed stays dead until `cairn cluster start`, so that people can try out failures.
+//! `up` starts metadata nodes, storage nodes and gateways in this order, and stops them in reverse. It never restarts a
+//! process, so that people can experiment with failures. A killed process stays down until someone runs
+//! `cairn cluster start`.
 
 use std::path::Path;
 use std::process::Child;
@@ -19,10 +20,10 @@ use crate::credentials::{self, RootPair};
 use crate::founding::ClusterKeySource;
 use crate::roles;
 
-/// Longest wait for processes to stop. After that they are killed.
+/// How long to wait for processes to stop. After that they are killed.
 const STOP_WAIT_MAX: Duration = Duration::from_secs(30);
 
-/// Runs the cluster in `directory` until a signal stops it. Makes the cluster first if there is none.
+/// Runs the cluster in `directory` until a signal stops it. Creates the cluster first if there is none.
 pub(crate) fn up(directory: &Path, shape: &Shape) -> Result<()> {
     let signals = Signals::listen()?;
     let given = credentials::configured(&root_pair_source())?;
@@ -39,7 +40,7 @@ pub(crate) fn up(directory: &Path, shape: &Shape) -> Result<()> {
     run
 }
 
-/// Prints a warning for each setting that has no effect, because the cluster was made with another value.
+/// Prints a warning for each setting that has no effect, because the cluster was created with another value.
 fn warn_of_ignored(shape: &Shape, given: Option<&RootPair>, file: &ClusterFile, directory: &Path) -> Result<()> {
     for (name, present) in shape.ignored_by(file) {
         eprintln!("--{name} is ignored: the cluster in {} was made with the value {present}", directory.display());
@@ -58,8 +59,8 @@ fn warn_of_ignored(shape: &Shape, given: Option<&RootPair>, file: &ClusterFile, 
     Ok(())
 }
 
-/// Starts processes of a cluster again and waits until they answer. They outlive this command; `up` finds their process
-/// ids in `cluster.json` and stops them.
+/// Restarts the named processes and waits until they answer. They outlive this command. When `up` shuts down, it finds
+/// their process ids in `cluster.json` and stops them too.
 pub(crate) fn start(directory: &Path, names: &[String]) -> Result<()> {
     let mut file = ClusterFile::read(directory)?
         .with_context(|| format!("there is no cluster in {}: make one with `cairn cluster up`", directory.display()))?;
@@ -94,8 +95,8 @@ impl Supervisor<'_> {
             self.make_cluster()?;
         }
         self.start_role("storage", "/health/ready")?;
-        // This step runs on every start, because an earlier start may have been stopped before it. Repeating the step
-        // changes nothing.
+        // Run this step on every start, in case an earlier start was interrupted before reaching it. The step is
+        // idempotent.
         init::grow(&self.file.addresses("metadata"), self.file.addresses("storage").len())?;
         self.start_role("gateway", "/health/ready")?;
         self.announce();
@@ -106,7 +107,7 @@ impl Supervisor<'_> {
     fn make_cluster(&mut self) -> Result<()> {
         let pair = credentials::read(self.directory)?
             .context("the file root-credentials is missing: empty the directory to make a new cluster")?;
-        // An earlier attempt may have made the cluster already. That is fine too.
+        // Either result is fine: an earlier attempt may already have created the cluster.
         let _made: Initialised = initialise(&InitRequest {
             metadata: self.file.addresses("metadata"),
             region: self.file.region.clone(),
@@ -127,7 +128,7 @@ impl Supervisor<'_> {
             entry.set_process(process_id(child.id()));
             self.children.push(child);
         }
-        // Write the process ids before the wait: the processes can then be found even if this one is killed.
+        // Write the process ids before waiting, so that the children can be found even if the supervisor is killed.
         self.file.write(self.directory)?;
         let until = Instant::now() + READY_WAIT_MAX;
         self.file.processes.iter().filter(|entry| entry.role == role).try_for_each(|entry| wait_for(entry, path, until))
@@ -169,7 +170,7 @@ impl Supervisor<'_> {
     }
 }
 
-/// Counts the signals to stop that this process has received.
+/// Counts the stop signals (such as Ctrl-C) that this process has received.
 struct Signals(Arc<AtomicUsize>);
 
 impl Signals {

@@ -11,7 +11,7 @@ impl Faults {
         self.0.push(fault.into());
     }
 
-    /// Returns the value. An error is added to the list instead, with the name of its key.
+    /// Returns the value on success. On failure, adds the error to the list, prefixed with `key`, and returns `None`.
     pub(crate) fn ok_or_add<T>(&mut self, key: &str, value: Result<T, String>) -> Option<T> {
         value.map_err(|fault| self.add(format!("{key}: {fault}"))).ok()
     }

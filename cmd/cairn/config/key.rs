@@ -32,8 +32,8 @@ pub(crate) enum Count {
     Many,
 }
 
-/// A key of the configuration. The key `stop-timeout` is the flag `--stop-timeout`, the variable `CAIRN_STOP_TIMEOUT`
-/// and the line `stop-timeout = …` of the file.
+/// A configuration key. For example, the key `stop-timeout` can be set with the flag `--stop-timeout`, the environment
+/// variable `CAIRN_STOP_TIMEOUT`, or the line `stop-timeout = …` in the configuration file.
 #[derive(Debug)]
 pub(crate) struct Key {
     pub(crate) name: &'static str,

@@ -1,4 +1,5 @@
-//! The table of all configuration keys. Flags, the file, the environment and `docs/config.md` are derived from it.
+//! The table of all configuration keys. The flags, the keys of the TOML file, the environment variables and
+//! `docs/config.md` are derived from it.
 
 use std::fmt::Write;
 

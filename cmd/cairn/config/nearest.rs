@@ -1,6 +1,7 @@
 //! Finds the key that an operator probably meant by a misspelt name.
 
-/// Returns the known name with the fewest changed letters. `None` if more than half of the letters differ.
+/// Returns the known name with the smallest edit distance to `unknown`, or `None` if more than half of the letters
+/// differ.
 pub(crate) fn nearest<'a>(unknown: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     let unknown = unknown.replace('_', "-").to_lowercase();
     known
@@ -10,7 +11,7 @@ pub(crate) fn nearest<'a>(unknown: &str, known: impl Iterator<Item = &'a str>) -
         .map(|(_, name)| name)
 }
 
-/// Returns Levenshtein's distance: the fewest insertions, deletions and substitutions that turn one text into the
+/// Returns the Levenshtein distance: the fewest insertions, deletions and substitutions that turn one string into the
 /// other.
 fn distance(left: &str, right: &str) -> usize {
     let right: Vec<char> = right.chars().collect();

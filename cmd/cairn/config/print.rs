@@ -17,7 +17,7 @@ pub(crate) fn print(role: Role, resolved: &Resolved) -> String {
         let shown = match (key.secret, key.count, values) {
             (true, ..) => "\"(redacted)\"".to_owned(),
             (false, Count::One, [one]) => format!("{one:?}"),
-            // A list of one item is an array too: a plain text would be split at its commas.
+            // Print even a one-item list as an array. A plain string would be split at its commas when it is read back.
             (false, _, many) => format!("{many:?}"),
         };
         let source = match source {

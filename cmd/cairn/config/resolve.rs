@@ -1,4 +1,4 @@
-//! Finds the value of each key in flags, environment, file and defaults. The values are still texts; `typed` parses
+//! Finds the value of each key in flags, environment, file and defaults. The values are still strings; `typed` parses
 //! them.
 
 use std::collections::BTreeMap;
@@ -25,7 +25,7 @@ pub(crate) struct Resolved {
 }
 
 impl Resolved {
-    /// Returns all values of a key; none if it is not set.
+    /// Returns all values of a key, or an empty slice if the key is not set.
     pub(crate) fn list(&self, key: &str) -> &[String] {
         self.values.get(key).map_or(&[], |(values, _)| values)
     }
@@ -85,7 +85,7 @@ fn resolve_from(
     resolved
 }
 
-/// Parses the texts of a flag, a variable or a single value of the file. Lists are split at their commas.
+/// Parses the strings that a flag, an environment variable or the file gives for `key`. Lists are split at commas.
 fn parse(key: &Key, given: &[String]) -> Result<Vec<String>, String> {
     match (key.count, given) {
         (Count::Many, texts) => list(texts),
@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn a_flag_wins_over_the_environment_over_the_file_over_the_default() {
+    fn precedence_is_flag_then_environment_then_file_then_default() {
         let flags = Flags::from([("listen", vec!["1.1.1.1:1".to_owned()])]);
         let variables = [("CAIRN_LISTEN", "2.2.2.2:2"), ("CAIRN_ADMIN_LISTEN", "2.2.2.2:3")];
         let file = "listen = '3.3.3.3:3'\nadmin-listen = '3.3.3.3:4'\nlog-level = 'debug'";
@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_value_is_an_error_wherever_it_stands() {
+    fn an_empty_value_is_an_error_in_every_source() {
         let empty = |name| Flags::from([(name, vec![String::new()])]);
         for (flags, variables, file) in [
             (empty("metadata"), [].as_slice(), ""),

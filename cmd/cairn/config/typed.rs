@@ -19,7 +19,7 @@ use crate::founding::ClusterKeySource;
 #[derive(Clone, Debug)]
 pub(crate) struct Common {
     pub(crate) admin_listen: SocketAddr,
-    /// Longest graceful stop; requests that still run after it are cut off.
+    /// Time limit for a graceful shutdown. Requests that are still running after this time are aborted.
     pub(crate) stop_timeout: Duration,
     pub(crate) log_level: String,
     pub(crate) log_json: bool,
@@ -33,12 +33,12 @@ pub(crate) struct S3Settings {
     pub(crate) domains: Vec<String>,
     pub(crate) path_style: bool,
     pub(crate) virtual_style: bool,
-    /// Whether the `Authorization` header may carry signature version 2. Presigned URLs always may.
+    /// Whether the `Authorization` header may carry signature version 2. Presigned URLs may always use it.
     pub(crate) allow_sigv2: bool,
     pub(crate) encrypt_all: EncryptAll,
     /// Whether clients may send SSE-C keys over plain HTTP.
     pub(crate) insecure_sse_c: InsecureSseC,
-    /// File of the cluster key. At most one of this and `cluster_key` is set.
+    /// File of the cluster key. Mutually exclusive with `cluster_key`.
     pub(crate) cluster_key_file: Option<PathBuf>,
     pub(crate) cluster_key: Option<Secret>,
     pub(crate) memory_bytes: u64,
@@ -48,7 +48,7 @@ pub(crate) struct S3Settings {
 }
 
 impl S3Settings {
-    /// Returns where the operator keeps the cluster key. `None` if no setting names a place.
+    /// Returns the configured source of the cluster key, or `None` if no source is configured.
     pub(crate) fn cluster_key_source(&self) -> Result<Option<ClusterKeySource>> {
         match (&self.cluster_key_file, &self.cluster_key) {
             (Some(_), Some(_)) => bail!("cluster-key and cluster-key-file are both set: remove one of them"),
@@ -59,7 +59,7 @@ impl S3Settings {
     }
 }
 
-/// The settings that give a new cluster its root key pair: each key itself, or a file that contains it.
+/// Settings for the root key pair of a new cluster. Each key is given either directly or as the path of a file.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RootPairSource {
     pub(crate) access_key: Option<String>,
@@ -68,7 +68,7 @@ pub(crate) struct RootPairSource {
     pub(crate) secret_key: Option<Secret>,
 }
 
-/// A text that `Debug` does not reveal.
+/// A string whose content is hidden in `Debug` output.
 #[derive(Clone)]
 pub(crate) struct Secret(pub(crate) String);
 
@@ -224,8 +224,8 @@ impl<'a> Reader<'a> {
     }
 
     fn segment_bytes(&mut self) -> Option<u64> {
-        // The least is 32 MiB: a segment must hold a blob of the default size, 16 MiB, in one fragment, with its
-        // header.
+        // The minimum is 32 MiB, because a segment must hold a fragment plus its header, and a fragment can be as large
+        // as a whole blob (16 MiB by default).
         self.required("segment-size", |text| value::size(text, 32 * MIB, 16 * GIB))
     }
 
@@ -340,7 +340,7 @@ impl GatewayConfig {
     }
 }
 
-/// Parses the `--data` of an admin command, which has the same form as that of a role.
+/// Parses the `--data` argument of an admin command. The syntax is the same as for `cairn server`.
 pub(crate) fn directories(given: &[String]) -> Result<Vec<PathBuf>> {
     list(given).and_then(|patterns| expand(&patterns)).map_err(|error| anyhow::anyhow!("data: {error}"))
 }

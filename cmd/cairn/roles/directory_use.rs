@@ -1,11 +1,11 @@
 //! Decides which data directories a process may use.
 //!
-//! An empty directory may be a new disk, or the mount point of a disk that is not mounted. Writing to a mount point
-//! would hide the mistake and fill the wrong device.
+//! An empty directory may be a new disk, or the mount point of a disk that is not mounted. In the second case, writing
+//! to the directory would hide the mistake and fill the wrong device.
 //!
 //! # Invariants
-//! Only an operator's command removes a disk. An empty directory becomes a new disk only if no missing disk of this
-//! process may belong there. A disk that has held data never starts empty under the same id.
+//! Only an operator's command removes a disk. An empty directory stays unused if it could be the mount point of one of
+//! this process's missing disks. A disk that has held data never starts empty under the same id.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -28,11 +28,11 @@ pub(crate) struct ExaminedDirectory {
 
 #[derive(Clone, Debug)]
 pub(crate) enum Content {
-    /// The directory is missing, empty, or was not made a disk yet.
+    /// The directory is missing, empty, or not yet initialised as a disk.
     Nothing,
     /// A disk, perhaps of another cluster.
     Disk(DiskIdentity),
-    /// The directory cannot be read, for this reason.
+    /// The directory cannot be read. The string is the reason.
     Unreadable(String),
 }
 
@@ -41,14 +41,14 @@ pub(crate) enum Content {
 pub(crate) enum DirectoryUse {
     /// The directory is a known disk, or becomes a new one.
     Usable,
-    /// The directory is empty, and this missing disk may belong there.
+    /// The directory is empty, and may be the mount point of the given missing disk.
     WaitsFor(DiskId),
-    /// The directory is empty, and nothing is mounted there. This disk, which was removed by an operator's command, was
-    /// a device of its own.
+    /// The directory is empty, and nothing is mounted on it. It was the mount point of the given disk, which an
+    /// operator has removed. A new device must be mounted before the directory is used.
     NeedsMount(DiskId),
     /// The directory contains a disk that was removed by an operator's command.
     Removed(DiskId),
-    /// The directory cannot be read, for this reason.
+    /// The directory cannot be read. The string is the reason.
     Unreadable(String),
 }
 
@@ -58,9 +58,10 @@ impl ExaminedDirectory {
         absolute(&self.directory)
     }
 
-    /// Returns the row of the disk in this directory. A disk whose first start crashed has a row but no identity file;
-    /// the claim of the directory finds it. If such a disk is `in_use`, it once had an identity file and has lost it
-    /// with all its data. Then this returns `None`, so the directory counts as empty and the disk as missing.
+    /// Returns the cluster's record of the disk in this directory. A crash during a disk's first start can leave it
+    /// registered but without an identity file. Such a disk is found by the directory's claim. But if the disk is
+    /// listed in `in_use`, it must have lost its identity file along with its data. In that case the result is `None`:
+    /// the directory counts as empty, and the disk counts as missing.
     fn registered<'a>(&self, disks: &'a [MemberDisk], in_use: &BTreeSet<DiskId>) -> Option<&'a MemberDisk> {
         match &self.content {
             Content::Disk(identity) => disks.iter().find(|disk| disk.disk == identity.disk),
@@ -79,8 +80,8 @@ pub(crate) fn absolute(path: &Path) -> String {
     std::path::absolute(path).unwrap_or_else(|_| path.to_owned()).display().to_string()
 }
 
-/// Returns the node that this process was before its restart. Finds it by the claim in its directories or, if all of
-/// them are empty, by name, address and roles.
+/// Finds the node under which this process was registered before it restarted. Matches on the claim stored in the data
+/// directories. If there is no claim, matches on name, address and roles.
 pub(crate) fn known_node<'a>(
     members: &'a Members,
     claim: Option<&Bytes>,
@@ -97,8 +98,8 @@ pub(crate) fn known_node<'a>(
     members.nodes.iter().find(is_same)
 }
 
-/// Decides how each directory of a node may be used. `disks` are all disks of the cluster, `in_use` the ids of those in
-/// placement groups.
+/// Decides how each directory of a node may be used. `disks` lists all disks of the cluster. `in_use` holds the ids of
+/// the disks that belong to a placement group.
 pub(crate) fn directory_uses(
     examined: &[ExaminedDirectory],
     disks: &[MemberDisk],
@@ -111,8 +112,8 @@ pub(crate) fn directory_uses(
     };
     let missing: Vec<&MemberDisk> = disks.iter().filter(is_missing).collect();
     let paths: Vec<String> = examined.iter().map(ExaminedDirectory::path).collect();
-    // A missing disk whose last directory is not in the configuration. That directory may have a new name now, so the
-    // disk could belong to any of the empty ones.
+    // Look for a missing disk whose last known directory is no longer configured. The directory may have been renamed,
+    // so any empty directory could be this disk's mount point.
     let without_directory = missing.iter().find(|disk| !paths.contains(&disk.row.directory));
     let decide = |(one, path): (&ExaminedDirectory, &String)| match (&one.content, one.registered(disks, in_use)) {
         (Content::Unreadable(reason), _) => DirectoryUse::Unreadable(reason.clone()),
@@ -199,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_directory_where_a_disk_belongs_is_no_new_disk() {
+    fn the_empty_directory_of_a_missing_disk_does_not_become_a_new_disk() {
         let examined = [holds("/d1", 1), empty("/d2"), empty("/d3")];
         let expected = [DirectoryUse::Usable, DirectoryUse::WaitsFor(DiskId(2)), DirectoryUse::Usable];
         assert_eq!(

@@ -26,8 +26,8 @@ pub(crate) struct MountOptions {
     pub(crate) segment_bytes: u64,
 }
 
-/// Deletes the ballast of devices that are full. Without any free space neither a log nor a key-value engine can be
-/// opened.
+/// Deletes the ballast file (a file that only reserves space) on each full device. Logs and key-value engines need some
+/// free space in order to open.
 pub(crate) fn make_space(data: &[PathBuf]) {
     for directory in data {
         let Ok(stat) = rustix::fs::statvfs(directory) else { continue };
@@ -42,8 +42,8 @@ pub(crate) fn make_space(data: &[PathBuf]) {
     }
 }
 
-/// Reads what is in every directory, and changes nothing. Fails if another process uses a directory, or if the disks
-/// belong to different clusters.
+/// Inspects every directory without changing it. Fails if another process uses a directory, or if the disks belong to
+/// different clusters.
 pub(crate) async fn examine(data: &[PathBuf]) -> Result<Vec<ExaminedDirectory>> {
     let mut examined: Vec<ExaminedDirectory> = Vec::new();
     for directory in data {
@@ -95,7 +95,7 @@ fn refuse_mixed(examined: &[ExaminedDirectory]) -> Result<()> {
 }
 
 /// Opens the directories as disks: registers new ones, checks known ones, recovers their fragments. A disk whose
-/// fragments cannot be opened is logged and left out. It is an error if no disk is left.
+/// fragments cannot be opened is logged and skipped. Fails if all disks are skipped.
 ///
 /// The disks must be registered before `deadline`.
 pub(crate) async fn mount_all(options: &MountOptions, data: &[PathBuf], deadline: Instant) -> Result<Vec<MountedDisk>> {
@@ -140,7 +140,7 @@ async fn prepare_disk(options: &MountOptions, directory: &Path, deadline: Instan
     Ok((id, disk))
 }
 
-/// Returns what the cluster must know of a disk.
+/// Collects the information needed to register a disk.
 async fn describe(
     options: &MountOptions,
     directory: &Path,

@@ -5,9 +5,9 @@
 //! three members, each on a directory of its own.
 //!
 //! # Crash
-//! If the first start crashes, the next one finishes it: no directory becomes a disk before the cluster is complete.
-//! Later starts need a majority of the metadata members. Missing disks are logged, and used again when they return.
-//! Members that were given up are replaced while S3 is already served.
+//! If the first start crashes, the next start completes the setup. Directories are initialised as disks only after the
+//! cluster has been fully created. Later starts need a majority of the metadata members. Missing disks are logged, and
+//! used again when they return. Members that an operator has given up are replaced in the background.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -36,10 +36,10 @@ use crate::credentials::{self, ROOT_PAIR_FILE, RootPair};
 use crate::founding::{self, CLUSTER_KEY_FILE, ClusterKeySource, Founding, check_cluster_key, known_cluster_key};
 use crate::root_key;
 
-/// Longest wait for the members to elect a leader.
+/// How long to wait for the members to elect a leader.
 const START_WAIT_MAX: Duration = Duration::from_secs(15);
 
-/// Starts all parts. On empty directories it makes the cluster first.
+/// Starts all components. If the directories are empty, creates the cluster first.
 pub(crate) async fn start(process: Process, config: ServerConfig) -> Result<Stop> {
     let context = process.context.clone();
     // All checks that can refuse the start come before the first write to a directory.
@@ -61,7 +61,7 @@ pub(crate) async fn start(process: Process, config: ServerConfig) -> Result<Stop
     serve(process, config, OpenedCluster { listeners, data, members, cluster, key_source }).await
 }
 
-/// A cluster whose metadata answers. Its disks are not mounted yet.
+/// A cluster whose metadata service is running. Its disks are not mounted yet.
 struct OpenedCluster {
     listeners: Listeners,
     data: Vec<ExaminedDirectory>,
@@ -91,7 +91,7 @@ async fn serve(process: Process, config: ServerConfig, parts: OpenedCluster) -> 
         cluster_key: key_source.read(&context.entropy)?,
         local: BTreeMap::from([(registered.node, Arc::clone(&storage))]),
         settings: config.s3.clone(),
-        // The metadata members live on the disks, and come and go with them.
+        // No jobs to add or remove metadata nodes: here, members are added and removed together with their disks.
         jobs: BTreeMap::new(),
     };
     let services = edge.services(&context);
@@ -112,8 +112,8 @@ fn deadline(context: &Context) -> Instant {
     context.clock.now() + START_WAIT_MAX
 }
 
-/// Returns whether the cluster is still to be made, or was not finished: no directory is a disk yet. An unreadable
-/// directory is an error then, because it may be a disk of an existing cluster.
+/// Returns whether the cluster still has to be set up, which is the case if no directory holds a disk yet. In that case
+/// an unreadable directory is an error, because it might hold a disk of an existing cluster.
 fn is_first_start(data: &[ExaminedDirectory]) -> Result<bool> {
     if data.iter().any(|one| matches!(one.content, Content::Disk(_))) {
         return Ok(false);
@@ -155,8 +155,8 @@ async fn first_start(
     Ok((members, cluster, key_source))
 }
 
-/// Returns the root key pair in the directories, or generates one and writes it to the first directory. The pair is in
-/// a file before the cluster knows it, so that a crash cannot lose it.
+/// Returns the root key pair in the directories, or generates one and writes it to the first directory. The file is
+/// written before the pair is stored in the cluster, so that a crash cannot lose the pair.
 fn find_or_generate_root_pair(config: &ServerConfig, context: &Context) -> Result<RootPair> {
     for directory in &config.data {
         if let Some(pair) = credentials::read(directory)? {
@@ -182,7 +182,8 @@ pub(crate) async fn open(
     Ok((members, cluster))
 }
 
-/// Returns where the key of an existing cluster is: at the configured place, or in one of the directories.
+/// Locates the key of an existing cluster. Uses the configured source if there is one, and otherwise searches the data
+/// directories.
 fn cluster_key_source(config: &ServerConfig) -> Result<ClusterKeySource> {
     match config.s3.cluster_key_source()? {
         Some(source) => Ok(source),
@@ -195,8 +196,8 @@ fn cluster_key_source(config: &ServerConfig) -> Result<ClusterKeySource> {
     }
 }
 
-/// Copies the cluster key to every directory that lacks it. Does nothing if the operator has configured a place for the
-/// key.
+/// Copies the cluster key to every directory that lacks it. Does nothing if the operator has configured `cluster-key`
+/// or `cluster-key-file`.
 fn copy_cluster_key(config: &ServerConfig, source: &ClusterKeySource, usable: &[PathBuf]) -> Result<()> {
     let (ClusterKeySource::File(first), None) = (source, config.s3.cluster_key_source()?) else { return Ok(()) };
     let text = std::fs::read_to_string(first).with_context(|| format!("cannot read {}", first.display()))?;
@@ -225,7 +226,8 @@ async fn mount(
     LocalDisks::mount(options, data, &registered.usable, deadline(context)).await
 }
 
-/// Warns about settings that count only when a cluster is made, if they differ from those of this cluster.
+/// Warns if the configured region or root key pair differs from the cluster's. These settings take effect only when a
+/// cluster is created.
 async fn warn_of_ignored(
     client: &MetadataClient,
     config: &ServerConfig,

@@ -1,8 +1,8 @@
-//! Finds the metadata nodes behind the addresses of the configuration.
+//! Discovers the metadata nodes, starting from the configured addresses.
 //!
-//! An address does not say which node listens there, and nodes join and restart. So each address is asked for its node
-//! id, again and again. The first nodes that answer know the addresses of all others: the configuration only has to name
-//! one that is up.
+//! The configuration contains addresses but no node ids, and nodes can join or restart at any time. So each address is
+//! polled for its node id. The addresses of further nodes are then read from the cluster, so the configuration only
+//! needs to list one running node.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use cairn_types::NodeId;
 
 use super::register;
 
-/// Pauses between two rounds of questions: while a node is missing, and when all have answered.
+/// Polling interval while some node is not answering. `FOUND_PAUSE` is the interval once all nodes have answered.
 const SEARCH_PAUSE: Duration = Duration::from_millis(200);
 const FOUND_PAUSE: Duration = Duration::from_secs(5);
 
@@ -55,7 +55,7 @@ pub(crate) fn find(
     tasks.spawn("find metadata nodes", OnExit::Report, async move { select(stop.shutdown_requested(), search).await });
 }
 
-/// Returns the metadata nodes of the cluster with their addresses; none if the cluster does not answer.
+/// Returns the metadata nodes of the cluster with their addresses. The list is empty if the cluster does not answer.
 async fn registered(client: &MetadataClient, deadline: Instant) -> Vec<(NodeId, SocketAddr)> {
     let Ok(members) = register::members(client, deadline).await else { return Vec::new() };
     let address = |member: MemberNode| {

@@ -98,7 +98,7 @@ async fn run_until_stopped(
     Ok(())
 }
 
-/// Resolves at a signal to stop, or when the supervisor that started this process has ended.
+/// Resolves when a stop signal arrives, or when the supervisor that started this process has exited.
 async fn told_to_stop() -> Result<()> {
     match select(stop_requested(), supervisor_ended()).await {
         Either::Left(signal) => signal.context("cannot wait for signals"),
@@ -109,7 +109,7 @@ async fn told_to_stop() -> Result<()> {
     }
 }
 
-/// The default of `fs.nr_open`: Linux lets no process have more descriptors unless an administrator raises it.
+/// The default of `fs.nr_open`, which is Linux's upper limit on file descriptors per process.
 const DESCRIPTORS_MAX: u64 = 1 << 20;
 
 /// Raises the limit of open files as far as the system allows. Each connection takes one descriptor, each segment two.

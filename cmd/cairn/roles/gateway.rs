@@ -15,7 +15,7 @@ use super::{finder, metadata_nodes, register};
 use crate::config::GatewayConfig;
 use crate::founding::check_cluster_key;
 
-/// Longest wait for the cluster to be made and to answer.
+/// How long to wait for the cluster to be initialised and reachable.
 const CLUSTER_WAIT_MAX: Duration = Duration::from_secs(600);
 
 pub(crate) async fn start(process: Process, config: GatewayConfig) -> Result<Stop> {
@@ -31,8 +31,8 @@ pub(crate) async fn start(process: Process, config: GatewayConfig) -> Result<Sto
     let deadline = context.clock.now() + CLUSTER_WAIT_MAX;
     let cluster = register::cluster(&context, &client, deadline).await?;
     check_cluster_key(&cluster, &cluster_key)?;
-    // A gateway has no directory that could keep a random claim. Its name takes that place, so that a restarted gateway
-    // gets its old node id.
+    // A node is identified by its claim, normally random bytes stored on disk. A gateway has no disk, so its claim is a
+    // hash of its name. A restarted gateway thus keeps its node id.
     let claim = bytes::Bytes::copy_from_slice(&Digest128::of(0, config.name.as_bytes()).to_be_bytes());
     let profile = register::profile(&config.name, config.s3.listen.to_string(), &["gateway"], "");
     let node = register::node(&client, cluster.cluster, claim, profile, deadline).await?;

@@ -1,4 +1,4 @@
-//! The disks of this process: those that are there at its start, and those that come later.
+//! Manages the disks of this process, including disks that appear after startup.
 //!
 //! A disk that is mounted late, or put in the place of a removed one, is used without a restart.
 
@@ -20,10 +20,10 @@ use super::register;
 use super::status::room_bytes;
 use crate::directories;
 
-/// Pause between two looks at the directories without a disk.
+/// Interval between scans of the directories that have no disk yet.
 const LOOK_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Longest time for one look.
+/// Timeout for one scan.
 const LOOK_MAX: Duration = Duration::from_secs(30);
 
 /// Pause before a disk that could not be mounted is tried again.
@@ -33,17 +33,17 @@ pub(crate) struct LocalDisks {
     options: MountOptions,
     storage: Arc<StorageNode>,
     maintenance: Maintenance,
-    /// All data directories, as they were found last.
+    /// All data directories, with the result of their latest scan.
     directories: BTreeMap<PathBuf, ExaminedDirectory>,
     mounted: BTreeSet<PathBuf>,
-    /// What was logged about the directories that are not used.
+    /// The state last logged for each directory, so that only changes are logged.
     reported: BTreeMap<PathBuf, DirectoryUse>,
     /// Directories that could not be mounted, and when they are tried again.
     failed: BTreeMap<PathBuf, Instant>,
 }
 
 impl LocalDisks {
-    /// Mounts the disks in the `usable` directories. The other ones of `examined` are looked at later.
+    /// Mounts the disks in the `usable` directories. The other directories in `examined` are scanned again later.
     pub(crate) async fn mount(
         options: MountOptions,
         examined: Vec<ExaminedDirectory>,
@@ -72,8 +72,8 @@ impl LocalDisks {
         Arc::clone(&self.storage)
     }
 
-    /// Reports to the cluster, rebuilds what these disks lack, and mounts further disks when they come. `services`
-    /// reaches the disks of all nodes.
+    /// Starts the background tasks that report to the cluster, rebuild missing fragments, and mount newly added disks.
+    /// `services` gives access to the disks of all nodes.
     pub(crate) fn start(mut self, services: Arc<dyn FragmentServices>) {
         let (context, client, node) = (self.options.context.clone(), self.options.client.clone(), self.options.node);
         let local = self.storage() as Arc<dyn FragmentService>;
@@ -96,7 +96,7 @@ impl LocalDisks {
         }
     }
 
-    /// Mounts the disks that are there now and were not before.
+    /// Mounts the disks that have appeared since the last scan.
     async fn look(&mut self) -> Result<()> {
         let clock = self.options.context.clock.clone();
         let deadline = clock.now() + LOOK_MAX;

@@ -1,9 +1,9 @@
 //! The metadata members of `cairn server`, each on a data directory of its own.
 //!
 //! # Invariants
-//! Only an operator gives up a member: with `cairn admin metadata recover` or `remove`, or by removing the disk in
-//! whose directory the member lived. A member that is merely absent keeps its seat. A member that was given up never
-//! runs again, even if its directory returns.
+//! Only an operator can give up (permanently exclude) a member. The operator runs `cairn admin metadata recover` or
+//! `remove`, or removes the disk that held the member. A member that is merely absent is not replaced. A member that
+//! was given up never runs again, even if its directory returns.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -31,13 +31,13 @@ use super::status::{ENGINE_CACHE_BYTES, WRITE_BUFFER_BYTES};
 use crate::directories;
 use crate::founding::FounderNode;
 
-/// Number of metadata members, if there are as many directories.
+/// Number of metadata members. With fewer directories than this, there is a single member.
 const MEMBERS: usize = 3;
 
-/// Longest time of one attempt to replace missing members. A new member receives a copy of all rows.
+/// Timeout for one attempt to replace members. It is long because a new member must copy all rows.
 const COMPLETE_MAX: Duration = Duration::from_secs(600);
 
-/// Pause between two checks whether members must be replaced.
+/// Interval between checks for members that must be replaced.
 const COMPLETE_PAUSE: Duration = Duration::from_secs(10);
 
 /// The metadata members that run in this process; clones share them. They must be stopped before the process ends, even
@@ -55,7 +55,7 @@ impl RunningMembers {
         self.0.lock().expect("no thread panics while it holds the lock").retain(is_other);
     }
 
-    /// Returns the board of the member that leads the root shard, if it runs in this process.
+    /// Returns the `HealthBoard` of the root shard's leader, or `None` if the leader is not in this process.
     pub(crate) fn leading_board(&self) -> Option<Arc<HealthBoard>> {
         self.all().iter().map(MetadataNode::health_board).find(|board| board.is_leading())
     }
@@ -64,14 +64,15 @@ impl RunningMembers {
         self.0.lock().expect("no thread panics while it holds the lock").clone()
     }
 
-    /// Stops all members at the same time. Stopped one by one, the last ones would look for a majority that is gone.
+    /// Stops all members concurrently. If they stopped one by one, the last members would keep trying to reach a
+    /// majority.
     pub(crate) async fn stop(&self) {
         let nodes = std::mem::take(&mut *self.0.lock().expect("no thread panics while it holds the lock"));
         futures::future::join_all(nodes.iter().map(MetadataNode::stop)).await;
     }
 }
 
-/// The metadata of this process: its members, and the means to open and replace them.
+/// Opens and replaces the metadata members of this process.
 pub(crate) struct Members {
     nodes: RunningMembers,
     pub(crate) client: MetadataClient,
@@ -79,16 +80,16 @@ pub(crate) struct Members {
     pub(crate) budget: KvBudget,
     directory: Directory,
     context: Context,
-    /// Members that an operator gave up by name.
+    /// Members that an operator has given up.
     given_up: BTreeSet<NodeId>,
     /// Members that the last check found missing. They may return with their disks.
     awaited: Vec<NodeId>,
-    /// New members that an attempt has opened and not yet added to the shards, by directory. The next attempt uses them
-    /// again.
+    /// New members that are open but not yet added to the shards, keyed by directory. If an attempt fails, the next
+    /// attempt reuses them.
     new_members: BTreeMap<PathBuf, MetadataNode>,
 }
 
-/// A metadata member in a directory, not running.
+/// A metadata member that exists on disk but is not running.
 struct StoppedMember {
     data_directory: PathBuf,
     disk: Arc<dyn Disk>,
@@ -115,8 +116,8 @@ impl Members {
         }
     }
 
-    /// Opens the members in these directories. A member that cannot be opened is logged and left out. It is an error if
-    /// none is left.
+    /// Opens the members in these directories. A member that cannot be opened is logged and skipped. Fails if no member
+    /// can be opened.
     pub(crate) async fn open(context: &Context, data: &[PathBuf], nodes: &RunningMembers) -> Result<Self> {
         let mut members = Self::new(context, nodes);
         let all = stopped_members(data).await?;
@@ -155,8 +156,8 @@ impl Members {
         }
     }
 
-    /// Opens the members of a new cluster. If an earlier first start crashed, its members keep their ids; the returned
-    /// cluster id is that of the earlier attempt.
+    /// Opens the members of a new cluster. If an earlier attempt crashed, the members that it created keep their ids,
+    /// and its cluster id is returned.
     pub(crate) async fn open_first(
         context: &Context,
         data: &[PathBuf],
@@ -200,7 +201,7 @@ impl Members {
         Ok(member)
     }
 
-    /// Waits until the members serve. Fails with advice for the operator if there is no majority.
+    /// Waits until the members are ready to serve requests. Fails with advice for the operator if there is no majority.
     pub(crate) async fn started(&self, deadline: Instant) -> Result<()> {
         let (mut usable, mut has_majority, mut quarantined) = (0, true, Vec::new());
         for member in self.nodes.all() {
@@ -257,7 +258,7 @@ impl Members {
     /// earlier attempt has started, start new members in free directories, then remove the old ones. Every step can be
     /// repeated, so a crash or an error in between does no harm.
     async fn replace_given_up(&mut self, data: &[PathBuf], deadline: Instant) -> Result<()> {
-        // A member with an identity is found among the running ones.
+        // Once a new member has an identity, the loop over the running members below handles it.
         self.new_members.retain(|_, member| member.identity().is_none());
         let registered = register::members(&self.client, deadline).await?;
         let map = self.client.refresh_shard_map(deadline).await?;
@@ -312,8 +313,8 @@ impl Members {
             member.give_up(&self.given_up).await.context("cannot record which members were given up")?;
         }
         for node in gone {
-            // The member leaves the shards as the last step. Until then, every new attempt finds it here and repeats
-            // the steps.
+            // Remove the member from the shards last. If an earlier step fails, the next attempt still finds the member
+            // in the shard map and repeats all steps.
             let removed = CommandBody::SetNodeState(SetNodeState { node, state: NodeState::Removed });
             self.client
                 .submit(Route::ROOT, removed, deadline)
@@ -327,7 +328,7 @@ impl Members {
         Ok(())
     }
 
-    /// Removes the members on disks that are being drained, as soon as `enough` others are there.
+    /// Removes each member whose disk is being drained, provided that at least `enough` other members exist.
     async fn move_off(&mut self, leaving: Vec<MetadataNode>, enough: usize, deadline: Instant) -> Result<()> {
         for member in leaving {
             let Some(identity) = member.identity() else { continue };
@@ -349,9 +350,9 @@ impl Members {
         Ok(())
     }
 
-    /// Returns the random bytes by which the cluster recognises the new member in a directory. They begin with the
-    /// claim of the directory, which alone would name the older member that lived here. If an earlier attempt has
-    /// registered the new member, its bytes are used again.
+    /// Returns the claim (the identifying random bytes) for a new member in this directory. It is the directory's claim
+    /// plus a random suffix, which distinguishes the new member from earlier members in the same directory. If an
+    /// earlier attempt already registered the new member, its claim is reused.
     fn new_claim(&self, data_directory: &Path, map: &ShardMap, registered: &Registered) -> Result<Bytes> {
         let directory = directories::claim(data_directory, &self.context.entropy)?;
         let is_begun = |node: &&MemberNode| {
@@ -378,7 +379,7 @@ impl Members {
     }
 }
 
-/// Reads the members in these directories. A member that cannot be read is logged and left out.
+/// Reads the members in these directories. A member that cannot be read is logged and skipped.
 async fn stopped_members(data: &[PathBuf]) -> Result<Vec<StoppedMember>> {
     let mut found = Vec::new();
     for data_directory in data.iter().filter(|directory| directories::has_metadata(directory)) {
@@ -403,7 +404,7 @@ async fn read_member(data_directory: &Path) -> Result<Option<(Arc<dyn Disk>, Ide
     Ok(identity.map(|identity| (disk, identity)))
 }
 
-/// Returns the description of a first member. Its claim is that of its directory, so that a repeated first start
+/// Describes one of the cluster's initial members. The member uses its directory's claim, so that a retry after a crash
 /// registers the same node.
 fn founder(context: &Context, data_directory: &Path, node: NodeId) -> Result<FounderNode> {
     let profile =
@@ -423,7 +424,7 @@ fn is_on_draining_disk(member: NodeId, registered: &Registered) -> bool {
     draining.any(|disk| lived_in(member, &disk.row.claim, registered))
 }
 
-/// Returns whether the directory is a disk that the cluster uses. The mount point of a missing disk is none.
+/// Returns whether the directory holds an active disk. Returns `false` for the mount point of a missing disk.
 fn has_working_disk(data_directory: &Path, registered: &Registered) -> bool {
     let Some(claim) = directories::known_claim(data_directory).ok().flatten() else { return false };
     let is_working = |row: &DiskRow| row.state == DiskState::Active && row.missing_since == UnixMillis(0);

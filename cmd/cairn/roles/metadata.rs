@@ -1,4 +1,4 @@
-//! The role `metadata`: members of the metadata's shards, served over gRPC.
+//! The role `metadata`: hosts members of the metadata shards and serves them over gRPC.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,11 +19,11 @@ use crate::admin::AdminListener;
 use crate::config::MetadataConfig;
 use crate::directories;
 
-/// Longest wait of one check whether the node has joined a cluster, and the pause before the next check.
+/// Timeout for one check of whether the node has joined a cluster. `START_PAUSE` is the delay before the next check.
 const START_ROUND: Duration = Duration::from_secs(5);
 const START_PAUSE: Duration = Duration::from_millis(100);
 
-/// Starts the node. It serves requests at once, because a new node joins its cluster by such a request.
+/// Starts the node. It accepts requests immediately, because a new node can join a cluster only by receiving a request.
 pub(crate) async fn start(process: Process, config: MetadataConfig) -> Result<Stop> {
     let context = process.context.clone();
     tracing::info!(name = config.name, "starting a metadata node");
@@ -62,7 +62,7 @@ pub(crate) async fn start(process: Process, config: MetadataConfig) -> Result<St
     process.readiness.set_waits_for_cluster(true);
     let (waiting, readiness, clock) = (node.clone(), process.readiness.clone(), context.clock.clone());
     let membership = async move {
-        // A new node may wait for `cairn cluster init` for any time.
+        // A new node waits indefinitely for `cairn cluster init`.
         while waiting.started(clock.now() + START_ROUND).await.is_err() {
             clock.sleep(START_PAUSE).await;
         }

@@ -16,10 +16,10 @@ use serde::Deserialize;
 use super::register;
 use crate::admin::Job;
 
-/// Longest wait for the answer of a new node.
+/// How long to wait for the answer of a new node.
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(5);
 
-/// Longest time until the members of a removed node are replaced. A new member receives a copy of all rows.
+/// Timeout for replacing the shard members of a removed node. It is long because each new member must copy all rows.
 const MOVE_WAIT_MAX: Duration = Duration::from_secs(3_000);
 
 #[derive(Deserialize)]
@@ -81,7 +81,7 @@ async fn add(context: &Context, client: &MetadataClient, address: &str) -> Resul
     Ok(node)
 }
 
-/// Registers the node at an address. If an earlier attempt has registered it, it keeps its id.
+/// Registers the node at `address`. A node that was registered by an earlier attempt keeps its id.
 async fn register_new(
     context: &Context,
     client: &MetadataClient,

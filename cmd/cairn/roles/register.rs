@@ -1,4 +1,4 @@
-//! Requests to the root shard: which cluster this is, which members it has, and the registration of nodes and disks.
+//! Requests to the root shard that read the cluster's identity and members, and that register nodes and disks.
 
 use anyhow::{Context as _, Result, bail};
 use bytes::Bytes;
@@ -10,7 +10,7 @@ use cairn_metadata::{MetadataClient, Route};
 use cairn_runtime::{Context, Instant};
 use cairn_types::{ClusterId, DiskId, NodeId};
 
-/// Returns the row of the cluster. Waits until the cluster is made and answers.
+/// Returns the cluster's row. Waits until the cluster is initialised and reachable.
 pub(crate) async fn cluster(context: &Context, client: &MetadataClient, deadline: Instant) -> Result<ClusterRow> {
     loop {
         let until = (context.clock.now() + std::time::Duration::from_secs(2)).min(deadline);
@@ -42,7 +42,7 @@ pub(crate) async fn members(client: &MetadataClient, deadline: Instant) -> Resul
     }
 }
 
-/// Registers a node, or updates the profile of a known one. `claim` are random bytes that the node keeps: the same
+/// Registers a node, or updates the profile of a known one. `claim` is a byte string that identifies the node: the same
 /// claim always gets the same id.
 pub(crate) async fn node(
     client: &MetadataClient,
@@ -74,14 +74,14 @@ pub(crate) fn profile(name: &str, address: String, roles: &[&str], zone: &str) -
 pub(crate) struct NewDisk {
     /// The cluster that the disk belongs to according to its identity file.
     pub(crate) cluster: ClusterId,
-    /// The claim of its directory.
+    /// The random bytes that identify the disk's directory.
     pub(crate) claim: Bytes,
     /// The id in its identity file, or 0 for a new disk.
     pub(crate) known: DiskId,
     pub(crate) node: NodeId,
     /// In bytes.
     pub(crate) capacity: u64,
-    /// Number of the device that the directory lies on.
+    /// Id of the device that holds the directory.
     pub(crate) device: u64,
     pub(crate) directory: String,
     pub(crate) is_mount_point: bool,

@@ -19,8 +19,8 @@ pub(super) struct RegisteredNode {
     pub(super) usable: Vec<PathBuf>,
 }
 
-/// Registers the node. A node that was registered before gets its old id: its directories contain its claim.
-/// Directories that must not be used are logged, and nothing is written to them.
+/// Registers the node. A node that was registered before keeps its id, because it is recognised by the claim (random
+/// bytes) stored in its directories. Directories that must not be used are logged, and nothing is written to them.
 pub(super) async fn register_node(
     context: &Context,
     client: &MetadataClient,

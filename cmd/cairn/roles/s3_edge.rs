@@ -27,13 +27,13 @@ use super::status::{ClusterStatus, LocalDisks};
 use crate::admin::{AdminListener, Job};
 use crate::config::S3Settings;
 
-/// Longest wait for the registration of a session.
+/// How long to wait for the registration of a session.
 const SESSION_WAIT_MAX: Duration = Duration::from_secs(30);
 
-/// Longest time of a collection that an administrator asked for.
+/// Timeout for a garbage collection round started by an administrator.
 const COLLECT_WAIT_MAX: Duration = Duration::from_secs(100);
 
-/// Longest comparison of all blobs with the disks. It takes about a minute for 10 million blobs.
+/// Timeout for checking all blobs against the disks. The check takes about a minute for 10 million blobs.
 const VERIFY_WAIT_MAX: Duration = Duration::from_secs(3_600);
 
 /// The inputs of [`start_edge`].
@@ -45,12 +45,12 @@ pub(super) struct Edge {
     /// The storage node of this process, which is called directly and not over the network. Empty in a gateway.
     pub(super) local: BTreeMap<NodeId, Arc<StorageNode>>,
     pub(super) settings: S3Settings,
-    /// Jobs for administrators that only this role can do, by their paths.
+    /// Admin jobs specific to this role, keyed by URL path.
     pub(super) jobs: BTreeMap<&'static str, Job>,
 }
 
 impl Edge {
-    /// Returns the way to the disks of all storage nodes.
+    /// Returns a handle for reaching the disks of all storage nodes.
     pub(super) fn services(&self, context: &Context) -> Arc<dyn FragmentServices> {
         let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone()));
         let local = self.local.iter().map(|(node, storage)| (*node, Arc::clone(storage) as Arc<dyn FragmentService>));
@@ -60,8 +60,8 @@ impl Edge {
     }
 }
 
-/// The listeners of a process that serves S3. They are opened before anything is written: a start that fails because an
-/// address is taken leaves no traces.
+/// The listeners of a process that serves S3. They are opened before anything is written to disk. So if an address is
+/// already in use, the start fails without side effects.
 pub(super) struct Listeners {
     s3: Arc<dyn Listener>,
     admin: TcpListener,
@@ -74,7 +74,7 @@ impl Listeners {
     }
 }
 
-/// Starts all components. The S3 listener comes last, so that no client meets a half-started server.
+/// Starts all components. The S3 listener comes last, so that no client reaches a half-started server.
 pub(super) async fn start_edge(
     process: &Process,
     edge: Edge,
@@ -151,7 +151,7 @@ fn collect(context: Context, collector: Collector) -> Job {
         let (context, collector) = (context.clone(), collector.clone());
         Box::pin(async move {
             let deadline = context.clock.now() + COLLECT_WAIT_MAX;
-            // A task of its own: the round is finished even if the client disconnects.
+            // Run the round in a separate task, so that it finishes even if the client disconnects.
             let round = async move { collector.collect_once(deadline).await };
             let collected = context.tasks.spawn("collect now", OnExit::Ignore, round).await?;
             Ok(page(&collected))

@@ -26,8 +26,8 @@ pub(crate) const WRITE_BUFFER_BYTES: usize = 96 << 20;
 
 const PAGE_WAIT_MAX: Duration = Duration::from_secs(4);
 
-/// Returns how many bytes of fragments a disk receives at once: one fragment each of 32 blobs of 16 MiB in the geometry
-/// 4+2.
+/// Returns the memory budget in bytes for fragments on their way to one disk. It fits 32 fragments of 4 MiB, which is
+/// the fragment size of a 16 MiB blob in geometry 4+2.
 pub(crate) fn room_bytes() -> u64 {
     u64::from(cairn_storage::limits::BLOBS_IN_FLIGHT_DEFAULT) * cairn_erasure::limits::BLOB_BYTES_DEFAULT / 4
 }
@@ -116,7 +116,8 @@ impl ClusterStatus {
         futures::join!(self.degraded(&shards, deadline), self.garbage(&shards, deadline))
     }
 
-    /// Counts the runs with a blob below full redundancy, and those blobs. A run belongs to a version or a part.
+    /// Returns the number of degraded runs and the number of degraded blobs. A run (the blobs of one version or part)
+    /// is degraded if any of its blobs is below full redundancy.
     async fn degraded(&self, shards: &[ShardId], deadline: Instant) -> Option<(u64, u64)> {
         let (mut runs, mut blobs) = (0, 0);
         for shard in shards {
@@ -161,7 +162,7 @@ impl ClusterStatus {
 impl StatusSource for ClusterStatus {
     async fn status(&self) -> StatusPage {
         let deadline = self.context.clock.now() + PAGE_WAIT_MAX;
-        // All questions are asked at the same time, so that one slow node does not use up the time of the others.
+        // Send all requests concurrently, so that one slow node does not use up the time for the others.
         let ((members, responses), cluster, map, (degraded, garbage)) = futures::join!(
             self.members(deadline),
             self.cluster(deadline),

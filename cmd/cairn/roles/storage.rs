@@ -21,7 +21,7 @@ use super::{finder, register};
 use crate::admin::AdminListener;
 use crate::config::StorageConfig;
 
-/// Longest wait for the cluster to be made and to answer.
+/// How long to wait for the cluster to be initialised and reachable.
 const CLUSTER_WAIT_MAX: Duration = Duration::from_secs(600);
 
 /// Starts the node: finds the cluster, registers the node and its disks, serves them.

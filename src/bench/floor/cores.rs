@@ -14,7 +14,7 @@ use crate::random::Random;
 const BUFFER_BYTES: usize = 1 << 20;
 const CELL_BYTES: usize = 64 << 10;
 
-/// Returns the GB/s of MD5.
+/// Measures MD5 throughput in GB/s.
 pub(super) fn md5(time: Duration) -> f64 {
     let data = Random::new(1).bytes(BUFFER_BYTES);
     rate(time, data.len(), || {
@@ -22,7 +22,7 @@ pub(super) fn md5(time: Duration) -> f64 {
     })
 }
 
-/// Returns the GB/s of SHA-256.
+/// Measures SHA-256 throughput in GB/s.
 pub(super) fn sha256(time: Duration) -> f64 {
     let data = Random::new(1).bytes(BUFFER_BYTES);
     rate(time, data.len(), || {
@@ -30,7 +30,7 @@ pub(super) fn sha256(time: Duration) -> f64 {
     })
 }
 
-/// Returns the GB/s of Reed–Solomon in geometry 4+2, counted in source bytes.
+/// Measures Reed–Solomon 4+2 encoding throughput, in GB of input per second.
 pub(super) fn reed_solomon(time: Duration) -> Result<f64> {
     let codec = cairn_erasure::codec(Geometry::new(4, 2)?);
     let source = Random::new(1).bytes(4 * CELL_BYTES);

@@ -24,7 +24,7 @@ pub(super) struct Disk {
 }
 
 impl Disk {
-    /// Finds out whether the file system supports direct I/O. Some file systems in memory do not.
+    /// Finds out whether the file system supports direct I/O. Some in-memory file systems do not.
     pub(super) fn probe(directory: &Path) -> Result<Self> {
         let mut disk = Self { directory: directory.to_owned(), direct: true };
         let buffer = AlignedBuffer::new(PAGE);
@@ -38,7 +38,7 @@ impl Disk {
         self.direct
     }
 
-    /// Returns the GB/s of large sequential writes with one sync at the end.
+    /// Measures the throughput in GB/s of large sequential writes with one sync at the end.
     pub(super) fn sequential(&self, time: Duration) -> Result<f64> {
         let file = self.written_file("sequential", SEQUENTIAL_FILE)?;
         let buffer = AlignedBuffer::new(SEQUENTIAL_WRITE);
@@ -52,7 +52,8 @@ impl Disk {
         Ok(written as f64 / start.elapsed().as_secs_f64() / 1e9)
     }
 
-    /// Returns the number of 4 KiB writes per second, each followed by a sync, for `writers` writers with a file each.
+    /// Measures the total number of 4 KiB writes per second by `writers` threads. Each thread has its own file and
+    /// syncs after every write.
     pub(super) fn synced(&self, writers: usize, time: Duration) -> Result<f64> {
         let files: Vec<File> = (0..writers)
             .map(|number| self.written_file(&format!("synced-{number}"), SYNCED_FILE))
@@ -98,7 +99,7 @@ fn synced_writes(file: &File, start: Instant, time: Duration) -> Result<u64> {
     Ok(count)
 }
 
-/// A buffer that begins at a page boundary, as direct I/O needs it: the aligned part of a longer vector.
+/// A page-aligned buffer, as required for direct I/O. It is a slice of a slightly longer vector.
 struct AlignedBuffer {
     bytes: Vec<u8>,
     start: usize,

@@ -1,5 +1,5 @@
-//! Measures the best rates of the machine's cores and disk. This runs together with the table, so that a row can be
-//! compared with what is possible.
+//! Measures the peak rates of the machine's CPU and disk (the "floor"). They are printed with the benchmark table, so
+//! that each result can be compared with the hardware's limits.
 
 mod cores;
 mod disk;
@@ -10,7 +10,7 @@ use std::time::Duration;
 use anyhow::Result;
 use serde::Serialize;
 
-/// The best rates of the machine. Rates of computation are for one core. 1 GB is 10^9 bytes.
+/// The peak rates of the machine. CPU rates are for one core. 1 GB is 10^9 bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize)]
 pub struct Floor {
     /// MD5 of one stream.
@@ -28,7 +28,7 @@ pub struct Floor {
     pub is_direct: bool,
 }
 
-/// Measures all rates, which takes about six times `time`. Removes its files from `directory` afterwards.
+/// Runs the six measurements, each for about `time`. Removes the temporary files from `directory` afterwards.
 pub fn measure_floor(directory: &Path, time: Duration) -> Result<Floor> {
     let files = tempfile::tempdir_in(directory)?;
     let disk = disk::Disk::probe(files.path())?;
@@ -65,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_rate_of_the_floor_is_measured_and_no_file_stays() {
+    fn all_peak_rates_are_measured_and_temporary_files_are_removed() {
         let directory = tempfile::tempdir().unwrap();
         let floor = measure_floor(directory.path(), Duration::from_millis(20)).unwrap();
         let rates = [

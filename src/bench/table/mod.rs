@@ -23,7 +23,7 @@ pub(crate) use render::render_memory;
 const CONNECTIONS: usize = 16;
 /// Number of connections for rows with large objects, listings or DeleteObjects.
 const CONNECTIONS_LARGE: usize = 4;
-/// Object size from which four connections are enough to use the whole machine.
+/// For objects of at least this size, four connections are enough to saturate the machine.
 const LARGE_BYTES: u64 = 8 * MIB;
 
 #[derive(Debug, Clone)]
@@ -31,7 +31,7 @@ pub struct Row {
     pub outcome: Outcome,
     /// Whether rates count keys instead of requests (DeleteObjects).
     pub counts_items: bool,
-    /// Whether the row stores objects. Only then the ratio of written to stored bytes has a meaning.
+    /// Whether the row stores objects. The ratio of written to stored bytes is meaningful only for such rows.
     pub stores: bool,
 }
 
@@ -41,7 +41,8 @@ impl Row {
         Self { outcome, counts_items, stores: load.workload == Workload::Put }
     }
 
-    /// Returns the number of operations or keys by which costs are divided.
+    /// Returns the divisor for per-operation costs: the number of keys for DeleteObjects, otherwise the number of
+    /// requests.
     pub(crate) fn count(&self) -> u64 {
         if self.counts_items { self.outcome.items } else { self.outcome.operations }
     }
@@ -75,8 +76,8 @@ pub(crate) fn canonical_rows(plan: &Plan) -> Vec<Load> {
     rows
 }
 
-/// Returns the rows that show the cost of access decisions: the same requests without a bucket policy and with one of
-/// 20 KiB.
+/// Returns the rows that show the cost of authorisation: the same requests without a bucket policy and with a 20 KiB
+/// policy.
 fn policy_rows(plan: &Plan) -> [Load; 3] {
     let put = row(plan, "PUT 1 KiB", Workload::Put, ByteSize(KIB), KeySet::new("decided"));
     let head = Load { name: "HEAD 1 KiB".to_owned(), workload: Workload::Head, ..put.clone() };
@@ -135,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn the_rows_are_those_of_the_documents() {
+    fn the_table_has_the_documented_rows() {
         let plan = Plan { time: Duration::from_secs(1), list_keys: 10, payload: PayloadMode::Unsigned };
         let names: Vec<String> = canonical_rows(&plan).into_iter().map(|load| load.name).collect();
         assert_eq!(

@@ -1,8 +1,9 @@
 //! Answers queries about runs, and whether fragments can be deleted.
 //!
 //! # Invariants
-//! D5: a fragment is collectable only if no run row names its blob and none ever will: its blob is resolved, or its
-//! session is fenced. The label that the fragment carries says where that row would be.
+//! D5: a fragment may be collected only if its blob is unreferenced and will stay so. This is certain when no run row
+//! lists the blob and the blob can no longer be added: its session is fenced, or has declared the blob finished
+//! ("resolved"). The fragment's label says which run row to check.
 
 use bytes::Bytes;
 use cairn_types::{Label, ObjectKey};
@@ -73,8 +74,8 @@ fn check_one<S: CatalogRead>(
             Holder::Garbage(_) => (BlobState::Garbage, FragmentSet::EMPTY),
         });
     }
-    // No run names the blob under this label. Either it was given up before the run was introduced, or its run was
-    // deleted, or another blob has replaced it, or a command may still introduce it.
+    // The run under this label does not list the blob. There are four possible reasons: the writer abandoned the blob,
+    // the run was deleted, another blob replaced this one, or the command that adds the blob has not arrived yet.
     let is_replaced = read_row::<RunRow>(state, &run_key(label.bucket, &label.key, run_of_replaced(*blob)))?.is_some();
     let unnamed = match live_session(state, shard, blob.session)? {
         _ if is_replaced => BlobState::Garbage,
@@ -85,7 +86,7 @@ fn check_one<S: CatalogRead>(
     Ok((unnamed, FragmentSet::EMPTY))
 }
 
-/// Returns the place of the blob in the run; `None` if the run does not name it.
+/// Returns the blob's entry in the run, or `None` if the run does not contain the blob.
 fn find<S: CatalogRead>(state: &S, check: &BlobCheck, run: &RunRow) -> Result<Option<BlobPlace>, ReadError> {
     let named = |blobs: &[BlobPlace]| blobs.iter().find(|place| place.blob == check.blob).cloned();
     if let Some(place) = named(&run.blobs) {
@@ -99,7 +100,7 @@ fn find<S: CatalogRead>(state: &S, check: &BlobCheck, run: &RunRow) -> Result<Op
     Ok(None)
 }
 
-/// Lists the runs that a version or part holds.
+/// Lists the runs that belong to a version or part. Skips garbage runs.
 pub(super) fn list_runs<S: CatalogRead>(state: &S, shard: &ShardContext, query: &ListRuns) -> Result<Answer, Halt> {
     let range = rest_of(object_range(Table::Run, &shard.range), &query.after);
     let max = (query.max as usize).clamp(1, ENTRIES_PER_QUERY_MAX);

@@ -9,7 +9,8 @@ use crate::query::{BodyRange, BodyStretch};
 use crate::rows::{BodyPlace, PartIndex, PartRow, RunPageRow, RunRow, UploadPlace, VersionRow};
 use crate::state::{CatalogRead, ReadError, contradiction, required_row};
 
-/// Returns the requested stretches, as many as fit in one answer, and the stored length of the whole body.
+/// Returns the stretches (contiguous byte ranges) of the body that `range` asks for, up to the limit for one answer.
+/// Also returns the stored length of the whole body.
 pub(super) fn stretches<S: CatalogRead>(
     state: &S,
     scope: &KeyScope,
@@ -61,7 +62,7 @@ fn first_byte(body: &BodyPlace, range: &BodyRange, length: u64) -> Option<u64> {
     }
 }
 
-/// The part that stretches belong to. It has no number if the body has no parts.
+/// The upload part that a stretch belongs to. `number` is `None` if the body has no parts.
 #[derive(Default)]
 struct Part {
     number: Option<u16>,
@@ -69,13 +70,13 @@ struct Part {
     salt: bytes::Bytes,
 }
 
-/// Collects stretches of a body, from byte `from` on.
+/// Collects stretches of a body, starting at offset `from`.
 struct Gather<'a, S> {
     state: &'a S,
     bucket: BucketId,
     /// Object key of the version.
     own: &'a ObjectKey,
-    /// Object key that the body's runs or parts lie under.
+    /// Object key under which the body's runs or parts are stored.
     home: &'a ObjectKey,
     from: u64,
     stretches: Vec<BodyStretch>,
@@ -86,7 +87,7 @@ impl<S: CatalogRead> Gather<'_, S> {
         self.stretches.len() >= STRETCHES_PER_ANSWER_MAX
     }
 
-    /// Returns whether a stretch that ends before byte `end` belongs in the answer.
+    /// Returns whether a stretch that ends at offset `end` (exclusive) belongs in the answer.
     fn wants(&self, end: u64) -> bool {
         !self.is_full() && end > self.from
     }

@@ -45,7 +45,7 @@ pub(super) fn find<S: CatalogRead>(state: &S, query: &FindBucket) -> Result<Answ
     Ok(Answer::Bucket(Box::new(BucketFound { bucket, row, documents, ..BucketFound::default() })))
 }
 
-/// Lists buckets by name: those of an owner, or all of a namespace.
+/// Lists the buckets of a namespace in name order, optionally filtered by owner.
 pub(super) fn list<S: CatalogRead>(state: &S, query: &ListBuckets) -> Result<Answer, Halt> {
     let all = match &query.owner {
         Some(owner) => owned_buckets_prefix(owner, &query.namespace),
@@ -77,7 +77,8 @@ fn names_prefix(namespace: &str) -> Vec<u8> {
     prefix
 }
 
-/// Lists buckets whose deletion has begun, as many as one [`ForgetBuckets`](crate::command::ForgetBuckets) can carry.
+/// Lists buckets whose deletion has begun. Returns at most as many as one
+/// [`ForgetBuckets`](crate::command::ForgetBuckets) can carry.
 pub(super) fn deleted<S: CatalogRead>(state: &S, query: ListDeletedBuckets) -> Result<Answer, Halt> {
     let all = prefix_range(root_prefix(Table::DeletedBucket));
     let range = just_after(&deleted_bucket_key(query.after))..all.end;

@@ -1,4 +1,4 @@
-//! Checks whether this shard may answer, and helpers to read many rows.
+//! Helpers for queries: checking that this shard may answer, and reading ranges of rows.
 
 use std::ops::Range;
 
@@ -11,8 +11,8 @@ use crate::reply::Refusal;
 use crate::rows::{Row, ShareRow};
 use crate::state::{CatalogRead, ReadError, contradiction, decode_row, read_row};
 
-/// Returns the shard's share of a key's bucket. Refuses if the key lies in another shard, the bucket is sealed, or the
-/// query was decided under an outdated configuration.
+/// Returns this shard's row for the key's bucket (its "share"). Refuses if the key lies in another shard, the bucket is
+/// sealed for deletion, or the query was authorised under an outdated configuration.
 pub(super) fn enter_key<S: CatalogRead>(state: &S, shard: &ShardContext, scope: &KeyScope) -> Result<ShareRow, Halt> {
     if !shard.range.contains(scope.bucket, scope.key.as_bytes()) {
         return refuse(Refusal::WrongShard);
@@ -20,8 +20,8 @@ pub(super) fn enter_key<S: CatalogRead>(state: &S, shard: &ShardContext, scope: 
     enter_bucket(state, shard, BucketScope { bucket: scope.bucket, config_version: scope.config_version })
 }
 
-/// Returns the shard's share of a bucket. Refuses if the bucket is sealed, or the query was decided under an outdated
-/// configuration.
+/// Returns the shard's share of a bucket. Refuses if the bucket is sealed, or the query was authorised under an
+/// outdated configuration.
 pub(super) fn enter_bucket<S: CatalogRead>(
     state: &S,
     shard: &ShardContext,
@@ -55,7 +55,7 @@ pub(super) fn page<R: Row, S: CatalogRead>(
     Ok((found, more))
 }
 
-/// Returns the rest of `range` for a query that goes on after the key `after`; all of it if `after` is empty.
+/// Returns the part of `range` that follows the key `after`. If `after` is empty, returns the whole range.
 pub(super) fn rest_of(range: Range<Bytes>, after: &[u8]) -> Range<Bytes> {
     let start = just_after(after).clamp(range.start, range.end.clone());
     start..range.end

@@ -14,7 +14,7 @@ use crate::query::{
 use crate::rows::{DegradedRow, GarbageId, GarbageRow, GroupCountsRow, RunRow};
 use crate::state::{CatalogRead, ReadError, contradiction, required_row};
 
-/// Lists garbage rows. Those of runs come with the first blobs of the run.
+/// Lists garbage rows. The entry for a run includes the run's first page of blobs.
 pub(super) fn list<S: CatalogRead>(state: &S, shard: &ShardContext, query: &ListGarbage) -> Result<Answer, Halt> {
     let all = prefix_range(shard_prefix(Table::Garbage, shard.shard));
     let end = match query.before {
@@ -47,8 +47,8 @@ fn garbage_id(key: &[u8]) -> Option<GarbageId> {
     Some(GarbageId { index: LogIndex(index), ordinal })
 }
 
-/// Returns the number of blobs in each placement group. Each row of counts is on one page, so that a blob that loses a
-/// fragment between two pages is counted exactly once.
+/// Returns the number of blobs in each placement group. A row of counts is never split across pages. So each blob is
+/// counted exactly once, even if it loses a fragment between two page requests.
 pub(super) fn group_counts<S: CatalogRead>(
     state: &S,
     shard: &ShardContext,
@@ -70,7 +70,7 @@ pub(super) fn group_counts<S: CatalogRead>(
     Ok(Answer::GroupCounts(page))
 }
 
-/// Lists the runs with blobs that miss fragments.
+/// Lists the runs with blobs that have missing fragments.
 pub(super) fn degraded<S: CatalogRead>(state: &S, shard: &ShardContext, query: &ListDegraded) -> Result<Answer, Halt> {
     let range = rest_of(prefix_range(shard_prefix(Table::Degraded, shard.shard)), &query.after);
     let max = (query.max as usize).clamp(1, ENTRIES_PER_QUERY_MAX);

@@ -31,14 +31,14 @@ pub(super) fn access_key<S: CatalogRead>(state: &S, query: &FindAccessKey) -> Re
     Ok(Answer::AccessKey(Box::new(AccessKeyFound { key, account, user, policies, ..AccessKeyFound::default() })))
 }
 
-/// Returns a policy that is attached to a user. A missing policy is an empty document, which every reader refuses.
-/// Leaving it out of the list could allow actions that the policy denied.
+/// Returns a policy that is attached to a user. If the policy is missing, returns an empty document, which every reader
+/// rejects as invalid. Simply omitting the policy could allow actions that it denied.
 fn policy<S: CatalogRead>(state: &S, account: &CanonicalId, name: &str) -> Result<Bytes, ReadError> {
     let row: Option<IdentityDocumentRow> = read_row(state, &identity_document_key(account, POLICY_KIND, name))?;
     Ok(row.map(|row| row.document).unwrap_or_default())
 }
 
-/// Returns an account, by its canonical id or by a name that belongs to it alone.
+/// Looks up an account by its canonical id or by an alias: name, e-mail address, 12-digit id or namespace.
 pub(super) fn account<S: CatalogRead>(state: &S, query: &FindAccount) -> Result<Answer, Halt> {
     let id = match query.id.digits.is_empty() {
         false => query.id.clone(),
@@ -66,7 +66,7 @@ pub(super) fn accounts<S: CatalogRead>(state: &S, query: &ListAccounts) -> Resul
     Ok(Answer::Accounts(AccountPage { entries, more, ..AccountPage::default() }))
 }
 
-/// Lists the access keys of a user that do not expire.
+/// Lists a user's permanent (non-expiring) access keys.
 pub(super) fn access_keys<S: CatalogRead>(state: &S, query: &ListAccessKeys) -> Result<Answer, Halt> {
     let prefix = user_key_key(&query.account, &query.user, "");
     let (ids, more) = named::<S, Nothing>(state, &prefix, (&query.after, query.max))?;

@@ -18,7 +18,7 @@ use crate::reply::Refusal;
 use crate::rows::{HeadRow, UploadRow, VersionRow};
 use crate::state::{CatalogRead, ReadError, contradiction, decode_row};
 
-/// Lists keys whose latest version is not a delete marker. Reads one row for each of them and none for other keys.
+/// Lists keys whose latest version is not a delete marker. Reads one row per listed key. Deleted keys cost no reads.
 pub(super) fn objects<S: CatalogRead>(state: &S, shard: &ShardContext, list: &PagedList) -> Result<Answer, Halt> {
     enter_bucket(state, shard, list.scope)?;
     let page = read_page(state, shard, list, (Table::Head, None), |row, raw, value| {
@@ -39,9 +39,8 @@ pub(super) fn objects<S: CatalogRead>(state: &S, shard: &ShardContext, list: &Pa
 pub(super) fn versions<S: CatalogRead>(state: &S, shard: &ShardContext, list: &PagedList) -> Result<Answer, Halt> {
     enter_bucket(state, shard, list.scope)?;
     let (list, start) = resolve_version_position(state, list)?;
-    // The first row of a key is its latest version, unless the page begins in the middle of the key's versions. Then
-    // the head row says which one is the latest: the version that was the latest on the previous page may be deleted by
-    // now.
+    // The first row of a key is its latest version, unless the page begins in the middle of the key's versions. In that
+    // case, consult the head row: the newer versions may have been deleted since the previous page was read.
     let within = match (&list.after, &start) {
         (ListPosition::AfterVersion(position), Some(_)) => position.key.clone(),
         _ => Bytes::new(),
@@ -60,7 +59,7 @@ pub(super) fn versions<S: CatalogRead>(state: &S, shard: &ShardContext, list: &P
     Ok(Answer::Versions(VersionPage { entries, prefixes, covered_to, ended, shard_end, ..VersionPage::default() }))
 }
 
-/// Lists open uploads, ordered by key and then by their beginning: upload ids start with the time.
+/// Lists open uploads, ordered by key and then by start time (an upload id begins with a timestamp).
 pub(super) fn uploads<S: CatalogRead>(state: &S, shard: &ShardContext, list: &PagedList) -> Result<Answer, Halt> {
     let share = enter_bucket(state, shard, list.scope)?;
     let start = match &list.after {
@@ -90,7 +89,7 @@ pub(super) fn uploads<S: CatalogRead>(state: &S, shard: &ShardContext, list: &Pa
     Ok(Answer::Uploads(UploadPage { entries, prefixes, covered_to, ended, shard_end, ..UploadPage::default() }))
 }
 
-/// Returns the order of a key's latest version. `key` comes from a client and may be no valid object key.
+/// Returns the `VersionOrder` of a key's latest version. `key` comes from a client, so it may be invalid.
 fn latest_of<S: CatalogRead>(state: &S, list: &PagedList, key: &Bytes) -> Result<Option<VersionOrder>, ReadError> {
     let Ok(key) = ObjectKey::parse(key.clone()) else { return Ok(None) };
     Ok(find_head(state, list.bucket(), &key)?.map(|head| head.latest))
@@ -110,11 +109,12 @@ fn listed_version(key: ObjectKey, version: VersionRow, latest: bool) -> ListedVe
     }
 }
 
-/// Returns the row key after a version position, with the listing that begins there.
+/// Works out where a version listing resumes. Returns the adjusted query and, if it resumes after a known version, the
+/// row key to start at.
 ///
-/// The position "after the null version" has no order. If the null version is deleted, its place among the key's
-/// versions is unknown, and the listing begins the key again. Otherwise a client that lists and deletes page by page
-/// would miss the older versions.
+/// The position "after the null version" does not include a `VersionOrder`. If the null version has since been deleted,
+/// its place among the key's versions is unknown, so the listing restarts at the key's newest version. Skipping the key
+/// instead would hide its older versions from a client that lists and deletes page by page.
 fn resolve_version_position<S: CatalogRead>(
     state: &S,
     list: &PagedList,
@@ -147,8 +147,8 @@ struct Page<E> {
 
 /// Fills a page with the rows of `table` that `list` asks for, beginning at the row key `start` if there is one.
 ///
-/// `take` returns the position of a row, and an entry if the row is to be listed. One row more than the page holds is
-/// read, so that `ended` is exact.
+/// `take` returns the position of a row, and an entry if the row is to be listed. The function reads one row past the
+/// end of a full page, so that `ended` is exact.
 fn read_page<E, S: CatalogRead>(
     state: &S,
     shard: &ShardContext,
@@ -163,8 +163,8 @@ fn read_page<E, S: CatalogRead>(
     let (end, shard_end) = end_of(table, shard, list);
     let place = raw_place(table, list.bucket(), &first_key);
     let from = start.unwrap_or_default().max(place);
-    // No object key contains a NUL, so a prefix with a NUL must match nothing. But a row key has a NUL after the object
-    // key, and would match.
+    // No object key contains a NUL, so a prefix with a NUL must match nothing. Make the range empty, because such a
+    // prefix could match the NUL that follows the object key in a row key.
     let end = if list.prefix.contains(&0) { from.clone() } else { end };
     let mut walk = Walk::new(state, (from, end), list.prefix.len(), list.delimiter.clone());
     let max = (list.max as usize).min(ENTRIES_PER_QUERY_MAX);
@@ -206,8 +206,8 @@ fn at_least(list: &PagedList, position: ListPosition, end: Bytes) -> ListPositio
     if asked.first_key() < end { ListPosition::FromKey(end) } else { asked.after }
 }
 
-/// Returns the row key at which the listing ends in this shard. If it continues in the next shard, also returns the
-/// object key at which that one begins.
+/// Returns the row key at which the listing ends in this shard. If the listing continues in the next shard, also
+/// returns the object key at which the next shard begins.
 fn end_of(table: Table, shard: &ShardContext, list: &PagedList) -> (Bytes, Option<Bytes>) {
     let mut prefix = KeyRange { start: KeyPosition::default(), end: None }.within(list.bucket());
     if let Some(after) = successor(&list.prefix) {

@@ -2,7 +2,7 @@
 //!
 //! # Invariants
 //! Answers depend only on the rows and the query. The caller makes sure that the view of the rows is linearizable. The
-//! cost of a query follows the size of its answer, not the size of the bucket.
+//! cost of a query depends on the size of its answer, not on the size of the bucket.
 
 mod blobs;
 mod body;
@@ -23,8 +23,8 @@ use crate::query::{Answer, Query};
 use crate::reply::Refusal;
 use crate::state::{CatalogRead, ReadError};
 
-/// Answers `query`. On an error there is no answer. After [`ReadError::NotCached`], the caller repeats the call where
-/// reading from disk is allowed.
+/// Answers `query`. After [`ReadError::NotCached`], the caller repeats the call on a thread that may block on disk
+/// reads.
 pub fn answer(state: &impl CatalogRead, shard: &ShardContext, query: &Query) -> Result<Answer, ReadError> {
     let answered = match shard.is_root() {
         true => of_root(state, shard, query),

@@ -29,8 +29,9 @@ pub(super) fn usage<S: CatalogRead>(state: &S, shard: &ShardContext, query: &Buc
 
 /// Returns changes from a bucket's change feed.
 ///
-/// A follower whose position lies before the beginning of the feed has missed changes. The answer does not say so: the
-/// follower must compare its position with the reply to [`SetFeed`](crate::command::SetFeed).
+/// If a follower's position is before the start of the feed, the follower has missed changes. The answer does not flag
+/// this case. To detect it, the follower must compare its position with the start returned by
+/// [`SetFeed`](crate::command::SetFeed).
 pub(super) fn feed<S: CatalogRead>(state: &S, shard: &ShardContext, query: &FollowFeed) -> Result<Answer, Halt> {
     let share: Option<ShareRow> = read_row(state, &share_key(shard.shard, query.bucket))?;
     let broken = share.and_then(|share| share.feed).is_none_or(|feed| feed.broken);

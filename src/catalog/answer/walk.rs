@@ -1,8 +1,8 @@
 //! Walks over the rows of a bucket in one table, and groups keys with a common prefix.
 //!
 //! # Invariants
-//! C2: rows come in the order of their keys. The only rows left out are those of a common prefix that was returned. The
-//! walk seeks past them, so its cost follows what it returns, not what the bucket contains.
+//! C2: rows are returned in key order. A row is skipped only if its common prefix has already been returned. The walk
+//! seeks past such rows, so its cost depends on the size of the result, not on the size of the bucket.
 
 use bytes::Bytes;
 use cairn_types::BucketId;
@@ -23,7 +23,7 @@ pub(super) enum Step {
     End,
 }
 
-/// See the module.
+/// A cursor that yields rows and common prefixes in key order.
 pub(super) struct Walk<'a> {
     prefix_len: usize,
     delimiter: Bytes,
@@ -33,7 +33,7 @@ pub(super) struct Walk<'a> {
 }
 
 impl<'a> Walk<'a> {
-    /// Walks from the first row key to the second. All object keys between them begin with the same prefix of
+    /// Starts a walk over the row keys `from..end`. All object keys in this range begin with the same prefix of
     /// `prefix_len` bytes.
     pub(super) fn new<S: CatalogRead>(
         state: &'a S,
@@ -70,7 +70,7 @@ impl<'a> Walk<'a> {
     }
 }
 
-/// Returns the position in `table` at which the rows of keys at or after `key` begin.
+/// Returns the row key at which to start scanning `table` for object keys greater than or equal to `key`.
 pub(super) fn raw_place(table: Table, bucket: BucketId, key: &[u8]) -> Bytes {
     let mut raw = Vec::with_capacity(KEY_AT + key.len());
     raw.push(table.byte());

@@ -1,8 +1,8 @@
 //! Access keys, in the root shard.
 //!
 //! # Invariants
-//! A key that does not expire has an entry under its account and user. Their number is limited, so a command can read
-//! all keys of a user. Temporary keys have no entry and no limit.
+//! Each permanent (non-expiring) key has an index entry under its account and user. A user can have only a few
+//! permanent keys, so one command can read them all. Temporary keys are neither indexed nor limited.
 
 use cairn_types::CanonicalId;
 
@@ -56,7 +56,7 @@ pub(super) fn delete<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &DeleteA
     Ok(Reply::done())
 }
 
-/// Writes a key and, unless it expires, its entry under the user.
+/// Writes an access key. For a permanent key, also writes the index entry under its user.
 pub(super) fn insert<S: CatalogRead>(draft: &mut Draft<'_, S>, id: &str, row: &AccessKeyRow) {
     if row.expires.is_none() {
         draft.put(user_key_key(&row.account, &row.user, id), &Nothing::default());
@@ -64,7 +64,7 @@ pub(super) fn insert<S: CatalogRead>(draft: &mut Draft<'_, S>, id: &str, row: &A
     draft.put(access_key_key(id), row);
 }
 
-/// Removes all keys of a user that do not expire.
+/// Removes all permanent keys of a user.
 pub(super) fn remove_all<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     account: &CanonicalId,
@@ -77,7 +77,7 @@ pub(super) fn remove_all<S: CatalogRead>(
     Ok(())
 }
 
-/// Returns the ids of a user's keys that do not expire.
+/// Returns the ids of a user's permanent keys.
 pub(super) fn keys_of<S: CatalogRead>(
     draft: &Draft<'_, S>,
     account: &CanonicalId,

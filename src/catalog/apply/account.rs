@@ -1,9 +1,9 @@
 //! Accounts, in the root shard.
 //!
 //! # Invariants
-//! Name, e-mail address, 12-digit id and namespace each belong to one account. Each of them that is not empty has an
-//! alias row. An account can only be removed when it has no users and no buckets. The rows removed with it are bounded:
-//! its own access keys, which are few, and its documents, which are one range.
+//! An account's name, e-mail address, 12-digit id and namespace are its aliases. Each non-empty alias is unique and has
+//! an alias row. An account can be removed only after its users and buckets are gone. Removal takes a bounded number of
+//! writes: the account has few access keys, and a single range delete removes its documents.
 
 use cairn_types::CanonicalId;
 
@@ -80,7 +80,7 @@ pub(super) fn claim_names<S: CatalogRead>(
     Ok(())
 }
 
-/// Returns the names that must belong to no other account.
+/// Returns the account's non-empty aliases. Each must be unique among all accounts.
 fn aliases(row: &AccountRow) -> Vec<(AliasKind, String)> {
     let number = if row.account.number == 0 { String::new() } else { row.account.to_string() };
     let mut names = vec![

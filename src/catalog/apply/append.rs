@@ -1,13 +1,13 @@
 //! Appends to an object.
 //!
-//! An object that has appends consists of parts, like one from a multipart upload. The first append turns the body that
-//! is already there into part 1; each append adds a part above 10,000.
+//! An object that has been appended to is stored as parts, like a multipart object. The first append turns the existing
+//! body into part 1. Each append adds a part with a number above 10,000.
 //!
 //! # Invariants
-//! E2: the new version has the parts of the old one and one more. When the old body becomes part 1, its run changes its
-//! holder. Later appends change no run but their own. Nothing becomes garbage. The number of rows that an append writes
-//! does not depend on earlier appends. Only the part index in the version's row grows: by a few bytes for each append,
-//! or not at all while all appends have the same length.
+//! E2: the new version has the parts of the old one and one more. When the old body becomes part 1, that part becomes
+//! the holder of the body's run. Later appends leave existing runs untouched. Nothing becomes garbage. The number of
+//! rows that an append writes does not depend on earlier appends. Only the part index in the version's row grows: by a
+//! few bytes for each append, or not at all while all appends have the same length.
 
 use cairn_types::{ObjectKey, UploadId};
 
@@ -93,7 +93,7 @@ fn with_appended_part<S: CatalogRead>(
     Ok(VersionRow {
         facts: command.whole.clone(),
         body: BodyPlace::Upload(place),
-        // A repeated CompleteMultipartUpload must not find this version: its body is not the one that the upload made.
+        // A repeated CompleteMultipartUpload must not find this version, because the append has changed the body.
         upload: None,
         appends: source.appends + 1,
         config_version: command.scope.config_version,
@@ -115,7 +115,7 @@ fn part_row<S: CatalogRead>(draft: &Draft<'_, S>, facts: &BodyFacts, body: PartB
     }
 }
 
-/// Writes the new bytes as the body of part `number`. `home` is the object key that the part rows lie under.
+/// Writes the new bytes as the body of part `number`. `home` is the object key under which the part rows are stored.
 fn place_appended<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     command: &AppendObject,
@@ -136,8 +136,8 @@ fn place_appended<S: CatalogRead>(
     }
 }
 
-/// Returns the parts of the old body. A body without parts becomes part 1 of the upload id in the command, unless it is
-/// empty.
+/// Returns the old body as a list of parts. If the body is not multipart yet, its bytes (if any) become part 1 of
+/// `command.upload`.
 fn in_parts<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     command: &AppendObject,
@@ -157,7 +157,7 @@ fn in_parts<S: CatalogRead>(
     Ok(place)
 }
 
-/// Moves a body without parts into a part. Returns `None` if there are no bytes.
+/// Turns a non-multipart body into part 1. Returns `None` if the body is empty.
 fn first_part<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     command: &AppendObject,

@@ -1,8 +1,9 @@
-//! A blob of a run while a command changes its place.
+//! Edits the entry (`BlobPlace`) of one blob in a run.
 //!
 //! # Invariants
-//! E8: the rows of a run say where its blobs are and which fragments are missing. The degraded row repeats that for the
-//! blobs that miss fragments, and the counts per placement group equal a recount. Runs that are garbage are not counted.
+//! E8: the rows of a run say where its blobs are and which fragments are missing. For blobs with missing fragments, the
+//! run's `DegradedRow` holds a copy of this information. The blob counts per placement group always match the run rows.
+//! Runs that are garbage are not counted.
 
 use cairn_types::planted::Bug;
 use cairn_types::{BlobId, Label};
@@ -16,18 +17,18 @@ use crate::reply::Refusal;
 use crate::rows::{BlobPlace, DegradedRow, Holder, RunPageRow, RunRow};
 use crate::state::{CatalogRead, ReadError};
 
-/// A blob in a run that a version or part holds.
+/// A blob in a live run, that is, a run that belongs to a version or part.
 pub(super) struct BlobEdit<'a> {
     label: &'a Label,
     run: RunRow,
-    /// The further page with the blob, and its number; `None` if the blob is in the run's row.
+    /// The number and content of the overflow page that lists the blob. `None` if the run's own row lists it.
     page: Option<(u32, RunPageRow)>,
     /// Position of the blob in the run's row or in the page.
     slot: usize,
 }
 
 impl<'a> BlobEdit<'a> {
-    /// Finds a blob. Returns `None` if the run is garbage or gone, or does not name the blob.
+    /// Finds a blob. Returns `None` if the run is garbage or gone, or does not contain the blob.
     pub(super) fn find<S: CatalogRead>(
         draft: &Draft<'_, S>,
         label: &'a Label,
@@ -52,7 +53,7 @@ impl<'a> BlobEdit<'a> {
         Ok(None)
     }
 
-    /// Returns the place of the blob before the command.
+    /// Returns the blob's entry as it was before the command.
     pub(super) fn place(&self) -> &BlobPlace {
         match &self.page {
             None => &self.run.blobs[self.slot],
@@ -60,7 +61,7 @@ impl<'a> BlobEdit<'a> {
         }
     }
 
-    /// Writes `after` in place of the blob.
+    /// Replaces the blob's entry with `after`, and updates the counts and the degraded row.
     pub(super) fn store<S: CatalogRead>(
         mut self,
         draft: &mut Draft<'_, S>,

@@ -38,7 +38,7 @@ pub(super) fn place_body<S: CatalogRead>(
     }
 }
 
-/// Moves the body of the version `source` of the key `from` to the version with `order` of the key `to`.
+/// Moves a body from version `source` (under key `from`) to the version identified by `order` (under key `to`).
 pub(super) fn move_body<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     bucket: BucketId,

@@ -14,7 +14,7 @@ use crate::reply::{BucketChanged, Refusal, Reply};
 use crate::rows::{BucketDocumentRow, BucketNameRow, BucketRow, BucketState, DeletedBucketRow};
 use crate::state::CatalogRead;
 
-/// Creates a bucket. The data shards do not know it until its configuration is recorded there.
+/// Creates a bucket. The data shards do not know about the bucket until its configuration is recorded there.
 pub(super) fn create<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &CreateBucket) -> Result<Reply, Halt> {
     let documents = &command.documents;
     let bad_document = |(_, document): &(_, bytes::Bytes)| document.len() > DOCUMENT_BYTES_MAX;
@@ -55,7 +55,7 @@ pub(super) fn create<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &CreateB
     Ok(changed(draft, command.bucket, version))
 }
 
-/// Returns the refusal for a name that another bucket has.
+/// Returns the refusal to send when the bucket name is already taken.
 fn name_taken<S: CatalogRead>(draft: &Draft<'_, S>, command: &CreateBucket, bucket: BucketId) -> Result<Refusal, Halt> {
     let row: BucketRow = draft.required(&bucket_key(bucket))?;
     Ok(match row.state {
@@ -120,7 +120,7 @@ pub(super) fn set_state<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SetB
     Ok(changed(draft, command.bucket, row.config_version))
 }
 
-/// Removes a bucket that every shard has sealed.
+/// Removes a bucket. The sender must first have sealed it (closed it to writes) in every shard.
 pub(super) fn finish_delete<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     command: &FinishDeleteBucket,

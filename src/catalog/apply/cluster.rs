@@ -39,7 +39,7 @@ pub(super) fn init<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &InitClust
     Ok(Reply::done())
 }
 
-/// Replaces all of the given maps, or none. Each must have the expected epoch. P2: epochs only grow.
+/// Replaces the given maps atomically. Each stored map must have the expected epoch. P2: epochs only grow.
 pub(super) fn set_maps<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SetMaps) -> Result<Reply, Halt> {
     let mut kinds = BTreeSet::new();
     for change in &command.maps {

@@ -1,9 +1,9 @@
-//! Makes a version from the parts of an upload.
+//! Creates a version from the parts of an upload.
 //!
 //! # Invariants
 //! C5: one command writes the version and removes the upload's row. The part rows stay where they are: the version
-//! names the upload and, in its part index, the parts. A repeated CompleteMultipartUpload is answered from the version
-//! that the first call made.
+//! stores the upload id and an index of its parts. A repeated CompleteMultipartUpload is answered from the version that
+//! the first call made.
 
 use cairn_types::UploadId;
 
@@ -53,8 +53,8 @@ pub(super) fn complete_upload<S: CatalogRead>(
     Ok(completed(&version))
 }
 
-/// Answers a repeated CompleteMultipartUpload like the first one. Looks for the version that the upload made among the
-/// newest versions of the key.
+/// Gives a repeated CompleteMultipartUpload the same reply as the first call. Searches the key's newest versions for
+/// the version that this upload created.
 fn repeated<S: CatalogRead>(draft: &Draft<'_, S>, command: &CompleteUpload) -> Result<Reply, Halt> {
     let range = prefix_range(object_prefix(Table::Version, command.scope.bucket, &command.scope.key));
     for row in draft.state.scan(&range.start[..]..&range.end[..]).take(REPEATED_COMPLETE_VERSIONS_MAX) {
@@ -71,8 +71,8 @@ fn completed(version: &VersionRow) -> Reply {
     Reply::Completed(Completed { version: version_name(version), facts: version.facts.clone(), ..Completed::default() })
 }
 
-/// Returns the index of the listed parts. Refuses if they are out of order, too small, or no longer the ones that the
-/// gateway read.
+/// Builds the `PartIndex` for the listed parts. Refuses if a part is out of order, is too small, or was replaced after
+/// the gateway read it.
 fn verify_parts<S: CatalogRead>(draft: &Draft<'_, S>, command: &CompleteUpload) -> Result<PartIndex, Halt> {
     check_list(&command.parts)?;
     let mut rows = Parts::new(draft, command)?;
@@ -101,7 +101,7 @@ fn verify_parts<S: CatalogRead>(draft: &Draft<'_, S>, command: &CompleteUpload) 
     Ok(index)
 }
 
-/// Checks the numbers in the client's list.
+/// Checks that the client's part numbers are ascending and within the valid range.
 fn check_list(parts: &[ListedPart]) -> Result<(), Halt> {
     if parts.is_empty() {
         return refuse(Refusal::OutOfBounds);
@@ -124,7 +124,7 @@ impl<'a> Parts<'a> {
         Ok(Self { rows: rows.peekable() })
     }
 
-    /// Returns part `number`. Callers ask for ascending numbers.
+    /// Returns part `number`. Parts must be requested in ascending order.
     fn take(&mut self, number: u16) -> Result<Option<PartRow>, ReadError> {
         loop {
             match self.rows.peek() {

@@ -34,8 +34,7 @@ impl<'a> CurrentVersion<'a> {
     }
 }
 
-/// Checks the precondition of a write. C4: of several conditional creates of a key, exactly one passes, in whatever
-/// order they come.
+/// Checks the precondition of a write. C4: if several conditional writes race to create a key, exactly one succeeds.
 pub(super) fn check_precondition(precondition: &Precondition, current: Option<CurrentVersion<'_>>) -> Result<(), Halt> {
     match (precondition, current) {
         (Precondition::Unconditional(_), _)
@@ -65,8 +64,8 @@ pub(super) fn check_delete(conditions: &DeleteConditions, current: Option<Curren
     if etag && time && size { Ok(()) } else { refuse(Refusal::PreconditionFailed) }
 }
 
-/// Checks HTTP's conditions. If there is no version, `If-Match` fails and the other conditions hold. A condition on the
-/// time is ignored if the request also has the corresponding condition on the ETag (RFC 9110, 13.2.2).
+/// Checks the HTTP conditional headers. If there is no version, `If-Match` fails and the other conditions hold. A
+/// condition on the time is ignored if the request also has the corresponding condition on the ETag (RFC 9110, 13.2.2).
 pub(super) fn check_http(conditions: &HttpConditions, current: Option<CurrentVersion<'_>>) -> Result<(), Halt> {
     let Some(current) = current else {
         return if conditions.matches.is_some() { refuse(Refusal::NoSuchKey) } else { Ok(()) };

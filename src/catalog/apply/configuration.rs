@@ -1,10 +1,12 @@
-//! Configuration versions and seals of buckets, in data shards.
+//! Tracks each bucket's configuration version and seal in a data shard. Both are stored in the "share", the shard's row
+//! for the bucket. A seal blocks writes to a bucket that is being deleted.
 //!
 //! # Invariants
-//! E5: once a configuration version is recorded, nothing decided under an older one is applied. C6: a sealed share has
-//! no versions or delete markers, and none are added. E10: seals of deleted buckets are removed after a while. Even
-//! then, a late command cannot bring such a bucket back: the shard accepts an unknown bucket only if it was looked up
-//! after every deletion that the shard has forgotten.
+//! E5: once a configuration version is recorded, commands authorised under an older version are refused.
+//! C6: a sealed share has no versions or delete markers, and none are added.
+//! E10: seals of deleted buckets are removed after a while. Even then, a late command cannot bring such a bucket back:
+//! the shard accepts an unknown bucket only if the sender's lookup of the bucket is newer than all deletions whose
+//! seals were removed.
 
 use cairn_types::LogIndex;
 
@@ -18,7 +20,7 @@ use crate::reply::{Refusal, Reply};
 use crate::rows::{BucketGarbage, ForgottenBucketsRow, GarbageRow, ShareRow, ShareState};
 use crate::state::CatalogRead;
 
-/// Records a bucket's configuration version. Makes the share if the shard does not know the bucket.
+/// Records a bucket's configuration version. Creates the share if the shard does not know the bucket.
 pub(super) fn record<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RecordConfiguration) -> Result<Reply, Halt> {
     let scope = command.scope;
     let mut row = match read_share(draft, scope)? {
@@ -59,7 +61,7 @@ pub(super) fn seal<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SealBucke
     Ok(Reply::done())
 }
 
-/// Removes the seals of deleted buckets. In the root shard, removes the rows that say that seals remain.
+/// Forgets deleted buckets. A data shard removes their seals; the root shard removes the `DeletedBucketRow` of each.
 pub(super) fn forget<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ForgetBuckets) -> Result<Reply, Halt> {
     if command.buckets.len() > BUCKETS_FORGOTTEN_MAX {
         return refuse(Refusal::OutOfBounds);
@@ -87,8 +89,8 @@ pub(super) fn forget<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ForgetB
     Ok(Reply::done())
 }
 
-/// Makes the share of a bucket that the shard does not know. Refuses if the bucket may be one that was deleted and
-/// forgotten.
+/// Creates the share of a bucket that the shard does not know. Refuses if the bucket may have been deleted and
+/// forgotten since the sender looked it up.
 fn new_share<S: CatalogRead>(draft: &Draft<'_, S>, known_at: LogIndex) -> Result<ShareRow, Halt> {
     let forgotten = forgotten(draft)?;
     if known_at < forgotten {
@@ -97,7 +99,7 @@ fn new_share<S: CatalogRead>(draft: &Draft<'_, S>, known_at: LogIndex) -> Result
     Ok(ShareRow::default())
 }
 
-/// Returns the root log index of the last deletion that the shard has forgotten.
+/// Returns the index in the root shard's log up to which this shard has forgotten deleted buckets.
 fn forgotten<S: CatalogRead>(draft: &Draft<'_, S>) -> Result<LogIndex, Halt> {
     let row = draft.get::<ForgottenBucketsRow>(&forgotten_key(draft.shard.shard))?;
     Ok(row.map(|row| row.deleted).unwrap_or_default())

@@ -10,7 +10,7 @@ use crate::command::CommandBody;
 use crate::reply::{Refusal, Reply};
 use crate::state::CatalogRead;
 
-/// The shards that apply a command.
+/// Which kind of shard a command is meant for.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum AppliedBy {
     Any,
@@ -18,7 +18,7 @@ enum AppliedBy {
     Root,
 }
 
-/// Runs the handler of a command. Refuses a command that belongs to shards of the other kind.
+/// Runs the handler of a command. A data shard refuses commands meant for the root shard, and vice versa.
 pub(super) fn run<S: CatalogRead>(draft: &mut Draft<'_, S>, body: &CommandBody) -> Result<Reply, Halt> {
     match (applied_by(body), draft.shard.is_root()) {
         (AppliedBy::Data, true) | (AppliedBy::Root, false) => refuse(Refusal::WrongShard),

@@ -1,4 +1,4 @@
-//! The changes of one command while its handler runs.
+//! Collects the changes of one command while its handler runs.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -21,14 +21,14 @@ pub(super) struct Draft<'a, S> {
     pub(super) now: UnixMillis,
     pub(super) session: SessionId,
     pub(super) number: RequestNumber,
-    /// Row of the sender's session; the default for session 0, which introduces no blobs.
+    /// Row of the sender's session. Internal commands (session 0) get a default row, because they never add blobs.
     pub(super) session_row: SessionRow,
     writes: Vec<Write>,
     garbage_rows: u32,
     feed_rows: u32,
-    /// Number of blobs that were taken off the counts.
+    /// Number of blobs that this command has subtracted from the placement group counts.
     pub(super) blobs_uncounted: usize,
-    /// Changed counts of blobs, by the keys of their rows.
+    /// The placement group counts that this command has changed, by row key.
     group_counts: BTreeMap<Bytes, GroupCountsRow>,
 }
 
@@ -94,13 +94,13 @@ impl<'a, S: CatalogRead> Draft<'a, S> {
         self.feed_rows - 1
     }
 
-    /// Counts a blob that a version or part holds from now on.
+    /// Adds a newly referenced blob to its placement group's count.
     pub(super) fn count_blob(&mut self, blob: &BlobPlace) -> Result<(), ReadError> {
         self.group_counts(blob.group)?.add(blob.group, blob.missing);
         Ok(())
     }
 
-    /// Takes a blob off the counts.
+    /// Subtracts a blob from its placement group's count.
     pub(super) fn uncount_blob(&mut self, blob: &BlobPlace) -> Result<(), ReadError> {
         self.blobs_uncounted += 1;
         if self.group_counts(blob.group)?.subtract(blob.group, blob.missing) {

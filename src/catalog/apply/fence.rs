@@ -1,4 +1,5 @@
-//! Fences sessions and resolves their blobs, in data shards. In the root shard, `registry` fences sessions.
+//! Fences sessions (permanently refuses their commands) and resolves blobs (declares that they can no longer be added)
+//! in data shards. In the root shard, sessions are fenced by the module `registry`.
 
 use bytes::Bytes;
 use cairn_types::{BlobSequence, SessionId};
@@ -12,7 +13,7 @@ use crate::reply::{Refusal, Reply};
 use crate::rows::{HorizonRow, SessionRow};
 use crate::state::{CatalogRead, ReadError, contradiction, decode_row};
 
-/// Fences every session below the new horizon that the root shard does not list as live.
+/// Fences every session whose id is below the new horizon, unless the root shard lists the session as live.
 ///
 /// A live session may not have sent a command to this shard yet. It gets a row now, because from now on a session
 /// without a row is fenced.
@@ -74,8 +75,8 @@ fn session_of(key: &Bytes) -> Result<SessionId, ReadError> {
         .ok_or_else(|| contradiction(key, "the key is not that of a session"))
 }
 
-/// Raises the session's blob floor. A blob stays unresolved only if both the row and the command say so. Therefore
-/// these commands may arrive in any order, and a resolved blob stays resolved.
+/// Raises the session's blob floor. A blob stays unresolved only if it is unresolved according to both the stored row
+/// and the command. Therefore these commands may arrive in any order, and a resolved blob stays resolved.
 pub(super) fn resolve_blobs<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ResolveBlobs) -> Result<Reply, Halt> {
     if command.exceptions.len() > FLOOR_EXCEPTIONS_MAX {
         return refuse(Refusal::OutOfBounds);

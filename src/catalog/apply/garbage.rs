@@ -11,7 +11,8 @@ use crate::reply::{Refusal, Reply};
 use crate::rows::{GarbageId, GarbageRow, Holder, RunRow};
 use crate::state::{CatalogRead, contradiction};
 
-/// Removes runs whose fragments are deleted. Garbage rows of uploads and buckets are refused: they must be unrolled.
+/// Removes runs whose fragments have been deleted. Garbage rows of uploads and buckets are refused: they must first be
+/// split into runs ("unrolled").
 pub(super) fn done<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &GarbageDone) -> Result<Reply, Halt> {
     if command.rows.len() > GARBAGE_DONE_MAX {
         return refuse(Refusal::OutOfBounds);

@@ -4,7 +4,7 @@ use crate::reply::Refusal;
 use crate::rows::Nothing;
 use crate::state::ReadError;
 
-/// Ends a handler without its normal reply. Its changes are dropped.
+/// The reason why a handler stopped early. The handler's changes are dropped.
 #[derive(Debug)]
 pub(crate) enum Halt {
     /// The command or query is refused. The refusal becomes the reply.

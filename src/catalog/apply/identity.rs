@@ -61,7 +61,7 @@ pub(super) fn put_document<S: CatalogRead>(
     Ok(Reply::DocumentPut(version))
 }
 
-/// Refuses empty names and names with a NUL. Keys of rows contain the names, separated by NULs.
+/// Refuses empty names and names with a NUL byte, because row keys use NUL to separate names.
 pub(super) fn check_name(names: &[&str]) -> Result<(), Halt> {
     let bad = |name: &&str| name.is_empty() || name.contains('\0');
     if names.iter().any(bad) { refuse(Refusal::OutOfBounds) } else { Ok(()) }

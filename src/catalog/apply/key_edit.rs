@@ -1,8 +1,9 @@
-//! The versions of one object key while a command changes them.
+//! Adds and removes the versions of one object key, and keeps the key's head row (a summary of its versions) up to
+//! date.
 //!
 //! # Invariants
-//! C3: a new version has a higher order than the latest one. Every key that has a version has one head row. If the
-//! latest version is a delete marker, that row lies in the table of marked heads, which LIST does not read.
+//! C3: a new version has a higher `VersionOrder` than the latest one. Every key that has a version has one head row. If
+//! the latest version is a delete marker, that row is stored in the table `MarkedHead`, which LIST does not read.
 
 use bytes::Bytes;
 use cairn_types::planted::Bug;
@@ -42,8 +43,8 @@ pub(super) struct KeyEdit {
 }
 
 impl KeyEdit {
-    /// Reads the head. If versioning was never on, there are no delete markers, and the table of marked heads need not
-    /// be read.
+    /// Reads the head. If versioning was never on, there are no delete markers, and the table `MarkedHead` need not be
+    /// read.
     pub(super) fn read<S: CatalogRead>(
         draft: &Draft<'_, S>,
         scope: &KeyScope,
@@ -56,12 +57,13 @@ impl KeyEdit {
         Ok(Self { bucket: scope.bucket, key: scope.key.clone(), before: head.clone(), head })
     }
 
-    /// Returns the latest version, as conditions see it.
+    /// Returns the properties of the latest version that preconditions are checked against.
     pub(super) fn current(&self) -> Option<CurrentVersion<'_>> {
         CurrentVersion::latest(self.before.as_ref())
     }
 
-    /// Returns the order for a new version: the present time, or just after the latest version if the clock went back.
+    /// Returns the order for a new version. Its timestamp is the current time, but at least 1 ms after the latest
+    /// version's, in case the clock went back.
     pub(super) fn next_order<S: CatalogRead>(&self, draft: &Draft<'_, S>) -> VersionOrder {
         let before = self.before.as_ref().filter(|_| !Bug::OrderByClock.is_planted());
         let after = before.map_or(0, |head| head.latest.time.saturating_add(1));
@@ -195,7 +197,7 @@ impl KeyEdit {
     }
 }
 
-/// Returns the head of a key, from either of the two tables of heads.
+/// Returns the head of a key, from the table `Head` or the table `MarkedHead`.
 pub(crate) fn find_head(
     state: &impl CatalogRead,
     bucket: BucketId,
@@ -207,7 +209,8 @@ pub(crate) fn find_head(
     }
 }
 
-/// Returns the next older version after the one under `row_key`. It must exist, because the head counts it.
+/// Returns the version that is next in age after the version at `row_key`. According to the head's version count, such
+/// an older version must exist.
 fn older_version(
     state: &impl CatalogRead,
     row_key: &Bytes,

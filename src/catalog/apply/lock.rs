@@ -1,10 +1,9 @@
 //! Object lock: retention and legal holds.
 //!
 //! # Invariants
-//! No command removes or replaces a version that has compliance retention or a legal hold. A version with governance
-//! retention can be removed only if the caller may bypass it. Compliance retention that has not ended is never
-//! shortened; governance retention only if the caller may bypass it. Whether a retention has ended is decided by the
-//! time on the leader's clock when it proposed the command.
+//! No command removes or replaces a version that has compliance retention or a legal hold. Active compliance retention
+//! is never shortened. Under governance retention, only a caller with the bypass permission can remove the version or
+//! shorten the retention. Expiry is checked against the time at which the leader proposed the command.
 
 use cairn_types::UnixMillis;
 
@@ -16,7 +15,7 @@ use crate::rows::{ObjectLock, Retention, RetentionMode, VersionRow};
 /// Retention that the caller may ignore.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Bypass {
-    /// None.
+    /// The caller must respect every retention.
     No,
     Governance,
 }
@@ -33,8 +32,8 @@ pub(super) fn check_removable(version: &VersionRow, now: UnixMillis, bypass: Byp
 
 /// Sets or removes the retention of a version.
 ///
-/// A retention that has not ended can only be prolonged. If it is governance retention and the caller may bypass it,
-/// any change is allowed.
+/// An active retention can only be extended, with one exception: a caller with the bypass permission may change
+/// governance retention freely.
 pub(super) fn set_retention(lock: &mut ObjectLock, change: &RetentionChange, now: UnixMillis) -> Result<(), Halt> {
     if let Some(active) = active_retention(lock, now) {
         let prolonged = change.retention.is_some_and(|new| new.mode == active.mode && new.until >= active.until);

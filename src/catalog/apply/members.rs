@@ -1,8 +1,8 @@
-//! Nodes and disks in the root shard, and recorded starts of members in every shard.
+//! Registers nodes and disks in the root shard. Also records, in any shard, each time one of its members starts.
 //!
 //! # Invariants
-//! Ids are never reused, so the rows of removed nodes and disks stay. Random bytes from its identity file, the claim,
-//! identify a node or disk.
+//! Ids are never reused, so the rows of removed nodes and disks stay. A node or disk is recognised by its "claim", a
+//! byte string that it presents when it registers.
 
 use bytes::Bytes;
 use cairn_types::planted::Bug;
@@ -42,7 +42,7 @@ pub(super) fn register_node<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &
     Ok(Reply::NodeRegistered(node))
 }
 
-/// Registers a disk. A known disk keeps its state: a fenced disk stays fenced, also in another node.
+/// Registers a disk. A known disk keeps its state: a fenced disk stays fenced, even if it is moved to another node.
 pub(super) fn register_disk<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RegisterDisk) -> Result<Reply, Halt> {
     let mut cluster = cluster_of(draft, command.cluster, &command.claim)?;
     if draft.get::<NodeRow>(&node_key(command.node))?.is_none() {
@@ -99,7 +99,8 @@ pub(super) fn set_disk_state<S: CatalogRead>(draft: &mut Draft<'_, S>, command: 
     Ok(Reply::done())
 }
 
-/// Records since when disks are missing. Their states stay: absence removes no disk.
+/// Records the time at which each disk went missing. The disk's state is unchanged: a missing disk is never removed
+/// automatically.
 pub(super) fn note_disks<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &NoteDisks) -> Result<Reply, Halt> {
     if command.disks.len() > DISKS_NOTED_MAX {
         return refuse(Refusal::OutOfBounds);
@@ -117,7 +118,7 @@ pub(super) fn note_disks<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Not
     Ok(Reply::done())
 }
 
-/// Records the end of planned work on a node.
+/// Records when the planned maintenance of a node will end.
 pub(super) fn hold_node<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &HoldNode) -> Result<Reply, Halt> {
     let Some(mut row) = draft.get::<NodeRow>(&node_key(command.node))? else {
         return refuse(Refusal::NoSuchMember);
@@ -127,8 +128,9 @@ pub(super) fn hold_node<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Hold
     Ok(Reply::done())
 }
 
-/// Records that a member started. A repeat for the same start changes nothing. Any other start must have a higher
-/// generation than the recorded one. Otherwise the member runs on an old copy of its directory, and is refused.
+/// Records that a member started. Repeating the command for the same start changes nothing. Any other start must have a
+/// higher generation (start counter) than the recorded one. Otherwise the member must be running on an old copy of its
+/// directory, and is refused.
 pub(super) fn record_generation<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     command: &RecordGeneration,
@@ -148,7 +150,8 @@ pub(super) fn record_generation<S: CatalogRead>(
     Ok(Reply::done())
 }
 
-/// Returns whether the id that a member reports (0: none yet) agrees with its recorded id.
+/// Returns whether the id that a member reports matches its recorded id. A reported id of 0 means "no id yet" and
+/// always matches.
 fn id_matches(reported: u64, known: u64) -> bool {
     reported == 0 || reported == known
 }
@@ -163,7 +166,7 @@ fn cluster_of<S: CatalogRead>(draft: &Draft<'_, S>, cluster: ClusterId, claim: &
     }
 }
 
-/// Returns the first row of a table that `wanted` accepts. There are few members and they register seldom, so a scan is
+/// Returns the first row of a table that `wanted` accepts. There are few members and they rarely register, so a scan is
 /// good enough.
 fn find<S: CatalogRead, R: Row>(
     draft: &Draft<'_, S>,

@@ -2,8 +2,8 @@
 //! the changes.
 //!
 //! # Invariants
-//! A command changes everything it should, or nothing: when a handler refuses, its changes are dropped, and only the
-//! refusal is stored. Handlers read the state as it was before the command; they do not see their own changes.
+//! Commands are atomic: when a handler refuses, its changes are dropped, and only the refusal is stored. Handlers read
+//! the state as it was before the command; they do not see their own changes.
 
 mod access_key;
 mod account;
@@ -58,9 +58,9 @@ use crate::state::{Applied, CatalogRead, ReadError};
 
 /// Applies one committed command. Returns the reply and the changes, which the caller writes in one batch with `index`.
 ///
-/// On an error nothing was decided. After [`ReadError::NotCached`], the caller repeats the call where reading from disk
-/// is allowed. Any other error must stop the process: to skip the command would make this member's state differ from
-/// that of the others.
+/// An error means that the command was not applied. After [`ReadError::NotCached`], the caller repeats the call on a
+/// thread that may block on disk reads. Any other error must stop the process: skipping the command would make this
+/// member's state differ from the other members' state.
 pub fn apply(
     state: &impl CatalogRead,
     shard: &ShardContext,

@@ -1,8 +1,8 @@
 //! Multipart uploads and their parts.
 //!
 //! # Invariants
-//! C5: a part is accepted only while its upload has a row. This row counts the parts and their bytes, so that an upload
-//! of any size ends in one step.
+//! C5: a part is accepted only while its upload has a row. This row counts the parts and their bytes, so that ending an
+//! upload can update the bucket's usage without reading every part.
 
 use bytes::Bytes;
 
@@ -111,7 +111,8 @@ pub(super) fn abort_upload<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &A
     Ok(Reply::done())
 }
 
-/// Removes the row of an upload. If it has parts other than those in `named`, they get one garbage row together.
+/// Removes the row of an upload. `named` lists the parts to keep. If there are other parts, writes a single garbage row
+/// that covers them all.
 pub(super) fn end_upload<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     share: &mut Share,
@@ -128,8 +129,8 @@ pub(super) fn end_upload<S: CatalogRead>(
     Ok(())
 }
 
-/// Removes the body of a part. `replaced_by` is the new body of the same part, if there is one: an inline body
-/// overwrites the old one in its row.
+/// Removes the body of a part. `replaced_by` is the part's new body, if any. If both bodies are inline, the new body
+/// overwrites the same row, so nothing is deleted.
 pub(super) fn discard_part_body<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     scope: &KeyScope,
@@ -175,7 +176,7 @@ fn place_part<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &PublishPart) -
     }
 }
 
-/// Returns the stored bytes of a body.
+/// Returns the stored length of a body in bytes.
 pub(super) fn stored_length(body: &Body) -> u64 {
     match body {
         Body::Inline(bytes) => bytes.len() as u64,

@@ -2,7 +2,7 @@
 //!
 //! # Invariants
 //! One command checks the preconditions, writes the new version, puts the body of the old null version on the garbage
-//! table, and updates counters, degraded rows and the change feed. All of this happens once, or nothing of it.
+//! table, and updates counters, degraded rows and the change feed. All of this happens atomically, and at most once.
 
 use super::body::{move_body, place_body};
 use super::conditions::check_precondition;
@@ -41,7 +41,8 @@ pub(super) fn publish_version<S: CatalogRead>(
     Ok(published(&version))
 }
 
-/// Replaces the latest version, which must be the null version, by one with other metadata and the same body.
+/// Replaces the latest version with a version that has new metadata and the same body. The latest version must be the
+/// null version.
 pub(super) fn replace_metadata<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     command: &ReplaceMetadata,
@@ -73,7 +74,7 @@ pub(super) fn published(version: &VersionRow) -> Reply {
     Reply::Published(version_name(version))
 }
 
-/// Returns the order of a version and whether it is the null version, as replies name it.
+/// Returns the fields that identify a version in a reply: its order, and whether it is the null version.
 pub(super) fn version_name(version: &VersionRow) -> Published {
     Published { order: version.order, null: version.null, ..Published::default() }
 }

@@ -1,4 +1,5 @@
-//! The range of a shard's object keys: a row of the shard, so that every member has the same range at the same index.
+//! The range of object keys that a shard owns. The range is stored as a row in the shard, so all members agree on it at
+//! every log index.
 
 use cairn_types::{RegionNumber, ShardId};
 
@@ -9,7 +10,7 @@ use crate::reply::{Refusal, Reply};
 use crate::rows::RangeRow;
 use crate::state::{CatalogRead, ReadError, contradiction, read_row};
 
-/// Gives a new shard its range. Refuses if the shard has another range.
+/// Gives a new shard its range. Refuses if the shard already has a different range.
 pub(super) fn set<S: CatalogRead>(draft: &mut Draft<'_, S>, range: &RangeRow) -> Result<Reply, Halt> {
     let key = range_key(draft.shard.shard);
     match draft.get::<RangeRow>(&key)? {
@@ -22,7 +23,7 @@ pub(super) fn set<S: CatalogRead>(draft: &mut Draft<'_, S>, range: &RangeRow) ->
     }
 }
 
-/// Returns the row with a shard's range; the empty range if the shard has none.
+/// Reads a shard's key range. Returns the empty range if none has been set.
 pub fn range_of(state: &impl CatalogRead, shard: ShardId) -> Result<RangeRow, ReadError> {
     if shard == ShardId::ROOT {
         return Ok(RangeRow::none());

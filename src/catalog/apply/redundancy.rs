@@ -10,7 +10,7 @@ use crate::reply::{Refusal, Reply};
 use crate::rows::FragmentSet;
 use crate::state::CatalogRead;
 
-/// Records that a missing fragment exists after all.
+/// Records that a fragment is no longer missing.
 pub(super) fn clear<S: CatalogRead>(draft: &mut Draft<'_, S>, note: &FragmentNote) -> Result<Reply, Halt> {
     change(draft, note, |missing, index| {
         missing.remove(index);

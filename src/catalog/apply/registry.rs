@@ -2,8 +2,8 @@
 //!
 //! # Invariants
 //! The id of a session is the log index of the command that opened it, so ids grow and are never reused. Each command
-//! that ends a session moves the horizon to its own log index. So below the horizon, every session that is not in the
-//! registry is fenced.
+//! that ends a session stores its log index as the "horizon". A session with an id below the horizon is either in the
+//! registry or fenced (permanently refused).
 
 use cairn_types::SessionId;
 

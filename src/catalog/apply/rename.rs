@@ -1,9 +1,10 @@
 //! Renames an object.
 //!
 //! # Invariants
-//! One command removes the version from the old key and adds it to the new one, so no reader sees both or neither. E2:
-//! the version holds its body all the time. A version that is replaced under the new key becomes garbage, as with a
-//! PUT. Both keys must lie in one shard.
+//! One command removes the version from the old key and adds it to the new one, so a reader always finds it under
+//! exactly one of the keys.
+//! E2: the body has exactly one holder throughout. A version that is replaced under the new key becomes garbage, as
+//! with a PUT. Both keys must lie in one shard.
 
 use cairn_types::planted::Bug;
 

@@ -1,9 +1,10 @@
 //! Replaces a blob of a run by a new blob with the same bytes.
 //!
 //! # Invariants
-//! E3: the new blob may be introduced like one of a new run. E2: the old blob gets a garbage run of its own, so reads
-//! of it go on until the collector deletes that run. D5: fragments that the collector does not reach are left to the
-//! sweep, because the run in their label no longer names them.
+//! E3: the new blob must pass the same checks as a blob in a new run.
+//! E2: the old blob moves into its own garbage run, so it stays readable until the collector deletes that run.
+//! D5: if the collector misses some old fragments, the disk sweep deletes them as orphans, because their original run
+//! no longer lists their blob.
 
 use cairn_types::{BlobId, Label, RunId};
 
@@ -33,7 +34,8 @@ pub(super) fn replace_blob<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &R
     Ok(Reply::done())
 }
 
-/// Returns whether the blob is in the run already, began a run under the same key, or was itself replaced.
+/// Returns whether this blob id has been used before: in this run, as the id of a run under the same key, or by a blob
+/// that was replaced.
 fn is_known<S: CatalogRead>(draft: &Draft<'_, S>, label: &Label, blob: BlobId) -> Result<bool, Halt> {
     let is_run = |run| Ok::<_, ReadError>(draft.get::<RunRow>(&run_key(label.bucket, &label.key, run))?.is_some());
     Ok(BlobEdit::find(draft, label, blob)?.is_some() || is_run(RunId(blob))? || is_run(run_of_replaced(blob))?)

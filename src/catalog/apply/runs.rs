@@ -109,7 +109,7 @@ pub(super) fn degraded_blob(ordinal: u32, blob: &BlobPlace) -> DegradedBlob {
     }
 }
 
-/// Gives a run to another holder. `from` must be the present one.
+/// Transfers a run to a new holder. `from` must be the current holder.
 pub(super) fn change_holder<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     key: &Bytes,
@@ -125,7 +125,7 @@ pub(super) fn change_holder<S: CatalogRead>(
     Ok(row)
 }
 
-/// Reads the further pages of a run, one after the other.
+/// Reads the overflow pages of a run in order. They list the blobs that do not fit in the run's own row.
 pub(crate) fn further_pages<'a, S: CatalogRead>(
     state: &'a S,
     label: &'a Label,
@@ -135,7 +135,7 @@ pub(crate) fn further_pages<'a, S: CatalogRead>(
     (1..=pages as u32).map(move |page| required_row(state, &key(page)))
 }
 
-/// Puts a run on the garbage table, and takes its blobs off the counts.
+/// Puts a run on the garbage table, and subtracts its blobs from the placement group counts.
 pub(super) fn discard<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     (bucket, key): (BucketId, &ObjectKey),

@@ -4,9 +4,9 @@
 //! the stored reply and changes nothing.
 //!
 //! # Invariants
-//! E1: the reply is written in one batch with the changes. It is kept until the session's request floor passes it; a
-//! repeat after that is refused. Refusals by handlers are stored too, so that a repeat gets the same answer. A command
-//! that is refused here, because of its session, leaves no stored reply.
+//! E1: the reply is written in the same batch as the changes. The reply is kept until the session raises its "request
+//! floor" above the request's number; any later retry is refused. A handler's refusal is stored like any other reply,
+//! so a retry gets the same answer. Refusals from the session checks in this module are not stored.
 
 use cairn_types::{RequestNumber, SessionId};
 
@@ -20,7 +20,7 @@ use crate::state::{CatalogRead, ReadError, read_row, required_row};
 
 /// Whether a command runs.
 pub(super) enum Admission {
-    /// The command runs. Session 0 has no row.
+    /// The command runs. Holds the session's row, or `None` for an internal command (session 0).
     Run(Option<SessionRow>),
     /// The command does not run. This is its reply, and nothing changes.
     Answer(Box<Reply>),
@@ -41,7 +41,7 @@ pub(super) fn admit(state: &impl CatalogRead, shard: &ShardContext, command: &Co
         return refused(Refusal::SessionRequired);
     }
     if rule == SessionRule::Forbidden {
-        // The command may remove the row of its own session, which must record the reply.
+        // The command could delete its own session's row, and that row is needed to record the reply.
         return refused(Refusal::OutOfBounds);
     }
     let Some(mut row) = live_session(state, shard, command.session)? else {
@@ -64,8 +64,8 @@ pub(super) fn admit(state: &impl CatalogRead, shard: &ShardContext, command: &Co
     Ok(Admission::Run(Some(row)))
 }
 
-/// Returns the row of a session, or `None` if the session is fenced. A session at or above the horizon needs no row:
-/// its first command writes it.
+/// Returns the row of a session, or `None` if the session is fenced. A session without a row is new if its id is at or
+/// above the shard's horizon, and gets a default row.
 pub(crate) fn live_session(
     state: &impl CatalogRead,
     shard: &ShardContext,
@@ -92,14 +92,16 @@ pub(super) fn record<S: CatalogRead>(draft: &mut Draft<'_, S>, floor: RequestNum
     draft.put(session_key(shard, session), &row);
 }
 
-/// Whether a command must come from a session. This follows from what a repeat of the command would do.
+/// Whether a command must come from a session. Sessions detect retries, so the rule depends on whether the command is
+/// idempotent.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum SessionRule {
-    /// A repeat would take effect again, so the command needs a session.
+    /// A retry would take effect again, so the command needs a session.
     Required,
-    /// A repeat changes nothing more. The command may come without a session.
+    /// The command is idempotent, so a session is optional.
     Optional,
-    /// A repeat changes nothing more. But the command removes sessions, perhaps its own, so it must come without one.
+    /// The command is idempotent, and it removes sessions. It must be sent without a session, because it could remove
+    /// its own.
     Forbidden,
 }
 

@@ -1,8 +1,9 @@
-//! The shard's share of a bucket while a command changes it.
+//! Edits a "share": the row in which a shard keeps a bucket's configuration version, usage counters and feed state.
 //!
 //! # Invariants
-//! E5: a command decided under an older configuration than the recorded one is refused. A command decided under a newer
-//! one raises the recorded version. E8: the counters equal a recount of the rows, to the byte.
+//! E5: each command carries the configuration version under which it was authorised. If that version is older than the
+//! recorded version, the command is refused. If it is newer, it becomes the recorded version.
+//! E8: the usage counters match the stored rows exactly.
 
 use bytes::Bytes;
 use cairn_types::{BucketId, ConfigVersion, ObjectKey, VersionOrder};
@@ -25,7 +26,7 @@ pub(super) struct Share {
 
 impl Share {
     /// Reads the share of a key's bucket. Refuses if the key lies in another shard, the bucket is sealed, or the
-    /// command was decided under an outdated configuration.
+    /// command was authorised under an outdated configuration.
     pub(super) fn enter<S: CatalogRead>(draft: &Draft<'_, S>, scope: &KeyScope) -> Result<Self, Halt> {
         if scope.key.as_bytes().is_empty() {
             return refuse(Refusal::OutOfBounds);
@@ -65,13 +66,13 @@ impl Share {
         decrease(&mut usage.versions, 1, &self.key)?;
         let class = version.meta.class;
         decrease(usage.bytes.entry(class).or_default(), version.facts.size, &self.key)?;
-        // A storage class without bytes has no entry. So the map equals that of a recount.
+        // Drop storage classes with 0 bytes, so that the map is the same as if it were computed from scratch.
         usage.bytes.retain(|_, bytes| *bytes > 0);
         Ok(())
     }
 
-    /// Updates the number of keys whose latest version is an object. `was` and `is` say whether the key had and has
-    /// one.
+    /// Updates the number of keys whose latest version is an object. `was` and `is` say whether this key counts as such
+    /// before and after the command.
     pub(super) fn count_object(&mut self, was: bool, is: bool) -> Result<(), ReadError> {
         match (was, is) {
             (false, true) => self.row.usage.objects += 1,
@@ -94,8 +95,8 @@ impl Share {
         Ok(())
     }
 
-    /// Adds a change to the bucket's feed, if one is on. A feed that reaches its limit is cut and gets no more changes.
-    /// E9: a feed has no gap.
+    /// Adds a change to the bucket's feed, if the feed is enabled. A feed that reaches its limit is marked as broken
+    /// and stops recording. E9: a feed has no gap.
     pub(super) fn feed<S: CatalogRead>(
         &mut self,
         draft: &mut Draft<'_, S>,
@@ -135,7 +136,7 @@ pub(crate) fn check_share(
     Ok(row)
 }
 
-/// Subtracts from a counter, which cannot fall below zero.
+/// Subtracts from a counter. Returns an error if the counter would fall below zero.
 fn decrease(counter: &mut u64, count: u64, key: &Bytes) -> Result<(), ReadError> {
     *counter = counter.checked_sub(count).ok_or_else(|| contradiction(key, "a counter would fall below zero"))?;
     Ok(())

@@ -1,7 +1,7 @@
-//! Splits large garbage into smaller pieces, step by step: an upload into the runs of its parts, a bucket into its
-//! uploads.
+//! Splits ("unrolls") a large garbage row into smaller rows, step by step. An upload is split into the runs of its
+//! parts, and a bucket is split into its uploads.
 //!
-//! So the command that deletes a large object writes a single garbage row, however many parts the object has.
+//! This lets a command delete a large object by writing a single garbage row, however many parts the object has.
 
 use bytes::Bytes;
 
@@ -26,7 +26,7 @@ pub(super) fn step<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &UnrollGar
     Ok(Reply::Stepped(Stepped { more, ..Stepped::default() }))
 }
 
-/// Removes the next parts that no version uses, and puts their runs on the garbage table.
+/// Removes the next batch of unused parts, and puts their runs on the garbage table.
 fn unroll_upload<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     id: GarbageId,
@@ -55,7 +55,8 @@ fn unroll_upload<S: CatalogRead>(
     Ok(step_or_end(draft, id, &GarbageRow::Upload(row), more))
 }
 
-/// Removes the next uploads that were open when the bucket was sealed, and puts their parts on the garbage table.
+/// Removes the next batch of uploads that were open when the bucket was sealed, and puts their parts on the garbage
+/// table.
 fn unroll_bucket<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     id: GarbageId,

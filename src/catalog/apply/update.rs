@@ -81,7 +81,7 @@ fn apply<S: CatalogRead>(
             set_retention(lock(&mut meta.lock), change, draft.now)?;
             meta.lock = meta.lock.take().filter(|lock| *lock != ObjectLock::default());
         }
-        // The lock stays when its hold is lifted, because a GET then reports the hold as off.
+        // Keep the lock record when the hold is lifted, so that a GET can report the hold as off.
         VersionChange::LegalHold(on) => lock(&mut meta.lock).legal_hold = *on,
     }
     Ok(())
@@ -91,8 +91,8 @@ fn lock(lock: &mut Option<ObjectLock>) -> &mut ObjectLock {
     lock.get_or_insert_with(ObjectLock::default)
 }
 
-/// Replaces the encrypted data key. The body is not written again and depends on its encryption id, so that id must
-/// stay the same.
+/// Replaces the encrypted data key. The encryption id must stay the same, because the stored body was encrypted with it
+/// and is not rewritten.
 fn rewrap(before: &mut Option<Encryption>, after: &Encryption) -> Result<(), Halt> {
     match before {
         Some(before) if before.encryption_id == after.encryption_id => {

@@ -1,4 +1,4 @@
-//! Appends.
+//! The command that appends to an object.
 
 use bytes::Bytes;
 use cairn_types::record::record;
@@ -15,10 +15,10 @@ record! {
     /// The new version has the parts of the old one and one more. Nothing is copied, and nothing becomes garbage.
     pub struct AppendObject {
         1 => pub scope: KeyScope,
-        /// Versioning of the bucket under the configuration in `scope`.
+        /// The bucket's versioning mode, as of the configuration version in `scope`.
         2 => pub versioning: VersioningMode,
         3 => pub precondition: Precondition,
-        /// Offset at which the new bytes begin, as clients count. It must be the object's size.
+        /// Offset of the new bytes in the object as clients see it. Must equal the object's current size.
         4 => pub offset: u64,
         /// The version from which the gateway computed the ETag and checksums in `whole`; absent if there was none. The
         /// append is refused if another version is the latest now.
@@ -27,11 +27,11 @@ record! {
         6 => pub whole: BodyFacts,
         /// Size, ETag and checksums of the new bytes.
         7 => pub part: BodyFacts,
-        /// Metadata of the object, if this command creates it. An existing object keeps its own.
+        /// Metadata of the object, if this command creates it. An existing object keeps its metadata.
         8 => pub meta: ObjectMeta,
         /// The new bytes.
         9 => pub body: Body,
-        /// Random bytes that go into every nonce of the new bytes.
+        /// Random salt for the nonces used to encrypt the new bytes.
         10 => pub encryption_salt: Bytes,
         /// Random upload id for the parts of the object, used if it has no parts yet.
         11 => pub upload: UploadId,

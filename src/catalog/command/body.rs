@@ -25,14 +25,15 @@ use crate::rows::{Nothing, RangeRow};
 
 record_choice! {
     /// What a command does. Commands 1–19 go to any shard, 20–59 to data shards, 60 and up to the root shard. There are
-    /// two exceptions: `Fence` goes only to data shards, and `ForgetBuckets` to any shard. A shard refuses the others.
+    /// two exceptions: `Fence` goes only to data shards, and `ForgetBuckets` to any shard. A shard refuses commands
+    /// meant for another kind of shard.
     pub enum CommandBody {
         /// Does nothing. The reply shows whether the session is fenced.
         1 => Noop(Nothing),
         2 => Fence(Fence),
         /// Records that a member started.
         3 => RecordGeneration(RecordGeneration),
-        /// Declares that blobs will not be introduced any more.
+        /// Declares that the session will no longer add certain blobs to the metadata.
         4 => ResolveBlobs(ResolveBlobs),
         20 => PublishVersion(Box<PublishVersion>),
         /// Replaces the metadata of an object and keeps its body.
@@ -48,7 +49,7 @@ record_choice! {
         30 => CreateUpload(Box<CreateUpload>),
         /// Publishes a part of an upload.
         31 => PublishPart(Box<PublishPart>),
-        /// Makes a version from parts of an upload.
+        /// Creates a version from parts of an upload.
         32 => CompleteUpload(Box<CompleteUpload>),
         /// Aborts an upload.
         33 => AbortUpload(AbortUpload),
@@ -63,7 +64,7 @@ record_choice! {
         50 => GarbageDone(GarbageDone),
         /// Turns some parts or uploads of a garbage row into garbage rows of their own.
         51 => UnrollGarbage(UnrollGarbage),
-        /// Records that a missing fragment exists after all.
+        /// Records that a fragment is no longer missing.
         52 => ClearDegraded(FragmentNote),
         /// Switches a bucket's change feed on or off.
         53 => SetFeed(SetFeed),
@@ -71,7 +72,7 @@ record_choice! {
         54 => TrimFeed(TrimFeed),
         /// Records that a fragment is missing.
         55 => MarkDegraded(FragmentNote),
-        /// Puts a new blob with the same bytes in place of a blob.
+        /// Replaces a blob with a new blob that holds the same bytes.
         56 => ReplaceBlob(Box<ReplaceBlob>),
         /// Creates the cluster.
         60 => InitCluster(Box<InitCluster>),
@@ -83,7 +84,7 @@ record_choice! {
         65 => SetMaps(SetMaps),
         /// Records which disks are missing.
         66 => NoteDisks(NoteDisks),
-        /// Announces planned work on a node.
+        /// Announces planned maintenance on a node.
         67 => HoldNode(HoldNode),
         70 => OpenSession(OpenSession),
         71 => RenewSession(RenewSession),
@@ -97,7 +98,7 @@ record_choice! {
         81 => SetBucketDocument(Box<SetBucketDocument>),
         /// Begins the deletion of a bucket, or reopens it.
         82 => SetBucketState(SetBucketState),
-        /// Removes a bucket that every shard has sealed.
+        /// Removes a bucket. The sender must first have sealed it (closed it to writes) in every shard.
         83 => FinishDeleteBucket(FinishDeleteBucket),
         /// Creates or replaces an account.
         90 => PutAccount(Box<PutAccount>),
@@ -107,7 +108,7 @@ record_choice! {
         /// Creates or replaces an access key.
         93 => PutAccessKey(Box<PutAccessKey>),
         94 => DeleteAccessKey(DeleteAccessKey),
-        /// Creates, replaces or removes another identity document.
+        /// Creates, replaces or removes an identity document, such as a policy.
         95 => PutIdentityDocument(Box<PutIdentityDocument>),
         96 => DeleteAccount(DeleteAccount),
     }

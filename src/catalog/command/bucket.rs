@@ -7,18 +7,18 @@ use cairn_types::{BucketId, BucketName, CanonicalId, ConfigVersion, LogIndex};
 use crate::rows::{BucketSettings, BucketState};
 
 record! {
-    /// A bucket, and the configuration version under which the request was allowed.
+    /// A bucket, and the configuration version under which the request was authorised.
     #[derive(Copy, Eq)]
     pub struct BucketScope without unknown {
         1 => pub bucket: BucketId,
-        /// The bucket's configuration version when the gateway decided. A shard that has recorded a newer one refuses
-        /// the request.
+        /// The bucket's configuration version at the time the gateway authorised the request. A shard that has recorded
+        /// a newer version refuses the request.
         2 => pub config_version: ConfigVersion,
     }
 }
 
 record! {
-    /// For the root shard: creates a bucket. The sender draws its id at random.
+    /// For the root shard: creates a bucket. The sender chooses a random bucket id.
     #[derive(Eq)]
     pub struct CreateBucket {
         1 => pub bucket: BucketId,
@@ -39,14 +39,14 @@ record! {
     #[derive(Eq)]
     pub struct SetBucketDocument {
         1 => pub bucket: BucketId,
-        /// Configuration version that the sender read. The command is refused if the bucket has another one now; 0
-        /// skips the check.
+        /// Configuration version that the sender read. The command is refused if the bucket now has a different
+        /// version; 0 skips the check.
         2 => pub expected: ConfigVersion,
         /// Name of the sub-resource; empty to change only the settings.
         3 => pub sub_resource: String,
-        /// The document; absent removes the sub-resource.
+        /// The new document. If absent, the sub-resource is removed.
         4 => pub document: Option<Bytes>,
-        /// New settings; absent keeps the old ones.
+        /// The new settings. If absent, the settings are unchanged.
         5 => pub settings: Option<BucketSettings>,
     }
 }
@@ -71,27 +71,28 @@ record! {
 }
 
 record! {
-    /// Removes the traces of deleted buckets: in a data shard their seals, in the root shard the rows that say that
-    /// seals remain.
+    /// Removes the last traces of deleted buckets. A data shard removes their seals (the marks that block writes); the
+    /// root shard removes the `DeletedBucketRow` of each.
     ///
     /// Without a seal, a late command could bring the deleted bucket back. So from now on a data shard accepts an
     /// unknown bucket only if the bucket was looked up after these deletions.
     #[derive(Eq)]
     pub struct ForgetBuckets {
         1 => pub buckets: Vec<BucketId>,
-        /// Root log index of the last of these deletions.
+        /// Index of the most recent of these deletions in the root shard's log.
         2 => pub deleted: LogIndex,
     }
 }
 
 record! {
-    /// For a data shard: records a bucket's configuration version. From then on the shard refuses commands decided
-    /// under an older one. If the shard does not know the bucket yet, this command makes its share of the bucket.
+    /// For a data shard: records a bucket's configuration version. From then on the shard refuses commands authorised
+    /// under an older one. If the shard does not know the bucket yet, this command creates the shard's row for the
+    /// bucket (its "share").
     #[derive(Copy, Eq)]
     pub struct RecordConfiguration without unknown {
         1 => pub scope: BucketScope,
-        /// A root log index at which the bucket existed. If the shard does not know the bucket and has forgotten a
-        /// later deletion, it refuses the command.
+        /// An index in the root shard's log at which the bucket existed. If the bucket is new to the shard, the command
+        /// is refused when this index is below `ForgottenBucketsRow::deleted`: the bucket may have been deleted since.
         2 => pub known_at: LogIndex,
     }
 }
@@ -101,7 +102,7 @@ record! {
     /// while the share has a version or a delete marker. Open uploads become garbage.
     #[derive(Copy, Eq)]
     pub struct SealBucket without unknown {
-        /// The bucket, and the configuration version that its change of state produced.
+        /// The bucket, and the configuration version returned by the preceding `SetBucketState`.
         1 => pub scope: BucketScope,
         /// `true` seals, `false` unseals.
         2 => pub sealed: bool,

@@ -1,4 +1,4 @@
-//! Deletes.
+//! The command that deletes a key or a version.
 
 use cairn_types::record::{record, record_choice};
 use cairn_types::{UnixMillis, VersionOrder};
@@ -8,7 +8,7 @@ use crate::rows::{ETag, Nothing, VersioningMode};
 
 record_choice! {
     pub enum DeleteTarget {
-        /// The key. With versioning, a delete marker is written.
+        /// The key as a whole, with no version id. With versioning, a delete marker is written.
         1 => Latest(Nothing),
         2 => Null(Nothing),
         /// The version with this id. It is never the null version.
@@ -32,9 +32,9 @@ record! {
         /// Condition on the ETag. If the key is missing or its version is a delete marker, the command is refused with
         /// `NoSuchKey`.
         1 => pub etag: Option<ETagCondition>,
-        /// Last-modified time, compared in whole seconds. Holds if there is no version.
+        /// Last-modified time, compared in whole seconds. The condition is met if there is no version.
         2 => pub last_modified: Option<UnixMillis>,
-        /// Size in bytes. Holds if there is no version.
+        /// Size in bytes. The condition is met if there is no version.
         3 => pub size: Option<u64>,
     }
 }
@@ -43,11 +43,11 @@ record! {
     /// Deletes a key or one version.
     pub struct DeleteObject {
         1 => pub scope: KeyScope,
-        /// Versioning of the bucket under the configuration in `scope`.
+        /// The bucket's versioning mode, as of the configuration version in `scope`.
         2 => pub versioning: VersioningMode,
         3 => pub target: DeleteTarget,
         4 => pub conditions: DeleteConditions,
-        /// Whether the caller wants to remove a version in spite of governance retention, and is allowed to.
+        /// Whether the caller has asked to bypass governance retention and has permission to do so.
         5 => pub bypass_governance: bool,
         /// Owner of the delete marker, if one is written.
         6 => pub owner: cairn_types::CanonicalId,

@@ -6,8 +6,8 @@ use cairn_types::record::record;
 use crate::rows::FeedPosition;
 
 record! {
-    /// Switches the change feed of a bucket on or off in this shard. Switching on begins a new feed, also if the old
-    /// one was cut; the reply says where it begins. Switching off keeps the rows until [`TrimFeed`] removes them.
+    /// Switches the change feed of a bucket on or off in this shard. Switching on begins a new feed, even if the old
+    /// feed was broken; the reply says where it begins. Switching off keeps the rows until [`TrimFeed`] removes them.
     #[derive(Copy, Eq)]
     pub struct SetFeed without unknown {
         1 => pub bucket: BucketId,

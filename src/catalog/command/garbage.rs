@@ -6,8 +6,8 @@ use cairn_types::{BlobId, Label};
 use crate::rows::{BlobPlace, GarbageId};
 
 record! {
-    /// Removes runs whose fragments are deleted: every disk that is up has recorded the deletion durably. Removes the
-    /// run rows and their garbage rows. Ids without a row are ignored.
+    /// Removes the run rows and garbage rows of collected runs. Sent once every reachable disk has durably deleted the
+    /// runs' fragments. Unknown ids are ignored.
     #[derive(Eq)]
     pub struct GarbageDone {
         /// Garbage rows of runs, at most [`GARBAGE_DONE_MAX`](crate::limits::GARBAGE_DONE_MAX).
@@ -26,7 +26,7 @@ record! {
 }
 
 record! {
-    /// Says that a fragment of a blob is missing, or that it exists after all.
+    /// Identifies a fragment to mark as missing, or as no longer missing.
     #[derive(Eq)]
     pub struct FragmentNote {
         /// Label of the run that the blob belongs to.
@@ -38,13 +38,14 @@ record! {
 }
 
 record! {
-    /// Puts a new blob with the same bytes in place of a blob. Refused if no version or part uses the old blob any more.
+    /// Replaces a blob with a new blob that holds the same bytes. Refused if no version or part uses the old blob any
+    /// more.
     #[derive(Eq)]
     pub struct ReplaceBlob {
         /// Label of the run that the old blob belongs to. The fragments of the new blob carry it too.
         1 => pub label: Label,
         2 => pub old: BlobId,
-        /// A blob of the sender's session, of the same length.
+        /// The replacement. It must belong to the sender's session and be as long as the old blob.
         3 => pub new: BlobPlace,
     }
 }

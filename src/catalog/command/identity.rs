@@ -19,20 +19,20 @@ record_choice! {
 }
 
 record! {
-    /// Creates or replaces an account. Name, e-mail address, 12-digit id and namespace must each belong to no other
-    /// account.
+    /// Creates or replaces an account. Name, e-mail address, 12-digit id and namespace must each be unique among all
+    /// accounts.
     pub struct PutAccount {
         /// Canonical id of the account.
         1 => pub id: CanonicalId,
         2 => pub check: VersionCheck,
-        /// The account. Its `version` is ignored; the shard counts versions.
+        /// The account. Its `version` is ignored; the shard assigns the next version.
         3 => pub row: AccountRow,
     }
 }
 
 record! {
     /// Removes an account with its own access keys and identity documents. Refused while the account has users or
-    /// buckets, and for the root account.
+    /// buckets, and always refused for the root account.
     #[derive(Eq)]
     pub struct DeleteAccount {
         /// Canonical id of the account.
@@ -46,7 +46,7 @@ record! {
         1 => pub account: CanonicalId,
         2 => pub name: String,
         3 => pub check: VersionCheck,
-        /// The user. Its `version` is ignored; the shard counts versions.
+        /// The user. Its `version` is ignored; the shard assigns the next version.
         4 => pub row: UserRow,
     }
 }
@@ -61,16 +61,17 @@ record! {
 }
 
 record! {
-    /// Creates or replaces an access key. An existing key cannot move to another account or user. Of the keys of a user
-    /// that do not expire, at most [`ACTIVE_KEYS_PER_USER_MAX`](crate::limits::ACTIVE_KEYS_PER_USER_MAX) are active.
+    /// Creates or replaces an access key. An existing key cannot move to another account or user. A user can have at
+    /// most [`ACTIVE_KEYS_PER_USER_MAX`](crate::limits::ACTIVE_KEYS_PER_USER_MAX) active keys, not counting temporary
+    /// keys.
     pub struct PutAccessKey {
         1 => pub id: String,
-        /// Whether the command is refused if the key exists.
+        /// If true, the command is refused when the key already exists.
         2 => pub only_new: bool,
-        /// The key. Its `version` is ignored; the shard counts versions.
+        /// The key. Its `version` is ignored; the shard assigns the next version.
         3 => pub row: AccessKeyRow,
         /// Condition on the existing key. A gateway that records the last use of a key needs this condition. Otherwise
-        /// it could enable a key again that was disabled meanwhile.
+        /// it could re-enable a key that was disabled in the meantime.
         4 => pub check: VersionCheck,
     }
 }
@@ -83,14 +84,15 @@ record! {
 }
 
 record! {
-    /// Creates, replaces or removes an identity document that is neither an account, a user nor an access key.
+    /// Creates, replaces or removes an identity document such as a policy. Accounts, users and access keys have their
+    /// own commands.
     pub struct PutIdentityDocument {
         1 => pub account: CanonicalId,
         /// Kind of the document, as the policy layer names it.
         2 => pub kind: String,
         3 => pub name: String,
         4 => pub check: VersionCheck,
-        /// The document; absent removes it.
+        /// The new document. If absent, the document is removed.
         5 => pub document: Option<Bytes>,
     }
 }

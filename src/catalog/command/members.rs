@@ -8,7 +8,7 @@ use crate::rows::{AccessKeyRow, AccountRow, DiskState, MapKind, NodeProfile, Nod
 
 record! {
     /// For the root shard: creates the cluster with its first account and access key. Refused if another cluster
-    /// exists. A repeat with the same cluster id does nothing.
+    /// exists. A retry with the same cluster id does nothing.
     #[derive(Eq)]
     pub struct InitCluster {
         1 => pub cluster: ClusterId,
@@ -30,14 +30,14 @@ record! {
     /// same id.
     #[derive(Eq)]
     pub struct RegisterNode {
-        /// Cluster that the node's identity file names.
+        /// Cluster id from the node's identity file.
         1 => pub cluster: ClusterId,
         /// Random bytes from the node's identity file. They identify the node.
         2 => pub claim: Bytes,
         /// Id in the node's identity file; 0 asks for a new one.
         3 => pub node: NodeId,
         4 => pub profile: NodeProfile,
-        /// Generation of the node's present start.
+        /// The node's current generation, a counter that increases at each start.
         5 => pub generation: Generation,
     }
 }
@@ -57,7 +57,7 @@ record! {
     /// id.
     #[derive(Eq)]
     pub struct RegisterDisk {
-        /// Cluster that the disk's identity file names.
+        /// Cluster id from the disk's identity file.
         1 => pub cluster: ClusterId,
         /// Random bytes from the disk's identity file. They identify the disk.
         2 => pub claim: Bytes,
@@ -83,13 +83,13 @@ record! {
         1 => pub disk: DiskId,
         /// The new state. `Removed` is final.
         2 => pub state: DiskState,
-        /// Reason for the change, for people.
+        /// Human-readable reason for the change.
         3 => pub reason: String,
     }
 }
 
 record! {
-    /// Since when a disk is missing.
+    /// The time at which a disk went missing.
     #[derive(Copy, Eq)]
     pub struct DiskNote without unknown {
         1 => pub disk: DiskId,
@@ -99,7 +99,7 @@ record! {
 }
 
 record! {
-    /// For the root shard: records which disks are missing, and which are not missing any more.
+    /// For the root shard: records which disks are missing, and which have returned.
     #[derive(Eq)]
     pub struct NoteDisks {
         /// At most [`DISKS_NOTED_MAX`](crate::limits::DISKS_NOTED_MAX) disks. All others stay as they are.
@@ -108,12 +108,12 @@ record! {
 }
 
 record! {
-    /// For the root shard: announces planned work on a node. Until its end, disks of the node that are missing are not
+    /// For the root shard: announces planned maintenance on a node. Until it ends, the node's missing disks are not
     /// rebuilt elsewhere.
     #[derive(Copy, Eq)]
     pub struct HoldNode without unknown {
         1 => pub node: NodeId,
-        /// End of the work; 0 ends it now.
+        /// When the maintenance ends; 0 ends it now.
         2 => pub until: UnixMillis,
     }
 }
@@ -122,16 +122,16 @@ record! {
     #[derive(Eq)]
     pub struct MapChange {
         1 => pub kind: MapKind,
-        /// Epoch of the map that the new one is based on; 0 if there is none. The command is refused if the map has
-        /// another epoch now.
+        /// Epoch (version) of the map that is being replaced; 0 for the first map. The command is refused if the stored
+        /// map has a different epoch.
         2 => pub expected: Epoch,
-        /// The new map. Its epoch is the next one.
+        /// The new map. It gets the epoch `expected + 1`.
         3 => pub document: Bytes,
     }
 }
 
 record! {
-    /// For the root shard: replaces all of the given maps, or none.
+    /// For the root shard: replaces the given maps atomically.
     #[derive(Eq)]
     pub struct SetMaps {
         /// The new maps. Each kind may appear once.
@@ -140,13 +140,13 @@ record! {
 }
 
 record! {
-    /// For any shard: records that a member started. A generation that is not above the recorded one is refused,
-    /// because the member runs on an old copy of its directory. A repeat for the same start is accepted.
+    /// For any shard: records that a member started. The generation must be higher than the recorded one. Otherwise the
+    /// member is running on an old copy of its directory, and is refused. A retry for the same start is accepted.
     #[derive(Eq)]
     pub struct RecordGeneration {
         1 => pub node: NodeId,
         2 => pub generation: Generation,
-        /// Random bytes of the start. They identify a repeat.
+        /// Random bytes chosen at each start of the member. They let the shard recognise a retry.
         3 => pub start: Bytes,
     }
 }

@@ -1,9 +1,9 @@
 //! The commands that a shard applies.
 //!
 //! # Invariants
-//! E1: a command of a session takes effect at most once; a retry keeps its request number. Numbers of body variants and
-//! of fields are never reused. A leader proposes a command only if every member has announced a [`COMMAND_FORMAT`] that
-//! includes it.
+//! E1: a command of a session takes effect at most once; a retry keeps its request number. The numeric tags of commands
+//! and fields are never reused. A leader proposes a command only if every member has announced a [`COMMAND_FORMAT`]
+//! that includes it.
 
 mod append;
 mod body;
@@ -48,9 +48,9 @@ pub use scope::KeyScope;
 pub use session::{Fence, ResolveBlobs};
 pub use update::{AclChange, RetentionChange, TagSet, UpdateTarget, UpdateVersion, VersionChange};
 
-/// Highest number of the command format that this build applies. A node announces it when it registers. Format 2 added
-/// updates in place, appends, renames, and the deletion of accounts. Format 3 added the replacement of blobs, and notes
-/// on missing disks and planned work.
+/// The newest command format that this build can apply. A node announces it when it registers. Format 2 added updates
+/// in place, appends, renames, and the deletion of accounts. Format 3 added the replacement of blobs, and notes on
+/// missing disks and planned maintenance.
 pub const COMMAND_FORMAT: u32 = 3;
 
 record! {
@@ -58,11 +58,11 @@ record! {
     pub struct Command {
         /// Session that sends the command; 0 for internal commands, which may be applied any number of times.
         1 => pub session: SessionId,
-        /// Request number within the session and shard, from 1; 0 with session 0.
+        /// Request number within the session and shard, starting at 1. Internal commands use 0.
         2 => pub number: RequestNumber,
-        /// All requests of the session below this number are resolved: nobody waits for their replies.
+        /// The sender no longer waits for replies to the session's requests with numbers below this value.
         3 => pub request_floor: RequestNumber,
-        /// Time on the leader's clock when it proposed the command. Applying never asks a clock.
+        /// Time on the leader's clock when it proposed the command. Members use this time instead of their own clocks.
         4 => pub proposed_at: UnixMillis,
         5 => pub body: CommandBody,
     }

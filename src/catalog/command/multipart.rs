@@ -9,7 +9,7 @@ use super::scope::KeyScope;
 use crate::rows::{AttemptId, BodyFacts, ChecksumForm, ObjectMeta, VersioningMode};
 
 record! {
-    /// Begins an upload. The sender draws its id at random.
+    /// Begins an upload. The sender chooses the upload id.
     pub struct CreateUpload {
         1 => pub scope: KeyScope,
         2 => pub upload: UploadId,
@@ -31,7 +31,7 @@ record! {
         /// Size, ETag and checksums of the part.
         4 => pub facts: BodyFacts,
         5 => pub body: Body,
-        /// Random bytes that go into every nonce of the part.
+        /// Random salt for the nonces used to encrypt the part.
         6 => pub encryption_salt: Bytes,
     }
 }
@@ -48,14 +48,14 @@ record! {
 }
 
 record! {
-    /// Makes a version from the listed parts.
+    /// Creates a version from the listed parts.
     ///
     /// The gateway has read the part rows, compared them with the client's list, and computed the object's ETag and
-    /// checksums from them. The shard checks that no part was uploaded again meanwhile: each must still have the listed
-    /// attempt.
+    /// checksums from them. The shard checks that no part was uploaded again in the meantime: each part must still have
+    /// the listed `AttemptId`.
     pub struct CompleteUpload {
         1 => pub scope: KeyScope,
-        /// Versioning of the bucket under the configuration in `scope`.
+        /// The bucket's versioning mode, as of the configuration version in `scope`.
         2 => pub versioning: VersioningMode,
         3 => pub precondition: Precondition,
         4 => pub upload: UploadId,

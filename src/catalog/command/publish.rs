@@ -28,7 +28,7 @@ record_choice! {
     pub enum Body {
         /// The bytes themselves.
         1 => Inline(Bytes),
-        /// A run whose fragments are durable. This command introduces it to the shard.
+        /// A run whose fragments are durable. This command adds it to the shard's metadata.
         2 => Run(StagedRun),
     }
 }
@@ -37,7 +37,7 @@ record! {
     /// Writes a version with a new body, for PutObject and CopyObject.
     pub struct PublishVersion {
         1 => pub scope: KeyScope,
-        /// Versioning of the bucket under the configuration in `scope`.
+        /// The bucket's versioning mode, as of the configuration version in `scope`.
         2 => pub versioning: VersioningMode,
         3 => pub precondition: Precondition,
         /// Size, ETag and checksums of the body.
@@ -48,18 +48,19 @@ record! {
 }
 
 record! {
-    /// Replaces the null version by one with other metadata and the same body, for a CopyObject onto itself.
+    /// Replaces the null version with a version that has new metadata and the same body. Used when CopyObject copies an
+    /// object onto itself.
     ///
     /// The new version takes over the run or the parts, and nothing becomes garbage. This works only if the old version
     /// is removed. If the bucket has versioning enabled, or the source is not the null version, the body must be copied
     /// and published instead.
     pub struct ReplaceMetadata {
         1 => pub scope: KeyScope,
-        /// Versioning of the bucket under the configuration in `scope`.
+        /// The bucket's versioning mode, as of the configuration version in `scope`.
         2 => pub versioning: VersioningMode,
         3 => pub precondition: Precondition,
-        /// The version that was read. The command is refused unless it is still the key's latest version and its null
-        /// version.
+        /// The version that was read. The command is refused unless it is still both the key's latest version and its
+        /// null version.
         4 => pub source: VersionOrder,
         5 => pub meta: ObjectMeta,
     }

@@ -8,13 +8,13 @@ use cairn_types::{LogIndex, NodeId, SessionId, ShardId};
 use crate::rows::NumberSet;
 
 record! {
-    /// Opens a session. Its id is the log index of this command. A repeat opens another session, and the lease of the
-    /// first one runs out.
+    /// Opens a session. Its id is the log index of this command. A retry opens a second session; the unused first
+    /// session then expires.
     #[derive(Eq)]
     pub struct OpenSession {
         /// Node that opens the session.
         1 => pub node: NodeId,
-        /// Purpose of the session, for people.
+        /// Human-readable purpose of the session.
         2 => pub purpose: String,
     }
 }
@@ -40,8 +40,8 @@ record! {
 record! {
     /// Ends sessions whose leases ran out, and moves the horizon to the log index of this command.
     ///
-    /// The root leader decides which sessions to end. A new leader first restarts every lease. The sessions can still
-    /// write until each shard has applied a [`Fence`](super::Fence).
+    /// The root shard's leader decides which sessions to end. A new leader first restarts the timer of every lease. An
+    /// ended session can still write to a data shard until that shard has applied a [`Fence`](super::Fence).
     #[derive(Eq)]
     pub struct FenceSessions {
         1 => pub sessions: NumberSet,

@@ -1,4 +1,4 @@
-//! Renames.
+//! The command that renames an object.
 
 use cairn_types::record::record;
 use cairn_types::{CanonicalId, ObjectKey, UnixMillis, VersionOrder};
@@ -8,15 +8,16 @@ use super::scope::KeyScope;
 use crate::rows::VersioningMode;
 
 record! {
-    /// HTTP's conditions on the latest version of a key. All of them must hold. A delete marker counts as no version.
+    /// HTTP conditional headers, checked against the latest version of a key. All of them must hold. A delete marker
+    /// counts as no version.
     pub struct HttpConditions {
         /// `If-Match`. If the key has no version, the command is refused with `NoSuchKey`.
         1 => pub matches: Option<ETagCondition>,
-        /// `If-None-Match`. Holds if the key has no version.
+        /// `If-None-Match`. The condition is met if the key has no version.
         2 => pub differs: Option<ETagCondition>,
-        /// `If-Modified-Since`, in whole seconds. Holds if the key has no version.
+        /// `If-Modified-Since`, in whole seconds. The condition is met if the key has no version.
         3 => pub modified_since: Option<UnixMillis>,
-        /// `If-Unmodified-Since`, in whole seconds. Holds if the key has no version.
+        /// `If-Unmodified-Since`, in whole seconds. The condition is met if the key has no version.
         4 => pub unmodified_since: Option<UnixMillis>,
     }
 }
@@ -33,7 +34,7 @@ record! {
         1 => pub scope: KeyScope,
         /// The old key, in the same bucket.
         2 => pub source: ObjectKey,
-        /// Versioning of the bucket under the configuration in `scope`.
+        /// The bucket's versioning mode, as of the configuration version in `scope`.
         3 => pub versioning: VersioningMode,
         /// Conditions on the old key.
         4 => pub source_conditions: HttpConditions,

@@ -4,13 +4,13 @@ use cairn_types::record::record;
 use cairn_types::{BucketId, ConfigVersion, ObjectKey};
 
 record! {
-    /// A key, and the configuration version under which the request was allowed.
+    /// A key, and the configuration version under which the request was authorised.
     #[derive(Eq)]
     pub struct KeyScope without unknown {
         1 => pub bucket: BucketId,
         2 => pub key: ObjectKey,
-        /// The bucket's configuration version when the gateway decided. A shard that has recorded a newer one refuses
-        /// the request.
+        /// The bucket's configuration version at the time the gateway authorised the request. A shard that has recorded
+        /// a newer version refuses the request.
         3 => pub config_version: ConfigVersion,
     }
 }

@@ -6,8 +6,9 @@ use cairn_types::{BlobSequence, SessionId};
 use crate::rows::NumberSet;
 
 record! {
-    /// Declares that the sender's session will not introduce blobs below a floor, except for those listed. Blobs that
-    /// were resolved before stay resolved, in whatever order these commands arrive.
+    /// Declares that the sender's session will add no more blobs with numbers below `floor`, apart from the listed
+    /// exceptions. Such blobs are called "resolved". A resolved blob stays resolved, even if these commands arrive out
+    /// of order.
     #[derive(Eq)]
     pub struct ResolveBlobs {
         1 => pub floor: BlobSequence,
@@ -17,15 +18,16 @@ record! {
 }
 
 record! {
-    /// Fences every session below the horizon that is not listed as live: its later commands are refused.
+    /// Fences every session whose id is below `horizon`, unless it is listed in `live`. All later commands of a fenced
+    /// session are refused.
     ///
-    /// Every data shard gets horizon and list from the root shard. A fence whose horizon is not above the shard's own
-    /// does nothing.
+    /// Both values come from the root shard and are sent to every data shard. The command takes effect only if
+    /// `horizon` is higher than the shard's current horizon.
     #[derive(Eq)]
     pub struct Fence {
         /// The horizon of the root shard.
         1 => pub horizon: SessionId,
-        /// Live sessions. The list is complete below the horizon.
+        /// Live sessions. Includes every live session whose id is below the horizon.
         2 => pub live: NumberSet,
     }
 }

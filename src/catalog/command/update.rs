@@ -20,7 +20,7 @@ record_choice! {
 record! {
     #[derive(Eq)]
     pub struct TagSet {
-        /// Tags in the order sent; empty removes all.
+        /// Tags in the order sent. An empty list removes all tags.
         1 => pub tags: Vec<(String, String)>,
     }
 }
@@ -28,7 +28,7 @@ record! {
 record! {
     #[derive(Eq)]
     pub struct AclChange {
-        /// The ACL, as a document of the policy layer; absent means private to the owner.
+        /// The ACL,, encoded by the policy layer; absent means private to the owner.
         1 => pub acl: Option<Bytes>,
     }
 }
@@ -36,9 +36,9 @@ record! {
 record! {
     #[derive(Eq)]
     pub struct RetentionChange {
-        /// The new retention; absent removes it.
+        /// The new retention. If absent, the retention is removed.
         1 => pub retention: Option<Retention>,
-        /// Whether the caller wants to weaken governance retention, and is allowed to.
+        /// Whether the caller has asked to bypass governance retention and has permission to do so.
         2 => pub bypass_governance: bool,
     }
 }
@@ -48,8 +48,8 @@ record_choice! {
     pub enum VersionChange {
         1 => Tags(TagSet),
         2 => Acl(AclChange),
-        /// Sets or removes the retention. One that has not ended can be prolonged. It can be weakened only if it is
-        /// governance retention and the caller may bypass that.
+        /// Sets or removes the retention. An active retention can always be extended. Only governance retention can be
+        /// weakened, and only by a caller with the bypass permission.
         3 => Retention(RetentionChange),
         4 => LegalHold(bool),
         /// Encrypts the body's data key with another key. The body itself stays as it is, so the new value must have

@@ -1,9 +1,10 @@
 //! Keys of rows. `docs/formats/catalog.md` describes them byte by byte.
 //!
 //! # Invariants
-//! Keys sort as the things that they name: buckets by id, object keys by their bytes, versions newest first. A key
-//! begins with its table. In the tables of objects, bucket id, object key and a NUL follow (object keys hold no NUL);
-//! in all other tables, a shard id follows. So a shard is one range of keys in each table.
+//! Row keys sort by bucket id, then by the bytes of the object key, then by version (newest first). The first byte of a
+//! row key is its table number. In the object tables, it is followed by the bucket id, the object key and a NUL (object
+//! keys never contain NUL). In all other tables, it is followed by a shard id. So a shard's rows form one contiguous
+//! range in each table.
 
 mod object;
 mod position;
@@ -33,7 +34,8 @@ use bytes::Bytes;
 /// Returns the range of all keys that begin with `prefix`.
 ///
 /// # Panics
-/// If `prefix` consists of 0xff bytes only. Keys begin with their table, which is below 255.
+/// If `prefix` consists of 0xff bytes only. This cannot happen for a row key, which begins with a table number below
+/// 255.
 pub fn prefix_range(prefix: Vec<u8>) -> std::ops::Range<Bytes> {
     let end = successor(&prefix).expect("a key begins with its table, which is below 255");
     Bytes::from(prefix)..Bytes::from(end)

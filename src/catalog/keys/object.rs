@@ -25,7 +25,7 @@ fn with_suffix(table: Table, bucket: BucketId, key: &ObjectKey, suffix: &[&[u8]]
     raw.into()
 }
 
-/// Encodes an order with every bit inverted, so that the newest version sorts first.
+/// Encodes a `VersionOrder` with every bit inverted, so that the newest version sorts first.
 pub fn order_suffix(order: VersionOrder) -> [u8; 18] {
     order.to_be_bytes().map(|byte| !byte)
 }
@@ -52,7 +52,7 @@ pub fn run_key(bucket: BucketId, key: &ObjectKey, run: RunId) -> Bytes {
     with_suffix(Table::Run, bucket, key, &[&run.0.to_be_bytes()])
 }
 
-/// Key of page `page` (from 1) of a run's blobs.
+/// Key of an overflow page of a run's blob list. Pages are numbered from 1.
 pub fn run_page_key(bucket: BucketId, key: &ObjectKey, run: RunId, page: u32) -> Bytes {
     with_suffix(Table::RunPage, bucket, key, &[&run.0.to_be_bytes(), &page.to_be_bytes()])
 }
@@ -87,7 +87,7 @@ pub struct ObjectRowKey<'a> {
 }
 
 impl<'a> ObjectRowKey<'a> {
-    /// Parses a key. Returns `None` for a key of another table.
+    /// Parses a row key. Returns `None` unless it belongs to one of the object tables.
     pub fn parse(raw: &'a [u8]) -> Option<Self> {
         let (head, rest) = raw.split_at_checked(9)?;
         let table = Table::OF_OBJECTS.into_iter().find(|table| table.byte() == head[0])?;

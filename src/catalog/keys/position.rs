@@ -12,18 +12,18 @@ use super::table::Table;
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Debug)]
 pub struct KeyPosition {
     pub bucket: BucketId,
-    /// An object key, or the beginning of one.
+    /// An object key, or a prefix of an object key.
     pub key: Bytes,
 }
 
 impl KeyPosition {
-    /// Makes the position of the lowest key in `bucket` that begins with `key`.
+    /// Creates the position of the lowest key in `bucket` that begins with `key`.
     pub fn new(bucket: BucketId, key: impl Into<Bytes>) -> Self {
         Self { bucket, key: key.into() }
     }
 
-    /// Encodes the position as a row key of `table`. Rows of object keys before the position sort before this row key,
-    /// all others after it.
+    /// Encodes the position as a boundary in `table`. A row sorts before the boundary exactly if its object key comes
+    /// before this position.
     pub(crate) fn in_table(&self, table: Table) -> Vec<u8> {
         let mut raw = Vec::with_capacity(9 + self.key.len());
         raw.push(table.byte());
@@ -33,7 +33,7 @@ impl KeyPosition {
     }
 }
 
-/// The object keys of a shard.
+/// The range of object keys that a shard owns.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct KeyRange {
     /// First position in the range.
@@ -47,7 +47,7 @@ impl KeyRange {
         Self { start: KeyPosition::default(), end: None }
     }
 
-    /// Returns the empty range, which is that of the root shard.
+    /// Returns the empty range. The root shard uses it, because that shard stores no objects.
     pub fn none() -> Self {
         Self { start: KeyPosition::default(), end: Some(KeyPosition::default()) }
     }
@@ -66,7 +66,7 @@ impl KeyRange {
     /// Cuts the range down to the keys of one bucket.
     pub fn within(self, bucket: BucketId) -> Self {
         let start = self.start.max(KeyPosition::new(bucket, Bytes::new()));
-        // Nothing follows the bucket with the highest id.
+        // `None` if the bucket has the highest possible id.
         let after = bucket.0.checked_add(1).map(|next| KeyPosition::new(BucketId(next), Bytes::new()));
         let end = match (self.end, after) {
             (Some(end), Some(after)) => Some(end.min(after)),
@@ -91,7 +91,7 @@ impl fmt::Display for KeyRange {
     }
 }
 
-/// The properties of a shard that applying a command depends on. They are equal on all members.
+/// The properties of a shard that are needed to apply a command. They are the same on all members.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ShardContext {
     pub shard: ShardId,
@@ -121,7 +121,7 @@ pub fn shard_ranges(context: &ShardContext) -> Vec<Range<Bytes>> {
     ranges
 }
 
-/// Returns the rows of an object table whose object keys lie in `range`.
+/// Converts a range of object keys into the corresponding range of row keys in `table`.
 pub(crate) fn object_range(table: Table, range: &KeyRange) -> Range<Bytes> {
     let end = match &range.end {
         Some(end) => end.in_table(table),
@@ -130,7 +130,8 @@ pub(crate) fn object_range(table: Table, range: &KeyRange) -> Range<Bytes> {
     Bytes::from(range.start.in_table(table))..Bytes::from(end)
 }
 
-/// Returns the lowest byte string above all that begin with `prefix`; `None` if `prefix` consists of 0xff bytes only.
+/// Returns the smallest byte string that is greater than every string starting with `prefix`. Returns `None` if
+/// `prefix` consists only of 0xff bytes.
 pub fn successor(prefix: &[u8]) -> Option<Vec<u8>> {
     let kept = prefix.iter().rposition(|byte| *byte != 0xff)?;
     let mut after = prefix[..=kept].to_vec();

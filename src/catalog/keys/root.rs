@@ -36,7 +36,7 @@ pub fn map_key(kind: MapKind) -> Bytes {
     root_key(Table::Map, &[&[kind]])
 }
 
-/// Key of a bucket's name in its namespace. A namespace holds no NUL.
+/// Key of a bucket's name in its namespace. A namespace never contains a NUL.
 pub fn bucket_name_key(namespace: &str, name: &BucketName) -> Bytes {
     root_key(Table::BucketName, &[namespace.as_bytes(), &[0], name.as_str().as_bytes()])
 }
@@ -57,7 +57,7 @@ pub fn lease_key(session: SessionId) -> Bytes {
     root_key(Table::Lease, &[&session.to_be_bytes()])
 }
 
-/// Key of an account. A canonical id holds no NUL.
+/// Key of an account. A canonical id never contains a NUL.
 pub fn account_key(account: &CanonicalId) -> Bytes {
     root_key(Table::Account, &[account.digits.as_bytes()])
 }
@@ -71,7 +71,7 @@ pub fn access_key_key(id: &str) -> Bytes {
     root_key(Table::AccessKey, &[id.as_bytes()])
 }
 
-/// Key of an identity document. `kind` holds no NUL.
+/// Key of an identity document. `kind` never contains a NUL.
 pub fn identity_document_key(account: &CanonicalId, kind: &str, name: &str) -> Bytes {
     let place = [account.digits.as_bytes(), &[0], kind.as_bytes(), &[0], name.as_bytes()];
     root_key(Table::IdentityDocument, &place)
@@ -82,7 +82,7 @@ pub fn identity_documents_prefix(account: &CanonicalId) -> Vec<u8> {
     root_key(Table::IdentityDocument, &[account.digits.as_bytes(), &[0]]).to_vec()
 }
 
-/// Key of a name, e-mail address, 12-digit id or namespace that belongs to one account alone.
+/// Key of an account's alias: its unique name, e-mail address, 12-digit id or namespace.
 pub fn account_alias_key(kind: AliasKind, name: &str) -> Bytes {
     let kind = match kind {
         AliasKind::Name => 1,
@@ -93,8 +93,8 @@ pub fn account_alias_key(kind: AliasKind, name: &str) -> Bytes {
     root_key(Table::AccountAlias, &[&[kind], name.as_bytes()])
 }
 
-/// Key of the entry that lists an access key under its user. `user` is empty for a key of the account itself, and holds
-/// no NUL.
+/// Key of the entry that lists an access key under its user. `user` is empty for a key of the account itself, and never
+/// contains a NUL.
 pub fn user_key_key(account: &CanonicalId, user: &str, id: &str) -> Bytes {
     root_key(Table::UserKey, &[account.digits.as_bytes(), &[0], user.as_bytes(), &[0], id.as_bytes()])
 }

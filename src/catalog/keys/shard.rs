@@ -50,7 +50,7 @@ pub fn degraded_key(shard: ShardId, bucket: BucketId, key: &ObjectKey, run: RunI
     with_suffix(Table::Degraded, shard, &[&bucket.to_be_bytes(), key.as_bytes(), &[0], &run])
 }
 
-/// Parses the label of a run from a key of [`degraded_key`].
+/// Parses the label of a run from a key built by [`degraded_key`].
 pub fn label_of_degraded(raw: &[u8]) -> Option<Label> {
     let bucket = BucketId(u64::from_be_bytes(raw.get(5..13)?.try_into().ok()?));
     let rest = raw.get(13..)?;
@@ -60,7 +60,7 @@ pub fn label_of_degraded(raw: &[u8]) -> Option<Label> {
     Some(Label { bucket, key, run: RunId(run) })
 }
 
-/// Key of the row that counts the blobs of a placement group and of its neighbours.
+/// Key of the row that holds a placement group's blob counts. Several groups with consecutive ids share one row.
 pub fn group_counts_key(shard: ShardId, group: GroupId) -> Bytes {
     let row = group.0 / GROUPS_PER_COUNTS_ROW;
     with_suffix(Table::GroupCounts, shard, &[&row.to_be_bytes()])
@@ -70,7 +70,7 @@ pub fn share_key(shard: ShardId, bucket: BucketId) -> Bytes {
     with_suffix(Table::Share, shard, &[&bucket.to_be_bytes()])
 }
 
-/// Key of the row that names the last deletion of a bucket that the shard has forgotten.
+/// Key of the row that records up to which point this shard has forgotten deleted buckets.
 pub fn forgotten_key(shard: ShardId) -> Bytes {
     with_suffix(Table::ForgottenBuckets, shard, &[])
 }

@@ -1,7 +1,7 @@
-//! The tables that rows lie in.
+//! The tables of the catalog.
 
-/// A table; its number is the first byte of a key. Numbers are never reused. Tables 128 and up belong to the crate that
-/// stores the rows: it keeps applied log ids and marks there.
+/// A table; its number is the first byte of a key. Numbers are never reused. Tables 128 and up are reserved for the
+/// `metadata` crate's own bookkeeping, such as applied log ids.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 #[repr(u8)]
 pub enum Table {
@@ -13,7 +13,7 @@ pub enum Table {
     Version = 3,
     Inline = 4,
     Run = 5,
-    /// Blobs of long runs that do not fit in the run's own row.
+    /// Overflow pages: the blobs that do not fit in a long run's own row.
     RunPage = 6,
     /// Open uploads.
     Upload = 7,
@@ -26,9 +26,9 @@ pub enum Table {
     /// Stored replies, for repeated requests.
     Reply = 34,
     Garbage = 35,
-    /// Runs with blobs that miss fragments.
+    /// Runs with blobs that have missing fragments.
     Degraded = 36,
-    /// Number of blobs in each placement group, by the fragments that they miss.
+    /// Number of blobs for each combination of placement group and set of missing fragments.
     GroupCounts = 37,
     /// The shard's part of each bucket: configuration version, counters, seal.
     Share = 38,
@@ -51,7 +51,7 @@ pub enum Table {
     BucketName = 68,
     Bucket = 69,
     BucketDocument = 70,
-    /// Buckets whose deletion has begun, until every shard has removed its seal.
+    /// Buckets whose deletion has begun. A bucket stays here until every shard has removed the bucket's seal.
     DeletedBucket = 71,
     Lease = 72,
     Account = 73,

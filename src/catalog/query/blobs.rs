@@ -11,7 +11,7 @@ record! {
     pub struct RunBlobs {
         /// Label of the run.
         1 => pub label: Label,
-        /// 0 for the blobs in the run's row, or the number of a further page.
+        /// 0 for the blobs in the run's row, or the number of an overflow page.
         2 => pub page: u32,
     }
 }
@@ -40,7 +40,7 @@ record! {
 }
 
 record! {
-    /// Asks whether fragments can be deleted. The caller must make the answer linearizable.
+    /// Asks whether fragments can be deleted. The caller must run this query as a linearizable read.
     #[derive(Eq)]
     pub struct CheckBlobs {
         /// At most [`BLOBS_PER_CHECK_MAX`](crate::limits::BLOBS_PER_CHECK_MAX) blobs.
@@ -51,15 +51,15 @@ record! {
 record_enum! {
     /// Whether the fragments of a blob can be deleted.
     pub enum BlobState {
-        /// Keep them: a command may still introduce the blob.
+        /// Keep them: a command may still add the blob to a run.
         1 => Undecided,
         /// Keep them: a version or part uses the blob.
         2 => Referenced,
         /// Keep them for now: the blob's run is garbage, and the worker that processes its garbage row deletes them.
         3 => Garbage,
-        /// Delete them: no run names the blob, and none ever will.
+        /// Delete them: no run references the blob, and none ever will.
         4 => Collectable,
-        /// The label belongs to another shard. Ask that one.
+        /// The label belongs to another shard. Ask that shard.
         5 => WrongShard,
     }
 }
@@ -70,17 +70,17 @@ record! {
     pub struct CheckedBlobs {
         /// One state per blob, in the order of the query.
         1 => pub states: Vec<BlobState>,
-        /// One set per blob, in the same order: for a referenced blob the fragments that its run names as missing,
-        /// otherwise empty.
+        /// One set per blob, in the order of the query. For a referenced blob, the set holds the fragments recorded as
+        /// missing. For any other blob, it is empty.
         2 => pub missing: Vec<FragmentSet>,
     }
 }
 
 record! {
-    /// Asks for the runs that a version or part holds.
+    /// Asks for the runs that belong to a version or part.
     #[derive(Eq)]
     pub struct ListRuns {
-        /// [`RunsPage::next`] of the page before; empty for the first page.
+        /// [`RunsPage::next`] of the previous page; empty for the first page.
         1 => pub after: Bytes,
         /// Maximum number of runs.
         2 => pub max: u32,
@@ -93,7 +93,7 @@ record! {
         1 => pub label: Label,
         /// The blobs in the run's row.
         2 => pub blobs: Vec<BlobPlace>,
-        /// Number of further pages of blobs, for [`RunBlobs`].
+        /// Number of overflow pages of blobs, for [`RunBlobs`].
         3 => pub pages: u32,
     }
 }
@@ -101,9 +101,9 @@ record! {
 record! {
     #[derive(Eq)]
     pub struct RunsPage {
-        /// Runs by key.
+        /// Runs, sorted by key.
         1 => pub runs: Vec<ListedRun>,
-        /// Position for the next query; empty after the last page. A page may have no runs and still not be the last.
+        /// Position for the next query; empty after the last page. Even an empty page can be followed by more pages.
         2 => pub next: Bytes,
     }
 }
@@ -113,8 +113,8 @@ record! {
     pub struct ListGarbage {
         /// Returns rows after this one.
         1 => pub after: GarbageId,
-        /// Returns only rows made before this log index; 0 means all. The caller gives the index of the oldest open
-        /// read, which may still need later garbage.
+        /// Returns only rows created before this log index; 0 means all rows. The caller passes the index of the oldest
+        /// read in progress, because that read may still need data that became garbage later.
         2 => pub before: LogIndex,
         /// Maximum number of rows.
         3 => pub max: u32,
@@ -128,27 +128,27 @@ record! {
         2 => pub row: GarbageRow,
         /// For a run: the blobs in its row.
         3 => pub blobs: Vec<BlobPlace>,
-        /// For a run: number of further pages of blobs.
+        /// For a run: number of overflow pages of blobs.
         4 => pub pages: u32,
     }
 }
 
 record! {
     pub struct GarbagePage {
-        /// Garbage rows by id.
+        /// Garbage rows, sorted by id.
         1 => pub entries: Vec<GarbageEntry>,
         2 => pub more: bool,
     }
 }
 
 record! {
-    /// Asks how many blobs each placement group has, by the fragments that they miss.
+    /// Asks for the number of blobs for each combination of placement group and set of missing fragments.
     #[derive(Eq)]
     pub struct GroupCounts {
-        /// [`GroupCountsPage::next`] of the page before; empty for the first page.
+        /// [`GroupCountsPage::next`] of the previous page; empty for the first page.
         1 => pub after: Bytes,
-        /// Number of counts after which the page ends. It may have a few more, because the counts of a group are never
-        /// on two pages.
+        /// Target number of counts per page. A page may have a few more, because a group's counts are never split
+        /// across pages.
         2 => pub max: u32,
     }
 }
@@ -164,10 +164,10 @@ record! {
 }
 
 record! {
-    /// Asks for the blobs that miss fragments.
+    /// Asks for the blobs that have missing fragments.
     #[derive(Eq)]
     pub struct ListDegraded {
-        /// [`DegradedPage::next`] of the page before; empty for the first page.
+        /// [`DegradedPage::next`] of the previous page; empty for the first page.
         1 => pub after: Bytes,
         /// Maximum number of runs.
         2 => pub max: u32,
@@ -175,11 +175,11 @@ record! {
 }
 
 record! {
-    /// A run with blobs that miss fragments.
+    /// A run with blobs that have missing fragments.
     pub struct DegradedEntry {
         /// Label of the run.
         1 => pub label: Label,
-        /// Only the blobs that miss fragments.
+        /// Only the blobs that have missing fragments.
         2 => pub blobs: Vec<DegradedBlob>,
     }
 }

@@ -11,7 +11,7 @@ record! {
     #[derive(Eq)]
     pub struct FindBucket {
         1 => pub namespace: String,
-        /// Name as the client sent it. It may be no valid bucket name; then no bucket is found.
+        /// Name as the client sent it. An invalid name simply matches no bucket.
         2 => pub name: String,
         /// Id of the bucket; 0 searches by name.
         3 => pub bucket: BucketId,
@@ -34,7 +34,7 @@ record! {
     #[derive(Eq)]
     pub struct ListBuckets {
         1 => pub namespace: String,
-        /// Returns only buckets of this owner; absent returns those of all owners.
+        /// Returns only buckets of this owner. If absent, returns the buckets of all owners.
         2 => pub owner: Option<CanonicalId>,
         /// Returns only names with this prefix.
         3 => pub prefix: String,
@@ -56,7 +56,7 @@ record! {
 record! {
     #[derive(Eq)]
     pub struct BucketPage {
-        /// Buckets by name.
+        /// Buckets, sorted by name.
         1 => pub entries: Vec<ListedBucket>,
         /// Value of `after` for the next page; absent after the last one.
         2 => pub next: Option<String>,
@@ -64,7 +64,7 @@ record! {
 }
 
 record! {
-    /// Asks for buckets whose deletion has begun and whose seals some shard still keeps.
+    /// Asks for buckets whose deletion has begun, and that some shards may still have to forget.
     #[derive(Copy, Eq)]
     pub struct ListDeletedBuckets without unknown {
         /// Returns buckets with higher ids.
@@ -76,7 +76,7 @@ record! {
     #[derive(Copy, Eq)]
     pub struct DeletedBucket without unknown {
         1 => pub bucket: BucketId,
-        /// Root log index of the deletion; absent while the bucket still exists.
+        /// Index of the deletion in the root shard's log; absent while the bucket still exists.
         2 => pub deleted: Option<LogIndex>,
     }
 }
@@ -84,7 +84,7 @@ record! {
 record! {
     #[derive(Eq)]
     pub struct DeletedBuckets {
-        /// Buckets by id.
+        /// Buckets, sorted by id.
         1 => pub entries: Vec<DeletedBucket>,
         2 => pub more: bool,
     }

@@ -21,20 +21,21 @@ record! {
         2 => pub account: AccountRow,
         /// User of the key; absent for a key of the account itself.
         3 => pub user: Option<UserRow>,
-        /// Policies attached to the user, in the order of their names in `user`. A policy that does not exist is empty.
+        /// Policies attached to the user, in the order of their names in `user`. A missing policy appears as an empty
+        /// document.
         4 => pub policies: Vec<Bytes>,
     }
 }
 
 record! {
-    /// Asks for an account by its canonical id or, if that is empty, by a name that belongs to one account alone.
+    /// Asks for an account by its canonical id. If `id` is empty, searches by the alias in `kind` and `name`.
     #[derive(Eq)]
     pub struct FindAccount {
         /// Canonical id of the account.
         1 => pub id: CanonicalId,
         /// Kind of the name.
         2 => pub kind: AliasKind,
-        /// The name. An e-mail address may have any case; a 12-digit id needs all its digits.
+        /// The alias. E-mail addresses are case-insensitive. A 12-digit id must include any leading zeros.
         3 => pub name: String,
     }
 }
@@ -62,14 +63,14 @@ record! {
     /// A page of accounts. Accounts without a name are not listed.
     #[derive(Eq)]
     pub struct AccountPage {
-        /// Accounts by name.
+        /// Accounts, sorted by name.
         1 => pub entries: Vec<NamedAccount>,
         2 => pub more: bool,
     }
 }
 
 record! {
-    /// Asks for those access keys of a user that do not expire.
+    /// Asks for a user's permanent (non-expiring) access keys.
     #[derive(Eq)]
     pub struct ListAccessKeys {
         1 => pub account: CanonicalId,
@@ -85,7 +86,7 @@ record! {
 record! {
     #[derive(Eq)]
     pub struct AccessKeyPage {
-        /// Access keys by id.
+        /// Access keys, sorted by id.
         1 => pub entries: Vec<(String, AccessKeyRow)>,
         2 => pub more: bool,
     }
@@ -133,7 +134,7 @@ record! {
 record! {
     #[derive(Eq)]
     pub struct UserPage {
-        /// Users by name.
+        /// Users, sorted by name.
         1 => pub entries: Vec<NamedUser>,
         2 => pub more: bool,
     }
@@ -142,7 +143,7 @@ record! {
 record! {
     #[derive(Eq)]
     pub struct IdentityDocumentPage {
-        /// Documents by name.
+        /// Documents, sorted by name.
         1 => pub entries: Vec<(String, IdentityDocumentRow)>,
         2 => pub more: bool,
     }

@@ -1,12 +1,12 @@
 //! Queries that list keys, versions or uploads of a bucket.
 //!
 //! A bucket may be spread over several shards. The caller begins in the shard that holds
-//! [`first_key`](PagedList::first_key) and continues from `covered_to` of each answer, in the shard that holds the new
-//! first key. The listing is complete when a page has `ended` and no `shard_end`.
+//! [`first_key`](PagedList::first_key) and reads one page. For the next page, it sets `after` to the answer's
+//! `covered_to`, and picks the shard in the same way. The listing is complete when a page has `ended` and no
+//! `shard_end`.
 //!
 //! # Invariants
-//! C2: entries and prefixes come in the order of their bytes. Between the start of a query and `covered_to`, nothing is
-//! left out.
+//! C2: entries and prefixes are sorted bytewise. Between the start of a query and `covered_to`, nothing is left out.
 
 use bytes::Bytes;
 use cairn_types::record::{record, record_choice};
@@ -35,7 +35,7 @@ record! {
 }
 
 record_choice! {
-    /// Where a listing begins or stopped. The keys may be any bytes, because clients choose them.
+    /// Where a listing starts or resumes. The keys may be any bytes, because clients choose them.
     pub enum ListPosition {
         /// Before the first key.
         1 => Start(Nothing),
@@ -57,7 +57,8 @@ record! {
         1 => pub scope: BucketScope,
         /// Returns only keys with this prefix.
         2 => pub prefix: Bytes,
-        /// Keys that contain the delimiter after the prefix are grouped into one common prefix; empty groups nothing.
+        /// Keys that contain the delimiter after the prefix are grouped into one common prefix. An empty delimiter
+        /// turns grouping off.
         3 => pub delimiter: Bytes,
         /// Position at which the page begins.
         4 => pub after: ListPosition,
@@ -82,7 +83,7 @@ record! {
 }
 
 record! {
-    /// Asks for open uploads, ordered by key and then by their beginning.
+    /// Asks for open uploads, ordered by key and then by start time.
     pub struct ListUploads {
         1 => pub list: PagedList,
     }
@@ -184,7 +185,7 @@ impl PagedList {
             ListPosition::FromKey(key) => until_nul(key),
             ListPosition::AfterKey(key) => after_key(key),
             ListPosition::AfterPrefix(prefix) => {
-                // Nothing sorts after a prefix of 0xff bytes only. No key has such a prefix, because keys are UTF-8.
+                // A prefix made only of 0xff bytes has no successor. Use 0xff, which sorts after every UTF-8 key.
                 crate::keys::successor(prefix).map_or_else(|| Bytes::from_static(&[0xff]), Bytes::from)
             }
             ListPosition::AfterVersion(position) => until_nul(&position.key),
@@ -194,14 +195,14 @@ impl PagedList {
     }
 }
 
-/// Returns the lowest key after `key`. Keys hold no NUL, so the lowest byte that can follow is 1.
+/// Returns the lowest key after `key`. Keys never contain a NUL, so the lowest byte that can follow is 1.
 fn after_key(key: &Bytes) -> Bytes {
     let mut after = until_nul(key).to_vec();
     after.push(1);
     after.into()
 }
 
-/// Cuts `key` at its first NUL. Keys hold no NUL, so no key lies between the result and `key`.
+/// Cuts `key` at its first NUL. Keys never contain a NUL, so no key lies between the result and `key`.
 fn until_nul(key: &Bytes) -> Bytes {
     key.slice(..key.iter().position(|byte| *byte == 0).unwrap_or(key.len()))
 }

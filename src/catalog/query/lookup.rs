@@ -13,29 +13,29 @@ record_choice! {
         2 => Null(Nothing),
         /// The version with this id. It is never the null version.
         3 => Ordered(VersionOrder),
-        /// The version with this order, even if it is the null version. A reader needs it to continue with the body
-        /// that it began.
+        /// The version with this order, even if it is the null version. A reader uses this to fetch more of the same
+        /// body.
         4 => Exact(VersionOrder),
     }
 }
 
 record_choice! {
-    /// The part of the body whose location the answer includes.
+    /// Selects the bytes of the body that the lookup should locate.
     pub enum BodyRange {
         /// None, as for HEAD.
         1 => Nothing(Nothing),
-        /// Everything from this stored byte on.
+        /// Everything from this offset in the stored body to the end.
         2 => From(u64),
-        /// This many stored bytes at the end.
+        /// The last n bytes of the stored body.
         3 => Tail(u64),
-        /// Everything from the beginning of the part at this position, counted from 0.
+        /// Everything from the start of the n-th part, counting from 0.
         4 => FromPart(u32),
     }
 }
 
 record! {
-    /// Asks for a version and its body. For a long body, the answer has only the first stretches. The caller continues
-    /// with [`VersionTarget::Exact`] and [`BodyRange::From`].
+    /// Asks for a version and its body. For a long body, the answer has only the first stretches (contiguous byte
+    /// ranges). The caller continues with [`VersionTarget::Exact`] and [`BodyRange::From`].
     pub struct LookupVersion {
         1 => pub scope: KeyScope,
         2 => pub target: VersionTarget,
@@ -48,7 +48,7 @@ record! {
     pub struct BodyStretch {
         /// Offset of the first byte in the stored body.
         1 => pub offset: u64,
-        /// Stored bytes.
+        /// Stored length in bytes.
         2 => pub length: u64,
         /// Number of the part that the stretch belongs to; absent if the body has no parts.
         3 => pub part: Option<u16>,
@@ -60,9 +60,9 @@ record! {
         6 => pub run: RunId,
         /// Blobs of the stretch, in order.
         7 => pub blobs: Vec<BlobPlace>,
-        /// Random bytes that go into every nonce of the part.
+        /// Random salt for the nonces used to encrypt the part.
         8 => pub encryption_salt: Bytes,
-        /// Object key in the run's label, if it is not the version's key: the object was renamed.
+        /// The object key in the run's label. Set only if a rename has made it differ from the version's key.
         9 => pub label: Option<ObjectKey>,
     }
 }
@@ -76,7 +76,7 @@ record! {
         2 => pub latest: bool,
         /// Consecutive stretches of the body. The first one contains the first requested byte.
         3 => pub stretches: Vec<BodyStretch>,
-        /// Stored bytes of the whole body.
+        /// Stored length of the whole body in bytes.
         4 => pub stored_length: u64,
     }
 }

@@ -44,9 +44,9 @@ record! {
     /// All nodes and disks, including removed ones.
     #[derive(Eq)]
     pub struct Members {
-        /// Nodes by id.
+        /// Nodes, sorted by id.
         1 => pub nodes: Vec<MemberNode>,
-        /// Disks by id.
+        /// Disks, sorted by id.
         2 => pub disks: Vec<MemberDisk>,
     }
 }
@@ -63,9 +63,9 @@ record! {
     /// All registered sessions.
     #[derive(Eq)]
     pub struct OpenSessions {
-        /// A session below the horizon that is not in the list is fenced.
+        /// A session whose id is below this value is fenced (permanently refused), unless it is listed in `sessions`.
         1 => pub horizon: SessionId,
-        /// Sessions by id.
+        /// Sessions, sorted by id.
         2 => pub sessions: Vec<RegisteredSession>,
     }
 }

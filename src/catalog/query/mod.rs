@@ -2,7 +2,8 @@
 //!
 //! # Invariants
 //! Queries and answers are records, so that they can cross the network. A query that depends on a bucket's
-//! configuration names the version under which it was allowed; the shard refuses an older one.
+//! configuration carries the configuration version under which it was authorised. The shard refuses the query if that
+//! version is outdated.
 
 mod blobs;
 mod buckets;
@@ -59,21 +60,21 @@ record_choice! {
         20 => CheckBlobs(CheckBlobs),
         /// Garbage rows.
         21 => ListGarbage(ListGarbage),
-        /// Number of blobs in each placement group, by the fragments that they miss.
+        /// Number of blobs for each combination of placement group and set of missing fragments.
         22 => GroupCounts(GroupCounts),
-        /// Blobs that miss fragments.
+        /// Blobs that have missing fragments.
         23 => ListDegraded(ListDegraded),
         /// Counters and state of the shard's share of a bucket.
         24 => BucketUsage(BucketUsage),
         /// Changes from the change feed of a bucket.
         25 => FollowFeed(FollowFeed),
-        /// Runs that a version or part holds, with their blobs.
+        /// Runs that belong to a version or part, with their blobs.
         26 => ListRuns(ListRuns),
         /// A bucket, by name or id.
         40 => FindBucket(FindBucket),
-        /// Buckets of an owner, or all of a namespace.
+        /// The buckets of a namespace, optionally filtered by owner.
         41 => ListBuckets(ListBuckets),
-        /// Buckets whose deletion has begun and whose seals some shard still keeps.
+        /// Buckets whose deletion has begun, and that some shards may still have to forget.
         42 => DeletedBuckets(ListDeletedBuckets),
         /// The row of the cluster.
         50 => Cluster(Nothing),
@@ -88,7 +89,7 @@ record_choice! {
         61 => FindAccount(FindAccount),
         62 => FindUser(FindUser),
         63 => ListUsers(ListIdentityDocuments),
-        /// An identity document of another kind.
+        /// An identity document, such as a policy.
         64 => FindIdentityDocument(FindIdentityDocument),
         /// Identity documents of one kind.
         65 => ListIdentityDocuments(ListIdentityDocuments),
@@ -98,7 +99,8 @@ record_choice! {
 }
 
 record_choice! {
-    /// An answer. It has the number of its query. A query for something that does not exist gets `Refused`.
+    /// The answer to a query. Each variant has the same tag as the corresponding query. A query for something that does
+    /// not exist gets `Refused`.
     pub enum Answer {
         1 => Session(SessionStanding),
         2 => Version(Box<VersionFound>),

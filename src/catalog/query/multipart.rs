@@ -35,7 +35,8 @@ record! {
         3 => pub after: u16,
         /// Maximum number of parts.
         4 => pub max: u32,
-        /// Object key that the part rows lie under, if it is not the key in `scope`. The version names it.
+        /// Object key under which the part rows are stored, if it differs from the key in `scope`. Taken from the
+        /// version's `home` field.
         5 => pub home: Option<ObjectKey>,
     }
 }
@@ -51,7 +52,7 @@ record! {
     pub struct PartPage {
         /// The open upload, for [`ListParts`].
         1 => pub upload: Option<UploadRow>,
-        /// Parts by number.
+        /// Parts, sorted by number.
         2 => pub parts: Vec<PartWithNumber>,
         3 => pub more: bool,
     }

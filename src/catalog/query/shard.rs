@@ -18,7 +18,7 @@ record! {
     #[derive(Eq)]
     pub struct SessionStanding {
         1 => pub horizon: SessionId,
-        /// The session's row. A session has none before its first command, and after it was fenced.
+        /// The session's row. Absent before the session's first command, and after the session is fenced.
         2 => pub row: Option<SessionRow>,
         3 => pub fenced: bool,
     }
@@ -68,7 +68,7 @@ record! {
         /// Changes in order.
         1 => pub changes: Vec<FollowedChange>,
         2 => pub more: bool,
-        /// The feed was cut or is off. The follower must read the whole bucket again.
+        /// The feed has overflowed or is switched off. The follower must read the whole bucket again.
         3 => pub broken: bool,
     }
 }

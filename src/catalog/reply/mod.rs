@@ -10,7 +10,7 @@ pub use refusal::{Refusal, SealedBy, WrongPart};
 use crate::rows::{AttemptId, BodyFacts, Nothing};
 
 record! {
-    /// Names a version.
+    /// Identifies a version.
     #[derive(Eq)]
     pub struct Published {
         /// Order of the version. Its time is the last-modified time.
@@ -53,7 +53,7 @@ record! {
     #[derive(Eq)]
     pub struct Completed {
         1 => pub version: Published,
-        /// Size, ETag and checksums of the version. A repeat gets the values of the first call.
+        /// Size, ETag and checksums of the version. A retry gets the values of the first call.
         2 => pub facts: BodyFacts,
     }
 }
@@ -83,7 +83,7 @@ record! {
         1 => pub bucket: BucketId,
         /// The bucket's new configuration version.
         2 => pub config_version: ConfigVersion,
-        /// Root log index of the command.
+        /// Index of the command in the root shard's log.
         3 => pub at: LogIndex,
     }
 }
@@ -108,7 +108,7 @@ record_choice! {
         11 => DiskRegistered(DiskId),
         /// A bucket was created or changed.
         12 => BucketChanged(BucketChanged),
-        /// An account, user, access key or document was stored; its new version.
+        /// An account, user, access key or document was stored. Holds its new version.
         13 => DocumentPut(u64),
     }
 }

@@ -28,25 +28,26 @@ record! {
 }
 
 record_choice! {
-    /// Why a shard refused a command or query. The command changed nothing, and every member refuses it alike.
+    /// Why a shard refused a command or query. The command changed nothing, and every member gives the same refusal.
     pub enum Refusal {
         /// The session is fenced for good. The sender must open a new one.
         1 => Fenced(Nothing),
-        /// The request was resolved before, and its reply is deleted.
+        /// The sender has already declared this request finished, so its stored reply was deleted.
         2 => BelowRequestFloor(Nothing),
-        /// The session has too many unresolved requests. The sender must raise the request floor first.
+        /// The session has too many outstanding requests. The sender must raise the request floor first.
         3 => TooManyReplies(Nothing),
-        /// The command needs a session and a request number, because a repeat would take effect again.
+        /// The command needs a session and a request number, because a retry would take effect again.
         4 => SessionRequired(Nothing),
         /// The key lies in another shard, or shards of this kind do not apply the command.
         5 => WrongShard(Nothing),
-        /// The request was decided under an older configuration than the governing one, whose version is given.
+        /// The request was authorised under an outdated bucket configuration. Holds the current configuration version.
         6 => StaleConfiguration(ConfigVersion),
         /// The bucket is being deleted, or is deleted.
         7 => BucketSealed(SealedBy),
         /// The shard has no recorded configuration of the bucket.
         8 => UnknownBucket(Nothing),
-        /// The blob was introduced already, is resolved, or belongs to another session.
+        /// The blob cannot be added: it was added before, its session has declared it finished, or it belongs to
+        /// another session.
         9 => BlobNotIntroducible(BlobId),
         /// A value in the command exceeds a limit or is not valid.
         10 => OutOfBounds(Nothing),
@@ -58,7 +59,7 @@ record_choice! {
         21 => NoSuchKey(Nothing),
         /// The key has no version with this id.
         22 => NoSuchVersion(Nothing),
-        /// The version is not the one that the sender read. The sender must read and decide again.
+        /// The version is not the one that the sender read. The sender must read it again and re-evaluate the request.
         23 => SourceChanged(Nothing),
         24 => Locked(Nothing),
         25 => ObjectLockOff(Nothing),
@@ -66,9 +67,9 @@ record_choice! {
         26 => IsDeleteMarker(Nothing),
         /// Appends work only in buckets without versioning.
         27 => VersionedBucket(Nothing),
-        /// The append does not begin at the end of the object, whose size is given.
+        /// The append does not begin at the end of the object. Holds the object's size.
         28 => InvalidWriteOffset(u64),
-        /// The object has as many appends as it can take.
+        /// The object has reached the maximum number of appends.
         29 => TooManyAppends(Nothing),
 
         30 => NoSuchUpload(Nothing),
@@ -78,9 +79,10 @@ record_choice! {
         32 => InvalidPartOrder(WrongPart),
         /// A part other than the last one is too small.
         33 => EntityTooSmall(WrongPart),
-        /// The part was uploaded again after the gateway read it. The gateway must read and decide again.
+        /// The part was uploaded again after the gateway read it. The gateway must read it again and re-evaluate the
+        /// request.
         34 => PartChanged(WrongPart),
-        /// The parts do not have the expected total size. Their actual size is given.
+        /// The parts do not have the expected total size. Holds their actual size.
         35 => SizeMismatch(u64),
         /// An upload with this id exists already.
         36 => UploadExists(Nothing),
@@ -96,30 +98,30 @@ record_choice! {
         43 => NoSuchBucket(Nothing),
         /// The state of the bucket does not allow the command.
         44 => BucketBusy(Nothing),
-        /// The bucket's configuration is not the one that the sender read. Its present version is given.
+        /// The bucket's configuration has changed since the sender read it. Holds the current version.
         45 => ConfigurationChanged(ConfigVersion),
         /// The shard does not know the bucket, which may have been deleted since the sender looked it up. The sender
-        /// must look it up again, in a root shard that has applied the given log index.
+        /// must look it up again once the root shard has applied the given log index.
         47 => LookupTooOld(LogIndex),
 
         /// Another cluster exists already.
         60 => ClusterExists(Nothing),
         /// The node or disk belongs to another cluster, or there is no cluster yet.
         61 => ForeignCluster(Nothing),
-        /// The id belongs to something else, or to something that was removed.
+        /// The id is already in use, or belonged to a node, disk or bucket that was removed.
         62 => IdTaken(Nothing),
         /// There is no such node or disk.
         63 => NoSuchMember(Nothing),
-        /// The map is not the one that the change is based on. Its present epoch is given.
+        /// The map has changed since the sender read it. Holds the current epoch.
         64 => EpochChanged(Epoch),
         /// The member's generation is not above the recorded one: the member runs on an old copy of its directory.
         65 => GenerationSeen(Nothing),
-        /// As many sessions are open as the registry can hold.
+        /// The maximum number of open sessions is reached.
         66 => TooManySessions(Nothing),
         67 => NoSuchSession(Nothing),
 
-        /// The row exists already or has another version than expected. Its present version is given; 0 if there is no
-        /// row.
+        /// The row exists unexpectedly, or its version differs from the expected one. Holds the current version, or 0
+        /// if there is no row.
         80 => VersionDiffers(u64),
         /// There is no such account, user, access key or document.
         81 => NoSuchEntity(Nothing),
@@ -127,7 +129,7 @@ record_choice! {
         82 => AliasTaken(AliasKind),
         /// The account still has users or buckets, or the user still has access keys.
         83 => EntityInUse(Nothing),
-        /// The user has as many access keys as allowed.
+        /// The user has reached the limit on access keys.
         84 => TooManyKeys(Nothing),
     }
 }

@@ -9,7 +9,7 @@ use super::storage_class::StorageClass;
 record_enum! {
     pub enum BucketState {
         1 => Active,
-        /// The bucket is being deleted. It takes no writes, and the shards seal it.
+        /// The bucket is being deleted. It takes no writes, and the shards seal it (mark it as closed).
         2 => Deleting,
     }
 }
@@ -21,7 +21,7 @@ record_enum! {
         1 => Off,
         /// Every write adds a version.
         2 => Enabled,
-        /// Every write replaces the null version. Versions from before stay.
+        /// Every write replaces the null version. Other existing versions are kept.
         3 => Suspended,
     }
 }
@@ -45,9 +45,9 @@ record! {
         /// Whether objects can have a retention or a legal hold.
         2 => pub object_lock: bool,
         3 => pub ownership: Ownership,
-        /// ACL, a document of the policy layer; absent means private to the owner.
+        /// ACL, encoded by the policy layer; absent means private to the owner.
         4 => pub acl: Option<Bytes>,
-        /// Storage class of objects that are written without one.
+        /// Storage class for objects whose request does not specify a class.
         5 => pub default_class: StorageClass,
         /// Largest total size in bytes; absent means no limit.
         6 => pub quota_bytes: Option<u64>,
@@ -58,14 +58,14 @@ record! {
     #[derive(Eq)]
     pub struct BucketRow {
         1 => pub name: BucketName,
-        /// Namespace of the name; empty is the one that all accounts share.
+        /// Namespace of the bucket name. Empty means the default namespace, which all accounts share.
         2 => pub namespace: String,
         3 => pub owner: CanonicalId,
         /// Region that the bucket was created for.
         4 => pub region: String,
         5 => pub created: UnixMillis,
         6 => pub state: BucketState,
-        /// Grows with every change of settings, documents or state.
+        /// Increases with every change to settings, documents or state.
         7 => pub config_version: ConfigVersion,
         8 => pub settings: BucketSettings,
     }
@@ -91,10 +91,10 @@ record! {
 }
 
 record! {
-    /// Marks a bucket from the start of its deletion until every shard has removed its seal.
+    /// Marks a bucket from the start of its deletion until every shard has removed the bucket's seal.
     #[derive(Copy, Eq)]
     pub struct DeletedBucketRow without unknown {
-        /// Root log index of the deletion; absent while the bucket still exists.
+        /// Index of the deletion in the root shard's log; absent while the bucket still exists.
         1 => pub deleted: Option<LogIndex>,
     }
 }
@@ -103,8 +103,8 @@ record! {
     /// Says which deleted buckets a shard no longer remembers.
     #[derive(Copy, Eq)]
     pub struct ForgottenBucketsRow without unknown {
-        /// Root log index of the last deletion that the shard has forgotten. If a command names a bucket that the shard
-        /// does not know, and the bucket was looked up before this index, the bucket may be a deleted one.
+        /// The shard has forgotten deleted buckets up to this index in the root shard's log. So if the sender looked up
+        /// an unknown bucket before this index, the bucket may have been deleted since.
         1 => pub deleted: LogIndex,
     }
 }

@@ -12,7 +12,7 @@ record_enum! {
         4 => Sha1,
         5 => Sha256,
         6 => Sha512,
-        /// MD5 sent as a checksum header. The ETag is kept apart.
+        /// MD5 sent as a checksum header. The ETag is stored separately.
         7 => Md5,
         8 => XxHash64,
         9 => XxHash3,
@@ -24,7 +24,7 @@ record_enum! {
     /// The bytes that a checksum of a multipart object covers.
     pub enum ChecksumKind {
         1 => FullObject,
-        /// The checksums of the parts, one after another.
+        /// The concatenated checksums of the parts.
         2 => Composite,
     }
 }

@@ -19,7 +19,7 @@ record! {
         /// Id for the next disk that registers without one.
         7 => pub next_disk: DiskId,
         /// Identifies the cluster key that encrypts the stored secrets. A process that was started with another key
-        /// must not serve.
+        /// must not serve requests.
         8 => pub cluster_key_id: Bytes,
     }
 }
@@ -27,7 +27,7 @@ record! {
 record_enum! {
     pub enum NodeState {
         1 => Active,
-        /// The node keeps what it has and gets nothing new.
+        /// The node gets no new data, and is being emptied so that it can be removed.
         2 => Draining,
         /// The node is gone for good. Its id is never used again.
         3 => Removed,
@@ -38,13 +38,13 @@ record! {
     /// Facts that a node reports when it registers.
     #[derive(Eq)]
     pub struct NodeProfile {
-        /// Name for people.
+        /// Human-readable name.
         1 => pub name: String,
         /// Address at which the other nodes reach it.
         2 => pub address: String,
         /// Roles of the node (`metadata`, `storage`, `gateway`).
         3 => pub roles: Vec<String>,
-        /// Failure domain above the node, such as a rack or a building.
+        /// Failure domain that contains the node, such as a rack or a building.
         4 => pub zone: String,
         /// Highest command format that the node can apply.
         5 => pub command_format: u32,
@@ -62,8 +62,8 @@ record! {
         4 => pub generation: Generation,
         /// When the node first registered.
         5 => pub registered: UnixMillis,
-        /// End of planned work, 0 if there is none. Until then, disks of the node that are missing are not rebuilt
-        /// elsewhere.
+        /// When the planned maintenance ends; 0 if none is planned. Until then, the node's missing disks are not
+        /// rebuilt elsewhere.
         6 => pub held_until: UnixMillis,
     }
 }
@@ -90,19 +90,19 @@ record! {
         /// Capacity in bytes.
         3 => pub capacity: u64,
         4 => pub state: DiskState,
-        /// Why the disk is in this state, for people.
+        /// Human-readable reason for the state.
         5 => pub reason: String,
         /// When the disk first registered.
         6 => pub registered: UnixMillis,
         /// Name of the physical device, where known. Two disks on one device fail together.
         7 => pub device: String,
-        /// Directory in which the node last mounted the disk. While the disk is missing, an empty directory there is
-        /// not taken for a new disk.
+        /// Directory in which the node last mounted the disk. While the disk is missing, an empty directory at this
+        /// path is not treated as a new disk.
         8 => pub directory: String,
-        /// Since when the disk is missing; 0 if it is not.
+        /// The time at which the disk went missing; 0 if it is present.
         9 => pub missing_since: UnixMillis,
-        /// Whether a device was mounted at the directory. After the disk was removed, the directory is then used again
-        /// only with another device mounted.
+        /// Whether the directory was a mount point. If so, and the disk is removed, the directory stays unused until a
+        /// device is mounted there again.
         10 => pub is_mount_point: bool,
     }
 }

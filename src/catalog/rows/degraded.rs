@@ -7,7 +7,7 @@ record! {
     #[derive(Eq)]
     pub struct DegradedBlob {
         1 => pub blob: BlobId,
-        /// Position of the blob in its run, from 0.
+        /// Position of the blob in its run, starting at 0.
         2 => pub ordinal: u32,
         3 => pub group: GroupId,
         /// Epoch of the placement group when the blob was written.
@@ -19,8 +19,8 @@ record! {
 }
 
 record! {
-    /// The blobs of one run that miss fragments. The row is deleted when no fragment is missing any more, and when the
-    /// run becomes garbage.
+    /// The blobs of one run that have missing fragments. The row is deleted when all fragments are present again, or
+    /// when the run becomes garbage.
     pub struct DegradedRow {
         /// Blobs in the order of the run.
         1 => pub blobs: Vec<DegradedBlob>,

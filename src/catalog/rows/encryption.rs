@@ -4,7 +4,7 @@ use bytes::Bytes;
 use cairn_types::record::{record, record_enum};
 
 record_enum! {
-    /// The holder of the key that encrypts the data key.
+    /// Who manages the key that encrypts the data key.
     pub enum EncryptionMode {
         /// Cairn (`AES256`).
         1 => Managed,
@@ -24,11 +24,11 @@ record! {
         1 => pub mode: EncryptionMode,
         2 => pub key_id: String,
         3 => pub key_version: u64,
-        /// The data key, encrypted with the key named above.
+        /// The data key, encrypted with the key identified by `key_id` and `key_version`.
         4 => pub wrapped_data_key: Bytes,
-        /// Random bytes of the object. Every key that encrypts one of its bodies is derived from them.
+        /// Random bytes chosen for the object. They are an input to the derivation of every key that encrypts its data.
         5 => pub encryption_id: Bytes,
-        /// Shows whether a customer sent the same key as for the write, without revealing the key.
+        /// Used to check that a customer's key is the one that the object was written with. Does not reveal the key.
         6 => pub customer_verifier: Bytes,
         /// `x-amz-server-side-encryption-bucket-key-enabled`.
         7 => pub bucket_key: bool,

@@ -20,7 +20,7 @@ record! {
     pub struct FeedPosition without unknown {
         /// Log index of the command that made the change.
         1 => pub index: LogIndex,
-        /// Number of the change within the command, from 0.
+        /// Number of the change within the command, starting at 0.
         2 => pub ordinal: u32,
     }
 }

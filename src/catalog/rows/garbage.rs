@@ -8,28 +8,28 @@ use super::number_set::NumberSet;
 use crate::limits::{PART_NUMBER_MAX, PART_ROW_NUMBER_MAX};
 
 record! {
-    /// Id of a garbage row in its shard. A reader that began at or before the log index may still read the bytes, so
-    /// they stay until it is done.
+    /// Id of a garbage row in its shard. A read that began at or before `index` may still need the data, so the data is
+    /// kept until all such reads have finished.
     #[derive(Copy, Eq, PartialOrd, Ord, Hash)]
     pub struct GarbageId without unknown {
         /// Log index of the command that made the row.
         1 => pub index: LogIndex,
-        /// Number of the row among those of the command, from 0.
+        /// Position among the garbage rows that the command created, starting at 0.
         2 => pub ordinal: u32,
     }
 }
 
 record! {
-    /// Parts of an upload that no version uses.
+    /// The unused parts of an upload.
     #[derive(Eq)]
     pub struct UploadGarbage {
         1 => pub bucket: BucketId,
         2 => pub key: ObjectKey,
         3 => pub upload: UploadId,
-        /// Parts that a version uses. They stay. Parts above 10,000 stay too: they are appends to that version. If the
-        /// set is empty, no version uses the upload and all its parts go.
+        /// Numbers of the parts to keep, because a version uses them. Parts numbered above 10,000 are appends to that
+        /// version, and are kept too. If the set is empty, all parts are deleted, including appends.
         4 => pub named: NumberSet,
-        /// Parts up to this number are processed.
+        /// Parts up to this number have already been processed.
         5 => pub done: u16,
     }
 }
@@ -41,7 +41,7 @@ record! {
         1 => pub bucket: BucketId,
         /// Log index of the seal. Uploads that began later belong to a reopened bucket and stay.
         2 => pub before: LogIndex,
-        /// Uploads up to this row key are processed.
+        /// Uploads up to this row key have already been processed.
         3 => pub done: Bytes,
     }
 }

@@ -4,10 +4,10 @@ use cairn_types::record::record;
 use cairn_types::{FragmentSet, GroupCount, GroupId};
 
 record! {
-    /// Counts of the blobs in a few neighbouring placement groups. Blobs of garbage runs are not counted.
+    /// Counts of the blobs in a few placement groups with consecutive ids. Blobs of garbage runs are not counted.
     #[derive(Eq)]
     pub struct GroupCountsRow {
-        /// Counts above 0, by group and missing fragments.
+        /// The non-zero counts, sorted by group and then by set of missing fragments.
         1 => pub counts: Vec<GroupCount>,
     }
 }
@@ -20,7 +20,7 @@ impl GroupCountsRow {
         }
     }
 
-    /// Takes a blob off its count. Returns `false` if that count is 0 already.
+    /// Decrements the count for `group` and `missing`. Returns `false` if the count is already 0.
     pub(crate) fn subtract(&mut self, group: GroupId, missing: FragmentSet) -> bool {
         let Ok(place) = self.find(group, missing) else { return false };
         self.counts[place].blobs -= 1;

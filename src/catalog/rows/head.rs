@@ -9,7 +9,7 @@ use super::storage_class::StorageClass;
 use super::version::{VersionKind, VersionRow};
 
 record! {
-    /// Properties of a key's latest version that listings show.
+    /// The properties of a key's latest version that appear in listings.
     #[derive(Eq)]
     pub struct HeadSummary {
         1 => pub kind: VersionKind,
@@ -26,7 +26,7 @@ record! {
 }
 
 record! {
-    /// The head of an object key. Every key that has a version has one, and a listing of objects reads nothing else.
+    /// The head of an object key. It exists as long as the key has any version. Object listings read only these rows.
     #[derive(Eq)]
     pub struct HeadRow {
         /// The latest version. Its time is the last-modified time in listings.

@@ -19,19 +19,19 @@ record! {
         1 => pub account: AccountId,
         2 => pub name: String,
         3 => pub email: String,
-        /// Namespace of the account's buckets; empty is the one that all accounts share.
+        /// Namespace of the account's buckets. Empty means the default namespace, which all accounts share.
         4 => pub namespace: String,
         5 => pub created: UnixMillis,
         /// Whether the account may administer the cluster.
         6 => pub administrator: bool,
-        /// Grows with every change of the row.
+        /// Increases with every change to the row.
         7 => pub version: u64,
         8 => pub state: AccountState,
     }
 }
 
 record_enum! {
-    /// Kind of a name that belongs to one account alone.
+    /// The kinds of unique names (aliases) by which an account can be looked up.
     pub enum AliasKind {
         1 => Name,
         /// The e-mail address, in lower case.
@@ -59,7 +59,7 @@ record! {
         3 => pub policies: Vec<String>,
         4 => pub created: UnixMillis,
         5 => pub tags: Vec<(String, String)>,
-        /// Grows with every change of the row.
+        /// Increases with every change to the row.
         6 => pub version: u64,
     }
 }
@@ -87,14 +87,14 @@ record! {
         6 => pub last_used: Option<UnixMillis>,
         /// When a temporary key expires.
         7 => pub expires: Option<UnixMillis>,
-        /// Session policy and tags of a temporary key, as a document of the policy layer.
+        /// Session policy and tags of a temporary key, encoded by the policy layer.
         8 => pub session: Option<Bytes>,
-        /// Grows with every change of the row.
+        /// Increases with every change to the row.
         9 => pub version: u64,
     }
 }
 
-/// Kind of the identity documents that are policies for users. [`UserRow::policies`] names them.
+/// The `kind` of identity documents that hold user policies. [`UserRow::policies`] refers to them by name.
 pub const POLICY_KIND: &str = "policy";
 
 record! {
@@ -103,7 +103,7 @@ record! {
     pub struct IdentityDocumentRow {
         /// The document, as the policy layer encodes it.
         1 => pub document: Bytes,
-        /// Grows with every change of the row.
+        /// Increases with every change to the row.
         2 => pub version: u64,
         3 => pub created: UnixMillis,
     }

@@ -1,11 +1,11 @@
-//! Encryption keys of the built-in key service. They are stored as identity documents of a kind of their own.
+//! Encryption keys of the built-in key service. They are stored as identity documents of the kind `kms-key`.
 
 use bytes::Bytes;
 use cairn_types::record::{record, record_enum};
 use cairn_types::{AccountId, UnixMillis};
 
-/// Kind of the identity documents that hold a [`KmsKey`] each. All of them belong to the root account and are named
-/// `ACCOUNT/NAME`: the 12-digit id of the key's own account, and the key's name.
+/// The `kind` of identity documents that hold a [`KmsKey`]. All these documents are stored under the root account. Each
+/// is named `ACCOUNT/NAME`, where `ACCOUNT` is the 12-digit id of the key's owner and `NAME` is the key's name.
 pub const KMS_KEY_KIND: &str = "kms-key";
 
 record_enum! {
@@ -20,7 +20,7 @@ record! {
     /// One version of a key.
     #[derive(Eq)]
     pub struct KmsKeyVersion {
-        /// Number of the version, from 1. Encrypted bodies name it.
+        /// Version number, starting at 1. Each encrypted object records the number of the version that it uses.
         1 => pub number: u64,
         /// The secret key, encrypted with the cluster key.
         2 => pub wrapped: Bytes,
@@ -33,9 +33,9 @@ record! {
     #[derive(Eq)]
     pub struct KmsKey {
         1 => pub state: KmsKeyState,
-        /// Versions by number. The last one encrypts.
+        /// Versions in ascending order. New objects are encrypted with the last version.
         2 => pub versions: Vec<KmsKeyVersion>,
-        /// Description for people.
+        /// Human-readable description.
         3 => pub description: String,
         /// Other accounts that may use the key.
         4 => pub shared_with: Vec<AccountId>,

@@ -6,19 +6,19 @@ use cairn_types::record::record;
 use cairn_types::{LogIndex, NodeId, ShardId, UnixMillis};
 
 record! {
-    /// A registered session. The root leader keeps the time of its lease in memory; this row survives a change of
-    /// leader.
+    /// A registered session. The root shard's leader tracks the expiry of the lease in memory. This row lets the
+    /// session survive a change of leader.
     #[derive(Eq)]
     pub struct LeaseRow {
         /// Node that opened the session.
         1 => pub node: NodeId,
-        /// Purpose of the session, for people.
+        /// Human-readable purpose of the session.
         2 => pub purpose: String,
         3 => pub opened: UnixMillis,
         /// When the lease was last renewed.
         4 => pub renewed: UnixMillis,
-        /// For each shard, the log index of the session's oldest open read. Garbage that was made later waits until the
-        /// read ends.
+        /// For each shard, the log index of the session's oldest open read. Data that became garbage after this index
+        /// is kept until the read ends.
         5 => pub oldest_reads: BTreeMap<ShardId, LogIndex>,
     }
 }

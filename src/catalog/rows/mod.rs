@@ -1,8 +1,8 @@
 //! The records that rows hold. `docs/formats/catalog.md` describes every field.
 //!
 //! # Invariants
-//! The value of a row is one byte, the row's format (1), and a record. Tags and numbers are never reused. Fields that a
-//! newer build wrote survive a rewrite by an older one.
+//! The value of a row is a format byte (currently 1) followed by a record. Tags and numbers are never reused. When an
+//! older build rewrites a row, it preserves the fields that only newer builds know.
 
 mod bucket;
 mod checksum;

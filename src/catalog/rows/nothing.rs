@@ -3,7 +3,7 @@
 use cairn_types::record::record;
 
 record! {
-    /// Stands where a choice needs no data; a later version may add some.
+    /// Placeholder for an enum variant that carries no data. A later release may add fields.
     #[derive(Eq)]
     pub struct Nothing {
     }

@@ -1,9 +1,9 @@
-//! A small set of numbers, packed.
+//! A small set of numbers with a compact encoding.
 
 use cairn_types::record::{Field, FieldError, Reader, Writer};
 
-/// Ascending numbers without repeats. They are stored as one byte field of varints: the first number, then the distance
-/// from each number to the next. So neighbours cost one byte.
+/// A sorted set of numbers. It is encoded as a byte string of varints: the first number, then the difference between
+/// each number and the next. So consecutive numbers take one byte each.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Debug)]
 pub struct NumberSet(Vec<u64>);
 

@@ -5,11 +5,12 @@ use cairn_types::record::{Field, FieldError, Reader, Writer};
 use super::number_set::{push_varint, take_varint};
 use crate::limits::PART_ROW_NUMBER_MAX;
 
-/// Numbers and stored lengths of a version's parts, ascending by number. Numbers may be left out.
+/// Numbers and stored lengths of a version's parts, ascending by number. The numbering may have gaps.
 ///
-/// Stored as one byte field. Each stretch of parts with consecutive numbers and equal lengths takes three varints: the
-/// distance from the last part number before the stretch to its first, the number of parts, and the length of a part.
-/// An upload of equal parts with a shorter last one has two stretches.
+/// The index is run-length encoded in a single byte string. A "stretch" is a sequence of parts with consecutive numbers
+/// and equal lengths. Each stretch takes three varints: its first part number minus the previous stretch's last, the
+/// number of parts, and the length of each part. A typical upload, in which only the last part is shorter, has two
+/// stretches.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct PartIndex(Vec<Stretch>);
 
@@ -39,7 +40,7 @@ pub struct PartPlace {
     pub offset: u64,
     /// Length in bytes.
     pub length: u64,
-    /// Position among the parts, from 0.
+    /// Position among the parts, starting at 0.
     pub ordinal: u32,
 }
 
@@ -78,7 +79,7 @@ impl PartIndex {
         self.iter().skip_while(move |part| part.offset + part.length <= offset)
     }
 
-    /// Returns the part at position `ordinal`, from 0.
+    /// Returns the part at position `ordinal`, starting at 0.
     pub fn at(&self, ordinal: u32) -> Option<PartPlace> {
         let mut before = (0u64, 0u32);
         for stretch in &self.0 {

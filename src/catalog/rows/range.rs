@@ -1,4 +1,4 @@
-//! The object keys of a shard.
+//! The range of object keys that a shard owns.
 
 use bytes::Bytes;
 use cairn_types::BucketId;
@@ -19,7 +19,7 @@ record! {
 }
 
 impl RangeRow {
-    /// Returns the empty range: that of the root shard, and of a shard that has no range yet.
+    /// Returns the empty range. It is used for the root shard, and for a shard whose range is not set yet.
     pub fn none() -> Self {
         Self { start: Bytes::new(), end: Some(Bytes::new()) }
     }

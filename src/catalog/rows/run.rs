@@ -1,4 +1,4 @@
-//! Runs and their blobs.
+//! Runs and their blobs. A run is the ordered list of blobs that make up one body or one part.
 
 use cairn_types::record::{record, record_choice};
 use cairn_types::{
@@ -17,7 +17,7 @@ record! {
         /// Epoch of the group when the blob was written.
         3 => pub group_epoch: Epoch,
         4 => pub geometry: Geometry,
-        /// Payload bytes.
+        /// Length of the payload in bytes.
         5 => pub length: u64,
         /// Fragments that are known to be missing.
         6 => pub missing: FragmentSet,
@@ -36,10 +36,10 @@ record! {
 }
 
 record_choice! {
-    /// The one holder of a run. While a version or part holds a run, its blobs are kept.
+    /// The single owner of a run. While a version or part holds a run, its blobs are kept.
     pub enum Holder {
-        /// The version with this order, under the same key as the run. A renamed version lies under another key, and
-        /// names the run's key as its home.
+        /// The version with this order. It normally has the same object key as the run. After a rename the keys differ,
+        /// and the version stores the run's key in its `home` field.
         1 => Version(VersionOrder),
         2 => Part(PartHolder),
         /// A garbage row: the run waits to be deleted.
@@ -48,38 +48,41 @@ record_choice! {
 }
 
 record! {
-    /// A run. Only this row keeps the blobs from being deleted: a fragment whose blob no run row names is an orphan.
+    /// A run. This row is the only reference that protects its blobs from deletion. If no run row lists a blob, the
+    /// blob's fragments are orphans.
     pub struct RunRow {
         1 => pub holder: Holder,
-        /// Stored bytes of all blobs.
+        /// Total stored length of the blobs in bytes.
         2 => pub length: u64,
-        /// The first blobs. Those of a long run continue in pages.
+        /// The first blobs of the run. A long run lists the rest in overflow pages.
         3 => pub blobs: Vec<BlobPlace>,
-        /// For each further page of blobs, the offset of its first byte in the run.
+        /// For each overflow page of blobs, the offset of its first byte in the run.
         4 => pub pages: Vec<u64>,
-        /// Number of blobs that miss fragments.
+        /// Number of blobs that have missing fragments.
         5 => pub degraded: u32,
     }
 }
 
 record! {
-    /// A further page of a long run's blobs.
+    /// An overflow page: blobs that do not fit in a long run's own row.
     pub struct RunPageRow {
         /// Blobs in the order of the run.
         1 => pub blobs: Vec<BlobPlace>,
     }
 }
 
-/// Returns the id of the run in which a replaced blob waits for its deletion: that of the blob, with the highest bit of
-/// the sequence set. No other run has this id, because sessions number their blobs from 1.
+/// Returns the id of the garbage run that holds a replaced blob until it is deleted. This is the blob's id with the
+/// highest bit of the sequence number set. It cannot collide with a normal run, because sequence numbers count up from
+/// 1 and never reach that bit.
 pub(crate) fn run_of_replaced(blob: BlobId) -> RunId {
     RunId(BlobId::new(blob.session, BlobSequence(blob.sequence.0 | 1 << 63)))
 }
 
 record! {
-    /// A run whose fragments are durable but that no row names yet. A command that carries it publishes it.
+    /// A run whose fragments are durable, but which is not in the metadata yet. It is published by sending it in a
+    /// command.
     pub struct StagedRun {
-        /// Id of the run: that of the blob it began with.
+        /// Id of the run, taken from the first blob that was written for it.
         1 => pub run: RunId,
         /// Blobs in order.
         2 => pub blobs: Vec<BlobPlace>,
@@ -87,8 +90,8 @@ record! {
 }
 
 impl StagedRun {
-    /// Returns the stored bytes of all blobs. An overflowing sum saturates; such a run is refused when it is
-    /// introduced.
+    /// Returns the total stored length of the blobs. The sum saturates on overflow; the shard refuses to add such a
+    /// run.
     pub fn length(&self) -> u64 {
         self.blobs.iter().fold(0, |sum, blob| blob.length.saturating_add(sum))
     }

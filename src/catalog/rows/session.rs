@@ -10,9 +10,10 @@ record! {
     /// A live session in a shard.
     #[derive(Eq)]
     pub struct SessionRow {
-        /// Requests below this number are resolved: their replies are deleted, and a repeat is refused.
+        /// Requests with numbers below this value are finished: their replies are deleted, and retries are refused.
         1 => pub request_floor: RequestNumber,
-        /// Blobs below this sequence are resolved, except for `blob_exceptions`: no command will introduce them.
+        /// Blobs with sequence numbers below this value are "resolved": they can no longer be added to the metadata.
+        /// The blobs in `blob_exceptions` are exempt.
         2 => pub blob_floor: BlobSequence,
         /// Blobs below the blob floor that are still in use.
         3 => pub blob_exceptions: NumberSet,
@@ -22,28 +23,29 @@ record! {
 }
 
 impl SessionRow {
-    /// Returns whether a blob can no longer be introduced.
+    /// Returns whether a blob can no longer be added to the metadata.
     pub fn is_resolved(&self, sequence: BlobSequence) -> bool {
         sequence < self.blob_floor && !self.blob_exceptions.contains(sequence.0)
     }
 }
 
 record! {
-    /// The horizon of a shard. A session below it that has no [`SessionRow`] is fenced.
+    /// The horizon of a shard: the boundary between old and new session ids. An old session without a [`SessionRow`] is
+    /// fenced (permanently refused).
     #[derive(Copy, Eq)]
     pub struct HorizonRow without unknown {
-        /// The lowest session that may send its first command.
+        /// The lowest id with which a session that is new to this shard is accepted.
         1 => pub horizon: SessionId,
     }
 }
 
 record! {
-    /// The last start of a node that a shard has recorded.
+    /// The most recent start of a node, as recorded by a shard.
     #[derive(Eq)]
     pub struct GenerationRow {
         1 => pub generation: Generation,
-        /// Random bytes of the start. They tell a repeated announcement of one start from an old copy of the node's
-        /// directory, which would announce the same generation.
+        /// Random bytes chosen at each start. If the same generation is announced twice, equal bytes mean a retry.
+        /// Different bytes mean that the node was started from an old copy of its directory.
         2 => pub start: Bytes,
     }
 }

@@ -17,7 +17,7 @@ record_enum! {
 }
 
 record! {
-    /// Exact counters of a share. Only their sum over all shards describes the bucket.
+    /// Exact counters of a share. Add them up over all shards to get the bucket's totals.
     #[derive(Eq)]
     pub struct Usage {
         /// Object keys whose latest version is not a delete marker.
@@ -42,18 +42,18 @@ record! {
         1 => pub from: LogIndex,
         /// Number of stored changes.
         2 => pub rows: u64,
-        /// The feed is cut, because it reached its limit or was switched off. Its followers must read the whole bucket
-        /// again.
+        /// The feed has stopped recording, because it reached its limit or was switched off. Its followers must read
+        /// the whole bucket again.
         3 => pub broken: bool,
     }
 }
 
 record! {
-    /// A shard's share of a bucket. Creating a bucket records its configuration in each shard, which makes this row.
-    /// Without the row, the shard refuses commands for the bucket.
+    /// A shard's share of a bucket. The row is created when the new bucket's configuration is first recorded in the
+    /// shard. Without the row, the shard refuses commands for the bucket.
     #[derive(Eq)]
     pub struct ShareRow {
-        /// Configuration version that governs. Commands decided under an older one are refused.
+        /// The configuration version in force. Commands authorised under an older version are refused.
         1 => pub config_version: ConfigVersion,
         2 => pub state: ShareState,
         3 => pub usage: Usage,

@@ -41,7 +41,7 @@ record! {
         7 => pub parts: u32,
         /// Total size of the parts in bytes.
         8 => pub part_bytes: u64,
-        /// Configuration version of the bucket that the upload was allowed under.
+        /// The bucket's configuration version at the time the upload was authorised.
         9 => pub config_version: ConfigVersion,
     }
 }
@@ -58,7 +58,7 @@ record! {
 }
 
 record! {
-    /// A run that lies under another object key than the part that holds it.
+    /// A run that is stored under a different object key than its part.
     #[derive(Eq)]
     pub struct RunElsewhere {
         1 => pub run: RunId,
@@ -80,8 +80,8 @@ record_choice! {
 }
 
 impl PartBody {
-    /// Makes the body of a part whose bytes are in `run`. `label` is the object key in the run's label; `home` is the
-    /// object key that the part's row lies under.
+    /// Creates the body of a part whose bytes are in `run`. `label` is the object key in the run's label; `home` is the
+    /// object key under which the part's row is stored.
     pub fn of_run(run: RunId, label: &ObjectKey, home: &ObjectKey) -> Self {
         match label == home {
             true => Self::Run(run),
@@ -89,8 +89,8 @@ impl PartBody {
         }
     }
 
-    /// Returns the run and the object key in its label, if the bytes are in a run. `home` is the object key that the
-    /// part's row lies under.
+    /// Returns the run and the object key in its label, if the bytes are in a run. `home` is the object key under which
+    /// the part's row is stored.
     pub fn run<'a>(&'a self, home: &'a ObjectKey) -> Option<(RunId, &'a ObjectKey)> {
         match self {
             Self::Inline(_) => None,
@@ -115,9 +115,9 @@ record! {
         /// CRC-64/XZ of the bytes, where known and not encrypted.
         6 => pub crc64_xz: Option<u64>,
         7 => pub body: PartBody,
-        /// Stored bytes.
+        /// Stored length in bytes.
         8 => pub length: u64,
-        /// Random bytes that go into every nonce of the part.
+        /// Random salt for the nonces used to encrypt the part.
         9 => pub encryption_salt: Bytes,
         /// Encrypted `SecretChecksums` of an encrypted part.
         10 => pub sealed_checksums: Bytes,

@@ -49,7 +49,7 @@ record! {
 }
 
 record! {
-    /// Headers that a GET returns byte by byte as the writer sent them.
+    /// Headers that a GET returns exactly as the writer sent them.
     #[derive(Eq)]
     pub struct StandardHeaders {
         1 => pub content_type: Option<Bytes>,
@@ -78,11 +78,11 @@ record! {
         6 => pub encryption: Option<Encryption>,
         7 => pub lock: Option<ObjectLock>,
         8 => pub tags: Vec<(String, String)>,
-        /// ACL, as a document of the policy layer; absent means private to the owner.
+        /// ACL,, encoded by the policy layer; absent means private to the owner.
         9 => pub acl: Option<Bytes>,
         /// Replication status by destination.
         10 => pub replication: Vec<(String, ReplicationStatus)>,
-        /// Region in which the object was first written; 0 is this one.
+        /// Region in which the object was first written; 0 means the local region.
         11 => pub origin: RegionNumber,
         12 => pub restore: Option<RestoreState>,
     }
@@ -108,7 +108,7 @@ record! {
     #[derive(Copy, Eq)]
     pub struct RunPlace without unknown {
         1 => pub run: RunId,
-        /// Stored bytes.
+        /// Stored length in bytes.
         2 => pub length: u64,
     }
 }
@@ -117,9 +117,9 @@ record! {
     /// A body whose bytes are in a run.
     #[derive(Eq)]
     pub struct RunPlaces {
-        /// Always one run. A body of several runs consists of parts.
+        /// Always contains exactly one run. A body with several runs is stored as parts instead.
         1 => pub runs: Vec<RunPlace>,
-        /// Object key in the run's label, if it is not the version's key: the object was renamed.
+        /// The object key in the run's label. Set only if a rename has made it differ from the version's key.
         2 => pub home: Option<ObjectKey>,
     }
 }
@@ -128,11 +128,12 @@ record! {
     /// A body that consists of parts.
     #[derive(Eq)]
     pub struct UploadPlace {
-        /// Upload id that the part rows lie under.
+        /// Upload id under which the part rows are stored.
         1 => pub upload: UploadId,
         /// Numbers and lengths of the parts. Numbers above 10,000 are appends.
         2 => pub parts: PartIndex,
-        /// Object key that the part rows lie under, if it is not the version's key: the object was renamed.
+        /// Object key under which the part rows are stored. Set only if a rename has made it differ from the version's
+        /// key.
         3 => pub home: Option<ObjectKey>,
     }
 }
@@ -140,7 +141,7 @@ record! {
 record! {
     #[derive(Copy, Eq)]
     pub struct InlinePlace without unknown {
-        /// Stored bytes.
+        /// Stored length in bytes.
         1 => pub length: u64,
     }
 }
@@ -160,8 +161,8 @@ record_choice! {
 }
 
 impl BodyPlace {
-    /// Returns the object key that the rows of the runs or parts lie under: the version's key `own`, or an earlier one
-    /// if the object was renamed.
+    /// Returns the object key under which the body's runs or parts are stored. This is normally `own`, the version's
+    /// key. After a rename, it is an earlier key of the object.
     pub fn home<'a>(&'a self, own: &'a ObjectKey) -> &'a ObjectKey {
         let home = match self {
             Self::Absent(_) | Self::Inline(_) => None,
@@ -173,7 +174,7 @@ impl BodyPlace {
 }
 
 record! {
-    /// A version or delete marker. Its last-modified time is the time in its order.
+    /// A version or delete marker. Its last-modified time is `order.time`.
     pub struct VersionRow {
         /// Position among the versions of the key. Version ids are made from it.
         1 => pub order: VersionOrder,
@@ -183,11 +184,11 @@ record! {
         4 => pub facts: BodyFacts,
         5 => pub meta: ObjectMeta,
         6 => pub body: BodyPlace,
-        /// Upload that made the version. A repeated CompleteMultipartUpload finds the version by it.
+        /// The upload that created the version. A repeated CompleteMultipartUpload uses this id to find the version.
         7 => pub upload: Option<UploadId>,
         /// Number of appends so far.
         8 => pub appends: u32,
-        /// Configuration version of the bucket that the write was allowed under.
+        /// The bucket's configuration version at the time the write was authorised.
         9 => pub config_version: ConfigVersion,
     }
 }

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use super::read::{CatalogRead, ReadError, Rows};
 use super::write::Write;
 
-/// Rows in a map. Tests of this crate and of the crates above use it in place of the engine.
+/// Rows in an in-memory map. Tests in this crate and in dependent crates use it instead of the key-value engine.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct MemoryState {
     rows: BTreeMap<Bytes, Bytes>,

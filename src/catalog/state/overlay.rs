@@ -9,18 +9,18 @@ use bytes::Bytes;
 use super::read::{CatalogRead, ReadError, RowScan, Rows};
 use super::write::Write;
 
-/// A view of the rows with pending changes on top. With it many commands go into one batch: apply a command,
-/// [`Overlay::push`] its writes, apply the next command.
+/// A view of the rows with pending changes on top. It allows several commands to be written in one batch: apply a
+/// command, [`Overlay::push`] its writes, apply the next command.
 pub struct Overlay<S> {
     below: S,
     /// Changed rows; `None` is a deleted row.
     pending: BTreeMap<Bytes, Option<Bytes>>,
-    /// Deleted ranges. A row that was put into one of them afterwards is in `pending`.
+    /// Deleted ranges. A row written to such a range after the deletion is in `pending`, which takes precedence.
     removed: Vec<Range<Bytes>>,
 }
 
 impl<S: CatalogRead> Overlay<S> {
-    /// Makes a view without pending changes.
+    /// Creates a view without pending changes.
     pub fn new(below: S) -> Self {
         Self { below, pending: BTreeMap::new(), removed: Vec::new() }
     }

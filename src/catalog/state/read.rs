@@ -8,10 +8,12 @@ use cairn_types::{ErrorKind, HasKind};
 
 use crate::rows::{Row, RowError};
 
-/// Why a row could not be read. The command or query then has no result, and applying stops.
+/// Why a row could not be read. The command or query then has no result, and the shard must not go on to the next
+/// command.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
-    /// The row is not in memory, and this call must not block. Repeat it where reading from disk is allowed.
+    /// The row is not in memory, and this call must not block. Repeat the call on a thread that may block on disk
+    /// reads.
     #[error("the row is not in memory, and this read must not wait for the disk")]
     NotCached,
     #[error("the key-value engine failed: {0}")]
@@ -44,8 +46,8 @@ impl HasKind for ReadError {
 type ScannedRow = Result<(Bytes, Bytes), ReadError>;
 
 pub trait RowScan: Iterator<Item = ScannedRow> {
-    /// Skips the rows whose keys begin with `prefix`. They must come next, if there are any. An engine needs a few
-    /// steps and a seek for that, however many rows it skips.
+    /// Advances the scan while the next row's key begins with `prefix`. A real engine does this with a few steps and
+    /// one seek, however many rows it skips.
     fn skip_prefix(&mut self, prefix: &[u8]);
 }
 
@@ -60,7 +62,7 @@ pub type Rows<'a> = Box<dyn RowScan + 'a>;
 /// A consistent view of the rows of a shard.
 ///
 /// An implementation that must not block returns [`ReadError::NotCached`] for a row that is only on disk. Commands and
-/// queries then fail with this error at once, and the caller repeats them where blocking is allowed.
+/// queries then fail with this error at once, and the caller repeats them on a thread that may block.
 pub trait CatalogRead {
     /// Reads the value of `key`.
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, ReadError>;

@@ -5,11 +5,12 @@ use cairn_types::{DigestBuilder, LogIndex};
 use super::write::Write;
 use crate::rows::DigestRow;
 
-/// Returns the digest after one more command. Members compare their digests to find a diverged state (E7).
+/// Returns the digest after one more command. Members compare their digests to detect that their states have diverged
+/// (E7).
 ///
-/// The digest covers the previous digest, the log index, and every change with its lengths. So it does not depend on
-/// how commands were batched. Write the returned row in the batch of the last command, and compare members only at
-/// equal indexes.
+/// The digest covers the previous digest, the log index, and every change (including the lengths of keys and values).
+/// So it does not depend on how commands were batched. Write the returned row in the batch of the last command, and
+/// compare members only at equal indexes.
 pub fn running_digest(before: DigestRow, index: LogIndex, writes: &[Write]) -> DigestRow {
     let mut builder = DigestBuilder::new(index.0);
     builder.update(&before.digest.to_be_bytes());

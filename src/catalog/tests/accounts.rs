@@ -1,5 +1,5 @@
-//! Random commands on accounts, users, access keys and buckets. After each, the entries under names and owners must
-//! equal a recount, and nothing may be left of removed things.
+//! Applies random commands on accounts, users, access keys and buckets. After each command, the index tables (by name
+//! and by owner) must match the main rows, and deletions must have left no rows behind.
 #![allow(clippy::wildcard_imports, reason = "commands, queries and rows are what every test speaks of")]
 
 use std::collections::BTreeMap;
@@ -49,7 +49,7 @@ fn account_id(number: usize) -> CanonicalId {
     CanonicalId { digits: format!("acc{number}") }
 }
 
-/// Returns a name with a number; an empty text for number 0.
+/// Returns `prefix` followed by `number`, or an empty string if `number` is 0.
 fn text(prefix: &str, number: usize) -> String {
     if number == 0 { String::new() } else { format!("{prefix}{number}") }
 }
@@ -216,7 +216,7 @@ proptest! {
     #![proptest_config(cases(128))]
 
     #[test]
-    fn entries_under_names_and_owners_equal_a_recount(ops in prop::collection::vec(op(), 1..80)) {
+    fn index_tables_match_the_main_rows(ops in prop::collection::vec(op(), 1..80)) {
         let mut world = World { root: Shard::root(), number: 0, buckets: Vec::new() };
         for op in ops {
             world.step(op);

@@ -11,7 +11,7 @@ use cairn_types::GroupId;
 
 use crate::support::*;
 
-/// Returns a shard with `count` objects of one page of blobs each, all in placement groups of their own.
+/// Returns a shard with `count` objects. Each object has one full page of blobs and uses its own placement group.
 fn with_objects(count: u64) -> Shard {
     let mut shard = Shard::with_bucket();
     for number in 0..count {

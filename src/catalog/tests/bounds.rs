@@ -26,7 +26,7 @@ fn a_session_with_too_many_kept_replies_waits_until_its_floor_rises() {
     let refused = refusal(shard.send(1, next, noop()));
     assert!(matches!(refused, Refusal::TooManyReplies(_)));
     assert_eq!(refused.kind(), ErrorKind::Busy);
-    // A repeat is still answered, and another session still served.
+    // A retry still gets its reply, and other sessions are unaffected.
     assert_eq!(shard.send(1, 1, noop()), Reply::done());
     assert_eq!(shard.send(2, 1, noop()), Reply::done());
     assert_eq!(shard.send_with_floor(1, next, next, noop()), Reply::done());
@@ -77,7 +77,8 @@ fn bodies_and_runs_over_their_bounds_are_refused() {
     let reply = shard.send(1, 7, publish(put("k", VersioningMode::Off, "e", body)));
     assert!(matches!(reply, Reply::Published(_)));
     recount::everything(&shard);
-    // A lookup of the last byte reads one page. Following the stretches finds the whole body.
+    // A lookup of the last byte reads one page. Repeated lookups, each starting where the previous one ended, cover the
+    // whole body.
     let length = (BLOBS_PER_RUN_MAX as u64) * (4 << 20);
     let Answer::Version(found) = shard.ask(lookup("k", VersionTarget::default(), BodyRange::Tail(1))) else {
         panic!("refused")
@@ -97,7 +98,7 @@ fn bodies_and_runs_over_their_bounds_are_refused() {
     }
 }
 
-/// Makes a run of the greatest length. Each of its blobs changes a different row of counts.
+/// Builds a maximum-length run in which each blob changes a different row of placement group counts.
 fn widest_run(first: u64) -> StagedRun {
     let mut staged = run(1, first, BLOBS_PER_RUN_MAX as u64, 10);
     for place in &mut staged.blobs {
@@ -115,7 +116,7 @@ fn one_command_can_replace_the_widest_run() {
     for number in 3..=full {
         shard.send(1, number, noop());
     }
-    // The command also deletes all stored replies. Applying asserts that it writes no more rows than allowed.
+    // The command also deletes all stored replies. An assertion in `apply` checks the limit on written rows.
     assert!(matches!(shard.send_with_floor(1, full + 1, full + 1, widest(10_000)), Reply::Published(_)));
     recount::everything(&shard);
 }
@@ -150,7 +151,7 @@ fn too_many_exceptions_rows_or_blobs_in_one_message_are_refused() {
 }
 
 #[test]
-fn a_feed_over_its_bound_is_cut_and_says_so() {
+fn a_full_feed_stops_recording_and_is_reported_as_broken() {
     let mut shard = Shard::with_bucket();
     shard.send(1, 2, CommandBody::SetFeed(SetFeed { bucket: BUCKET, on: true }));
     // Sets the counter to the limit, instead of writing that many rows.

@@ -1,5 +1,5 @@
-//! Keys sort as the things that they name. Rows, commands and queries survive their encoding, and decoding refuses
-//! other bytes.
+//! Tests of the encodings: row keys sort in the intended order, values survive a round trip, and invalid bytes are
+//! rejected.
 
 use bytes::Bytes;
 use cairn_catalog::command::Command;
@@ -22,7 +22,8 @@ use proptest::prelude::*;
 use crate::support;
 use crate::support::cases;
 
-/// Any valid object key. Few letters and extreme characters are used, so that one key is often a prefix of another.
+/// Generates valid object keys. Small alphabets make it likely that one key is a prefix of another. They include the
+/// lowest and highest allowed characters.
 fn any_key() -> impl Strategy<Value = ObjectKey> {
     let text = prop_oneof!["[\u{1}-\u{3}a]{1,4}", "[^\u{0}]{1,12}", "[/a\u{ff}\u{10ffff}]{1,5}"];
     text.prop_filter_map("a key", |text| ObjectKey::parse(text).ok())
@@ -189,7 +190,7 @@ fn invalid_packed_sets_and_indexes_are_refused() {
         cairn_catalog::rows::UploadGarbage::from_value(out.into_bytes()).map(|row| row.named)
     };
     assert!(number_set(&[5, 1]).is_ok());
-    // A repeated number, an unfinished varint, a sum that does not fit in 64 bits.
+    // Invalid inputs: a repeated number, an unfinished varint, a sum that does not fit in 64 bits.
     assert!(number_set(&[5, 0]).is_err());
     assert!(number_set(&[0x80]).is_err());
     assert!(number_set(&[1, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1]).is_err());
@@ -201,8 +202,8 @@ fn invalid_packed_sets_and_indexes_are_refused() {
     };
     assert!(part_index(&[1, 2, 9]).is_ok());
     assert!(part_index(&[0xa0, 0x9c, 1, 1, 9]).is_ok());
-    // Part number 0, a stretch of no parts, a number above that of the last append (20,000), a total that does not fit
-    // in 64 bits.
+    // Invalid inputs: part number 0, a count of 0 parts, a part number above the maximum of 20,000, and a total length
+    // that overflows 64 bits.
     assert!(part_index(&[0, 1, 9]).is_err());
     assert!(part_index(&[1, 0, 9]).is_err());
     assert!(part_index(&[0xa0, 0x9c, 1, 2, 9]).is_err());

@@ -70,8 +70,8 @@ fn commands_on_a_version_make_a_few_point_reads_and_never_scan() {
         Answer::Version(found) => found.version.order,
         other => panic!("{other:?}"),
     };
-    // Reads the session, the share, the head, and the version twice. The first append also reads the run, and needs
-    // two reads to check that its upload id is unused.
+    // Reads the session, the share and the head once each, and the version twice. The first append also reads the run,
+    // and needs two reads to check that its upload id is unused.
     assert_eq!(command_cost(&mut shard, 4, append(10, order_of(&published))), (8, 0));
     let order = latest(&shard);
     assert_eq!(command_cost(&mut shard, 5, append(13, order)), (5, 0));
@@ -135,7 +135,7 @@ fn a_hundred_thousand_versions_of_one_key_cost_no_more_than_twenty() {
 }
 
 #[test]
-fn every_append_writes_equally_many_rows_until_the_limit_is_reached() {
+fn every_append_up_to_the_limit_writes_the_same_number_of_rows() {
     let mut shard = Shard::with_bucket();
     let mut source = None;
     let mut send = |shard: &mut Shard, number: u64| {

@@ -1,4 +1,4 @@
-//! `docs/formats/catalog.md` names every field that is stored or sent.
+//! Checks that `docs/formats/catalog.md` lists every field that is stored or sent.
 #![allow(clippy::disallowed_methods, reason = "reads files of the repository; nothing is simulated here")]
 
 use std::path::{Path, PathBuf};
@@ -22,7 +22,7 @@ fn table_row(line: &str) -> Option<String> {
 }
 
 #[test]
-fn the_page_of_formats_names_every_field() {
+fn the_format_documentation_lists_every_field() {
     // The path is relative to the package, where cargo runs tests. An absolute path from compile time could belong to
     // another checkout.
     let root = Path::new(".");
@@ -37,5 +37,5 @@ fn the_page_of_formats_names_every_field() {
             }
         }
     }
-    assert!(rows > 400, "the sources were read: {rows} fields");
+    assert!(rows > 400, "only {rows} fields were found in the sources");
 }

@@ -22,7 +22,7 @@ use crate::support;
 struct Golden(Vec<(&'static str, Bytes, Bytes)>);
 
 impl Golden {
-    /// Adds a row, after checking that it survives its encoding.
+    /// Adds a row, after checking that it survives an encoding round trip.
     fn row<R: Row + PartialEq + std::fmt::Debug>(&mut self, name: &'static str, key: Bytes, row: R) {
         let value = row.to_value();
         assert_eq!(R::from_value(value.clone()), Ok(row), "{name} survives its encoding");
@@ -472,13 +472,13 @@ fn identities(golden: &mut Golden) {
 
 fn hex(bytes: &[u8]) -> String {
     bytes.iter().fold(String::new(), |mut text, byte| {
-        write!(text, "{byte:02x}").expect("a string takes text");
+        write!(text, "{byte:02x}").expect("a String write cannot fail");
         text
     })
 }
 
 #[test]
-fn every_kind_of_row_keeps_its_bytes() {
+fn every_kind_of_row_encodes_to_its_golden_bytes() {
     let (bucket, key) = (BucketId(0xb0c), support::key("a/ä"));
     let upload = UploadId(*b"0123456789abcdef");
     let mut golden = Golden(Vec::new());

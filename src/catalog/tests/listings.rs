@@ -1,4 +1,4 @@
-//! Listings and lookups read few rows, and their pages fit together.
+//! Listings and lookups read few rows, and consecutive pages neither skip nor repeat entries.
 
 use bytes::Bytes;
 use cairn_catalog::answer::answer;
@@ -56,7 +56,7 @@ fn cost(shard: &Shard, query: &Query) -> (usize, usize, usize) {
 }
 
 #[test]
-fn a_listing_with_a_delimiter_costs_what_it_returns() {
+fn a_listing_with_a_delimiter_reads_only_as_many_rows_as_it_returns() {
     let keys = (0..50).flat_map(|prefix| (0..200).map(move |key| format!("p{prefix:02}/{key:03}")));
     let shard = with_heads(keys);
     let asked = list("", "/", ListPosition::default(), 1_000);
@@ -218,8 +218,8 @@ fn a_version_listing_goes_on_after_the_null_version() {
         page.entries.iter().map(|entry| (entry.facts.etag.text.clone(), entry.latest)).collect::<Vec<_>>()
     };
     assert_eq!(after("k"), [("e1".to_owned(), false), ("e4".to_owned(), true)]);
-    // The key has no null version, or none any more. The listing begins the key again, so that a client that deletes
-    // page by page misses no version.
+    // The key has no null version, as if it had been deleted. The listing restarts at the key's newest version, so that
+    // a client that deletes page by page sees every version.
     assert_eq!(after("l"), [("e4".to_owned(), true)]);
     assert_eq!(after("j"), after("").as_slice());
     assert_eq!(after("").len(), 4);
@@ -230,7 +230,7 @@ fn a_lookup_reads_few_rows() {
     let mut shard = Shard::with_bucket();
     shard.send(1, 2, publish(put("k", VersioningMode::Off, "e", inline("body"))));
     let latest = || VersionTarget::Latest(Nothing::default());
-    // Reads the share, the head and the version; with a body also the inline bytes.
+    // Reads the share, the head and the version. If the body is requested, also reads the inline bytes.
     assert_eq!(cost(&shard, &lookup("k", latest(), BodyRange::Nothing(Nothing::default()))), (3, 0, 0));
     assert_eq!(cost(&shard, &lookup("k", latest(), BodyRange::From(0))), (4, 0, 0));
     let unknown = VersionTarget::Ordered(VersionOrder::default());

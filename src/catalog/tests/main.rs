@@ -1,5 +1,4 @@
-//! Tests of the catalog through its public interface. All of them are one program, because each further program is
-//! linked separately.
+//! Tests of the catalog through its public interface. They are built as a single binary to save link time.
 
 mod accounts;
 mod blob_lists;

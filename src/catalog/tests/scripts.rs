@@ -24,7 +24,7 @@ fn play(script: &str) -> String {
     let mut out = String::new();
     for line in script.lines().map(str::trim).filter(|line| !line.is_empty()) {
         if let Some(comment) = line.strip_prefix('#') {
-            writeln!(out, "#{comment}").expect("a string takes text");
+            writeln!(out, "#{comment}").expect("writing to a String succeeds");
             continue;
         }
         let mut words: Vec<_> = line.split_whitespace().collect();
@@ -37,7 +37,7 @@ fn play(script: &str) -> String {
             }
             word if word.starts_with('?') => {
                 let answer = shard.ask(query(&Words::parse(words)));
-                writeln!(out, "> {line}\n{}\n", tidy(&answer)).expect("a string takes text");
+                writeln!(out, "> {line}\n{}\n", tidy(&answer)).expect("writing to a String succeeds");
             }
             word => {
                 let (session, number, floor) =
@@ -53,9 +53,9 @@ fn play(script: &str) -> String {
                 shard.index = shard.index.next();
                 let applied = apply(&shard.state, &shard.context, shard.index, &command).expect("rows are readable");
                 shard.state.write(&applied.writes);
-                writeln!(out, "> {line}\n{}", tidy(&applied.reply)).expect("a string takes text");
+                writeln!(out, "> {line}\n{}", tidy(&applied.reply)).expect("writing to a String succeeds");
                 for write in &applied.writes {
-                    writeln!(out, "{}", describe(write)).expect("a string takes text");
+                    writeln!(out, "{}", describe(write)).expect("writing to a String succeeds");
                 }
                 out.push('\n');
             }
@@ -78,7 +78,7 @@ fn scripts() -> Vec<PathBuf> {
 }
 
 #[test]
-fn every_script_writes_and_answers_what_it_says() {
+fn every_script_produces_its_expected_writes_and_replies() {
     let rewrite = std::env::var_os("CAIRN_REWRITE_SCRIPTS").is_some();
     let mut different = Vec::new();
     for path in scripts() {

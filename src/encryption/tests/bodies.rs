@@ -1,4 +1,4 @@
-//! Encrypted bodies decrypt to the same bytes, and changed ones are refused.
+//! Encrypted bodies decrypt to the same bytes, and modified ciphertext is rejected.
 
 use bytes::Bytes;
 use proptest::prelude::{any, prop_assert, prop_assert_eq, prop_oneof, proptest};
@@ -61,7 +61,7 @@ fn segments_that_are_swapped_left_out_or_repeated_are_noticed() {
 }
 
 #[test]
-fn a_body_that_is_cut_is_noticed() {
+fn a_truncated_body_is_detected() {
     let key = key(3, Layers::Two);
     let stored = seal(&key, SALT, &body(SEGMENT + 1_000), SEGMENT).concat();
     for len in [1, 31, 32, 33, 500, SEGMENT, SEGMENT + 31, SEGMENT + 32, SEGMENT + 33, stored.len() - 1] {
@@ -102,15 +102,15 @@ fn a_body_of_two_layers_needs_both_keys() {
     let mut half = both.secret().to_vec();
     half[40] ^= 1;
     let other = crate::SealingKey::new(half.into(), both.id(), Layers::Two).unwrap();
-    assert_eq!(open(&other, SALT, &stored, 100), Err(Damaged), "the second key counts");
+    assert_eq!(open(&other, SALT, &stored, 100), Err(Damaged), "decryption needs the second key");
     let mut half = both.secret().to_vec();
     half[4] ^= 1;
     let other = crate::SealingKey::new(half.into(), both.id(), Layers::Two).unwrap();
-    assert_eq!(open(&other, SALT, &stored, 100), Err(Damaged), "the first key counts");
+    assert_eq!(open(&other, SALT, &stored, 100), Err(Damaged), "decryption needs the first key");
 }
 
 #[test]
-fn reading_begins_at_any_segment_and_nowhere_else() {
+fn decryption_can_start_only_at_a_segment_boundary() {
     let (key, body) = (key(5, Layers::One), body(3 * SEGMENT));
     let stored = seal(&key, SALT, &body, SEGMENT).concat();
     let whole = key.lengths().segment();

@@ -1,4 +1,5 @@
-//! The first build of the format wrote the files in `golden/`. Every later build must be able to decrypt them.
+//! The files in `golden/` were written when the format was introduced. Every later version of Cairn must be able to
+//! decrypt them.
 
 use sha2::{Digest, Sha256};
 use zeroize::Zeroizing;

@@ -31,7 +31,7 @@ proptest! {
 }
 
 #[test]
-fn no_body_has_a_segment_without_bytes() {
+fn a_stored_length_that_implies_an_empty_segment_is_invalid() {
     let lengths = SegmentLengths::of(Layers::Two);
     assert_eq!(lengths.plain(0), Some(0));
     for sealed in [1, 32, lengths.segment() + 1, lengths.segment() + 32] {

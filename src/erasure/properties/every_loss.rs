@@ -1,11 +1,12 @@
-//! Reconstructs cells after every possible loss.
+//! Tests reconstruction for every possible combination of lost cells.
 
 use cairn_types::{FragmentIndex, Geometry};
 
 use super::{bytes, geometry};
 use crate::reed_solomon::codec;
 
-/// An odd length between one and two SIMD registers, so that both the kernels and the code for the rest run.
+/// An odd length, between one and two SIMD register widths. This exercises both the SIMD kernels and the scalar code
+/// for the leftover bytes.
 const CELL: usize = 37;
 
 fn stripe(geometry: Geometry) -> Vec<Vec<u8>> {
@@ -32,7 +33,7 @@ fn rebuild(geometry: Geometry, stripe: &[Vec<u8>], kept: u32) {
 }
 
 #[test]
-fn any_k_cells_give_all_others_in_every_geometry_up_to_12() {
+fn any_k_cells_rebuild_the_rest_in_every_geometry_of_up_to_12_cells() {
     for (data, parity) in (1..=12).flat_map(|data| (0..=12 - data).map(move |parity| (data, parity))) {
         let geometry = geometry(data, parity);
         let stripe = stripe(geometry);
@@ -60,7 +61,7 @@ fn the_widest_geometries_rebuild_from_parity() {
 }
 
 #[test]
-fn one_data_cell_is_copied_into_parity() {
+fn with_one_data_cell_all_parity_cells_are_copies() {
     for parity in 0..=11 {
         let stripe = stripe(geometry(1, parity));
         assert!(stripe.iter().all(|cell| *cell == stripe[0]));

@@ -68,7 +68,7 @@ fn fragments_of_a_small_blob_never_change() {
     );
 }
 
-/// The blob has a full and a short stripe. Only the digests are compared, not the cells.
+/// The blob has one full stripe and one short stripe. Only the digests are compared, not the cells.
 #[test]
 fn digests_of_a_longer_blob_never_change() {
     let encoded = encode(geometry(4, 2), &bytes(1, 400_001), 500_000, 1000);

@@ -1,4 +1,4 @@
-//! Compares the layout with simple counting.
+//! Checks the offsets that `BlobLayout` computes by adding up cell lengths.
 
 use proptest::prelude::{prop_assert, prop_assert_eq, proptest};
 

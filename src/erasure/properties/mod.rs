@@ -30,13 +30,13 @@ pub(super) fn bytes(seed: u64, len: usize) -> Vec<u8> {
     (0..len.div_ceil(8) as u64).flat_map(word).take(len).collect()
 }
 
-/// Returns buffers with old bytes in them, like those of a buffer pool.
+/// Returns buffers filled with junk, like reused buffers from a pool.
 pub(super) fn dirty_buffers(geometry: Geometry, len_max: u64) -> PerFragment<Vec<u8>> {
     let len = BlobEncoder::<Vec<u8>>::buffer_bytes(geometry, len_max).expect("a possible length");
     PerFragment::from_fn(geometry, |_| vec![0xee; len])
 }
 
-/// Encodes `body` in pieces of `piece` bytes, with an encoder that would take `len_max` bytes.
+/// Encodes `body` in pieces of `piece` bytes, with an encoder created for up to `len_max` bytes.
 pub(super) fn encode(geometry: Geometry, body: &[u8], len_max: u64, piece: usize) -> EncodedBlob<Vec<u8>> {
     let mut encoder =
         BlobEncoder::new(blob(), geometry, len_max, dirty_buffers(geometry, len_max)).expect("buffers fit");
@@ -47,7 +47,8 @@ pub(super) fn encode(geometry: Geometry, body: &[u8], len_max: u64, piece: usize
     encoder.finish().expect("not empty")
 }
 
-/// Turns off proptest's file of failures, which would lie among the crates. The failing input is printed.
+/// Configures proptest to run `cases` cases. Failing inputs are only printed, to keep regression files out of the
+/// source tree.
 pub(super) fn cases(cases: u32) -> proptest::test_runner::Config {
     proptest::test_runner::Config { cases, failure_persistence: None, ..Default::default() }
 }

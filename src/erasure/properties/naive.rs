@@ -26,8 +26,8 @@ pub(super) fn fragments(geometry: Geometry, body: &[u8]) -> Vec<(Vec<u8>, Vec<Di
     fragments
 }
 
-/// Multiplies the Vandermonde matrix (row r: r⁰, r¹, …) by the inverse of its top, so that the top becomes the identity
-/// matrix.
+/// Multiplies the Vandermonde matrix (row r: r⁰, r¹, …) by the inverse of its first `data` rows, so that these rows
+/// become the identity matrix.
 fn encoding_matrix(data: usize, all: usize) -> Vec<Vec<u8>> {
     let vandermonde: Vec<Vec<u8>> =
         (0..all).map(|row| (0..data).map(|column| power(row as u8, column)).collect()).collect();

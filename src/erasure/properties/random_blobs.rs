@@ -1,4 +1,4 @@
-//! Random blobs: the encoder gives the same fragments as the naive one, and the fragments give the blob back.
+//! Tests with random blobs: the encoder must match the naive encoder, and decoding must restore the blob.
 
 use cairn_types::{Geometry, PerFragment};
 use proptest::prelude::{any, prop_assert_eq, prop_oneof, proptest};
@@ -74,7 +74,7 @@ proptest! {
     }
 
     #[test]
-    fn stretches_join_to_the_blob(shape in shapes(), stripes in 1..3u32, len in 1..700_000usize, seed in any::<u64>()) {
+    fn resuming_gives_same_cells(shape in shapes(), stripes in 1..3u32, len in 1..700_000usize, seed in any::<u64>()) {
         let body = bytes(seed, len);
         let stretch = BlobLayout::stripe_bytes_of(shape) * u64::from(stripes);
         let mut joined = vec![(Vec::new(), Vec::new()); usize::from(shape.fragments())];

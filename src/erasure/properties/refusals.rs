@@ -47,7 +47,7 @@ fn cells_that_do_not_belong_together_are_refused() {
 }
 
 #[test]
-fn an_encoder_without_room_is_refused() {
+fn an_encoder_refuses_a_buffer_that_is_too_short() {
     let shape = geometry(2, 1);
     let short = PerFragment::from_fn(shape, |index| vec![0u8; CELL_BYTES - usize::from(index.get() == 2)]);
     let refused = BlobEncoder::new(blob(), shape, 2 * CELL_BYTES as u64, short).err().expect("too short");

@@ -17,7 +17,7 @@ const RECORD_BYTES: u64 = 4_096;
 enum Op {
     Put(u64),
     Delete(u64),
-    /// Like compaction: writes a copy with the original's number into the newest segment.
+    /// Like compaction: writes a copy with the original's sequence number into the newest segment.
     Move(u64),
     NextSegment,
 }
@@ -52,7 +52,7 @@ struct History {
     segments: BTreeMap<u64, Vec<Change>>,
     newest: u64,
     sequence: u64,
-    /// For each blob the number of the record that counts.
+    /// The sequence number of each blob's live record.
     live: BTreeMap<u64, u64>,
 }
 
@@ -77,7 +77,7 @@ impl History {
                 self.push(Change::Tombstone(place, tombstone));
             }
             Op::Move(blob) => {
-                // Also copy a fragment that was deleted meanwhile: compaction may have started the copy before.
+                // Deleted fragments are copied too: a real compaction may start its copy just before the delete.
                 if let Some(sequence) = self.sequence_of(blob) {
                     self.fragment(blob, sequence);
                 }
@@ -140,7 +140,7 @@ impl Rows {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(2_000))]
     #[test]
-    fn segments_in_any_order_and_twice_give_the_same_rows(
+    fn reordering_or_repeating_segments_gives_the_same_rows(
         (ops, order) in (ops(), Just((1..=24u64).collect::<Vec<_>>()).prop_shuffle()), twice in any::<bool>(),
     ) {
         let history = History::of(&ops);
@@ -172,7 +172,7 @@ proptest! {
 }
 
 #[test]
-fn a_tombstone_goes_only_when_no_other_segment_needs_it() {
+fn a_tombstone_is_kept_while_another_segment_holds_the_deleted_record() {
     let history = History::of(&[Op::Put(1), Op::NextSegment, Op::Delete(1), Op::NextSegment, Op::Put(2)]);
     let mut rows = Rows::default();
     history.segments.values().for_each(|changes| rows.apply(changes));

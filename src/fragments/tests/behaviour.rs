@@ -23,7 +23,7 @@ async fn restart(store: FragmentStore, disk: &SimDisk, kv: &SimKv) -> FragmentSt
     open(disk, kv).await
 }
 
-/// Closes the store in order, then opens it again.
+/// Closes the store cleanly, then opens it again.
 async fn reopen(store: FragmentStore, disk: &SimDisk, kv: &SimKv) -> FragmentStore {
     store.close().await.expect("closes");
     drop(store);
@@ -84,7 +84,7 @@ fn a_second_put_of_a_fragment_changes_nothing_and_a_different_one_is_refused() {
         let mut other = first.clone();
         other.digests[0] = Digest128(1);
         assert!(matches!(store.put(other).await, Err(PutError::Different { .. })));
-        // Two puts at the same time write two records, of which only one counts.
+        // Two puts at the same time write two records, of which only one stays live.
         let both = fragment(blob(1, 2), 1_000);
         let first = Box::pin(store.put(both.clone()));
         let mut first = first;
@@ -103,7 +103,7 @@ fn a_second_put_of_a_fragment_changes_nothing_and_a_different_one_is_refused() {
 type ErrorCheck = fn(&FragmentError) -> bool;
 
 #[test]
-fn a_fragment_whose_parts_do_not_fit_is_refused() {
+fn a_fragment_with_inconsistent_fields_is_refused() {
     sim(1, || async {
         let (disk, kv) = devices();
         let store = open(&disk, &kv).await;
@@ -148,7 +148,7 @@ fn fragments_below_a_swept_floor_or_of_an_old_epoch_are_refused_also_after_a_res
             }
             let put = store.put(fragment(blob(9, 1), 10)).await;
             assert!(matches!(put, Err(PutError::StaleEpoch { known: Epoch(4), sent: Epoch(3), .. })));
-            // Floors that are in force already are durable, so nothing is written.
+            // These floors are already durable, so raising them again writes nothing.
             let steps = disk.steps();
             store.raise_floors(SessionId(1), &floors).await.expect("durable");
             assert_eq!(disk.steps(), steps);
@@ -166,7 +166,7 @@ fn fragments_below_a_swept_floor_or_of_an_old_epoch_are_refused_also_after_a_res
 }
 
 #[test]
-fn lists_continue_behind_a_fragment_and_equal_groups_have_equal_summaries() {
+fn listings_can_be_resumed_and_groups_with_the_same_blobs_have_equal_summaries() {
     sim(1, || async {
         let (disk, kv) = devices();
         let store = open(&disk, &kv).await;
@@ -192,7 +192,7 @@ fn lists_continue_behind_a_fragment_and_equal_groups_have_equal_summaries() {
             let behind = Some((in_group[0].blob, in_group[0].index));
             assert_eq!(store.list(Some(group), behind, 100).await.expect("lists"), in_group[1..]);
         }
-        // The set digest ignores the order of the puts and all deleted blobs.
+        // A group's digest depends only on the blobs that are present, not on the order of puts or on deleted blobs.
         let (other_disk, other_kv) = (SimDisk::new("other", 8), SimKv::new());
         let other = open(&other_disk, &other_kv).await;
         for sequence in [7, 3, 5, 1] {
@@ -328,7 +328,8 @@ fn a_disk_with_unreadable_sectors_opens_without_the_fragments_in_them() {
         }
         drop(store);
         disk.crash(CrashPolicy::LoseUnsynced);
-        // Break the header of one segment and the lead of the last fragment. The index has seen neither.
+        // Wipe the index, so that opening must read the segments. Then make one segment's header and the last
+        // fragment's lead unreadable.
         kv.wipe();
         disk.break_sector(&segment_name(1), 0).expect("the file is there");
         disk.break_sector(&segment_name(3), 4_096 + 77_824).expect("the file is there");
@@ -360,7 +361,7 @@ fn compaction_moves_good_fragments_away_from_a_damaged_one() {
         assert!(store.segments()[0].live_bytes < 32_000, "only the damaged one is left");
         assert_eq!(store.compaction_candidates(), [], "the segment is not tried twice");
         store.put(fragment(blob(1, 1), 30_000)).await.expect("rebuilt");
-        store.compact(FileId(1), &clock()).await.expect("nothing in it counts");
+        store.compact(FileId(1), &clock()).await.expect("no live record is left");
         assert_reads(&store, &fragment(blob(1, 2), 30_000)).await;
     });
 }
@@ -433,7 +434,7 @@ fn scrub_names_a_rotten_fragment_and_compaction_keeps_it() {
         );
         let cells = store.get_cells(blob(1, 2), index(), StripeNumber(0), 2).await.expect("reads, unverified");
         assert!(cells.payload != fragment(blob(1, 2), 70_000).payload.concat());
-        // After the damaged fragment is deleted, nothing keeps the segment.
+        // After the damaged fragment is deleted, the segment can be freed.
         store.delete(&[(blob(1, 2), index())]).await.expect("durable");
         let candidate = store.compaction_candidates().first().copied().expect("all of it is dead");
         store.compact(candidate, &clock()).await.expect("gone");
@@ -447,7 +448,7 @@ fn scrub_names_a_rotten_fragment_and_compaction_keeps_it() {
 }
 
 #[test]
-fn a_damaged_fragment_that_is_written_again_is_there_again() {
+fn rewriting_a_damaged_fragment_restores_it() {
     sim(1, || async {
         let (disk, kv) = devices();
         let store = open(&disk, &kv).await;
@@ -459,7 +460,7 @@ fn a_damaged_fragment_that_is_written_again_is_there_again() {
         assert_eq!(store.contains(&names).await.expect("looks"), [true], "the damage is not discovered yet");
         assert_eq!(store.verify(&names).await.expect("reads"), [false]);
         let store = reopen(store, &disk, &kv).await;
-        assert_eq!(store.contains(&names).await.expect("looks"), [false], "a restart does not forget it");
+        assert_eq!(store.contains(&names).await.expect("looks"), [false], "the damage mark survives a restart");
         let usage = store.usage();
         store.put(stored.clone()).await.expect("rebuilt");
         assert_eq!(store.usage().fragments, usage.fragments);
@@ -504,7 +505,8 @@ fn a_rotten_lead_is_reported_by_reads_scrub_and_rebuild() {
         disk.flip_bit(&segment_name(1), 4_096 + 64 + 60, 0).expect("the file is there");
         let read = store.get_cells(blob(1, 1), index(), StripeNumber(0), 1).await;
         assert!(matches!(read, Err(GetError::Corrupt)));
-        // The record behind the damaged one is read by itself and is good, whether or not both share a flush.
+        // Only the first fragment is reported. The second record is intact and can be read, even if both records were
+        // written in the same flush.
         let bad = scrub(&store).await;
         assert!(
             matches!(&bad[..], [ScrubStep::Damage(Damage::Record { .. }), ScrubStep::BadFragment { blob: found, .. }]

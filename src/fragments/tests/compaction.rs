@@ -64,7 +64,7 @@ fn a_segment_is_not_freed_before_the_index_has_all_of_it() {
 }
 
 #[test]
-fn callers_learn_that_the_task_behind_the_index_panicked() {
+fn callers_get_an_error_when_the_index_task_panics() {
     // A panic ends a simulation, so this runs on real threads.
     let runtime = ProductionRuntime::new(2).expect("threads");
     runtime.block_on(async {
@@ -115,10 +115,10 @@ fn compaction_moves_the_readable_records_of_a_segment_with_a_broken_sector() {
             )
             .await;
         }
-        // After the unreadable fragment is deleted, nothing keeps the segment.
+        // After the unreadable fragment is deleted, the segment can be freed.
         store.delete(&[(blob(1, 1), index())]).await.expect("durable");
         assert_eq!(store.compaction_candidates().first(), Some(&FileId(1)));
-        store.compact(FileId(1), &clock()).await.expect("nothing in it counts");
+        store.compact(FileId(1), &clock()).await.expect("no live record is left");
         assert!(store.segments().iter().all(|segment| segment.segment != FileId(1)));
     });
 }

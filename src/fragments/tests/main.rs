@@ -1,4 +1,4 @@
-//! Tests of the public interface. They are one program, because linking each further test program takes time.
+//! Tests of the public interface. They are built as one program, because linking each further test program takes time.
 
 mod behaviour;
 mod compaction;

@@ -1,7 +1,8 @@
-//! Crashes a store at every disk operation, with every subset of the unsynced writes and any prefix of the index.
+//! Crashes a store at every disk operation. Each crash is repeated with different subsets of the unsynced disk writes
+//! surviving, along with a random prefix of the unflushed index writes.
 //!
-//! S1: acknowledged fragments exist, others are absent or whole. S2: the index after a crash equals an index rebuilt
-//! from the segments. S3: recovery itself is crashed, then repeated.
+//! S1: acknowledged fragments exist, and all others are either absent or complete. S2: the index after a crash equals
+//! an index rebuilt from the segments. S3: recovery can be repeated after a crash interrupts it.
 
 use std::collections::BTreeMap;
 use std::future::poll_fn;
@@ -23,7 +24,7 @@ enum Op {
     /// Several puts at once, which share one flush.
     PutAll(Vec<(u64, u64)>),
     Delete(Vec<u64>),
-    /// Compacts the oldest sealed segment, however much of it still counts.
+    /// Compacts the oldest sealed segment, however much of it is live.
     Compact,
     /// Compacts the oldest sealed segment while these blobs are deleted.
     CompactAndDelete(Vec<u64>),
@@ -44,7 +45,7 @@ struct Model {
 enum Presence {
     There,
     Gone,
-    /// An operation on the blob was not acknowledged, so both states are allowed.
+    /// An operation on the blob was not acknowledged, so the blob may be present or absent.
     Unknown,
 }
 
@@ -74,7 +75,7 @@ async fn step(store: &FragmentStore, kv: &SimKv, op: &Op, model: &mut Model) -> 
             let (mut compact, mut delete) = (pin!(compact(store)), pin!(delete(store, sequences, model)));
             let (mut compacted, mut deleted) = (None, None);
             poll_fn(|context| {
-                // Poll the delete first, so that its tombstones lie before the copies that compaction writes.
+                // Poll the delete first, so that its tombstones are written before compaction's copies.
                 poll_into(&mut deleted, delete.as_mut(), context);
                 poll_into(&mut compacted, compact.as_mut(), context);
                 if compacted.is_some() && deleted.is_some() { Poll::Ready(()) } else { Poll::Pending }
@@ -202,14 +203,15 @@ async fn check(store: &FragmentStore, model: &Model) {
     assert_eq!((shown.usage.fragments, shown.usage.payload_bytes), (listed.len() as u64, payload));
 }
 
-/// Recovers a crashed disk with another crash during recovery, rebuilds the index, then writes and compacts again.
+/// Starts recovery of a crashed disk, crashes it again, and recovers fully. Then compares the index with a rebuilt
+/// index, and checks that writes and compaction still work.
 async fn recover(disk: &SimDisk, kv: &SimKv, model: &Model, random: &mut Random) {
     disk.cut_power_at_step(disk.steps() + 1 + random.below(5));
     drop(try_open(disk, kv).await);
     disk.crash(CrashPolicy::Random(random.u64()));
     kv.crash(KvCrash::Random(random.u64()));
     let (store, recovered) = try_open(disk, kv).await.expect("recovery succeeds");
-    assert_eq!(recovered.damage, [], "a crash alone is no damage");
+    assert_eq!(recovered.damage, [], "a crash must not be reported as damage");
     check(&store, model).await;
     let shown = show(&store).await;
     drop(store);
@@ -301,7 +303,7 @@ fn random_script(random: &mut Random) -> Vec<Op> {
 }
 
 #[test]
-fn every_crash_of_a_chosen_script_recovers() {
+fn the_store_recovers_from_a_crash_at_every_step_of_a_fixed_script() {
     let script = [
         Op::PutAll(vec![(1, 100), (2, 70_000), (3, 5_000)]),
         Op::Put(4, 66_000),
@@ -313,11 +315,11 @@ fn every_crash_of_a_chosen_script_recovers() {
         Op::Compact,
     ];
     let crashes = sim(1, || async move { crash_everywhere(&script, 1).await });
-    assert!(crashes > 500, "{crashes} crashes are few");
+    assert!(crashes > 500, "only {crashes} crashes were tested");
 }
 
 #[test]
-fn every_crash_of_random_scripts_recovers() {
+fn the_store_recovers_from_a_crash_at_every_step_of_random_scripts() {
     for seed in 200..248 {
         let script = random_script(&mut Random::new(seed));
         eprintln!("seed {seed}: {script:?}");

@@ -123,7 +123,7 @@ fn a_damaged_index_is_rebuilt_at_the_next_start() {
                 Err(error) => assert!(matches!(error, cairn_fragments::OpenError::Index(_)), "{error:?}"),
             }
             refused += 1;
-            assert!(refused < 2, "the first failure condemns the index");
+            assert!(refused < 2, "the first failure marks the index for a rebuild");
         };
         assert_eq!(refused, 1);
         for sequence in 1..=5 {

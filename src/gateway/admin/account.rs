@@ -16,7 +16,8 @@ use super::key_pair::ShownSecret;
 use super::names::{AccountName, AccountReference, Email, NamespaceName};
 use super::operation::{Nothing, Operation, State};
 
-/// Most attempts to draw a free 12-digit id. Among a million accounts, one draw in a million hits a taken id.
+/// Maximum number of attempts to pick an unused 12-digit id at random. Even with a million accounts, only about one
+/// attempt in a million collides.
 const NUMBER_DRAWS_MAX: usize = 8;
 
 /// Creates an account and its first access key. If only the second step fails, the account has no key, and
@@ -64,7 +65,7 @@ pub struct ShowAccount {
     pub account: AccountReference,
 }
 
-/// Enables or disables an account. No access key of a disabled account or of its users works.
+/// Enables or disables an account. While it is disabled, its access keys and those of its users are refused.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SetAccountState {

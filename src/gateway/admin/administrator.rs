@@ -41,7 +41,7 @@ impl Administrator {
         identity.admit(claim.session_token(), now).map_err(refused)?;
         let verified = claim.verify(identity.secret(), gateway.signing_keys()).map_err(refused)?;
         let access_key = verified.access_key().to_owned();
-        // If the signature left out the body, anybody on the way could replace the body.
+        // If the signature left out the body, a man in the middle could replace the body.
         if !matches!(verified.into_body(), BodyProof::Sha256(signed) if signed == body_sha256) {
             return Err(denied("the signature does not cover the body"));
         }
@@ -63,7 +63,8 @@ fn denied(reason: &str) -> AdminError {
     AdminError::Denied(reason.to_owned())
 }
 
-/// Distinguishes a wrong signature from an access key that cannot be looked up now.
+/// Converts an authentication error: `KeyLookupFailed` if the server could not look up the access key, otherwise
+/// `Denied`.
 fn refused(error: S3Error) -> AdminError {
     match error.code {
         S3ErrorCode::ServiceUnavailable | S3ErrorCode::InternalError => AdminError::KeyLookupFailed(error),

@@ -36,7 +36,7 @@ pub struct AdminAnswer {
 
 /// The server's side of an [`Operation`].
 pub(super) trait Perform: Operation {
-    /// Describes what the operation is about, for the log. Never returns a secret.
+    /// Describes the operation's target for the log, such as "user 'ann'". Never returns a secret.
     fn about(&self) -> String;
 
     /// Returns the id of the access key that the operation created, for the log.
@@ -68,11 +68,11 @@ impl AdminApi {
         }
     }
 
-    /// Authenticates the request of an administrator for an operation that another component performs, and returns its
-    /// body.
+    /// Checks that an administrator signed the request, and returns the request body. Used for operations that are
+    /// performed outside this module.
     ///
     /// # Errors
-    /// The answer to send if the request is not an administrator's.
+    /// Returns the error response to send if the request is refused.
     pub async fn admit<B>(&self, request: Request<B>) -> Result<Bytes, AdminAnswer>
     where
         B: Body<Data = Bytes> + Send,
@@ -86,7 +86,7 @@ impl AdminApi {
         Ok(body)
     }
 
-    /// Reads a whole body, within a limit of size and time.
+    /// Reads a whole body, subject to a size limit and a timeout.
     async fn read<B>(&self, body: B) -> Result<Bytes, AdminError>
     where
         B: Body<Data = Bytes> + Send,
@@ -143,8 +143,8 @@ impl AdminApi {
         }
     }
 
-    /// Logs a request that was refused before its operation began. Anybody can send such requests, so the number of
-    /// lines is limited, and text from the request is logged in fields, which are escaped.
+    /// Logs a request that was refused before its operation began. Anybody can send such requests, so logging is
+    /// rate-limited. Text from the request goes only into log fields, where it is escaped.
     fn refused(&self, parts: &Parts, error: AdminError) -> AdminError {
         if let Some(left_out) = self.0.refusal_log().admit_administrative(self.0.context().clock.now()) {
             let left_out = (left_out > 0).then_some(left_out);
@@ -181,7 +181,7 @@ async fn perform<O: Perform>(by: &Administrator, body: &[u8]) -> Result<Vec<u8>,
 }
 
 fn to_json(value: &impl serde::Serialize) -> Vec<u8> {
-    serde_json::to_vec(value).expect("texts and numbers make JSON")
+    serde_json::to_vec(value).expect("strings and numbers always serialise to JSON")
 }
 
 #[cfg(test)]

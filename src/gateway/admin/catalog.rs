@@ -13,7 +13,7 @@ use super::names::{AccountReference, UserName};
 use crate::kms::KeyCatalog;
 use crate::limits::CATALOG_WAIT_MAX;
 
-/// The catalog answered another question than the one asked.
+/// The error for a catalog answer whose type does not match the query.
 pub(super) const UNEXPECTED: MetadataError = MetadataError::UnexpectedAnswer { shard: ShardId::ROOT };
 
 /// Returns the check for a new entry: no entry with the same name may exist.
@@ -27,7 +27,7 @@ impl Administrator {
         self.gateway.metadata().query(Route::ROOT, query, deadline).await
     }
 
-    /// Lets the root shard apply a command, at most once.
+    /// Submits a command to the root shard, which applies it at most once.
     pub(super) async fn submit(&self, body: CommandBody) -> Result<Reply, MetadataError> {
         let deadline = self.gateway.context().clock.now() + CATALOG_WAIT_MAX;
         self.gateway.objects().session().submit(Route::ROOT, body, deadline).await
@@ -37,7 +37,7 @@ impl Administrator {
         self.gateway.key_catalog()
     }
 
-    /// Finds an account; without a reference, the administrator's own.
+    /// Looks up the given account, or the administrator's own account if `reference` is `None`.
     pub(super) async fn account(&self, reference: Option<&AccountReference>) -> Result<NamedAccount, AdminError> {
         let (query, name) = match reference {
             Some(reference) => (reference.query(), reference.to_string()),

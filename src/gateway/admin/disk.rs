@@ -13,12 +13,12 @@ use super::api::Perform;
 use super::error::{AdminError, Entity};
 use super::operation::{Nothing, Operation};
 
-/// Gives up a disk for good. Its directory may then be used for a new disk.
+/// Permanently removes a disk from the cluster. Its directory may then be used for a new disk.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RemoveDisk {
     pub disk: u64,
-    /// Number of blobs that may be lost with the disk.
+    /// Maximum number of blobs that the administrator accepts losing with the disk.
     pub lose: u64,
 }
 
@@ -29,7 +29,7 @@ pub struct DrainDisk {
     pub disk: u64,
 }
 
-/// Uses a disk again that was being drained.
+/// Stops draining a disk and puts it back into service.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AdmitDisk {
@@ -115,12 +115,12 @@ impl Perform for AdmitDisk {
     }
 }
 
-/// Returns whether blobs have fragments on the disk that are not on other disks yet.
+/// Returns whether the disk is still in a placement group, or holds fragments that its replacements still need.
 pub(super) fn is_in_use(disk: &DiskHealth) -> bool {
     disk.places > 0 || disk.successors > 0
 }
 
-/// Refuses to give up disks if more blobs would be lost than the administrator accepts.
+/// Fails if removing `disks` would lose more than `accepted` blobs.
 pub(super) async fn accept_loss(by: &Administrator, disks: &BTreeSet<DiskId>, accepted: u64) -> Result<(), AdminError> {
     let lost = by.lost_without(disks).await?;
     if lost > accepted {

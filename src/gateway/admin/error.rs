@@ -18,9 +18,9 @@ use super::names::AccountReference;
 /// The JSON body of an error.
 #[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Debug)]
 pub struct AdminFailure {
-    /// A fixed word for programs.
+    /// A stable, machine-readable code, such as `AccessDenied`.
     pub code: String,
-    /// A sentence for people.
+    /// A human-readable explanation.
     pub message: String,
 }
 
@@ -29,14 +29,14 @@ pub(super) enum AdminError {
     /// The request is not signed by an administrator.
     #[error("{0}")]
     Denied(String),
-    /// The access key could not be looked up, so nobody knows yet whether it may administer.
+    /// The access key could not be looked up, so it is unknown whether the caller is an administrator.
     #[error("the access key cannot be looked up now: try again later")]
     KeyLookupFailed(S3Error),
     #[error("there is no operation {0}")]
     NoSuchOperation(String),
     #[error("the request body is incomplete, too slow, or longer than {REQUEST_BYTES_MAX} bytes")]
     BadBody,
-    /// The body does not fit the operation.
+    /// The body cannot be parsed as the operation's parameters.
     #[error("the request body is not valid: {0}")]
     Malformed(#[source] serde_json::Error),
     #[error("there is no {0}")]
@@ -69,7 +69,7 @@ pub(super) enum AdminError {
     Catalog(#[source] MetadataError),
 }
 
-/// The object of an operation, for messages.
+/// The target of an operation, as named in error and log messages.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Entity {
     Account(String),
@@ -82,7 +82,7 @@ pub(super) enum Entity {
 }
 
 impl Entity {
-    /// Adds the account that the entity belongs to, if the request names one.
+    /// Formats the entity together with its account, if given: "user 'ann' of account 'shop'".
     pub(super) fn of(&self, account: Option<&AccountReference>) -> String {
         match account {
             Some(account) => format!("{self} of {}", Self::Account(account.to_string())),
@@ -135,7 +135,7 @@ impl AdminError {
         }
     }
 
-    /// As [`AdminError::of`], for a removal. `rest` names what may still belong to the entity.
+    /// As [`AdminError::of`], for a removal. `rest` completes the error message "… still has {rest}".
     pub(super) fn of_removal(error: MetadataError, entity: Entity, rest: &'static str) -> Self {
         match error {
             MetadataError::Refused(Refusal::EntityInUse(_)) => Self::InUse { entity, rest },

@@ -44,7 +44,7 @@ pub struct ListKeys {
     pub user: Option<UserName>,
 }
 
-/// The access keys of one user, which always fit one page.
+/// The access keys of one user. There are few enough that the list needs no paging.
 #[derive(Serialize, Deserialize)]
 pub struct KeyList {
     pub keys: Vec<KeyInfo>,
@@ -134,7 +134,7 @@ pub(super) async fn add_key(by: &Administrator, account: &CanonicalId, user: &st
         ..AccessKeyRow::default()
     };
     let put = PutAccessKey { id: pair.access_key.clone(), only_new: true, row, ..PutAccessKey::default() };
-    // The key's id is new, so "not found" can only mean its account or user.
+    // The key is being created, so a "not found" error must refer to its account or user.
     let entity = if user.is_empty() { Entity::Account(account.to_string()) } else { Entity::User(user.to_owned()) };
     by.submit(CommandBody::PutAccessKey(put.into())).await.map_err(|error| AdminError::of(error, entity))?;
     Ok(pair)
@@ -228,7 +228,7 @@ impl Perform for DeleteKey {
 }
 
 /// Refuses to disable or delete the last active key that can administer the cluster, since nobody could create another.
-/// This protects against a mistake, not against two administrators who each remove a key at the same moment.
+/// The check is not atomic: two administrators could still remove the last two keys at the same moment.
 async fn refuse_last_active_key(by: &Administrator, id: &str, found: &AccessKeyFound) -> Result<(), AdminError> {
     if !found.account.administrator || found.user.is_some() {
         return Ok(());

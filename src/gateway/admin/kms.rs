@@ -1,4 +1,4 @@
-//! Operations on keys of the key service. The answers never contain the material of a key.
+//! Operations on KMS keys. The answers never contain key material.
 
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ pub struct CreateKmsKey {
     /// The account that will own the key.
     pub account: Option<AccountReference>,
     pub name: KmsKeyName,
-    /// A note for people.
+    /// Free-form text.
     pub description: String,
 }
 
@@ -55,7 +55,7 @@ pub struct RotateKmsKey {
     pub name: KmsKeyName,
 }
 
-/// Lets another account use a key, or stops that.
+/// Grants or revokes another account's permission to use a key.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ShareKmsKey {
@@ -79,7 +79,7 @@ pub struct DeleteKmsKey {
 pub enum KmsKeyDeletion {
     /// After 7 to 30 days. Until then the key cannot be used, and the deletion can be cancelled.
     AfterDays(u32),
-    /// At once. Holds the key's name again, as a confirmation.
+    /// Immediately. The string must repeat the key's name, as a confirmation.
     Now(String),
 }
 
@@ -99,20 +99,20 @@ pub enum KmsState {
     Disabled,
     /// The key cannot be used until its deletion is cancelled.
     PendingDeletion,
-    /// The key is deleted. Only the answer to the deletion has this state.
+    /// The key is deleted. This state appears only in the response to an immediate deletion.
     Deleted,
 }
 
 #[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Debug)]
 pub struct KmsKeyInfo {
-    /// The name that requests of the key's own account may use.
+    /// The key's short name, which only the owning account can use in requests.
     pub key_name: String,
     /// The ARN, which requests of other accounts must use.
     pub arn: String,
     pub state: KmsState,
     /// The newest version, which encrypts new data.
     pub version: u64,
-    /// When that version was created, in ISO 8601.
+    /// When the newest version was created, in ISO 8601.
     pub rotated: String,
     pub description: String,
     /// The 12-digit ids of other accounts that may use the key.

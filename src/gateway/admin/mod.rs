@@ -8,10 +8,10 @@
 //! to get the next page, send the last name as `after`.
 //!
 //! # Invariants
-//! Every request must prove that an administrator sent it, before anything is read or changed. It must be signed with
-//! version 4 in the `Authorization` header, for the service [`SERVICE`], including the body. All other requests get
-//! 403, even if the operation does not exist. X5: a secret is sent only once, in the answer to its creation. It is
-//! stored encrypted with the cluster key.
+//! Every request must prove that an administrator sent it, before anything is read or changed. It needs a SigV4
+//! signature in the `Authorization` header. The signature must be for the service [`SERVICE`] and must cover the body.
+//! All other requests get 403, even if the operation does not exist. X5: a secret is sent only once, in the answer to
+//! its creation. It is stored encrypted with the cluster key.
 //!
 //! # Cancel safety
 //! A command that was sent takes effect even if the client disconnects.
@@ -63,17 +63,18 @@ pub use policy::{
 };
 pub use user::{CreateUser, DeleteUser, ListUsers, ShowUser, UserInfo, UserList};
 
-/// The service name in the credential scope of a signature. So a signature for S3 is worthless here.
+/// The service name in the credential scope of a signature. It differs from `s3`, so an S3 signature is not valid for
+/// the admin API.
 pub const SERVICE: &str = "cairn-admin";
 
-/// Longest request body: a policy of 64 KiB can grow that much when it is escaped in JSON.
+/// Maximum size of a request body. Leaves room for a 64 KiB policy after JSON escaping.
 pub const REQUEST_BYTES_MAX: usize = 256 << 10;
 
-/// Most entries in one answer.
+/// Maximum number of entries in one answer.
 pub const LISTED_MAX: u32 = 1_000;
 
 /// Longest time for a request body to arrive.
 const REQUEST_WAIT_MAX: Duration = Duration::from_secs(30);
 
-/// The path of an operation without noun and verb.
+/// The common prefix of all operation paths. `NOUN/VERB` follows it.
 pub const PATH_PREFIX: &str = "/admin/v1/";

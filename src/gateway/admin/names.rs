@@ -14,7 +14,7 @@ const ACCOUNT_NAME_MAX: usize = 63;
 const USER_NAME_MAX: usize = 64;
 /// Longest name of a policy (IAM).
 const POLICY_NAME_MAX: usize = 128;
-/// Longest address (RFC 5321).
+/// Longest e-mail address (RFC 5321).
 const EMAIL_MAX: usize = 254;
 /// Longest path of a user (IAM).
 const PATH_MAX: usize = 512;
@@ -97,7 +97,7 @@ checked_name! {
 }
 
 checked_name! {
-    /// The path of a user: `/`, or names between slashes.
+    /// The path of a user: `/`, or a path such as `/team/a/`.
     UserPath, is_path, "a path: / or names between slashes, 512 characters at most"
 }
 

@@ -15,15 +15,15 @@ use super::disk::{accept_loss, is_in_use};
 use super::error::{AdminError, Entity};
 use super::operation::{Nothing, Operation};
 
-/// Longest planned work. Until its end, the disks of the node are not rebuilt elsewhere.
+/// Maximum length of the maintenance window that `HoldNode` can announce.
 const HOLD_MAX: Duration = Duration::from_secs(7 * 24 * 3_600);
 
-/// Announces work on a node: until its end, its missing disks are not rebuilt elsewhere.
+/// Announces a maintenance window for a node. During the window, its missing disks are not rebuilt elsewhere.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct HoldNode {
     pub node: u64,
-    /// 0 ends the work now.
+    /// Length of the window. 0 ends the current window immediately.
     pub seconds: u64,
 }
 
@@ -34,19 +34,19 @@ pub struct DrainNode {
     pub node: u64,
 }
 
-/// Uses a node again that was being drained.
+/// Stops draining a node and puts it back into service.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AdmitNode {
     pub node: u64,
 }
 
-/// Gives up a node with its disks for good.
+/// Permanently removes a node and its disks from the cluster.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RemoveNode {
     pub node: u64,
-    /// Number of blobs that may be lost with the node's disks.
+    /// Maximum number of blobs that the administrator accepts losing with the node's disks.
     pub lose: u64,
 }
 

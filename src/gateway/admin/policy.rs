@@ -19,7 +19,8 @@ use super::operation::{Nothing, Operation};
 /// The kind under which the catalog stores policies.
 const KIND: &str = "policy";
 
-/// Most policies attached to one user, as in IAM. The catalog returns all of them with each access key of the user.
+/// Maximum number of policies attached to one user, as in IAM. The catalog returns all of them with each access key of
+/// the user.
 const ATTACHED_MAX: usize = 10;
 
 /// Creates or replaces a policy. A change reaches the policy's users within 5 seconds.
@@ -71,7 +72,7 @@ pub struct PolicyInfo {
     pub version: u64,
     /// In ISO 8601.
     pub created: String,
-    /// The policy as JSON text, unchanged.
+    /// The policy as JSON text, exactly as it was submitted.
     pub document: String,
 }
 
@@ -227,8 +228,7 @@ impl Perform for DeletePolicy {
     async fn perform(self, by: &Administrator) -> Result<Nothing, AdminError> {
         let account = by.account(self.account.as_ref()).await?.id;
         let row = find(by, account.clone(), &self.name).await?;
-        // If somebody attaches the policy at this very moment, the user keeps the name of a missing policy, which
-        // allows nothing.
+        // This check can race with an attach. The user then refers to a missing policy, which grants nothing.
         if is_attached(by, &account, self.name.as_str()).await? {
             return Err(AdminError::InUse { entity: entity(&self.name), rest: "users: detach it from them first" });
         }
@@ -309,7 +309,7 @@ impl Perform for DetachPolicy {
     }
 }
 
-/// Writes a user back, unless the user was changed since it was read.
+/// Stores the modified user row. Fails if the stored row has changed since it was read.
 async fn change_user(
     by: &Administrator,
     account: CanonicalId,

@@ -1,4 +1,4 @@
-//! Checks whether objects stay safe without certain disks.
+//! Checks whether disks can be drained or removed without endangering data.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -15,14 +15,15 @@ use super::catalog::UNEXPECTED;
 use super::error::AdminError;
 use crate::limits::CATALOG_WAIT_MAX;
 
-/// Longest wait for a node's first report to a new leader. After it, the node counts as down.
+/// How long to wait for a node to report to a newly elected leader. A node that stays silent is treated as down.
 const REPORT_WAIT_MAX: Duration = Duration::from_secs(20);
 
-/// Pause before the healer's summary is read again.
+/// Pause between two reads of the cluster's health summary.
 const SUMMARY_PAUSE: Duration = Duration::from_millis(500);
 
 impl Administrator {
-    /// Returns the healer's summary once it knows whether `nodes` are there.
+    /// Returns the cluster's health summary. First waits until each of `nodes` has either reported or has a disk marked
+    /// as missing, for at most `REPORT_WAIT_MAX`.
     pub(super) async fn health(&self, nodes: &BTreeSet<NodeId>) -> Result<Health, AdminError> {
         let clock = &self.gateway.context().clock;
         let deadline = clock.now() + REPORT_WAIT_MAX;
@@ -45,7 +46,8 @@ impl Administrator {
         }
     }
 
-    /// Returns how many blobs could never be read again without `disks`, if all other disks came back.
+    /// Returns how many blobs would be lost permanently if `disks` were removed. Assumes that any other disk that is
+    /// down will come back.
     pub(super) async fn lost_without(&self, disks: &BTreeSet<DiskId>) -> Result<u64, AdminError> {
         let metadata = self.gateway.metadata();
         let deadline = self.deadline();
@@ -61,7 +63,7 @@ impl Administrator {
         Ok(unreadable(&|disk| disks.contains(&disk))?.saturating_sub(unreadable(&|_| false)?))
     }
 
-    /// Refuses to empty disks if the rest of the cluster has no room for their data, or too few failure domains.
+    /// Refuses to drain disks if the rest of the cluster has no room for their data, or too few failure domains.
     pub(super) async fn check_drain(&self, leaving: &[&DiskHealth], health: &Health) -> Result<(), AdminError> {
         let ids: BTreeSet<DiskId> = leaving.iter().map(|disk| disk.disk).collect();
         let needed: u64 = leaving.iter().map(|disk| disk.used_bytes).sum();
@@ -80,7 +82,8 @@ impl Administrator {
         }
     }
 
-    /// Returns the metadata member of `cairn server` that lives on a disk. Its claim begins with that of the disk.
+    /// Returns the metadata node that `cairn server` runs on `disk`, if any. Nodes and disks register with a unique
+    /// token, their `claim`. The claim of such a node starts with the claim of its disk.
     pub(super) async fn metadata_member_on(&self, disk: DiskId) -> Result<Option<NodeId>, AdminError> {
         let members = self.members().await?;
         let hosts = self.metadata_nodes().await?;
@@ -108,8 +111,8 @@ impl Administrator {
         self.gateway.context().clock.now() + CATALOG_WAIT_MAX
     }
 
-    /// Returns the placement map with the present states of disks and nodes. The stored map learns of them only a few
-    /// seconds later, and an operator may remove several disks at once.
+    /// Returns the placement map with the present states of disks and nodes. The stored map lags a few seconds behind,
+    /// which matters when an operator removes several disks in quick succession.
     async fn present_map(&self) -> Result<ClusterMap, AdminError> {
         let found = self.gateway.metadata().cluster_map(self.deadline()).await.map_err(AdminError::Catalog)?;
         let (_, mut map) = found.ok_or(AdminError::Catalog(MetadataError::Unavailable { shard: ShardId::ROOT }))?;

@@ -18,7 +18,7 @@ use super::operation::{Nothing, Operation};
 /// The prefix of the unique ids of users, as in IAM.
 const ID_PREFIX: &str = "AIDA";
 
-/// Creates a user without keys and policies, who may do nothing yet.
+/// Creates a user. A new user has no access keys and no policies.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CreateUser {

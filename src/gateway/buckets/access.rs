@@ -28,8 +28,8 @@ impl Unreadable {
 pub(super) struct Compiled {
     pub(super) access: BucketAccess,
     pub(super) payer: Payer,
-    /// The first part that could not be read. The bucket is then closed to everybody: ignoring that part could allow
-    /// more than its author meant.
+    /// The first part that could not be read. Access is then denied until the owner replaces that part, because
+    /// ignoring it could grant more access than intended.
     pub(super) fault: Option<Unreadable>,
 }
 

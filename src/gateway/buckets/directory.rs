@@ -18,14 +18,14 @@ use crate::limits::BUCKETS_KEPT_MAX;
 /// How current a bucket's configuration must be when a request begins.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Freshness {
-    /// A cached configuration will do: the request asks a shard, which refuses an outdated one.
+    /// A cached configuration is enough: the request goes to a shard, which rejects an outdated configuration version.
     Cached,
     /// The configuration must be looked up after the request began, since no shard will check it.
     Current,
 }
 
-/// A point in time, measured in bucket lookups. Comparing two of them tells whether a cached bucket was looked up after
-/// a request began.
+/// A logical timestamp: the number of bucket lookups started so far. Used to tell whether a cached bucket was looked up
+/// after a request began.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) struct Moment(u64);
 
@@ -57,8 +57,8 @@ impl Buckets {
         Moment(self.lookups.load(Ordering::SeqCst))
     }
 
-    /// Returns the bucket as it was at `since` or later; `None` if it does not exist. Asks the root shard only if no
-    /// lookup since then has found the bucket.
+    /// Returns the bucket as it was at `since` or later; `None` if it does not exist. Uses the cached entry if it is
+    /// recent enough, and otherwise asks the root shard.
     pub(crate) async fn find(
         &self,
         name: &QualifiedName,
@@ -92,7 +92,7 @@ impl Buckets {
     }
 
     fn keep(&self, name: &QualifiedName, found: BucketFound, lookup: u64) -> Arc<Bucket> {
-        // Of two concurrent lookups, keep the newer configuration.
+        // If two lookups race, keep the newer configuration.
         let (id, version) = (found.bucket, found.row.config_version);
         let known_in = |kept: &BTreeMap<QualifiedName, Kept>| {
             let known =
@@ -110,7 +110,7 @@ impl Buckets {
         }
         let bucket = Arc::new(refreshed(kept.get(name).map(|known| &known.bucket), found));
         if kept.len() >= BUCKETS_KEPT_MAX && !kept.contains_key(name) {
-            // Rare. Clearing costs one lookup for each bucket in use.
+            // The cache rarely fills up. Clearing it costs only one new lookup for each bucket in use.
             kept.clear();
         }
         kept.insert(name.clone(), Kept { bucket: Arc::clone(&bucket), lookup: AtomicU64::new(lookup) });
@@ -118,8 +118,8 @@ impl Buckets {
     }
 }
 
-/// Returns the bucket to cache: the one just found. Only with the planted bug [`Bug::ConfigurationNeverRefreshed`], the
-/// old configuration stays.
+/// Returns the bucket to cache, which is normally `found`. If a test has planted [`Bug::ConfigurationNeverRefreshed`],
+/// returns the old configuration instead.
 fn refreshed(known: Option<&Arc<Bucket>>, found: Bucket) -> Bucket {
     let is_planted = Bug::ConfigurationNeverRefreshed.is_planted();
     match known.filter(|known| is_planted && known.id == found.id) {

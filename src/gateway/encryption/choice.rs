@@ -27,21 +27,21 @@ pub(crate) enum ChosenEncryption {
     Customer(CustomerKey),
 }
 
-/// If a key is named without an account, such as `photos`, it belongs to one of these accounts.
+/// The accounts used to resolve a KMS key that is given by a bare name, such as `photos`, instead of an ARN.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct KeyOwners {
-    /// The account that writes, for a key that the request names. `None` for anonymous callers.
+    /// The writer's account, used if the key name comes from the request. `None` for anonymous callers.
     pub(crate) writer: Option<AccountId>,
-    /// The account of the bucket's owner, for a key in the bucket's default encryption. Set only if that default uses a
-    /// key.
+    /// The bucket owner's account, used if the key name comes from the bucket's default encryption. Set only if that
+    /// default uses a KMS key.
     pub(crate) bucket: Option<AccountId>,
 }
 
 /// Chooses the encryption that the request asks for, or else the bucket's default, or else the cluster's setting.
 ///
 /// # Errors
-/// `AccessDenied` if the bucket blocks customers' keys, and if an anonymous caller asks for a key of the key service;
-/// `KMS.NotFoundException` for text that cannot be the name of a key.
+/// `AccessDenied` if the bucket blocks SSE-C, or if an anonymous caller asks for a KMS key; `KMS.NotFoundException` for
+/// a malformed key name.
 pub(crate) fn choose(
     requested: &RequestedEncryption,
     bucket: &BucketEncryption,
@@ -62,8 +62,8 @@ pub(crate) fn choose(
             Ok(Some(ChosenEncryption::Managed))
         }
         (Some(EncryptionMethod::Kms { layers, key_id, context }), default) => {
-            // A request for the same kind of encryption as the bucket's default, but without a key, means the bucket's
-            // key.
+            // If the request names no key and asks for the same kind of encryption as the bucket's default, use the
+            // bucket's key.
             let key = match (key_id, default) {
                 (None, Some(DefaultEncryption::Kms { layers: own, key_id })) if own == layers => {
                     key_of(key_id.as_deref(), owners.bucket)?
@@ -80,7 +80,7 @@ pub(crate) fn choose(
     }
 }
 
-/// Returns the key that `text` names for an account; without a text, the account's default key.
+/// Resolves the key name or ARN in `text` for `account`. If `text` is `None`, returns the account's default key.
 fn key_of(text: Option<&str>, account: Option<AccountId>) -> Result<KeyId, S3Error> {
     let account = account.ok_or(S3ErrorCode::AccessDenied)?;
     let Some(text) = text else { return Ok(KeyId { account, name: KeyName::default_key() }) };
@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn the_request_decides_then_the_bucket_then_the_cluster() {
+    fn the_request_overrides_the_bucket_default_which_overrides_the_cluster_setting() {
         let (nothing, none) = (RequestedEncryption::default(), BucketEncryption::default());
         let own = bucket(KmsLayers::One, "own");
         let of = |requested, bucket, all| choose(requested, bucket, all, OWNERS).unwrap();
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bucket_that_blocks_customers_keys_takes_all_others() {
+    fn a_bucket_that_blocks_sse_c_accepts_unencrypted_and_kms_writes() {
         let blocked =
             BucketEncryption { blocked: Some(BlockedEncryption::CustomerKeys), ..BucketEncryption::default() };
         assert_eq!(choose(&RequestedEncryption::default(), &blocked, EncryptAll::Off, OWNERS), Ok(None));

@@ -1,4 +1,4 @@
-//! Checks for encryption keys that clients send with their requests (SSE-C).
+//! Validates the encryption keys that clients send with their requests (SSE-C).
 
 use cairn_catalog::rows::{Encryption, EncryptionMode};
 use cairn_encryption::{DerivedCustomerKey, EncryptionId};
@@ -10,7 +10,7 @@ use cairn_s3::{S3Error, S3ErrorCode};
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum ConnectionSecurity {
     Secure,
-    /// Others could read the key on its way.
+    /// The key could be intercepted in transit.
     Insecure,
 }
 
@@ -24,7 +24,8 @@ pub(crate) fn refuse_insecure(operation: &Operation, security: ConnectionSecurit
     }
 }
 
-/// Checks that the request brings the object's key, and no key for an object that was not encrypted with one.
+/// Checks the request's SSE-C key. An SSE-C object requires the matching key; for any other object, the request must
+/// not include a key.
 ///
 /// # Errors
 /// `InvalidRequest` for a missing or superfluous key; `AccessDenied` for a wrong key.

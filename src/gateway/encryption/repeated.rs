@@ -7,11 +7,11 @@ use cairn_s3::{S3Error, S3ErrorCode};
 use super::customer::check_part_key;
 use crate::kms::KeyId;
 
-/// Refuses a request for a part if its encryption headers contradict those of the upload. A client must repeat only a
-/// customer's key; all other headers are optional here.
+/// Refuses a request for a part if its encryption headers contradict those of the upload. The only thing that a client
+/// has to repeat is an SSE-C key; all other headers are optional here.
 ///
 /// # Errors
-/// `InvalidRequest` for another encryption and for a missing key; the error of invalid headers.
+/// `InvalidRequest` if the encryption differs or the SSE-C key is missing. For malformed headers, their parse error.
 pub(crate) fn check_repeated(upload: Option<&Encryption>, repeated: &RequestedEncryption) -> Result<(), S3Error> {
     let is_same = match (&repeated.method, upload) {
         (Some(EncryptionMethod::Unusable(error)), _) => return Err(error.clone()),
@@ -53,7 +53,7 @@ mod tests {
     }
 
     #[test]
-    fn a_part_may_repeat_the_encryption_of_its_upload_and_no_other() {
+    fn encryption_headers_of_a_part_must_match_its_upload() {
         let arn = "arn:aws:kms:us-east-1:123456789012:key/k";
         let managed = Encryption { mode: EncryptionMode::Managed, ..Encryption::default() };
         let named = Encryption { mode: EncryptionMode::Kms, key_id: arn.to_owned(), ..Encryption::default() };

@@ -133,7 +133,8 @@ fn require_account(by: Option<AccountId>) -> Result<AccountId, S3Error> {
     by.ok_or_else(|| S3ErrorCode::AccessDenied.into())
 }
 
-/// Returns the encryption as answers show it. A customer's key is shown only if the request brought it.
+/// Returns the encryption details for the response headers. For SSE-C this is the key's MD5, and only if the request
+/// included the key.
 pub(crate) fn shown(row: Option<&Encryption>, customer: Option<&CustomerKey>) -> Option<ShownEncryption> {
     let row = row?;
     let kms = |layers| ShownEncryption::Kms { layers, key_id: row.key_id.clone(), bucket_key: row.bucket_key };
@@ -154,7 +155,7 @@ fn mode_of(chosen: &ChosenEncryption) -> EncryptionMode {
     }
 }
 
-/// Returns the context that is authenticated with a wrapped data key. So a data key cannot be moved to another object.
+/// Returns the context that a wrapped data key is bound to. This prevents moving the data key to another object.
 fn about(row: &Encryption) -> [&[u8]; 4] {
     let mode: &[u8] = match row.mode {
         EncryptionMode::Managed => &[1],

@@ -123,7 +123,7 @@ impl ResolvedAcl {
     }
 }
 
-/// Returns the ACL as answers show it. Without an ACL, only the owner has a grant: full control.
+/// Converts an ACL into its response form. If `acl` is `None`, the result has one grant: full control for the owner.
 pub(super) async fn shown(exchange: &Exchange, owner: &CanonicalId, acl: Option<&Acl>) -> AccessControlOutput {
     let grants = acl.map(|acl| acl.grants.as_slice()).unwrap_or_default();
     let ids = std::iter::once(owner).chain(grants.iter().filter_map(account_of)).collect();
@@ -150,7 +150,8 @@ fn account_of(grant: &KeptGrant) -> Option<&CanonicalId> {
     }
 }
 
-/// Translates between the two types for canned ACLs. A test checks that both have the same names.
+/// Converts the name of a canned ACL from `cairn-s3` to the type of `cairn-policy`. A test checks that every name can
+/// be converted.
 fn canned_of(name: &str) -> Result<CannedAcl, S3Error> {
     CannedAcl::parse(name).ok_or_else(|| S3ErrorCode::InternalError.into())
 }

@@ -65,8 +65,8 @@ fn encrypted() -> S3Error {
     S3Error::with_message(S3ErrorCode::NotImplemented, "Appends to encrypted objects are not implemented.")
 }
 
-/// Returns the object's checksum algorithm, which the appended bytes need too. Refuses a wrong offset here already,
-/// before the client sends its bytes.
+/// Returns the object's checksum algorithm, which must also be used for the appended bytes. Also rejects a wrong offset
+/// early, before the client sends the body.
 async fn checksum_of(
     exchange: &Exchange,
     bucket: &mut AuthorisedBucket,

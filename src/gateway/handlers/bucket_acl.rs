@@ -14,12 +14,12 @@ use crate::pipeline::{Answer, AuthorisedBucket, Exchange, retry_on_bucket_change
 /// `GET /b?acl`
 pub(crate) async fn get_bucket_acl(exchange: &Exchange, bucket: &AuthorisedBucket) -> Answer {
     let access = &bucket.bucket().access;
-    // A disabled ACL is kept, but not shown.
+    // While ACLs are disabled, the stored ACL is kept but not shown.
     let acl = access.acl.as_ref().filter(|_| access.ownership.has_acls());
     shown(exchange, &access.owner, acl).await.into_response().into()
 }
 
-/// `PUT /b?acl`: returns once no shard accepts requests that were authorised under the old ACL.
+/// `PUT /b?acl`: returns once every shard rejects requests that were authorised under the old ACL.
 pub(crate) async fn put_bucket_acl(
     exchange: &Exchange,
     bucket: &mut AuthorisedBucket,
@@ -31,7 +31,7 @@ pub(crate) async fn put_bucket_acl(
     retry_on_bucket_change!(bucket, |_view| async {
         let acl = given.for_bucket(&bucket.bucket().access)?;
         let change = Change::settings(BucketSettings { acl, ..bucket.bucket().settings.clone() });
-        // The kind only names the document to change, and this change has none.
+        // `OwnershipControls` is a placeholder: `apply` ignores the kind when only settings change.
         apply(exchange, bucket, BucketConfiguration::OwnershipControls, change).await
     })?;
     Ok(Response::empty(StatusCode::OK).into())

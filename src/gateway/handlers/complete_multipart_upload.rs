@@ -52,7 +52,7 @@ async fn complete_upload(
     Ok(output.into_response(&complete).encrypted(shown.as_ref()))
 }
 
-/// Adds to an error the value that the client sent and that did not match.
+/// Adds the client's mismatched value (part ETag, checksum or precondition) to the error.
 fn explained(error: S3Error, complete: &CompleteMultipartUpload, parts: &[ListedUploadPart]) -> S3Error {
     match error.code {
         S3ErrorCode::InvalidPart | S3ErrorCode::InvalidPartOrder | S3ErrorCode::EntityTooSmall => {
@@ -70,8 +70,8 @@ fn explained(error: S3Error, complete: &CompleteMultipartUpload, parts: &[Listed
     }
 }
 
-/// Completes the upload with its current parts. If a part is replaced meanwhile, tries again with the new one. Returns
-/// no encryption for an upload that was already complete, since its row is gone.
+/// Completes the upload with its current parts. If a part is replaced meanwhile, tries again with the new one. The
+/// returned encryption is `None` if the upload was already complete, because its row no longer exists.
 async fn complete_parts(
     exchange: &Exchange,
     view: BucketView,
@@ -83,7 +83,8 @@ async fn complete_parts(
     loop {
         let found = match objects.upload_parts(&view, &wanted.key, wanted.upload).await {
             Ok(found) => Some(unlocked(exchange, found, complete, wanted).await.map_err(Refused::Answer)?),
-            // The upload may be complete already. The shard remembers and repeats its first answer.
+            // This may be a retry of an upload that is already complete. In that case the shard returns its original
+            // reply.
             Err(UploadError::NoSuchUpload) => None,
             Err(error) => return Err(error.into()),
         };
@@ -95,7 +96,7 @@ async fn complete_parts(
     }
 }
 
-/// Checks that the request fits the upload, and returns the parts with their checksums decrypted.
+/// Checks that the request is consistent with the upload, and returns the parts with their checksums decrypted.
 ///
 /// # Errors
 /// `BadDigest` if the checksum type differs from the upload's; `InvalidRequest` if the encryption differs, or if the

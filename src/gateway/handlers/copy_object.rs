@@ -47,7 +47,7 @@ async fn copy_version(
     let mut tries = 1;
     loop {
         match copy_found(exchange, (&mut bucket, &mut source), &copy).await {
-            // The version whose metadata was to be changed has been replaced. Copy the new one.
+            // The source version was overwritten during a metadata-only copy. Retry with the new version.
             Err(error) if error.code == S3ErrorCode::OperationAborted && tries < VERSION_TRIES_MAX => tries += 1,
             result => return result,
         }
@@ -132,7 +132,7 @@ struct Target {
 }
 
 impl Target {
-    /// Returns the metadata with owner and ACL, as the bucket's current configuration demands.
+    /// Returns `meta` with the owner and ACL filled in according to the bucket's current configuration.
     fn stamped(&self, bucket: &AuthorisedBucket, meta: &ObjectMeta) -> Result<ObjectMeta, S3Error> {
         let mut meta = meta.clone();
         self.given.stamp(&bucket.bucket().access, &self.writer, &mut meta)?;
@@ -174,7 +174,8 @@ fn meta_of_copy(owner: &CanonicalId, copy: &CopyObject, found: &ObjectRead) -> O
     with_settings(base, tags, &copy.settings)
 }
 
-/// Returns whether the copy changes only the metadata of one null version. Then the bytes stay where they are.
+/// Returns whether the copy overwrites its own source, an unversioned ("null") version, and changes only its metadata.
+/// The bytes can then stay in place.
 fn replaces_metadata(
     bucket: &AuthorisedBucket,
     source: &AuthorisedBucket,

@@ -40,8 +40,8 @@ pub(crate) async fn create_bucket(
     let new = new_bucket(exchange, &request, &given, (region, &configuration.tags))?;
     match create(session, new, exchange.deadline).await {
         Ok(_) => {}
-        // The first attempt may have failed before every shard knew the bucket. Recording the bucket again does no
-        // harm.
+        // An earlier `CreateBucket` may have failed before every shard knew the bucket. Announcing it to the shards
+        // again is harmless.
         Err(MetadataError::Refused(Refusal::BucketOwnedByYou(scope))) if region == FIRST_REGION => {
             let recorded = record_configuration(session, scope.bucket, exchange.deadline).await;
             recorded.map_err(|error| catalog_failed(&error))?;
@@ -52,8 +52,8 @@ pub(crate) async fn create_bucket(
     Ok(CreateBucketOutput { bucket: request.bucket }.into_response().into())
 }
 
-/// Resets the ACL of a bucket that its owner creates again, as S3 does in its first region. All other settings stay.
-/// The ACL stays too if the request has none and the caller lacks the right to change it.
+/// Resets the ACL when the owner re-creates an existing bucket, as S3 does in `us-east-1`. All other settings are kept.
+/// The ACL is also kept if the request specifies no ACL and the caller lacks `PutBucketAcl`.
 async fn reset_acl(exchange: &Exchange, request: &CreateBucket, given: &ResolvedAcl) -> Result<(), S3Error> {
     let mut bucket = exchange.own_bucket(&request.bucket).await?;
     let change_acl = Right::on_bucket(Action::PutBucketAcl);

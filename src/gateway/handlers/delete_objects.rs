@@ -27,8 +27,8 @@ pub(crate) async fn delete_objects(
     let mut requests = Vec::with_capacity(targets.entries.len());
     let mut results = Vec::with_capacity(targets.entries.len());
     for entry in targets.entries {
-        // With a large bucket policy, each of the up to 1,000 decisions can take milliseconds. Let other tasks run in
-        // between.
+        // With a large bucket policy, one access check can take milliseconds, and there are up to 1,000 keys. Let other
+        // tasks run in between.
         tokio::task::yield_now().await;
         let outcome = match entry.target {
             Ok(target) => permitted(bucket, target, (delete.bypass, &owner)).await,
@@ -48,7 +48,7 @@ pub(crate) async fn delete_objects(
     Ok(output.into_response().into())
 }
 
-/// Verifies the document's checksum: a flipped bit could delete another object.
+/// Verifies the document's checksum: a flipped bit could delete the wrong object.
 fn verify(delete: &DeleteObjects, document: &[u8]) -> Result<(), S3Error> {
     if let Some(content_md5) = delete.content_md5 {
         content_md5.verify(&Md5Digest::of(document))?;
@@ -61,7 +61,7 @@ fn verify(delete: &DeleteObjects, document: &[u8]) -> Result<(), S3Error> {
     }
 }
 
-/// The deletion of one key, with the bucket as authorised for it.
+/// An authorised request to delete one key. `bucket` holds the authorisation for that key.
 struct Permitted {
     bucket: AuthorisedBucket,
     request: DeleteRequest,
@@ -96,8 +96,8 @@ async fn delete_all(
     permitted: Vec<Permitted>,
 ) -> Result<Vec<Result<Deleted, S3Error>>, S3Error> {
     let objects = exchange.gateway.objects();
-    // This passes the configuration under which most keys were authorised. If the bucket has changed since, the shard
-    // refuses, and the keys are authorised again below.
+    // Send the whole batch with the bucket configuration that the request started with. If that is outdated, the shard
+    // refuses, and each key is authorised again below.
     let requests = permitted.iter().map(|one| one.request.clone()).collect();
     let first = objects.delete_many(&bucket.view(), requests).await;
     let mut results = Vec::with_capacity(first.len());

@@ -10,8 +10,8 @@ use cairn_types::AccountId;
 use crate::encryption::{KeyOwners, NewEncryption, check_part_key, choose};
 use crate::pipeline::{AuthorisedBucket, Exchange, Refused, account_number, unreadable};
 
-/// Chooses the encryption of a new object and creates its data key. The request decides first, then the bucket's
-/// default, then the cluster's setting. Returns `None` if the object is stored in clear.
+/// Chooses the encryption of a new object and creates its data key. The request's headers take precedence, followed by
+/// the bucket's default, then the cluster's setting. Returns `None` if the object is stored unencrypted.
 pub(super) async fn new_encryption(
     exchange: &Exchange,
     bucket: &AuthorisedBucket,
@@ -41,13 +41,13 @@ async fn owner_of(exchange: &Exchange, bucket: &AuthorisedBucket) -> Result<Opti
     }
 }
 
-/// Returns the keys for the body of an object that is written as a whole.
+/// Returns the keys for the body of an object that is written in a single request.
 pub(super) fn whole_seal(new: Option<&NewEncryption>) -> Option<BodySeal> {
     new.map(|new| seal(&new.key, new.row.mode, PartSalt::Whole))
 }
 
-/// Returns the keys for one attempt to upload a part. Every attempt has its own, so that no key encrypts two different
-/// bodies.
+/// Returns the keys for one attempt to upload a part. Every attempt has its own keys, so that no key encrypts two
+/// different bodies.
 pub(super) async fn part_seal(
     exchange: &Exchange,
     upload: Option<&Encryption>,

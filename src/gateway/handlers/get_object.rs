@@ -42,8 +42,8 @@ fn body_to_open(selection: &Selection) -> BodyRange {
     }
 }
 
-/// Returns the position of the part that a request names; `None` if it names none. The part's checksum is looked up
-/// only if the request asks for checksums.
+/// Returns the position of the part that a request names; `None` if it has no `partNumber`. The part's checksum is
+/// looked up only if the request asks for checksums.
 pub(super) async fn part_facts(
     exchange: &Exchange,
     bucket: &mut AuthorisedBucket,

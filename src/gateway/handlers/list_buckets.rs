@@ -22,7 +22,7 @@ pub(crate) async fn list_buckets(exchange: &Exchange, list: ListBuckets) -> Resu
     Ok(ListBucketsOutput { owner, buckets, is_truncated }.into_response(&list).into())
 }
 
-/// Returns whether the request asks for this cluster's region, or for none.
+/// Returns whether the request's region filter is absent or matches this cluster's region.
 fn has_region(exchange: &Exchange, list: &ListBuckets) -> bool {
     list.region.as_deref().is_none_or(|region| region == exchange.gateway.settings().region())
 }

@@ -28,7 +28,7 @@ pub(crate) async fn list_multipart_uploads(
     Ok(ListMultipartUploadsOutput { entries, is_truncated }.into_response(&list).into())
 }
 
-/// Begins after the upload that the markers name, or after the key if no upload is named.
+/// Returns where the listing starts: after the upload id marker if there is one, otherwise after the key marker.
 fn begin(list: &ListMultipartUploads) -> RowPosition {
     match (list.position(), list.upload_marker()) {
         (Some(ListPosition::AfterKey(key)), Some(upload)) => {

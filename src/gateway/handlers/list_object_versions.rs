@@ -28,7 +28,7 @@ pub(crate) async fn list_object_versions(
     Ok(ListObjectVersionsOutput { entries, is_truncated }.into_response(&list).into())
 }
 
-/// Begins after the version that the markers name, or after the key if no version is named.
+/// Returns where the listing starts: after the version id marker if there is one, otherwise after the key marker.
 fn begin(list: &ListObjectVersions) -> RowPosition {
     match (list.position(), list.version_id_marker) {
         (Some(ListPosition::AfterKey(key)), Some(id)) => {

@@ -44,8 +44,8 @@ pub(crate) async fn list_parts(
     Ok(output.into_response(&list).into())
 }
 
-/// Returns the key for the checksums of an encrypted upload's parts. `None` if the caller may list the parts but not
-/// read them: without the customer's key, or without the right to read the object.
+/// Returns the key that decrypts the part checksums of an encrypted upload. Returns `None` if the caller cannot read
+/// the object, because the SSE-C key or the `GetObject` right is missing.
 async fn checksum_key(
     exchange: &Exchange,
     bucket: &AuthorisedBucket,
@@ -62,7 +62,7 @@ async fn checksum_key(
     part_key(exchange, Some(encryption), list.customer_key.as_ref()).await
 }
 
-/// Shows a part with the checksum that the upload requires.
+/// Builds the listing entry for a part, including its checksum in the upload's algorithm.
 fn entry(upload: &UploadRow, listed: PartWithNumber, key: Option<&SealingKey>) -> Result<Option<PartEntry>, S3Error> {
     let Some(number) = PartNumber::new(listed.number) else { return Ok(None) };
     let part = decrypt_part_checksums(listed.part, key).map_err(|error| failed(&UploadError::Sealed(error)))?;

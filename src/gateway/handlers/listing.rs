@@ -1,4 +1,4 @@
-//! Code that all listings of keys share.
+//! Helpers shared by the listings of objects, versions and uploads.
 
 use bytes::Bytes;
 use cairn_catalog::query::{ListPosition as RowPosition, ListedObject};
@@ -29,7 +29,7 @@ pub(super) fn row_position(position: Option<ListPosition>) -> RowPosition {
     }
 }
 
-/// Merges entries and common prefixes in the order of their bytes.
+/// Merges entries and common prefixes into one list, sorted bytewise.
 pub(super) fn merged<T, E>(
     entries: Vec<T>,
     prefixes: Vec<Bytes>,

@@ -48,7 +48,7 @@ fn is_absence(error: &S3Error) -> bool {
     matches!(error.code, S3ErrorCode::NoSuchKey | S3ErrorCode::NoSuchVersion | S3ErrorCode::MethodNotAllowed)
 }
 
-/// As [`find_object`], if the body is not needed.
+/// Like [`find_object`], but for callers that do not need the body.
 pub(super) async fn find_version(
     exchange: &Exchange,
     bucket: &mut AuthorisedBucket,
@@ -79,8 +79,8 @@ pub(super) async fn update_version(
     changed.map_err(|error| with_key(error, &object.key, object.version_id))
 }
 
-/// Adds the missing key to the error, which becomes `NoSuchVersion` if the request names a version. The version id is
-/// added later, as the client wrote it.
+/// Adds the object key to a "not found" error. If the request names a version, the code becomes `NoSuchVersion`. The
+/// pipeline later adds the version id exactly as the client sent it.
 fn with_key(error: S3Error, key: &ObjectKey, version_id: Option<VersionId>) -> S3Error {
     match (error.code, version_id) {
         (S3ErrorCode::NoSuchKey | S3ErrorCode::NoSuchVersion, Some(_)) => {

@@ -27,7 +27,7 @@ pub(super) fn with_settings(meta: ObjectMeta, tags: TagSet, settings: &ObjectSet
     }
 }
 
-/// Whether the client proved the bytes of an object with a checksum.
+/// Whether an object's bytes are protected by a checksum.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum BodyIntegrity {
     /// The client sent a checksum, or the bytes come from another object.
@@ -36,9 +36,9 @@ pub(super) enum BodyIntegrity {
     Unproved,
 }
 
-/// Refuses a lock in a bucket without object lock, a retention date in the past, and bytes without a checksum if the
-/// object would be locked: damaged bytes would be kept for years. If the cached bucket is the reason to refuse, looks
-/// up the current one first.
+/// Checks the object lock settings of a write. A lock needs a bucket with object lock enabled, and its retention date
+/// must be in the future. A locked object also needs a checksum, or damaged bytes could be kept for years. If a check
+/// fails, reloads the bucket and checks again, in case the cache was outdated.
 ///
 /// # Errors
 /// `InvalidRequest`, `InvalidArgument`.
@@ -54,7 +54,7 @@ pub(super) async fn admit_lock(
     check_lock(bucket.bucket(), wanted, (now, integrity))
 }
 
-/// As [`admit_lock`], but trusts the given state of the bucket.
+/// Like [`admit_lock`], but never reloads the bucket.
 pub(super) fn check_lock(
     bucket: &Bucket,
     wanted: &RequestedLock,

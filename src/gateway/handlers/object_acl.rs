@@ -31,7 +31,7 @@ pub(crate) async fn get_object_acl(
     let meta = &found.version().meta;
     let access = &bucket.bucket().access;
     let response = if access.ownership.has_acls() {
-        // If the access decision depended on the ACL, it has already refused an unreadable one.
+        // If the access check needed this ACL, an undecodable ACL has already been rejected there.
         let acl =
             meta.acl.clone().map(Acl::decode).transpose().map_err(|_| S3Error::new(S3ErrorCode::InternalError))?;
         shown(exchange, &meta.owner, acl.as_ref()).await.into_response()
@@ -41,7 +41,7 @@ pub(crate) async fn get_object_acl(
     Ok(with_version(response, bucket, found.version().id()).into())
 }
 
-/// `PUT /b/k?acl`: changes the ACL of a version. Its id, bytes and time stay.
+/// `PUT /b/k?acl`: changes the ACL of a version. The version's id, content and modification time do not change.
 pub(crate) async fn put_object_acl(
     exchange: &Exchange,
     bucket: &mut AuthorisedBucket,
@@ -53,7 +53,7 @@ pub(crate) async fn put_object_acl(
     let mut tries = 1;
     loop {
         match change_acl(exchange, bucket, &put.object, &given).await {
-            // The version was replaced after access to it was granted. Decide about the new one.
+            // The version was replaced after the access check. Retry with the new version.
             Err(error) if error.code == S3ErrorCode::OperationAborted && tries < VERSION_TRIES_MAX => tries += 1,
             result => return result,
         }
@@ -69,7 +69,7 @@ async fn change_acl(
 ) -> Result<Answer, S3Error> {
     let found = find(exchange, bucket, object).await?;
     let owner = &found.version().meta.owner;
-    // Name the version to which access was granted, so that no newer version is changed.
+    // Target exactly the version that passed the access check, so that a newer version cannot be changed by mistake.
     let target = match found.version().id() {
         VersionId::Null => UpdateTarget::Null(Nothing::default()),
         VersionId::Ordered(order) => UpdateTarget::Ordered(order),

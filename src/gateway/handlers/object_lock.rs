@@ -69,7 +69,7 @@ pub(crate) async fn put_object_legal_hold(
     Ok(Response::empty(StatusCode::OK).into())
 }
 
-/// Returns whether to ignore governance retention: if the request asks for that and the caller has the right.
+/// Returns whether to bypass governance retention. The request must ask for it, and the caller must have the right.
 pub(super) async fn may_bypass(
     bucket: &AuthorisedBucket,
     asked: GovernanceBypass,

@@ -11,8 +11,8 @@ use super::new_object::{wire_hold, wire_retention};
 use super::rows::wire_class;
 use crate::pipeline::{AuthorisedBucket, READ_TAGS, Right};
 
-/// Adds storage class and redirect for everybody, and tag count, retention and legal hold for callers with the right to
-/// read them.
+/// Fills in `shown`. Every caller sees the storage class and the redirect. The tag count, retention and legal hold each
+/// require their own read permission.
 pub(super) fn show_settings(
     bucket: &AuthorisedBucket,
     (key, version_id): (&ObjectKey, Option<VersionId>),

@@ -17,7 +17,8 @@ impl PostedPlace {
     }
 }
 
-/// `POST /b`: stores the file, and returns the answer that the form asked for once the object is durable and visible.
+/// `POST /b`: stores the form's file. Once the object is durable and visible, returns the status or redirect that the
+/// form asked for.
 pub(crate) async fn post_object(
     exchange: &Exchange,
     bucket: &mut AuthorisedBucket,

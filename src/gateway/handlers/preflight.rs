@@ -10,8 +10,8 @@ use crate::buckets::QualifiedName;
 use crate::gateway::Gateway;
 use crate::pipeline::{Answer, catalog_failed};
 
-/// `OPTIONS /b`, `OPTIONS /b/k`: answers a browser's preflight. Looks up the bucket's current rules, since no shard is
-/// asked that could refuse outdated ones.
+/// `OPTIONS /b`, `OPTIONS /b/k`: answers a browser's preflight. Bypasses the bucket cache, because a preflight makes no
+/// other shard call that would detect outdated CORS rules.
 pub(crate) async fn preflight(
     gateway: &Gateway,
     (namespace, request): (Namespace, &PreflightRequest),

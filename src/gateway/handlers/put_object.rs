@@ -38,7 +38,8 @@ pub(super) struct Stored {
 }
 
 /// Stores a new object from a PUT or a posted form: stages the bytes, then publishes the version. If the bucket's
-/// configuration changes in between, the checks and the metadata are done again. Appends take another path.
+/// configuration changes in between, repeats the checks and rebuilds the metadata. Appends are handled by
+/// `append_object`.
 pub(super) async fn stored(
     exchange: &Exchange,
     bucket: &mut AuthorisedBucket,

@@ -68,7 +68,7 @@ pub(super) fn facts(bucket: &Bucket, version: &VersionRow) -> ObjectFacts {
     }
 }
 
-/// As [`facts`], with the encryption. A customer's key is shown only if the request brought it.
+/// Like [`facts`], but includes the encryption details. SSE-C details appear only if the request included the key.
 pub(super) fn facts_for(bucket: &Bucket, version: &VersionRow, customer: Option<&CustomerKey>) -> ObjectFacts {
     let facts = facts(bucket, version);
     let encryption = shown(version.meta.encryption.as_ref(), customer);
@@ -175,7 +175,7 @@ pub(super) fn row_class(class: StorageClass) -> RowClass {
     }
 }
 
-/// Converts a stored storage class. Classes of other kinds of buckets are never stored here.
+/// Converts a stored storage class. Cairn never stores `ExpressOneZone`, `Outposts` or `Snow`.
 pub(super) fn wire_class(class: RowClass) -> StorageClass {
     match class {
         RowClass::Standard | RowClass::ExpressOneZone | RowClass::Outposts | RowClass::Snow => StorageClass::Standard,

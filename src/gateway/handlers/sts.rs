@@ -1,4 +1,4 @@
-//! `GetCallerIdentity`, the only operation of STS.
+//! `GetCallerIdentity`, the only operation of STS (the AWS Security Token Service) that Cairn implements.
 
 use cairn_s3::operation::StsAction;
 use cairn_s3::response::GetCallerIdentityOutput;

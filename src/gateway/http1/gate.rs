@@ -1,8 +1,10 @@
-//! A filter between a connection and hyper. It checks every request head, and enforces the timeouts.
+//! A filter between a connection and hyper. It checks every request head (request line and headers), and enforces the
+//! timeouts.
 //!
 //! # Invariants
 //! X1, X2: hyper sees only heads that it accepts and whose end and body length are unambiguous. hyper never sees a
-//! refused head or anything after it. Instead, hyper gets a harmless substitute, and the error waits in the [`Link`].
+//! refused head or anything after it. Instead, hyper gets a harmless substitute, and the error is stored for the
+//! handler in the [`Link`].
 //!
 //! Bodies are not copied: they are read directly into hyper's buffer.
 
@@ -21,7 +23,7 @@ use crate::limits::{
     BODY_PROGRESS_BYTES, BODY_WAIT_MAX, HEAD_MAX, IDLE_MAX, LINGER_BYTES_MAX, LINGER_MAX, WRITE_WAIT_MAX,
 };
 
-/// Replaces a refused head.
+/// The harmless request that hyper gets in place of a refused head.
 const SUBSTITUTE_GET: &[u8] = b"GET / HTTP/1.1\r\nhost: refused\r\nconnection: close\r\n\r\n";
 const SUBSTITUTE_HEAD: &[u8] = b"HEAD / HTTP/1.1\r\nhost: refused\r\nconnection: close\r\n\r\n";
 /// Read size for the rest of an incomplete head, and for input that is discarded.
@@ -42,7 +44,7 @@ pub(super) struct Gate<S> {
     /// Checked bytes that hyper has not read yet.
     passed: Vec<u8>,
     reading: StallTimer,
-    /// Bytes of the body since its sender last made enough progress.
+    /// Bytes received since the read timeout was last restarted.
     since_progress: u64,
     writing: StallTimer,
     lingering: StallTimer,
@@ -130,8 +132,8 @@ impl<S> Gate<S> {
         self.passed.extend_from_slice(if bad.is_head { SUBSTITUTE_HEAD } else { SUBSTITUTE_GET });
     }
 
-    /// Restarts the timeout of the sender if these bytes are enough progress. `is_first` tells whether a head that is
-    /// still incomplete began with these bytes.
+    /// Records that `bytes` bytes arrived, and restarts the read timeout if that is enough progress. If a head is still
+    /// incomplete, `is_first` says whether these were its first bytes.
     fn progress(&mut self, bytes: usize, is_first: bool) {
         self.since_progress += bytes as u64;
         let is_enough = match self.phase {
@@ -148,7 +150,7 @@ impl<S> Gate<S> {
         }
     }
 
-    /// Handles a read without input: ends the wait if it has taken too long.
+    /// Called when no input is available. Returns `Pending` until the timeout of the current phase expires.
     fn poll_stalled(&mut self, context: &mut PollContext<'_>) -> Poll<io::Result<()>> {
         let limit = match self.phase {
             Phase::Head if self.held.is_empty() => IDLE_MAX,
@@ -165,7 +167,7 @@ impl<S> Gate<S> {
                 self.refuse(bad);
                 Poll::Ready(Ok(()))
             }
-            // This looks like the end of the stream, so hyper closes the idle connection silently.
+            // An empty read looks like end of stream to hyper, so it closes the idle connection silently.
             Phase::Head | Phase::Refused => Poll::Ready(Ok(())),
             Phase::Body(_) | Phase::Chunked => {
                 self.link.linger();
@@ -182,8 +184,8 @@ impl<S> Gate<S> {
 }
 
 impl<S: AsyncRead + Unpin> Gate<S> {
-    /// Reads directly into hyper's buffer, and takes back bytes that hyper may not see yet. If the call is ready with
-    /// nothing new in the buffer or in `passed`, the stream has ended.
+    /// Reads directly into hyper's buffer, then truncates the buffer to hide an incomplete or refused head. Returns
+    /// `Step::Ended` at the end of the stream or after the idle timeout.
     fn poll_fast(&mut self, context: &mut PollContext<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<Step>> {
         let before = buffer.filled().len();
         match Pin::new(&mut self.stream).poll_read(context, buffer) {
@@ -229,8 +231,8 @@ impl<S: AsyncRead + Unpin> Gate<S> {
         Poll::Ready(Ok(Step::Held))
     }
 
-    /// Discards input of a client that does not know yet that its request was refused. Closing at once could destroy
-    /// the answer on its way.
+    /// Reads and discards input from a client that is still sending after its request was refused. Closing immediately
+    /// would reset the connection, and the client could lose the response.
     fn poll_linger(&mut self, context: &mut PollContext<'_>) -> Poll<()> {
         let mut piece = [0; PIECE_BYTES];
         while self.discarded < LINGER_BYTES_MAX {
@@ -250,7 +252,7 @@ impl<S: AsyncRead + Unpin> Gate<S> {
 enum Step {
     /// hyper's buffer has new bytes.
     Passed,
-    /// hyper's buffer has no new bytes, but `passed` may.
+    /// hyper's buffer has no new bytes, but there may be some in `passed`.
     Held,
     /// The stream has ended.
     Ended,

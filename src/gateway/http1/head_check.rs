@@ -2,7 +2,7 @@
 //!
 //! # Invariants
 //! The parser is the same as hyper's, so both agree on where a head ends, and hyper accepts every head that passes. A
-//! head is refused if two readers could disagree on the length of its body (request smuggling).
+//! head is refused if two HTTP parsers could disagree on the length of its body (request smuggling).
 
 use std::mem::MaybeUninit;
 
@@ -240,7 +240,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_bytes_panic(bytes in proptest::collection::vec(any::<u8>(), 0..400)) {
+        fn arbitrary_bytes_never_cause_a_panic(bytes in proptest::collection::vec(any::<u8>(), 0..400)) {
             let counted = match check(&bytes) {
                 HeadCheck::Good(facts) => facts.len,
                 HeadCheck::Partial | HeadCheck::Bad(_) => 0,

@@ -1,4 +1,5 @@
-//! State that the two sides of a connection share: the gate, which checks request heads, and the handler of requests.
+//! Per-connection state shared between the request handler and the gate, which checks request heads before hyper sees
+//! them.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
@@ -7,13 +8,13 @@ use parking_lot::Mutex;
 
 #[derive(Default)]
 pub(crate) struct Link {
-    /// Number of heads that the handler has got.
+    /// Number of requests that have reached the handler.
     handled: AtomicU64,
-    /// Whether `refused` has a value. Checking this flag spares each request the lock.
+    /// Whether `refused` has a value. Lets ordinary requests avoid taking the lock.
     is_refused: AtomicBool,
-    /// The error of a refused head, and the number of the substitute that hyper saw instead.
+    /// The number of the refused request on this connection, and the error to answer it with.
     refused: Mutex<Option<(u64, S3Error)>>,
-    /// The number of the last head that will be read; 0 while there is no last one.
+    /// The number of the connection's final request, or 0 if that is not known yet.
     last: AtomicU64,
     /// Whether the client may still be sending when the connection ends. Its input is then read and discarded for a
     /// while.
@@ -21,7 +22,7 @@ pub(crate) struct Link {
 }
 
 impl Link {
-    /// Notes that the gate refused head number `head` (from 1).
+    /// Notes that the gate refused head number `head` (counting from 1).
     pub(super) fn refuse(&self, head: u64, error: S3Error) {
         *self.refused.lock() = Some((head, error));
         self.is_refused.store(true, Ordering::Release);

@@ -1,8 +1,8 @@
 //! HTTP/1.1 over any stream, with exact S3 errors for malformed requests.
 //!
-//! hyper implements the protocol, but two of its habits do not fit S3. It answers an unreadable head with an empty 400,
-//! and it hides a `Content-Length` that comes with `Transfer-Encoding`. So the [`Gate`](gate::Gate) checks every head
-//! before hyper sees it. For a bad head, hyper gets a harmless substitute, and the request is answered with the S3
+//! hyper implements the protocol, but two of its behaviours do not fit S3. It answers an unreadable head with an empty
+//! 400, and it hides a `Content-Length` that comes with `Transfer-Encoding`. So the [`Gate`](gate::Gate) checks every
+//! head before hyper sees it. For a bad head, hyper gets a harmless substitute, and the request is answered with the S3
 //! error document.
 //!
 //! # Limits

@@ -17,7 +17,7 @@ pub(crate) struct RequestBody {
     incoming: Incoming,
     /// The sender, until authentication succeeds.
     unauthenticated_sender: Option<UnauthenticatedSender>,
-    /// Whether the body was given up because another client needs the connection.
+    /// Whether reading was aborted to free this connection's slot for another client.
     makes_room: bool,
     bytes: u64,
     is_finished: bool,
@@ -29,7 +29,8 @@ impl RequestBody {
         Self { incoming, unauthenticated_sender, makes_room: false, bytes: 0, is_finished }
     }
 
-    /// Notes that the sender is authenticated. From now on the connection is kept while it waits for more of the body.
+    /// Notes that the sender is authenticated. From now on the connection cannot be evicted while it waits for more of
+    /// the body.
     pub(crate) fn trust_sender(&mut self) {
         self.unauthenticated_sender = None;
     }
@@ -39,7 +40,7 @@ impl RequestBody {
         self.makes_room
     }
 
-    /// Returns whether the whole body was read; true also without a body.
+    /// Returns whether the whole body was read. Also `true` if the request has no body.
     pub(crate) fn is_finished(&self) -> bool {
         self.is_finished
     }
@@ -52,8 +53,8 @@ impl RequestBody {
     /// Returns the next bytes, or `None` at the end.
     ///
     /// # Errors
-    /// `RequestTimeout` if the client stopped sending, or if the gateway waits for an unauthenticated client while
-    /// another client needs the connection; `IncompleteBody` if the client disconnected.
+    /// `RequestTimeout` if the client stopped sending, or if an unauthenticated client was evicted to make room for a
+    /// new connection; `IncompleteBody` if the client disconnected.
     pub(crate) fn poll_next(&mut self, context: &mut PollContext<'_>) -> Poll<Option<Result<Bytes, S3Error>>> {
         loop {
             if self.is_finished {

@@ -87,7 +87,7 @@ impl Body for ResponseBody {
     }
 }
 
-/// A body that drops a guard once all of it was sent.
+/// A body that keeps a guard value alive until the body has been sent.
 pub(crate) struct Guarded<G> {
     body: ResponseBody,
     _guard: G,

@@ -23,8 +23,8 @@ impl StallTimer {
         Self { clock, waiting_since: None, waited: Duration::ZERO, alarm: None }
     }
 
-    /// Stops the clock after too little progress: the time waited so far still counts, the time until the next wait
-    /// does not.
+    /// Pauses the timer without resetting it. Used when the peer made some progress, but not enough. The next wait adds
+    /// to the time already waited.
     pub(super) fn pause(&mut self) {
         if let Some(since) = self.waiting_since.take() {
             self.waited += self.clock.now() - since;
@@ -47,7 +47,8 @@ impl StallTimer {
             if self.clock.now() >= deadline {
                 return true;
             }
-            // Keep an alarm that fires too early: it is set again then. Replace one that would fire too late.
+            // Replace the alarm only if it would fire after the deadline. An early alarm is harmless: this loop sets a
+            // new alarm when it fires.
             if self.alarm.as_ref().is_none_or(|(at, _)| *at > deadline) {
                 let clock = self.clock.clone();
                 self.alarm = Some((deadline, Box::pin(async move { clock.sleep_until(deadline).await })));

@@ -25,7 +25,7 @@ use crate::limits::{
 ///
 /// A key in use is refreshed every few seconds in the background. Requests wait for the catalog only if the cached
 /// entry is missing or older than [`IDENTITY_FRESH_MAX`]. Unknown ids are remembered for a few seconds, so a client
-/// that goes on with a deleted key hardly burdens the catalog. A new key works at once all the same, since nobody can
+/// that keeps using a deleted key puts little load on the catalog. A new key still works immediately, since nobody can
 /// have tried its random id before.
 #[derive(Clone)]
 pub(crate) struct Identities(Arc<Shared>);
@@ -41,7 +41,7 @@ struct Shared {
 
 struct Kept {
     identity: Arc<Identity>,
-    /// When the lookup began. The identity is at least as new.
+    /// When the lookup began. The entry's age is measured from this time.
     asked: Instant,
     is_refreshing: AtomicBool,
 }
@@ -90,7 +90,7 @@ impl Identities {
         self.0.context.tasks.spawn("identity refresh", OnExit::Ignore, async move {
             let deadline = identities.0.context.clock.now() + IDENTITY_WAIT_MAX;
             // After a failure the old entry stays, so the next request must be able to start another refresh. After a
-            // success a new entry has replaced it.
+            // success a new entry replaces the old entry and its flag.
             if identities.look_up(&id, deadline).await.is_err() {
                 known.is_refreshing.store(false, Ordering::Relaxed);
             }
@@ -116,8 +116,8 @@ impl Identities {
         Ok(identity)
     }
 
-    /// Returns whether an id is known not to exist: it is too long for a key, or the catalog did not know it a moment
-    /// ago.
+    /// Returns whether an id is known not to exist: it is too long for a key, or a recent catalog lookup failed to find
+    /// it.
     fn is_unknown(&self, id: &str, now: Instant) -> bool {
         let is_recent = |asked: &Instant| now - *asked < UNKNOWN_KEY_KEPT_MAX;
         id.len() > ACCESS_KEY_BYTES_MAX || self.0.unknown.read().get(id).is_some_and(is_recent)
@@ -126,7 +126,7 @@ impl Identities {
     fn keep_unknown(&self, id: &str, asked: Instant) {
         let mut unknown = self.0.unknown.write();
         if unknown.len() >= UNKNOWN_KEYS_MAX && !unknown.contains_key(id) {
-            // Somebody is trying many ids. Clearing costs one lookup for each that is tried again.
+            // Somebody is trying many ids. Clearing costs one lookup for each id that is tried again.
             unknown.clear();
         }
         unknown.insert(id.to_owned(), asked);
@@ -135,8 +135,7 @@ impl Identities {
     fn keep(&self, id: &str, entry: Arc<Kept>) {
         let mut kept = self.0.kept.write();
         if kept.len() >= IDENTITIES_KEPT_MAX && !kept.contains_key(id) {
-            // Rare: this needs many keys within a minute. Remove entries that are too old to be used, or all if that
-            // does not help.
+            // The cache is full, which is rare. Remove the expired entries. If it is still full, clear it.
             let oldest: Duration = IDENTITY_STALE_MAX;
             let now = self.0.context.clock.now();
             kept.retain(|_, known| now - known.asked < oldest);
@@ -144,7 +143,7 @@ impl Identities {
                 kept.clear();
             }
         }
-        // Of two concurrent lookups, keep the one that began later.
+        // If two lookups race, keep the result of the lookup that began later.
         if kept.get(id).is_none_or(|known| known.asked <= entry.asked) {
             kept.insert(id.to_owned(), entry);
         }

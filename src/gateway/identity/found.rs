@@ -50,7 +50,7 @@ pub(crate) struct Identity {
 impl Identity {
     pub(super) fn open(id: &str, found: AccessKeyFound, key: &ClusterKey) -> Result<Self, OpenError> {
         let secret = key.unwrap(id, &found.key.wrapped_secret)?;
-        // All policies must compile. Ignoring a broken one could allow more than its author meant.
+        // All policies must compile. Ignoring a broken one could grant more access than intended.
         let policies = found.policies.iter().map(compile).collect::<Result<_, _>>()?;
         let tags = found.user.as_ref().map(|user| user.tags.clone()).unwrap_or_default();
         let (canonical, account) = (found.key.account, found.account.account);
@@ -59,7 +59,7 @@ impl Identity {
         let principal = match found.user {
             None => Principal::Account { id: canonical, account },
             Some(user) => {
-                // A user's row without a path means the path `/`.
+                // An empty path in a user's row means `/`.
                 let path = if user.path.is_empty() { "/".to_owned() } else { user.path };
                 Principal::User { id: canonical, account, path, name: found.key.user, user_id: user.user_id }
             }

@@ -2,7 +2,8 @@
 //!
 //! # Invariants
 //! X6: a revoked key is refused within 5 s while the root shard answers. Otherwise a cached identity is used for at
-//! most 60 s. The policies of users are as fresh as their keys. They are compiled once for each lookup.
+//! most 60 s. A user's policies are fetched and compiled with every catalog lookup of the key, so the same time limits
+//! apply to them.
 //! X5: secrets are decrypted here, and leave this module only as [`SecretKey`](cairn_s3::auth::SecretKey).
 
 mod cache;

@@ -24,7 +24,7 @@ pub(crate) struct BuiltInKeys {
 #[derive(Clone)]
 struct Kept {
     key: Arc<OpenKey>,
-    /// When the lookup began. The key is at least as new.
+    /// When the lookup began. The entry's age is measured from this time.
     asked: Instant,
 }
 
@@ -76,7 +76,7 @@ impl BuiltInKeys {
         let key = Arc::new(self.open(id, found?.key)?);
         let mut kept = self.kept.write();
         if kept.len() >= KEYS_KEPT_MAX && !kept.contains_key(id) {
-            // Rare. Clearing costs one lookup for each key in use.
+            // The cache rarely fills up. Clearing it costs only one new lookup for each key in use.
             kept.clear();
         }
         if kept.get(id).is_none_or(|known| known.asked <= asked) {

@@ -1,4 +1,4 @@
-//! Stores keys in the catalog, as documents of the account `root`.
+//! Stores KMS keys in the catalog, as documents of the account `root`.
 
 use cairn_catalog::command::{CommandBody, PutIdentityDocument, VersionCheck};
 use cairn_catalog::query::{Answer, FindAccount, FindIdentityDocument, ListIdentityDocuments, Query};
@@ -17,7 +17,7 @@ use super::{KeyError, KeyId};
 use crate::cluster_key::ClusterKey;
 use crate::limits::{CATALOG_WAIT_MAX, KEY_SHARES_MAX, KEY_VERSIONS_MAX};
 
-/// The account that holds the documents of all accounts' keys, so that one listing finds them all.
+/// The KMS keys of all accounts are stored under this account, so that one listing finds them all.
 const ROOT_ACCOUNT: &str = "root";
 
 /// Creates, changes and finds keys.
@@ -68,17 +68,19 @@ impl KeyCatalog {
         })
     }
 
-    /// Lists keys of an account after a name. Keys that are due for deletion are listed until their rows are removed.
+    /// Lists the account's keys whose names sort after `after`. Keys that are due for deletion are listed until their
+    /// rows are removed.
     pub(crate) async fn list(&self, account: AccountId, after: &str, max: u32) -> Result<KeyPage, KeyError> {
         let mut page = self.list_all(&format!("{account}/{after}"), max).await?;
         let found = page.keys.len();
         page.keys.retain(|found| found.id.account == account);
-        // The listing goes on with the keys of other accounts.
+        // If the page included another account's keys, this account has no more keys.
         page.more &= page.keys.len() == found;
         Ok(page)
     }
 
-    /// Lists keys of all accounts after the name of a document, including keys that are due for deletion.
+    /// Lists the keys of all accounts, starting after the document name `after`. Includes keys that are due for
+    /// deletion.
     pub(super) async fn list_all(&self, after: &str, max: u32) -> Result<KeyPage, KeyError> {
         let account = self.root().await?;
         let query = ListIdentityDocuments {
@@ -147,8 +149,7 @@ impl KeyCatalog {
         .await
     }
 
-    /// Schedules the deletion of a key, or cancels it with `None`. A key whose deletion is cancelled has the same state
-    /// as before.
+    /// Schedules the deletion of a key, or cancels it if `at` is `None`. Cancelling restores the key's previous state.
     pub(crate) async fn schedule_deletion(&self, id: &KeyId, at: Option<UnixMillis>) -> Result<(), KeyError> {
         self.change(id, |key| {
             key.delete_at = at;
@@ -162,7 +163,8 @@ impl KeyCatalog {
         self.put(id, VersionCheck::Any(Nothing::default()), None).await.map_err(|error| named(error, id))
     }
 
-    /// Removes a key that is due for deletion, unless it was changed after it was read. Returns whether it is removed now.
+    /// Removes a key that is due for deletion, unless it was changed after it was read. Returns whether this call
+    /// removed the key.
     pub(super) async fn delete_due(&self, found: &FoundKey) -> Result<bool, KeyError> {
         match self.put(&found.id, VersionCheck::Is(found.version), None).await {
             // The deletion was cancelled at the last moment, or another gateway has removed the key.
@@ -173,7 +175,8 @@ impl KeyCatalog {
         }
     }
 
-    /// Returns whether a key is due for deletion. Such a key no longer exists for clients, even if its row does.
+    /// Returns whether a key is due for deletion. Such a key no longer exists for clients, even if its row is still
+    /// stored.
     pub(super) fn is_due(&self, key: &KmsKey) -> bool {
         key.delete_at.is_some_and(|at| at <= self.context.clock.wall())
     }
@@ -271,8 +274,8 @@ impl KeyCatalog {
     }
 }
 
-/// Returns the context that is authenticated with the wrapped material. So the material cannot be moved to another key
-/// or version.
+/// Returns the context that wrapped key material is bound to. This prevents moving the material to another key or
+/// version.
 fn about<'a>(document_name: &'a str, number: &'a [u8]) -> [&'a [u8]; 3] {
     [b"cairn kms key", document_name.as_bytes(), number]
 }
@@ -282,8 +285,8 @@ fn found_key(id: KeyId, row: IdentityDocumentRow) -> Result<FoundKey, KeyError> 
     Ok(FoundKey { id, key, version: row.version })
 }
 
-/// Refuses changes of a key whose deletion is scheduled. Otherwise an administrator could believe that the change keeps
-/// the key.
+/// Refuses to change a key that is scheduled for deletion. Otherwise an administrator might think that enabling or
+/// rotating the key cancels the deletion.
 fn refuse_pending(id: &KeyId, key: &KmsKey) -> Result<(), KeyError> {
     if key.delete_at.is_some() { Err(KeyError::PendingDeletion(id.to_string())) } else { Ok(()) }
 }

@@ -1,4 +1,4 @@
-//! Removes keys after the waiting period of their deletion.
+//! Removes KMS keys once their scheduled deletion time has passed.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use cairn_runtime::select::select;
 use super::{KeyCatalog, KeyError};
 use crate::limits::{KEY_DELETION_PAUSE, KEYS_LISTED};
 
-/// Removes keys that are due for deletion, again and again until the process stops. Several gateways may do so at once.
+/// Periodically removes keys that are due for deletion, until the process stops. Several gateways may do so at once.
 pub(crate) async fn delete_due_keys(context: Context, catalog: Arc<KeyCatalog>) {
     let rounds = async {
         loop {
@@ -18,7 +18,7 @@ pub(crate) async fn delete_due_keys(context: Context, catalog: Arc<KeyCatalog>) 
             }
         }
     };
-    // A round may be dropped at any point: the next one continues.
+    // A round can safely be cancelled at any point: a later round removes the remaining keys.
     select(context.tasks.shutdown_requested(), rounds).await;
 }
 

@@ -101,7 +101,7 @@ mod tests {
     const OTHER: AccountId = AccountId { number: 123_456_789_012 };
 
     #[test]
-    fn a_name_means_a_key_of_the_own_account_and_an_arn_names_its_account() {
+    fn a_bare_key_name_uses_the_callers_account_and_an_arn_specifies_the_account() {
         let key = |account| Some(KeyId { account, name: KeyName::parse("k/1").unwrap() });
         for text in ["k/1", "alias/k/1", "arn:aws:kms:us-east-1:000000000007:key/k/1"] {
             assert_eq!(KeyId::of_request(text, OWN), key(OWN), "{text}");

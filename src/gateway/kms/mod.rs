@@ -2,9 +2,9 @@
 //!
 //! # Invariants
 //! X5: the material of a key is stored encrypted with the cluster key, and never leaves this module. X3: only the
-//! account that owns a key, and the accounts it is shared with, can use it. A key that is disabled, deleted or pending
-//! deletion neither encrypts nor decrypts, at the latest [`KEY_FRESH_MAX`](crate::limits::KEY_FRESH_MAX) after the
-//! change. While the root shard does not answer, a cached key is used up to the age
+//! account that owns a key, and the accounts it is shared with, can use it. When a key is disabled, deleted or
+//! scheduled for deletion, it stops working at most [`KEY_FRESH_MAX`](crate::limits::KEY_FRESH_MAX) after the change.
+//! While the root shard does not answer, a cached key is used until its age reaches
 //! [`KEY_STALE_MAX`](crate::limits::KEY_STALE_MAX).
 //!
 //! # Not here

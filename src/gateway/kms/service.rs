@@ -1,4 +1,5 @@
-//! The interface of a key service. The cluster's own implements it; an external one could follow.
+//! The interface of a key management service. The only implementation is `BuiltInKeys`; an external service could be
+//! added later.
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -16,9 +17,9 @@ pub(crate) struct WrappedKey {
     pub(crate) bytes: Bytes,
 }
 
-/// Encrypts and decrypts data keys for the account that owns the key and for those it is shared with. `by` is the
-/// account that asks. `about` says what the data key belongs to; decryption succeeds only with the same value as
-/// encryption.
+/// Encrypts and decrypts data keys with KMS keys. `by` is the calling account: it must own the KMS key, or the key must
+/// be shared with it. `about` identifies the object that the data key belongs to, and must be the same for encryption
+/// and decryption.
 #[async_trait]
 pub(crate) trait KeyService: Send + Sync {
     /// Encrypts with the newest version of a key.

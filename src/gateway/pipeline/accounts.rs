@@ -1,4 +1,4 @@
-//! Looks up accounts that requests name, and the names of accounts that answers show.
+//! Looks up the accounts that a request refers to, and the display names to put in responses.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -32,7 +32,7 @@ impl<'a> FromIterator<&'a CanonicalId> for DistinctIds {
     fn from_iter<I: IntoIterator<Item = &'a CanonicalId>>(ids: I) -> Self {
         let (mut distinct, mut last) = (BTreeSet::new(), None);
         for id in ids {
-            // Most neighbours in a listing have the same owner. Skip the set if the previous id was the same.
+            // Consecutive entries of a listing usually have the same owner, so skip the set lookup for a repeated id.
             if last.replace(id) != Some(id) && !distinct.contains(id) {
                 distinct.insert(id.clone());
             }
@@ -45,7 +45,7 @@ impl<'a> FromIterator<&'a CanonicalId> for DistinctIds {
 pub(crate) struct Owners(BTreeMap<CanonicalId, Arc<str>>);
 
 impl Owners {
-    /// Looks up display names. If the catalog does not return a name in time, the answer has no name.
+    /// Looks up display names. If the catalog does not return a name in time, the response omits that name.
     pub(crate) async fn of(exchange: &Exchange, ids: DistinctIds) -> Self {
         let mut names = BTreeMap::new();
         for id in ids.0 {

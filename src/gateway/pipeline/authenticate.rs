@@ -7,7 +7,7 @@ use cairn_s3::{RequestHead, S3Error, S3ErrorCode};
 use super::exchange::Caller;
 use crate::gateway::Gateway;
 
-/// The sender of a request, and the proof that its body must match.
+/// The sender of a request, and the hash or chunk signatures that the request body must match.
 pub(super) struct Authenticated {
     pub(super) caller: Caller,
     /// Facts about the signature; `None` for an anonymous caller.

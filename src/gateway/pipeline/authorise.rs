@@ -1,4 +1,4 @@
-//! The rights that each operation needs, and the time at which they are decided.
+//! The rights that each operation needs, and when they are checked.
 
 use cairn_policy::Action;
 use cairn_s3::acl::RequestedAcl;
@@ -21,8 +21,8 @@ pub(crate) const DELETE: (Action, Action) = (Action::DeleteObject, Action::Delet
 /// Returns all rights that an operation needs, in the order in which they are decided. The match is exhaustive on
 /// purpose: a new operation does not compile until somebody lists its rights.
 ///
-/// Rights that depend on the contents of a document are not listed here. The code that reads the document requires
-/// them: the keys of `DeleteObjects`, the fields of a form, the tags of a copy's source.
+/// Rights that depend on the contents of a document are not listed here. The code that reads the document checks them.
+/// This applies to the keys of `DeleteObjects`, the fields of a form, the tags of a copy's source.
 pub(super) fn rights_of(operation: &Operation) -> Vec<Right> {
     let on_bucket = |action| vec![Right::on_bucket(action)];
     match operation {
@@ -134,7 +134,8 @@ fn rights_of_new_bucket(create: &CreateBucket) -> Vec<Right> {
     wanted.into_iter().filter(|(is_wanted, _)| *is_wanted).map(|(_, action)| on_account(action)).collect()
 }
 
-/// Returns the given right to create an object, and one more for each setting that the client sends along.
+/// Returns `right`, plus one additional right for each of these that the request sets: tags, ACL, retention and legal
+/// hold.
 fn rights_of_new_object(right: Right, key: &ObjectKey, settings: &ObjectSettings, has_tags: bool) -> Vec<Right> {
     let RequestedLock { retention, legal_hold } = settings.lock;
     let wanted = [
@@ -151,7 +152,7 @@ fn rights_of_new_object(right: Right, key: &ObjectKey, settings: &ObjectSettings
 /// Returns when an operation's object is checked, and how current its bucket's configuration must be. Exhaustive like
 /// [`rights_of`].
 pub(super) fn checks_of(operation: &Operation) -> (ObjectCheck, Freshness) {
-    // An empty page is answered without a shard, so no shard can correct an outdated configuration.
+    // A listing of zero entries never reaches a shard, so an outdated cached configuration would go unnoticed.
     let of_page = |entries_max| if entries_max == 0 { Freshness::Current } else { Freshness::Cached };
     match operation {
         // The handler reads the version, and the decision must be about that same version.
@@ -183,7 +184,7 @@ pub(super) fn checks_of(operation: &Operation) -> (ObjectCheck, Freshness) {
         Operation::ListObjectsV2(list) => (ObjectCheck::BeforeHandler, of_page(list.max_keys)),
         Operation::ListObjectVersions(list) => (ObjectCheck::BeforeHandler, of_page(list.max_keys)),
         Operation::ListMultipartUploads(list) => (ObjectCheck::BeforeHandler, of_page(list.max_uploads)),
-        // These operations ask no shard that could know a newer configuration.
+        // These operations make no shard call that would detect an outdated cached configuration.
         Operation::ListBuckets(_)
         | Operation::Sts
         | Operation::Preflight(_)
@@ -202,7 +203,8 @@ pub(super) fn checks_of(operation: &Operation) -> (ObjectCheck, Freshness) {
     }
 }
 
-/// Returns the action that reads a configuration of a bucket. Policies often use another name than the operation has.
+/// Returns the action that reads a configuration of a bucket. The action's name in policies often differs from the
+/// operation's name.
 fn action_of_reading(kind: BucketConfiguration) -> Action {
     match kind {
         BucketConfiguration::Abac => Action::GetBucketAbac,
@@ -262,7 +264,7 @@ fn action_of_changing(kind: BucketConfiguration) -> Action {
     }
 }
 
-/// Returns the action that removes a configuration of a bucket: usually the same that sets it.
+/// Returns the action that removes a configuration of a bucket: usually the same action that sets it.
 fn action_of_removing(kind: BucketConfiguration) -> Action {
     match kind {
         BucketConfiguration::Policy => Action::DeleteBucketPolicy,
@@ -352,7 +354,7 @@ mod tests {
     }
 
     #[test]
-    fn buckets_are_looked_up_if_no_shard_can_correct_the_cache() {
+    fn the_bucket_cache_is_bypassed_if_no_shard_would_detect_a_stale_entry() {
         for target in ["/bkt?acl", "/bkt?policy", "/bkt?max-keys=0", "/bkt?uploads&max-uploads=0"] {
             assert_eq!(
                 checks_of(&operation("GET", target, &[])),

@@ -20,11 +20,11 @@ use super::ruling::{TargetState, refusal, rule};
 use crate::buckets::{Bucket, Freshness, Moment, QualifiedName};
 use crate::limits::{BUCKET_ATTEMPTS_MAX, BUCKET_PAUSE};
 
-/// A bucket that a request is allowed to use, with everything that is needed to decide again.
+/// A bucket that a request is allowed to use, with everything that is needed to repeat the access check.
 ///
 /// The decision uses the gateway's cached configuration of the bucket. A shard that knows a newer one refuses the call;
 /// the request is then authorised again and the call repeated (`retry_on_bucket_change!`). Some rights also depend on
-/// the object, on its ACL or its tags. Usually the object is read for that before the handler runs. A handler that
+/// the object's ACL or tags. To check these rights, the object is usually read before the handler runs. A handler that
 /// reads the object anyway passes the version to [`AuthorisedBucket::admit`] instead, so the decision is about the very
 /// version that is served.
 ///
@@ -39,18 +39,19 @@ pub(crate) struct AuthorisedBucket {
     object_check: ObjectCheck,
     expected_owner: Option<AccountId>,
     bucket: Arc<Bucket>,
-    /// Whether the bucket was looked up after the request began. A refusal under an older configuration may be
-    /// outdated, so the bucket is looked up again first.
+    /// Whether the bucket was looked up after the request began. If not, the bucket is looked up again before access is
+    /// denied, because the cached configuration may be outdated.
     is_fresh: bool,
     /// The time of the last lookup.
     found_at: Moment,
     attempts: u32,
-    /// Whether bytes were staged for this bucket id. Another bucket of the same name cannot take them.
+    /// Whether bytes were staged for this bucket id. They cannot be published in a re-created bucket with the same
+    /// name.
     is_pinned: bool,
     /// Rights that depend on the object. They stay here after the decision, because a request that reads its object
     /// again can find another version.
     object_rights: Vec<Right>,
-    /// The objects and uploads that were read to decide these rights.
+    /// The objects and uploads that were read to decide `object_rights`.
     target_states: Vec<(RightTarget, TargetState)>,
     admitted: Admitted,
 }
@@ -59,7 +60,7 @@ pub(crate) struct AuthorisedBucket {
 #[derive(Clone)]
 enum Admitted {
     NotYet,
-    /// The bucket's configuration allowed everything, so the version was not kept.
+    /// The bucket's configuration alone granted all rights, so the version's ACL and tags were not saved.
     ByBucket,
     Version(Arc<TargetState>),
 }
@@ -103,7 +104,7 @@ impl AuthorisedBucket {
     /// Looks up a bucket and decides whether the request may use it.
     ///
     /// # Errors
-    /// `NoSuchBucket`; `AccessDenied`, also if the bucket has another owner than the client expects.
+    /// `NoSuchBucket`; `AccessDenied`, also if the bucket is not owned by the account that the client expects.
     pub(super) async fn find(exchange: &Exchange, requirements: BucketRequirements) -> Result<Self, S3Error> {
         let BucketRequirements { name, rights, object_check, expected_owner, freshness } = requirements;
         let since = match freshness {
@@ -143,8 +144,8 @@ impl AuthorisedBucket {
         &self.bucket
     }
 
-    /// Returns the id of the bucket to stage bytes for. From now on the request fails if the name belongs to another
-    /// bucket.
+    /// Returns the id of the bucket to stage bytes for. From now on the request fails if the bucket is deleted and
+    /// re-created under the same name.
     pub(crate) fn pin(&mut self) -> BucketId {
         self.is_pinned = true;
         self.bucket.id
@@ -155,8 +156,8 @@ impl AuthorisedBucket {
         self.bucket.view()
     }
 
-    /// Looks up the current bucket and authorises the request again. For handlers that would refuse a request because
-    /// of the cached configuration.
+    /// Looks up the current bucket and authorises the request again. Handlers call this before they refuse a request
+    /// based on the cached configuration.
     ///
     /// # Errors
     /// `NoSuchBucket` or `AccessDenied`, if the bucket is gone or the request is no longer allowed.
@@ -177,7 +178,7 @@ impl AuthorisedBucket {
                 self.look_again(refusal).await?;
                 self.authorise().await
             }
-            // The handler has read the version itself, so only the handler can read the new one.
+            // The version has been replaced. The handler read the old version itself, so the handler must do the retry.
             Refused::Version if self.object_check == ObjectCheck::ByHandler => {
                 Err(S3ErrorCode::OperationAborted.into())
             }
@@ -197,8 +198,8 @@ impl AuthorisedBucket {
         self.authorise().await
     }
 
-    /// Decides about one of several objects of a request, such as one key of `DeleteObjects`. Returns the bucket as
-    /// authorised for these rights alone.
+    /// Checks the rights for one object of a multi-object request, such as one key of `DeleteObjects`. Returns a copy
+    /// of `self` that is authorised for `rights` only.
     ///
     /// # Errors
     /// `AccessDenied`
@@ -209,13 +210,13 @@ impl AuthorisedBucket {
         Ok(one)
     }
 
-    /// Returns whether the caller has a further right on the admitted version. The bucket is not looked up again: the
-    /// shard that returned the version would have refused an old configuration.
+    /// Returns whether the caller has an additional right on the version that passed `admit`. The bucket is not looked
+    /// up again: the shard that returned the version would have refused an old configuration.
     pub(crate) fn may_also(&self, right: &Right, version: &VersionRow) -> bool {
         TargetState::of(version).is_ok_and(|known| rule(&self.exchange, &self.bucket, right, &known).is_allowed())
     }
 
-    /// Returns whether the caller has a right that the request can do without.
+    /// Returns whether the caller has an optional right. A denial returns `false` instead of failing the request.
     pub(crate) async fn may(&self, right: Right) -> Result<bool, S3Error> {
         match self.with_rights(vec![right]).await {
             Ok(_) => Ok(true),
@@ -232,7 +233,7 @@ impl AuthorisedBucket {
         !rule(&self.exchange, &bucket, &right, &TargetState::Absent).is_allowed()
     }
 
-    /// Decides about the version that a handler has read and will serve.
+    /// Checks access to the version that a handler has read and is about to serve.
     ///
     /// # Errors
     /// `AccessDenied`
@@ -269,15 +270,15 @@ impl AuthorisedBucket {
         }
     }
 
-    /// Returns the version that the decision is about. A request that changes the object passes this on, and the shard
-    /// refuses to change another version. Returns `None` if the decision holds for any version, and the default order,
-    /// which no version has, if there was no object.
+    /// Returns the version that the access check was based on. A write passes it to the shard, which refuses to modify
+    /// any other version. Returns `None` if the check holds for every version. If the object did not exist, returns
+    /// `VersionOrder::default()`, which matches no real version.
     pub(crate) fn decided(&self, key: &ObjectKey, version_id: Option<VersionId>) -> Option<VersionOrder> {
         let target = RightTarget::Object(key.clone(), version_id);
         self.target_states.iter().find(|(known, _)| *known == target).map(|(_, known)| known.order())
     }
 
-    /// Decides whether the caller may learn that an object does not exist. Only callers who may list the bucket may.
+    /// Decides whether the caller may learn that an object does not exist. This requires the right to list the bucket.
     ///
     /// # Errors
     /// `AccessDenied`
@@ -289,7 +290,8 @@ impl AuthorisedBucket {
             // A missing object has no ACL. Anyone an ACL could have admitted gets 404, not 403.
             self.settle(&TargetState::open_to_all(&self.bucket.access.owner))?;
         }
-        // Listing with the key as prefix would show the same. So a right to list this prefix is enough.
+        // A listing with the key as its prefix would also reveal that the object is missing, so the right to list that
+        // prefix is enough.
         let key = self.rights.iter().find_map(|right| match &right.target {
             RightTarget::Object(key, _) => Some(key.clone()),
             _ => None,
@@ -333,8 +335,8 @@ impl AuthorisedBucket {
         if self.attempts < BUCKET_ATTEMPTS_MAX { Ok(()) } else { Err(S3ErrorCode::OperationAborted.into()) }
     }
 
-    /// Takes the bucket's state at `since` or later. If many keys of one request need the new state, only the first
-    /// waits for the root shard.
+    /// Reloads the bucket, accepting only a lookup made at `since` or later. If many keys of one request need the new
+    /// state, only the first waits for the root shard.
     async fn refresh(&mut self, since: Moment) -> Result<(), S3Error> {
         self.bucket = look_up(&self.exchange, &self.name, since).await?;
         self.found_at = self.exchange.gateway.buckets().moment();
@@ -342,8 +344,8 @@ impl AuthorisedBucket {
         Ok(())
     }
 
-    /// Makes the next attempt likely to succeed after a shard refused a bucket that still exists. If the shard does not
-    /// know the bucket, tells all shards about it. If the configuration is still the same, waits a moment.
+    /// Prepares a retry after a shard refused a bucket that still exists. If the shard does not know the bucket, tells
+    /// all shards about it. If the configuration is still the same, waits a moment.
     async fn help(&self, refusal: BucketRefusal, before: &Bucket) -> Result<(), S3Error> {
         let gateway = &self.exchange.gateway;
         let (id, config_version) = (self.bucket.id, self.bucket.config_version);
@@ -377,7 +379,8 @@ impl AuthorisedBucket {
             match (self.object_check, self.admitted.clone()) {
                 (ObjectCheck::ByHandler, Admitted::NotYet) => return Ok(()),
                 (ObjectCheck::ByHandler, Admitted::Version(known)) => return self.settle(&known),
-                // The version was not kept, so the decision about it cannot be repeated.
+                // The new configuration needs the version's ACL or tags, but these were not saved, so the check cannot
+                // be repeated.
                 (ObjectCheck::ByHandler, Admitted::ByBucket) => return Err(S3ErrorCode::OperationAborted.into()),
                 (ObjectCheck::BeforeHandler, _) => match self.look_at_objects().await? {
                     ObjectDecision::Allowed => return Ok(()),
@@ -393,11 +396,12 @@ impl AuthorisedBucket {
         self.undecided()
     }
 
-    /// Decides the rights that depend on the bucket alone. Returns the others.
+    /// Checks the rights that depend only on the bucket. Returns the remaining rights, which need the object or upload.
     fn undecided(&self) -> Result<Vec<Right>, S3Error> {
         let mut undecided = Vec::new();
         for right in &self.rights {
-            // The owner's account is almost always allowed. Decide only once, with the object, not twice.
+            // The owner's account is almost always allowed, so skip the early check and decide once the object has been
+            // read.
             if self.object_check == ObjectCheck::ByHandler
                 && self.is_own()
                 && matches!(right.target, RightTarget::Object(..))
@@ -415,14 +419,14 @@ impl AuthorisedBucket {
         Ok(undecided)
     }
 
-    /// Returns whether the right may turn out to be allowed once the upload is read: its initiator may list its parts
-    /// and abort it.
+    /// Returns whether the caller could still get `right` by being the upload's initiator. An initiator may list the
+    /// upload's parts and abort it.
     fn may_be_initiator(&self, right: &Right) -> bool {
         let is_about_upload = matches!(right.action, Action::AbortMultipartUpload | Action::ListMultipartUploadParts);
         is_about_upload && *self.exchange.caller.principal() != Principal::Anonymous
     }
 
-    /// Decides the rights that depend on the object, whose state is given.
+    /// Checks `object_rights` against the object state `known`.
     fn settle(&self, known: &TargetState) -> Result<(), S3Error> {
         for right in &self.object_rights {
             match rule(&self.exchange, &self.bucket, right, known) {
@@ -433,7 +437,7 @@ impl AuthorisedBucket {
         Ok(())
     }
 
-    /// Reads the objects that undecided rights are on, each object once, and decides these rights.
+    /// Checks `object_rights`, reading each object or upload that they refer to once.
     async fn look_at_objects(&mut self) -> Result<ObjectDecision, S3Error> {
         for right in self.object_rights.clone() {
             let read =
@@ -486,7 +490,7 @@ impl AuthorisedBucket {
         }
     }
 
-    /// Refuses the request if the bucket has another owner than the client expects.
+    /// Refuses the request if the bucket's owner differs from `x-amz-expected-bucket-owner`.
     async fn check_owner(&self) -> Result<(), S3Error> {
         let Some(expected) = self.expected_owner else { return Ok(()) };
         let number = match self.exchange.caller.principal().account() {
@@ -499,7 +503,8 @@ impl AuthorisedBucket {
         if number == Some(expected) { Ok(()) } else { Err(S3ErrorCode::AccessDenied.into()) }
     }
 
-    /// Refuses callers who would pay for the request but have not agreed to.
+    /// In a Requester Pays bucket, refuses callers from outside the owner's account unless they are authenticated and
+    /// have agreed to pay.
     fn check_payer(&self) -> Result<(), S3Error> {
         let is_known = *self.exchange.caller.principal() != Principal::Anonymous;
         if !self.is_charged() || (is_known && self.exchange.is_paying) {

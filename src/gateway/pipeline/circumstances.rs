@@ -1,6 +1,6 @@
-//! Facts about a request that conditions of policies can ask for, such as its source address or the new tags.
+//! Facts about a request that policy conditions can test, such as its source address or the new tags.
 //!
-//! A value is computed only when a policy asks for it: most requests meet no condition.
+//! A value is computed only when a policy asks for it, because most requests never evaluate a condition.
 
 use std::cell::OnceCell;
 use std::net::IpAddr;
@@ -33,15 +33,15 @@ pub(crate) struct Circumstances {
     pub(super) body: BodyConditionValues,
 }
 
-/// Values from a request's body that conditions can ask for.
+/// Values from a request's body that policy conditions can test.
 #[derive(Clone, Default)]
 pub(crate) struct BodyConditionValues {
     /// The new tags of an object.
     pub(crate) tags: Option<TagSet>,
     pub(crate) retention: Option<Retention>,
     pub(crate) legal_hold: Option<LegalHold>,
-    /// The headers that a posted form's fields stand for. The object is created from these; the form's real `x-amz-`
-    /// headers are ignored.
+    /// The fields of a posted form, converted to the equivalent headers. The object is created from these; any `x-amz-`
+    /// headers of the HTTP request itself are ignored.
     pub(crate) form: Option<HeaderMap>,
 }
 
@@ -51,7 +51,7 @@ pub(super) struct Context<'a> {
     pub(super) user_tags: &'a [(String, String)],
     /// The caller's namespace. It applies to a copy source without a namespace.
     pub(super) own_namespace: Namespace,
-    /// The caller's account, which owns a key that the request names without an account. `None` for anonymous callers.
+    /// The caller's account, used to resolve a KMS key name that is not an ARN. `None` for anonymous callers.
     pub(super) own_account: Option<AccountId>,
     /// The region of the cluster, which is part of the ARNs of its keys.
     pub(super) region: &'a str,
@@ -116,7 +116,7 @@ impl Circumstances {
         })
     }
 
-    /// Returns the payload hash that was signed. A presigned URL may omit the header and means an unsigned payload.
+    /// Returns the payload hash that was signed. A presigned URL may omit the header, which means an unsigned payload.
     fn content_sha256(&self) -> Option<String> {
         let signed = self.signature.map(|signature| signature.payload.to_text());
         signed.or_else(|| self.header("x-amz-content-sha256"))
@@ -124,8 +124,8 @@ impl Circumstances {
 }
 
 impl Context<'_> {
-    /// Returns the copy source as `bucket/key`, however the request spells it. A namespace stands before the bucket
-    /// only if it differs from the namespace of the target bucket.
+    /// Returns the copy source as `bucket/key`, however the request spells it. The prefix `namespace:` is added only if
+    /// the source's namespace differs from the namespace of the target bucket.
     fn copy_source(&self) -> Option<String> {
         let source = CopySource::parse(self.request.header("x-amz-copy-source")?.as_bytes()).ok()?;
         let namespace = source.namespace.as_ref().unwrap_or(&self.own_namespace);
@@ -160,7 +160,7 @@ impl RequestContext for Context<'_> {
             Fact::RequestObjectTag => Values::of(self.new_tags().and_then(|tags| value_of(tags, tag))),
             Fact::RequestObjectTagKeys => self.tag_keys(),
             Fact::SourceIp => Values::One(Value::Address(request.peer)),
-            // The gateway has no TLS of its own. A proxy may have, but the gateway cannot know.
+            // The gateway does not support TLS, and cannot know whether a proxy in front of it used TLS.
             Fact::SecureTransport | Fact::IsService => Values::One(Value::Bool(false)),
             Fact::CurrentTime => Values::One(Value::Time(request.now)),
             Fact::EpochTime => Values::One(Value::Number(request.now.0 / 1_000)),

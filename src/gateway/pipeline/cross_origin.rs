@@ -27,7 +27,7 @@ pub(super) struct PageRequest<'a> {
 }
 
 impl<'a> PageRequest<'a> {
-    /// Returns `None` if the request has no `Origin` or names no bucket. Works also if the request could not be parsed.
+    /// Returns `None` if the request has no `Origin` or names no bucket. Works even if the request could not be parsed.
     /// Preflights have a handler of their own.
     pub(super) fn of(gateway: &Gateway, head: &RequestHead<'a>, parsed: &Result<S3Request, S3Error>) -> Option<Self> {
         let asked = CrossOriginRequest::of_request(head.method, head.headers)?;
@@ -50,8 +50,8 @@ impl<'a> PageRequest<'a> {
     /// Adds the headers that the bucket's rules allow. `resolved` is the namespace found by authentication; without it,
     /// the namespace of the claimed access key is used.
     pub(super) async fn add_headers(self, gateway: &Gateway, resolved: Option<Namespace>, answer: &mut Answer) {
-        // Most requests ask a shard, which refuses outdated configurations. A refused request may have failed before it
-        // reached a shard, so look up the current rules.
+        // Cached rules are usually current, because shards reject outdated configurations. But a 400 or 403 may have
+        // occurred before any shard was called, so look the rules up again in that case.
         let since = match answer.head.status {
             StatusCode::BAD_REQUEST | StatusCode::FORBIDDEN => self.began,
             _ => Moment::FIRST,
@@ -73,9 +73,9 @@ impl<'a> PageRequest<'a> {
     }
 }
 
-/// Returns the namespace that an unauthenticated request means: the one it names, or else that of the account of the
-/// access key it claims. This is safe because CORS rules only tell a page what it may ask. They reveal no secret of the
-/// bucket.
+/// Returns the namespace for an unauthenticated request. If the request names no namespace, uses the namespace of its
+/// access key without verifying the signature. This is safe because the result is used only to find CORS rules, which
+/// reveal no secrets.
 pub(super) async fn meant_namespace(gateway: &Gateway, named: Option<Namespace>, head: &RequestHead<'_>) -> Namespace {
     if let Some(named) = named {
         return named;

@@ -40,9 +40,9 @@ const STS: &[&str] = &["sts"];
 
 /// Authenticates and authorises a request and calls its handler.
 ///
-/// The sender is authenticated even if the request could not be parsed: only an authenticated sender may learn what is
-/// wrong with it. Forms and STS calls are read before authentication, and preflights are never signed, so these
-/// requests take their own paths.
+/// The sender is authenticated even if the request could not be parsed: authentication errors take precedence over
+/// parse errors. Forms and STS calls are read before authentication, and preflights are never signed, so these requests
+/// take their own paths.
 #[allow(
     clippy::manual_async_fn,
     reason = "an async fn would hold the parsed request twice, in the future of every request"
@@ -86,7 +86,8 @@ pub(super) fn serve(
         let mut exchange = Exchange { is_paying: is_requester_paying, ..incoming.exchange(caller, signature) };
         let mut unread = UnreadBody { body, headers: &parts.headers, proof, early: None };
         if let Some(read_values) = early_condition_values(&operation) {
-            // The document of an anonymous caller is read only if the request would be allowed without its values.
+            // Before reading an anonymous caller's document, check that the request is allowed without the document's
+            // values.
             if matches!(exchange.caller, Caller::Anonymous) {
                 Box::pin(authorise(&exchange, &operation, expected_bucket_owner)).await?;
             }
@@ -150,7 +151,7 @@ impl IncomingRequest<'_> {
 }
 
 /// Answers a request to STS. STS clients sign the hash of the form without sending the hash, so the form is read before
-/// authentication. It is small.
+/// authentication. The form is small.
 async fn serve_sts(
     incoming: &IncomingRequest<'_>,
     head: &RequestHead<'_>,
@@ -168,8 +169,8 @@ async fn serve_sts(
     handlers::sts(&exchange, form.bytes())
 }
 
-/// Decides whether the caller may perform the operation, and looks up its bucket. Returns `None` for operations that
-/// are on no existing bucket.
+/// Decides whether the caller may perform the operation, and looks up its bucket. Returns `None` for operations that do
+/// not act on an existing bucket, such as `CreateBucket`.
 pub(super) async fn authorise(
     exchange: &Exchange,
     operation: &Operation,
@@ -299,7 +300,7 @@ async fn on_service(exchange: &Exchange, operation: Operation, unread: UnreadBod
                 "Only buckets can have tags here, and the ARN does not name a bucket",
             ))
         }
-        // All other operations name a bucket and take the other path.
+        // All other operations name a bucket and are handled by `on_bucket`.
         _ => Err(S3ErrorCode::InternalError.into()),
     }
 }

@@ -19,12 +19,12 @@ use crate::limits::{
     ANONYMOUS_DOCUMENT_BYTES_MAX, DOCUMENT_BYTES_MAX, DOCUMENT_STEP_BYTES, DOCUMENT_WAIT_MAX, FORM_BYTES_MAX,
 };
 
-/// The sender of a document, as far as known before it is read.
+/// What is known about a document's sender before the document is read.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Sender {
     Authenticated,
     Anonymous,
-    /// The fields of the form in the document will say who sends it.
+    /// The document is a form that must be read before its sender can be authenticated.
     InDocument,
 }
 
@@ -73,8 +73,8 @@ pub(super) struct DocumentRoom {
 }
 
 impl DocumentRoom {
-    /// Grows the reservation to at least `bytes` in total. The reservation doubles, because the buffer that holds the
-    /// document does.
+    /// Grows the reservation to at least `bytes` in total. It grows by doubling, like the buffer that holds the
+    /// document.
     ///
     /// # Errors
     /// `SlowDown` if the budget is used up.
@@ -169,7 +169,7 @@ mod tests {
     use super::{DocumentMemory, Sender};
 
     #[test]
-    fn documents_that_have_hardly_begun_reserve_little_memory() {
+    fn a_document_reserves_little_memory_until_its_bytes_arrive() {
         let memory = DocumentMemory::default();
         let slow: Vec<_> = (0..1_000)
             .map(|_| {

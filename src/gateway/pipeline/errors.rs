@@ -13,18 +13,18 @@ use cairn_types::{ErrorKind, HasKind};
 
 use crate::buckets::Unreadable;
 
-/// A failed call, sorted by the reaction that it needs.
+/// A failed call, classified by what the caller should do next.
 pub(crate) enum Refused {
     /// The gateway's knowledge of the bucket is outdated: look it up and try again.
     Bucket(BucketRefusal),
-    /// The object has another version than the one decided about: decide again.
+    /// The object's version changed after the access check: check access again.
     Version,
     /// The request fails with this error.
     Answer(S3Error),
 }
 
-/// Returns the general S3 error for the kind of an error that has no exact S3 code. Logs the error if a person must
-/// look.
+/// Maps an error without a specific S3 code to a generic S3 error, based on its `ErrorKind`. Logs at WARN or ERROR
+/// level if an operator should look at it.
 pub(crate) fn failed<E: Error + HasKind>(error: &E) -> S3Error {
     let kind = error.kind();
     match kind {
@@ -233,7 +233,7 @@ impl From<ReadError> for Refused {
 }
 
 impl Refused {
-    /// Returns the S3 error if the caller does not try again.
+    /// Converts the failure into an S3 error, for callers that will not retry.
     pub(crate) fn into_answer(self) -> S3Error {
         match self {
             Self::Answer(error) => error,

@@ -45,7 +45,7 @@ impl Caller {
         }
     }
 
-    /// Returns the namespace of buckets that the caller names without a namespace.
+    /// Returns the caller's default namespace, used for bucket names without an explicit namespace.
     pub(crate) fn namespace(&self) -> Namespace {
         match self {
             Self::Anonymous => Namespace::shared(),
@@ -70,11 +70,11 @@ pub(crate) struct Exchange {
     pub(crate) request_id: RequestId,
     /// The namespace that the request names, or else the caller's.
     pub(crate) namespace: Namespace,
-    /// Facts that conditions of policies can ask for.
+    /// Facts about the request that policy conditions can test.
     pub(crate) circumstances: Arc<Circumstances>,
-    /// Whether the caller has agreed to pay if the bucket's owner demands it.
+    /// Whether the caller has agreed to pay in a Requester Pays bucket.
     pub(crate) is_paying: bool,
-    /// When the request began. A bucket that was looked up later is current.
+    /// When the request began. A bucket lookup made after this point counts as up to date.
     pub(crate) began: Moment,
     /// The deadline for answers of the catalog.
     pub(crate) deadline: Instant,

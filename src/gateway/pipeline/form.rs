@@ -1,8 +1,9 @@
 //! `POST /bucket` with an HTML form: an upload from a web page.
 //!
 //! # Invariants
-//! The sender is authenticated by the form's fields, and authorised for the key in them. So the fields, which are
-//! bounded, are read first; the file is read only after that. The key that is authorised is the key that is stored.
+//! The sender is authenticated by the form's fields, and authorised for the object key that they specify. The fields
+//! are therefore read first, up to a size limit; the file is read only after authorisation. The object is stored under
+//! exactly the key that was authorised.
 
 use std::sync::Arc;
 
@@ -71,8 +72,7 @@ pub(super) async fn serve_form(
     }
 }
 
-/// Refuses a form whose HTTP head is signed too. The signature belongs into the fields, so the client has made a
-/// mistake.
+/// Refuses a form with a signature in its headers or URL. A form must be signed in its fields.
 fn refuse_signed_head(gateway: &Gateway, head: &RequestHead<'_>) -> Result<(), S3Error> {
     let now = gateway.context().clock.wall();
     let context = ClaimContext { service: Service::S3, addressing: &gateway.settings().addressing, now };

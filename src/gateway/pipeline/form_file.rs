@@ -17,7 +17,7 @@ pub(super) struct FormFile<'b> {
     /// `None` once the decoder has finished or failed.
     decoder: Option<FormDecoder>,
     policy: Option<PostPolicy>,
-    /// In reverse order, so that `pop` returns the next.
+    /// Decoded pieces of the file, in reverse order so that `pop` returns the next piece.
     pieces: Vec<Bytes>,
 }
 
@@ -26,7 +26,7 @@ impl<'b> FormFile<'b> {
     /// `room`.
     ///
     /// # Errors
-    /// The error in the form so far; `SlowDown` if the memory budget is used up.
+    /// Any error from reading or parsing the form; `SlowDown` if the memory budget is used up.
     pub(super) async fn begin(
         body: &'b mut RequestBody,
         boundary: &FormBoundary,
@@ -59,7 +59,7 @@ impl<'b> FormFile<'b> {
         self
     }
 
-    /// Returns the next bytes of the file. Anything behind the file is read and discarded.
+    /// Returns the next bytes of the file. Anything after the file is read and discarded.
     pub(super) fn poll_next(&mut self, context: &mut PollContext<'_>) -> Poll<Option<Result<Bytes, S3Error>>> {
         loop {
             if let Some(piece) = self.pieces.pop() {

@@ -8,9 +8,9 @@
 //! that the request names.
 //!
 //! A body is read only after the request is authorised. There are two exceptions. The fields of a posted form are read
-//! first, because they say who posts. Three small documents (tags, retention, legal hold) are read first, because
-//! conditions of policies can ask for their values; an anonymous caller's document is read only if the request would be
-//! allowed without those values, and is then decided again with them.
+//! first, because they identify the sender. Three small documents (tags, retention, legal hold) are read first, because
+//! policy conditions can test their values. An anonymous caller's document is read only if the request would be allowed
+//! without those values. The request is then authorised again with the values.
 //!
 //! X5: neither signatures nor secrets are logged.
 

@@ -33,7 +33,7 @@ enum Source<'b> {
     File(FormFile<'b>),
 }
 
-/// The checksums that a body must match, and one to compute.
+/// The checksums that a body must match, and the algorithm of an additional checksum to compute.
 #[derive(Clone, Copy)]
 pub(crate) struct BodyChecks {
     pub(crate) content_md5: Option<ContentMd5>,
@@ -59,8 +59,8 @@ impl<'b> Payload<'b> {
         Self(Source::File(file))
     }
 
-    /// Reads the body to its end and stores it durably, but not visibly. A body with a wrong checksum or signature can
-    /// never be published.
+    /// Reads the body to its end and stores it durably, without making it visible to readers. A body with a wrong
+    /// checksum or signature can never be published.
     ///
     /// # Errors
     /// `MissingContentLength`, unless the length is known or the body comes in chunks; any error in the body.
@@ -102,7 +102,8 @@ impl<'b> Source<'b> {
                 }
                 Ok((Incoming::Body(body), PayloadPlan::new(proof, headers, sent, None)?))
             }
-            // The request's headers belong to the form. The length of the file is known only at its end.
+            // The request's headers describe the whole form, not the file, so ignore them. The file's length is known
+            // only once it has been read.
             Self::File(file) => {
                 let plan = PayloadPlan::new(BodyProof::None, &HeaderMap::new(), sent, None)?;
                 Ok((Incoming::File(Box::new(file)), plan))
@@ -131,7 +132,7 @@ struct Decoded<'b> {
     incoming: Incoming<'b>,
     /// `None` once the decoder has finished or failed.
     decoder: Option<PayloadDecoder>,
-    /// In reverse order, so that `pop` returns the next.
+    /// Decoded pieces of the payload, in reverse order so that `pop` returns the next piece.
     pieces: Vec<Bytes>,
     summary: Arc<OnceLock<PayloadSummary>>,
 }

@@ -1,8 +1,8 @@
 //! Logs refused and failed requests, one line each, up to a limit.
 //!
 //! # Invariants
-//! X5: of the query and the `Authorization` header, a line shows only the access key id.
-//! L2: a flood of refusals does not flood the log. The next line tells how many were left out.
+//! X5: the access key id is the only part of the query string or `Authorization` header that is logged.
+//! L2: a flood of refusals does not flood the log. The next line that is logged says how many lines were suppressed.
 
 use std::net::IpAddr;
 
@@ -53,7 +53,7 @@ impl Severity {
     }
 }
 
-/// Counts the lines that were logged lately, for each kind separately.
+/// Rate limiters for the log, one for each kind of line.
 #[derive(Default)]
 pub(crate) struct RefusalLog {
     refused: Mutex<Window>,
@@ -63,8 +63,8 @@ pub(crate) struct RefusalLog {
 }
 
 impl RefusalLog {
-    /// Returns `None` if the refusal of a request to the admin API should not be logged, and otherwise the number of
-    /// lines left out before it.
+    /// Applies the rate limit to a log line about a refused admin request. Returns `None` to suppress the line.
+    /// Otherwise returns how many lines were suppressed since the last logged line.
     pub(crate) fn admit_administrative(&self, now: Instant) -> Option<u64> {
         self.administrative.lock().admit(now)
     }
@@ -78,7 +78,8 @@ struct Window {
 }
 
 impl Window {
-    /// Returns `None` if the limit is reached, and otherwise the number of lines left out before this one.
+    /// Returns `None` if the limit is reached. Otherwise returns how many lines were suppressed since the last logged
+    /// line.
     fn admit(&mut self, now: Instant) -> Option<u64> {
         if self.began.is_none_or(|began| now - began >= REFUSALS_LOGGED_EVERY) {
             self.began = Some(now);
@@ -178,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn the_asker_of_a_presigned_url_is_named_without_its_signature() {
+    fn the_log_shows_the_access_key_of_a_presigned_url_but_not_its_signature() {
         let (headers, method) = (HeaderMap::new(), Method::GET);
         let query = Some("X-Amz-Credential=AK%2F20260101%2Fr%2Fs3%2Faws4_request&X-Amz-Signature=5e0");
         let head = RequestHead { method: &method, authority: None, path: "/b/k", query, headers: &headers };

@@ -6,7 +6,7 @@ use cairn_runtime::Entropy;
 use cairn_s3::RequestIds;
 use http::HeaderValue;
 
-/// The golden ratio in 64 bits: its multiples are spread evenly.
+/// 2^64 divided by the golden ratio: the increment of the SplitMix64 generator.
 const STEP: u64 = 0x9e37_79b9_7f4a_7c15;
 
 /// Generates request ids: unique in the process, unlikely to repeat in another process, and cheap.
@@ -74,7 +74,7 @@ mod tests {
     use super::{RequestId, RequestIdSource};
 
     #[test]
-    fn no_request_id_comes_twice() {
+    fn request_ids_do_not_repeat() {
         sim::run(1, |context| async move {
             let ids = RequestIdSource::new(&context.entropy);
             let seen: BTreeSet<String> = (0..10_000).map(|_| ids.next().as_str().to_owned()).collect();

@@ -3,14 +3,14 @@
 use cairn_policy::Action;
 use cairn_types::{ObjectKey, UploadId, VersionId};
 
-/// One action that must be allowed, and the resource it is on.
+/// One action that must be allowed, and the resource that it applies to.
 #[derive(Clone, PartialEq, Debug)]
 pub(crate) struct Right {
     pub(crate) action: Action,
     pub(crate) target: RightTarget,
 }
 
-/// The resource that an action is on.
+/// The resource that an action applies to.
 #[derive(Clone, PartialEq, Debug)]
 pub(crate) enum RightTarget {
     /// The caller's own account, or a new bucket in it.
@@ -18,8 +18,8 @@ pub(crate) enum RightTarget {
     Bucket,
     /// The listing of the bucket's keys with this prefix.
     Listing(ObjectKey),
-    /// A version of an object, or the latest without an id. The object may not exist; if it does, its ACL or tags may
-    /// matter.
+    /// A version of an object, or the latest version if the id is `None`. The object may not exist; if it does, its ACL
+    /// or tags may matter.
     Object(ObjectKey, Option<VersionId>),
     /// The object that this request creates.
     NewObject(ObjectKey),
@@ -46,8 +46,8 @@ impl Right {
         Self { action, target: RightTarget::Object(key.clone(), version) }
     }
 
-    /// Picks the action for the latest version or for a named one: policies know them by different names, such as
-    /// `s3:GetObject` and `s3:GetObjectVersion`.
+    /// Builds a right with the action `of_version` if a version id is given, and `latest` otherwise. Policies
+    /// distinguish the two, as in `s3:GetObjectVersion` and `s3:GetObject`.
     pub(crate) fn on_version(
         (latest, of_version): (Action, Action),
         key: &ObjectKey,

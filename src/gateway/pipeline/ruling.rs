@@ -15,7 +15,7 @@ use super::exchange::Exchange;
 use super::right::{Right, RightTarget};
 use crate::buckets::Bucket;
 
-/// The state of the resource that a right is on, as far as it was read.
+/// What is known so far about the object or upload that a right applies to.
 #[derive(Clone, Debug)]
 pub(super) enum TargetState {
     Unread,
@@ -39,7 +39,7 @@ impl TargetState {
     /// Returns the state of a version that was read. A delete marker counts as a missing object.
     ///
     /// # Errors
-    /// `AccessDenied` if the ACL cannot be decoded: a decision without the ACL could allow more.
+    /// `AccessDenied` if the ACL cannot be decoded: ignoring the ACL could grant too much access.
     pub(super) fn of(version: &VersionRow) -> Result<Self, S3Error> {
         if version.is_marker() {
             return Ok(Self::Absent);
@@ -60,7 +60,8 @@ impl TargetState {
         Self::Object(ObjectAccess { order, owner, acl: Some(acl), tags: Vec::new() })
     }
 
-    /// Returns the order of the version, or the default order, which no version has.
+    /// Returns the `VersionOrder` that identifies the object's version. Without an object, returns the default value,
+    /// which matches no real version.
     pub(super) fn order(&self) -> VersionOrder {
         match self {
             Self::Object(object) => object.order,

@@ -1,5 +1,5 @@
-//! Takes a request from hyper and returns the answer with the headers that all answers have. Also counts and logs
-//! requests, and decides whether the connection stays open.
+//! The entry point for requests from hyper. Runs the pipeline and adds the common response headers. Also counts and
+//! logs requests, and decides whether the connection stays open.
 
 use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
@@ -42,7 +42,7 @@ pub(crate) async fn answer(
     let parts = Arc::new(parts);
     let request_id = gateway.request_ids().next();
     if let Some(error) = link.refusal(number) {
-        // The gate refused the head. hyper saw a harmless substitute, so `parts` say nothing about the real request.
+        // The gate refused the head. hyper saw a harmless substitute, so `parts` says nothing about the real request.
         let (head, operation, caller) = (None, None, None);
         log_refusal(
             &gateway,

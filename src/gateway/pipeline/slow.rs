@@ -2,8 +2,8 @@
 //! does not time out.
 //!
 //! # Invariants
-//! An error has its own status until the answer begins, after [`KEEP_ALIVE_AFTER`]. From then on the status is 200, and
-//! only the XML document tells whether the operation succeeded.
+//! An error within [`KEEP_ALIVE_AFTER`] is sent with its proper HTTP status. After that, status 200 has already been
+//! sent, and only the XML document tells whether the operation succeeded.
 
 use std::future::Future;
 use std::pin::Pin;

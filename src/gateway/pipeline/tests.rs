@@ -29,8 +29,8 @@ mod decisions;
 const PUBLIC: &str =
     r#"{"Statement":{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::photos/*"}}"#;
 
-/// The answers of a fake root shard with one bucket and one access key. It also stands for the shard of the keys, where
-/// every key is an object with the same tag.
+/// The answers of a fake root shard with one bucket and one access key. It also acts as the data shard: every object
+/// lookup finds an object tagged with `tag`.
 #[derive(Clone)]
 struct Photos {
     policy: &'static str,
@@ -107,10 +107,10 @@ async fn send(context: &Context, gateway: &Gateway, head: &str, body: &str) -> S
     });
     let length = body.len();
     let request = format!("{head}\r\nhost: 127.0.0.1:9000\r\ncontent-length: {length}\r\n\r\n{body}");
-    client.write_all(request.as_bytes()).await.expect("it listens");
-    client.shutdown().await.expect("it listens");
+    client.write_all(request.as_bytes()).await.expect("the gateway listens");
+    client.shutdown().await.expect("the gateway listens");
     let mut all = Vec::new();
-    client.read_to_end(&mut all).await.expect("it answers");
+    client.read_to_end(&mut all).await.expect("the gateway answers");
     String::from_utf8(all).expect("text")
 }
 
@@ -162,7 +162,7 @@ fn public_objects_are_read_without_another_bucket_lookup() {
         for _ in 0..10 {
             let found = send(&context, &gateway, "HEAD /photos/tagged HTTP/1.1", "").await;
             assert!(found.starts_with("HTTP/1.1 200 "), "{found}");
-            assert!(!found.contains("x-amz-tagging-count"), "tags are not for everybody: {found}");
+            assert!(!found.contains("x-amz-tagging-count"), "the tag count must be hidden: {found}");
         }
         assert_eq!(photos.asked.load(Ordering::Relaxed), 1);
     });

@@ -1,4 +1,4 @@
-//! Failures other than crashes: decayed bytes, failed syncs, full devices, foreign files.
+//! Failures other than crashes: bit rot, failed syncs, full devices, foreign files.
 
 use std::sync::Arc;
 
@@ -45,7 +45,7 @@ async fn look(disk: &SimDisk) -> (Vec<Damage>, usize) {
 }
 
 #[test]
-fn rot_at_or_before_the_last_flush_known_synced_is_reported() {
+fn bit_rot_in_a_flush_that_is_known_to_be_synced_is_reported() {
     for seed in 0..400 {
         sim(seed, || async move {
             let mut random = Random::new(seed);
@@ -58,7 +58,8 @@ fn rot_at_or_before_the_last_flush_known_synced_is_reported() {
             }
             drop(journal);
             disk.crash(CrashPolicy::LoseUnsynced);
-            // Damage any byte of any record but the last: the next flush proves that its flush was synced.
+            // Damage a random byte in any record except the last. Such a record is known to be synced, because another
+            // flush follows it.
             let place = places[random.index(places.len() - 1)];
             let at = place.position.offset + random.below(48 + 4 + u64::from(place.payload_len));
             let in_padding = at >= place.position.offset + 52 && at < place.payload_offset;
@@ -138,7 +139,7 @@ fn after_a_failed_sync_nothing_is_acknowledged_until_the_fence_is_lifted() {
         assert!(!recovered.is_fenced && recovered.damage.is_empty());
         journal.append(vec![record(50)], Reserve::Use).await.expect("admitted again");
         drop(journal);
-        // The record of the failed sync was cut. Nobody misses it, because it was never acknowledged.
+        // The record whose sync failed was discarded. That is allowed, because it was never acknowledged.
         disk.crash(CrashPolicy::LoseUnsynced);
         assert_eq!(look(&disk).await, (vec![], 2));
     });
@@ -156,7 +157,7 @@ fn a_full_device_refuses_appends_that_may_not_use_the_reserve() {
         journal.append(vec![record(100)], Reserve::Keep).await.expect("the first file has room");
         journal.append(vec![record(70_000)], Reserve::Use).await.expect("the reserve is for this");
         let full = journal.append(vec![record(100)], Reserve::Keep).await;
-        assert!(matches!(full, Err(AppendError::Full)), "nothing more while the reserve is broken");
+        assert!(matches!(full, Err(AppendError::Full)), "free space is below the reserve");
         journal.append(vec![record(118_000)], Reserve::Use).await.expect("a whole file, and the last one");
         let full = journal.append(vec![record(118_000)], Reserve::Use).await;
         assert!(matches!(full, Err(AppendError::Full)));
@@ -215,7 +216,7 @@ fn requests_that_cannot_be_met_say_why() {
 }
 
 #[test]
-fn appends_that_wait_are_bounded() {
+fn a_full_queue_refuses_appends_as_busy() {
     sim(1, || async {
         let disk = SimDisk::new("disk", 1);
         let (journal, _) = open(&disk, Options { file_bytes: 1 << 28, ..options() }).await;
@@ -228,12 +229,12 @@ fn appends_that_wait_are_bounded() {
     });
 }
 
-/// Like [`look`], but continues behind unreadable bytes. The journal must also accept another record afterwards.
+/// Like [`look`], but continues past unreadable bytes. The journal must also accept another record afterwards.
 async fn look_past(disk: &SimDisk) -> (Vec<Damage>, usize) {
     let (journal, recovered) = open(disk, options()).await;
     let mut whole = 0;
     let mut replay = journal.replay(ReplayDepth::Whole).past_unreadable();
-    while let Some(step) = replay.next().await.expect("continues behind unreadable bytes") {
+    while let Some(step) = replay.next().await.expect("continues past unreadable bytes") {
         whole += usize::from(matches!(step, ReplayStep::Record(record) if record.payload.is_some()));
     }
     journal.append(vec![record(1)], Reserve::Use).await.expect("the journal is written");

@@ -1,4 +1,4 @@
-//! Tests of the public interface. They are one program, because linking each further test program takes time.
+//! Tests of the public interface. They share one binary, because every additional test binary adds link time.
 
 mod damage;
 mod model;

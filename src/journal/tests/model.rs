@@ -1,6 +1,6 @@
 //! Crashes a journal at every disk operation, with every subset of the unsynced writes.
 //!
-//! S1: the recovered records are a prefix of the appended ones. It consists of whole appends and contains all
+//! S1: the recovered records are a prefix of the appended ones. The prefix consists of whole appends and contains all
 //! acknowledged ones. S3: recovery itself is crashed, then repeated. S6: a crash alone is never reported as damage.
 
 use std::sync::Arc;
@@ -23,7 +23,7 @@ enum Op {
     Release,
 }
 
-/// Observations of a run before the power was cut.
+/// What the test observed before the power was cut.
 #[derive(Default)]
 struct Seen {
     /// Number of records in each append, in order.
@@ -123,7 +123,7 @@ async fn numbers(journal: &Journal) -> Vec<u64> {
                 found.push(number);
             }
             ReplayStep::FlushEnd(_) | ReplayStep::FileEnd(_) => {}
-            ReplayStep::Damage(damage) => panic!("a crash alone is no damage: {damage}"),
+            ReplayStep::Damage(damage) => panic!("a crash alone is not damage: {damage}"),
         }
     }
     found
@@ -150,7 +150,7 @@ async fn recover(disk: &SimDisk, context: &Context, seen: &Seen, random: &mut Ra
     drop(open(disk, context).await);
     disk.crash(CrashPolicy::Random(random.u64()));
     let (journal, recovered) = open(disk, context).await.expect("recovery succeeds");
-    assert_eq!(recovered.damage, [], "a crash alone is no damage");
+    assert_eq!(recovered.damage, [], "a crash alone is not damage");
     let found = numbers(&journal).await;
     check(seen, &found);
     let next = found.last().copied().unwrap_or(seen.released) + 1;
@@ -195,8 +195,8 @@ async fn crash_everywhere(context: &Context, script: &[Op], seed: u64) -> u64 {
     crashes
 }
 
-/// Kills the process after every disk operation (which loses nothing), recovers, then cuts the power. Everything that
-/// recovery showed must survive.
+/// Kills the process after every disk operation (which loses nothing), recovers, then cuts the power. Every record that
+/// was visible after recovery must survive the power cut.
 async fn kill_everywhere(context: &Context, script: &[Op], seed: u64) {
     let whole = SimDisk::new("disk", seed);
     play(&whole, context, script).await;
@@ -235,7 +235,7 @@ async fn cut_recovery(disk: &SimDisk, context: &Context, seen: &Seen, cut: u64, 
     drop(open(disk, context).await);
     disk.crash(CrashPolicy::Random(seed));
     let (journal, recovered) = open(disk, context).await.expect("recovery succeeds");
-    assert_eq!(recovered.damage, [], "a crash alone is no damage");
+    assert_eq!(recovered.damage, [], "a crash alone is not damage");
     check(seen, &numbers(&journal).await);
 }
 
@@ -277,7 +277,7 @@ fn every_crash_of_a_chosen_script_recovers() {
     ];
     let run = SimWorld::run(1, |_| async move { crash_everywhere(&Context::current(), &script, 1).await });
     let crashes = run.value;
-    assert!(crashes > 1_000, "{crashes} crashes are few");
+    assert!(crashes > 1_000, "only {crashes} crashes were tested");
 }
 
 #[test]

@@ -26,7 +26,7 @@ async fn taken_bytes(disk: &SimDisk) -> u64 {
 }
 
 #[test]
-fn a_journal_stays_open_while_files_are_released_and_begun_at_once() {
+fn a_journal_stays_writable_while_files_are_released_and_created_concurrently() {
     for seed in 0..200 {
         SimWorld::run(seed, |_| async move {
             let mut random = Random::new(seed);
@@ -88,11 +88,11 @@ fn little_content_takes_little_space() {
             journal.close().await;
             disk.unmount();
         }
-        // A clean stop leaves the allocated space. The next start frees it.
+        // A clean stop leaves unused space allocated. The next start frees it.
         let journal = open(&disk, options()).await;
         let taken = taken_bytes(&disk).await;
         assert!(taken <= written + written / 4, "{taken} bytes are taken for {written}");
-        // An empty journal keeps no more spare files than it has files with records.
+        // An almost empty journal keeps no more spare files than it has files with records.
         let newest = journal.append(vec![record(10)], Reserve::Use).await.expect("durable")[0].position;
         journal.release_below(newest).await.expect("sealed");
         assert!(taken_bytes(&disk).await <= taken / 2 + MIB);
@@ -100,7 +100,7 @@ fn little_content_takes_little_space() {
 }
 
 #[test]
-fn a_file_that_cannot_grow_refuses_and_goes_on_when_there_is_space_again() {
+fn appends_are_refused_while_the_file_cannot_grow_and_resume_when_space_is_free() {
     SimWorld::run(1, |_| async {
         let disk = SimDisk::new("disk", 1);
         disk.set_capacity(3 * MIB);
@@ -117,7 +117,7 @@ fn a_file_that_cannot_grow_refuses_and_goes_on_when_there_is_space_again() {
 }
 
 #[test]
-fn a_nearly_full_device_gives_what_an_append_needs_and_no_more() {
+fn on_a_nearly_full_device_a_file_grows_only_as_much_as_an_append_needs() {
     SimWorld::run(1, |_| async {
         let disk = SimDisk::new("disk", 1);
         disk.set_capacity(20 * MIB);
@@ -125,7 +125,7 @@ fn a_nearly_full_device_gives_what_an_append_needs_and_no_more() {
         let journal = open(&disk, options).await;
         while journal.append(vec![record(500_000)], Reserve::Keep).await.is_ok() {}
         let free = 20 * MIB - taken_bytes(&disk).await;
-        assert!(free >= 4 * MIB, "the reserve is left, not {free} bytes");
+        assert!(free >= 4 * MIB, "only {free} bytes of the reserve are left");
         // Another program fills the device almost completely.
         disk.mount().create("other", free - 600 * KIB).await.expect("there is space");
         for _ in 0..50 {
@@ -154,7 +154,7 @@ fn spares_are_given_back_when_the_device_is_short_of_space() {
         disk.mount().create("other", 10 * MIB).await.expect("there is space");
         journal.give_back_spares().await.expect("the disk answers");
         assert_eq!(taken_bytes(&disk).await, taken + 10 * MIB - 4 * MIB);
-        journal.append(vec![record(900_000)], Reserve::Keep).await.expect("the reserve is whole again");
+        journal.append(vec![record(900_000)], Reserve::Keep).await.expect("the reserve is free again");
     });
 }
 
@@ -170,13 +170,13 @@ fn records_acknowledged_before_a_failure_survive_the_lifting_of_the_fence() {
                 journal.append(vec![record(9_000)], Reserve::Use).await.expect("durable");
                 acknowledged += 1;
             }
-            // Any part of the failed write may have reached the disk, often not even the header of its flush.
+            // The failed write may reach the disk only in part. Often even its flush header is lost.
             if seed % 2 == 0 {
                 disk.fail_writes(1)
             } else {
                 disk.fail_syncs(1)
             }
-            // Some of these appends need the next file. Then the seal fails.
+            // For some seeds this append needs a new file. The fault then hits while the journal switches files.
             let failed = journal.append(vec![record(9_000 + 1_000 * (seed % 40))], Reserve::Use).await;
             assert!(failed.is_err());
             journal.close().await;
@@ -189,7 +189,7 @@ fn records_acknowledged_before_a_failure_survive_the_lifting_of_the_fence() {
                 while let Some(step) = replay.next().await.expect("reads") {
                     match step {
                         cairn_journal::ReplayStep::Record(_) => found += 1,
-                        cairn_journal::ReplayStep::Damage(damage) => panic!("a failed write is no damage: {damage}"),
+                        cairn_journal::ReplayStep::Damage(damage) => panic!("a failed write is not damage: {damage}"),
                         _ => {}
                     }
                 }
@@ -212,7 +212,7 @@ fn a_journal_whose_writer_panicked_is_not_writable() {
         let context = Context::current();
         let next = context.clock.within(Duration::from_secs(20), journal.append(vec![record(1)], Reserve::Use)).await;
         next.expect("gets an answer").expect_err("nobody writes it");
-        // Callers learn of the panic first. The journal itself is fenced at the end of the unwinding.
+        // Callers learn of the panic first. The journal itself is fenced only once the writer has finished unwinding.
         let fenced = async {
             while journal.fenced().is_none() {
                 context.clock.sleep(Duration::from_millis(1)).await;

@@ -34,8 +34,8 @@ pub async fn record_configuration(
     record(session, lookup, deadline).await
 }
 
-/// Records a configuration version in every shard of the bucket. A shard refuses a lookup that is older than the bucket
-/// deletions it has forgotten; then the bucket is looked up again.
+/// Records a configuration version in every shard of the bucket. Shards eventually forget deleted buckets, so they
+/// refuse a lookup that is old enough to predate a forgotten deletion. In that case the bucket is looked up again.
 pub(super) async fn record(
     session: &WriterSession,
     mut lookup: BucketLookup,

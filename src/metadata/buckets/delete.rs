@@ -32,7 +32,8 @@ pub(crate) async fn delete_with(
                 reopen(submitter, bucket, deadline).await?;
                 return Err(MetadataError::Refused(refusal));
             }
-            // The shard has forgotten bucket deletions that are newer than our lookup. Look the bucket up again.
+            // Our lookup is too old: the shard can no longer tell whether the bucket was deleted since. Look it up
+            // again.
             Err(MetadataError::Refused(Refusal::LookupTooOld(_))) => {}
             Err(error) => return Err(error),
         }
@@ -53,7 +54,8 @@ async fn seal(submitter: Submitter<'_>, closing: BucketLookup, deadline: Instant
     set_seals(submitter, closing, true, deadline).await
 }
 
-/// Opens the bucket again: first in the root shard, whose new configuration version then lifts the older seals.
+/// Reopens the bucket in the root shard, then uses the new configuration version to remove the seals in the data
+/// shards.
 async fn reopen(submitter: Submitter<'_>, bucket: BucketId, deadline: Instant) -> Result<(), MetadataError> {
     let open = set_state(submitter, bucket, BucketState::Active, deadline).await?;
     set_seals(submitter, open, false, deadline).await

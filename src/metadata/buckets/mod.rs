@@ -6,8 +6,9 @@
 //! every shard has found it empty and sealed it.
 //!
 //! # Crash
-//! Every step may be repeated. If the creator or changer of a bucket crashes, the next caller that meets a shard
-//! without the new configuration completes the work ([`record_configuration`]). The root's leader completes deletions.
+//! Every step may be repeated. A caller may crash while it creates or changes a bucket. The work is then completed by
+//! the next caller that finds a shard without the new configuration ([`record_configuration`]). The root's leader
+//! completes deletions.
 
 mod configure;
 mod create;

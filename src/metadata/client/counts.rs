@@ -10,7 +10,7 @@ use crate::error::MetadataError;
 use crate::limits::COUNTS_PER_QUERY;
 
 impl MetadataClient {
-    /// Returns how many blobs of a shard each placement group has, by the fragments that they miss.
+    /// Returns a shard's blob counts, broken down by placement group and by which fragments are missing.
     pub async fn group_counts(&self, shard: ShardId, deadline: Instant) -> Result<Vec<GroupCount>, MetadataError> {
         let (mut counts, mut query) = (Vec::new(), GroupCounts { max: COUNTS_PER_QUERY, ..GroupCounts::default() });
         loop {

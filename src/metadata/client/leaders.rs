@@ -10,7 +10,7 @@ use super::attempts::Attempts;
 use crate::limits::{LEADERLESS_MAX, LEADERLESS_SEARCH};
 use crate::service::ServiceError;
 
-/// The last known leaders. Outdated knowledge costs only an attempt.
+/// The last known leaders. A stale entry only costs one failed attempt.
 #[derive(Default)]
 pub(super) struct Leaders(Mutex<BTreeMap<ShardId, LeaderState>>);
 
@@ -23,8 +23,8 @@ struct LeaderState {
     lost: Option<LeaderLoss>,
     /// The last member that failed. It may hang, so it is not asked twice in a row.
     failed: Option<NodeId>,
-    /// Members asked in vain since a leader last answered. The next call continues with the next member, so that one
-    /// hanging member does not use up the time of every call.
+    /// Number of failed attempts since a leader last answered. The next call continues with the next member, so that
+    /// one hanging member does not use up the time of every call.
     asked: usize,
 }
 
@@ -66,14 +66,15 @@ impl Leaders {
         }
     }
 
-    /// Notes that `node`, asked at `asked`, did not answer as the leader. Its error may name the leader.
+    /// Records that `node` did not answer as the leader. `asked` is the time of the attempt. `error` may name the real
+    /// leader.
     pub(super) fn failed(&self, shard: ShardId, node: Option<NodeId>, error: &ServiceError, asked: Instant) {
         if matches!(error, ServiceError::Busy | ServiceError::Invalid | ServiceError::Corrupt) {
             return;
         }
         let mut leaders = self.0.lock();
-        // Shards share their nodes. If one shard has no leader, callers of the others count their search from
-        // the same moment.
+        // Shards run on the same nodes and tend to lose their leaders together. So the search timeout starts at the
+        // earliest leader loss in any shard.
         let first = leaders.values().filter_map(|state| state.lost_since(asked)).min();
         let state = leaders.entry(shard).or_default();
         state.lost = Some(LeaderLoss { first: first.map_or(asked, |first| first.min(asked)), last: asked });
@@ -102,7 +103,7 @@ mod tests {
     const SHARD: ShardId = ShardId(1);
 
     #[test]
-    fn a_lost_leader_is_searched_for_a_while_and_a_first_leader_until_the_deadline() {
+    fn the_search_for_a_leader_has_a_time_limit_only_if_the_shard_had_one_before() {
         let (leaders, now) = (Leaders::default(), Instant::now());
         let call = Attempts::new(SHARD, now, now + 10 * LEADERLESS_MAX);
         leaders.failed(SHARD, Some(NodeId(1)), &ServiceError::Unreachable, now);
@@ -112,7 +113,7 @@ mod tests {
         leaders.failed(SHARD, Some(NodeId(1)), &ServiceError::Unreachable, now);
         assert_eq!(leaders.search_end(SHARD, &call), Some(now + LEADERLESS_MAX));
 
-        // A later caller looks only for a moment, also in another shard.
+        // A later caller searches only briefly, even in a different shard.
         let later = now + LEADERLESS_MAX;
         let other = ShardId(2);
         leaders.found(other, Some(NodeId(1)));

@@ -66,7 +66,7 @@ impl MetadataClient {
         self.query_at(route, query, deadline).await.map(|answered| answered.answer)
     }
 
-    /// Works as [`MetadataClient::query`], and also returns the index of the last command that the answer takes into
+    /// Like [`MetadataClient::query`], but also returns the index of the last command that the answer takes into
     /// account.
     pub async fn query_at(&self, route: Route<'_>, query: Query, deadline: Instant) -> Result<Answered, MetadataError> {
         let query = Arc::new(query);
@@ -93,8 +93,8 @@ impl MetadataClient {
         }
     }
 
-    /// Proposes a command in one shard until the shard replies. When a session is fenced, the shard forgets its
-    /// replies. So if an earlier attempt had no answer, the outcome of the command stays unknown.
+    /// Proposes a command to one shard, and retries until the shard replies. A shard forgets the replies of a fenced
+    /// session. So if one attempt goes unanswered and a retry finds the session fenced, the outcome is unknown.
     pub(crate) async fn submit_to(
         &self,
         shard: ShardId,
@@ -123,13 +123,15 @@ impl MetadataClient {
         Ok(answer.value.is_open)
     }
 
-    /// Returns for each shard the oldest read that any session has open. Garbage made at or after this index must wait.
+    /// Returns, for each shard, the log index of the oldest read that any session has open. Garbage created at or after
+    /// this index must not be collected yet.
     pub async fn oldest_reads(&self, deadline: Instant) -> Result<BTreeMap<ShardId, LogIndex>, MetadataError> {
         let ask = |service: Arc<dyn MetadataService>, until| async move { service.oldest_reads(until).await };
         self.call(ShardId::ROOT, deadline, ask).await.map(|outcome| outcome.value).map_err(nothing_happened)
     }
 
-    /// Sends a storage node's report to the root's leader; returns the node's work. Lists that are too long are cut.
+    /// Sends a storage node's report to the root's leader; returns the work assigned to the node. Overlong lists in the
+    /// report are truncated.
     pub async fn report(&self, mut call: ReportCall, deadline: Instant) -> Result<ReportAnswer, MetadataError> {
         call.shorten();
         let report = |service: Arc<dyn MetadataService>, until| {
@@ -139,7 +141,8 @@ impl MetadataClient {
         self.call(ShardId::ROOT, deadline, report).await.map(|outcome| outcome.value).map_err(nothing_happened)
     }
 
-    /// Returns the healer's summary: how much is in danger, how far rebuilding is, and what is needed.
+    /// Returns the healer's summary: how many blobs are at risk, the progress of rebuilds, and which resources the
+    /// cluster lacks.
     pub async fn health(&self, deadline: Instant) -> Result<Health, MetadataError> {
         let ask = |service: Arc<dyn MetadataService>, until| async move { service.health(until).await };
         self.call(ShardId::ROOT, deadline, ask).await.map(|outcome| outcome.value).map_err(nothing_happened)
@@ -204,8 +207,8 @@ impl MetadataClient {
         }
     }
 
-    /// Decides where to send a call after `shard` refused it. If the key belongs to another shard by the newest map,
-    /// returns that shard; otherwise returns the refusal as an error.
+    /// Decides where to send a call after `shard` refused it. If the key belongs to another shard according to the
+    /// newest map, returns that shard; otherwise returns the refusal as an error.
     pub(crate) async fn reroute(
         &self,
         route: Route<'_>,
@@ -283,8 +286,8 @@ impl MetadataClient {
     }
 }
 
-/// Translates the error of a call that changes nothing: for such a call an unknown outcome means the same as no
-/// outcome.
+/// Turns `Unknown` into `Unavailable`. Used for calls that change nothing, where it does not matter whether the call
+/// was executed.
 fn nothing_happened(error: MetadataError) -> MetadataError {
     match error {
         MetadataError::Unknown { shard } => MetadataError::Unavailable { shard },

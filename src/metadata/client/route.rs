@@ -5,7 +5,7 @@ use cairn_types::{BucketId, Label, ShardId};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Route<'a> {
-    /// The shard that holds this key. Any other text that sorts among keys is allowed too.
+    /// The shard that holds this key. The bytes need not be a valid key: they may be a listing prefix, for example.
     Key(BucketId, &'a [u8]),
     Shard(ShardId),
 }

@@ -1,4 +1,4 @@
-//! Creates a cluster. This happens only on request, never by itself.
+//! Creates a cluster. This happens only on request, never automatically.
 //!
 //! # Crash
 //! After a crash, call again with the same [`NewCluster`] to complete the work. A node of another cluster refuses.
@@ -24,7 +24,7 @@ use crate::service::{JoinCall, ServiceError};
 pub struct Founder {
     pub node: NodeId,
     pub profile: NodeProfile,
-    /// Random bytes from the identity file of its process. The root shard recognises the node by them.
+    /// Random bytes from the identity file of the node's process. The root shard uses them to recognise the node.
     pub claim: Bytes,
 }
 
@@ -32,8 +32,8 @@ pub struct Founder {
 pub struct NewCluster {
     /// Cluster id, region, and the first account with its key.
     pub init: InitCluster,
-    /// The first metadata nodes. The three with the lowest ids found all shards, and the root's leader spreads the
-    /// shards over the others later.
+    /// The first metadata nodes. The three with the lowest ids become the initial voters of all shards. The root's
+    /// leader later spreads the shards over the other nodes.
     pub founders: Vec<Founder>,
     /// Number of data shards; see [`crate::limits::DATA_SHARDS`].
     pub data_shards: u32,

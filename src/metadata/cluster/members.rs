@@ -27,7 +27,7 @@ pub enum MemberError {
     NoCluster,
     #[error("shard {shard} would keep one voter: add a metadata node first")]
     LastVoters { shard: ShardId },
-    /// The root's leader continues. Another call waits again.
+    /// The wait timed out, but the root's leader carries on with the removal. Call again to keep waiting.
     #[error("shard {shard} still has a member on metadata node {node}: its replacement is not up to date yet")]
     Unfinished { node: NodeId, shard: ShardId },
     #[error("the shard map could not be read or changed")]
@@ -63,8 +63,8 @@ pub async fn add_member(client: &MetadataClient, node: NodeId, deadline: Instant
     .await
 }
 
-/// Takes a node out of every shard, and returns once no shard has a member there. The root's leader first replaces the
-/// members by others if a node is free. May be repeated, and the node may be added again.
+/// Takes a node out of every shard, and returns once no shard has a member there. The root's leader first creates
+/// replacement members on other nodes, if any are available. May be repeated, and the node may be added again.
 pub async fn remove_member(client: &MetadataClient, node: NodeId, deadline: Instant) -> Result<(), MemberError> {
     let map = client.refresh_shard_map(deadline).await?;
     let answers = client.status(client.context().clock.now() + HELLO_TIMEOUT).await;

@@ -10,7 +10,7 @@ use openraft::EntryPayload;
 
 use crate::raft::{Entry, LogId, Proposal};
 
-/// Bytes that an entry counts in addition to its command.
+/// Memory overhead that is counted for each entry, in addition to the size of its command.
 const ENTRY_BYTES: u64 = 192;
 
 /// Consecutive entries.
@@ -24,10 +24,10 @@ pub(super) struct Entries {
     bytes: u64,
 }
 
-/// An entry as the log has it.
+/// The result of looking up an entry: the entry itself, or its location on disk.
 pub(crate) enum Found {
     InMemory(Entry),
-    /// Its record must be read from the journal.
+    /// The entry must be read from the journal.
     OnDisk(Place),
 }
 
@@ -77,12 +77,12 @@ impl Entries {
         }
     }
 
-    /// Returns the entries in `range`, as far as the log has them.
+    /// Returns the entries in `range` that the log contains.
     pub(super) fn find(&self, range: impl RangeBounds<u64>) -> Vec<Found> {
         self.range(range).map(|entry| self.found(entry)).collect()
     }
 
-    /// Returns the entries from `start` to before `end`: as many as `bytes_max` allows, at least one.
+    /// Returns the entries in `start..end`: as many as fit into `bytes_max`, but at least one.
     pub(super) fn limited(&self, start: u64, end: u64, bytes_max: usize) -> Vec<Found> {
         let mut bytes = 0;
         let within = |found: &Found| {

@@ -1,4 +1,4 @@
-//! Opens a node's log: replays its records, and finds faults because of which the log cannot be trusted.
+//! Opens a node's log: replays its records, and detects faults that make the log untrustworthy.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -83,15 +83,15 @@ pub(crate) async fn open_log(
     Ok(OpenedLog { store, faults: contents.faults })
 }
 
-/// Contents of the log, as far as the replay has read them.
+/// The contents of the log that the replay has read so far.
 #[derive(Default)]
 struct LogContents {
     /// All files, ascending.
     files: Vec<FileId>,
     tails: BTreeMap<ShardId, Tail>,
     generations: BTreeMap<NodeId, GenerationRecord>,
-    /// Entries before a hole. If a later purge covers the hole, nothing is missing: the entries were in files that have
-    /// been deleted.
+    /// Entries that precede a hole (a gap in the indexes). If a later purge covers the hole, nothing is lost: the
+    /// absent entries were in files that were deleted on purpose.
     before_holes: BTreeMap<ShardId, Entries>,
     faults: Vec<LogFault>,
 }
@@ -211,7 +211,7 @@ impl LogContents {
     }
 }
 
-/// Returns whether no file from `first` to `last` is missing.
+/// Returns whether all files from `first` to `last` exist.
 fn has_all_between(files: &[FileId], first: FileId, last: FileId) -> bool {
     files.iter().filter(|file| (first..=last).contains(file)).count() as u64 == last.0 - first.0 + 1
 }

@@ -1,4 +1,4 @@
-//! Lets Raft read a shard's log. All entries that are not purged are in memory.
+//! Lets Raft read a shard's log. Entries come from memory, or from disk if their commands were dropped from memory.
 
 use std::fmt::Debug;
 use std::io;

@@ -8,19 +8,19 @@ use openraft::EntryPayload;
 
 use crate::raft::{Entry, LogIdRecord, MembershipRecord, Proposal, VoteRecord};
 
-/// An entry: head [`EntryHead`], payload the command or the members.
+/// A log entry. The head is an [`EntryHead`]; the payload is the command or the membership.
 pub(crate) const ENTRY: u16 = 1;
-/// A vote: head [`VoteHead`].
+/// A vote. The head is a [`VoteHead`].
 pub(crate) const VOTE: u16 = 2;
-/// A truncation: head [`CutHead`], the last entry kept.
+/// A truncation. The head is a [`CutHead`] that names the last entry to keep.
 pub(crate) const TRUNCATE: u16 = 3;
-/// A purge: head [`CutHead`], the last entry purged.
+/// A purge. The head is a [`CutHead`] that names the last entry to remove.
 pub(crate) const PURGE: u16 = 4;
-/// Votes, purges and generations of the node: head [`CheckpointHead`].
+/// Votes, purges and generations of the node. The head is a [`CheckpointHead`].
 pub(crate) const CHECKPOINT: u16 = 5;
-/// A start of a peer or of the node itself: head [`GenerationRecord`].
+/// A start of a peer or of the node itself. The head is a [`GenerationRecord`].
 pub(crate) const GENERATION: u16 = 6;
-/// All entries and purges of a shard are void, because the node gave the shard up: head [`ForgetHead`].
+/// Cancels all earlier entries and purges of a shard that the node no longer hosts. The head is a [`ForgetHead`].
 pub(crate) const FORGET: u16 = 7;
 
 record_enum! {
@@ -76,7 +76,7 @@ record! {
     pub struct GenerationRecord {
         1 => pub node: NodeId,
         2 => pub generation: Generation,
-        /// Random bytes that tell this start from others.
+        /// Random bytes that distinguish this start from others.
         3 => pub start: Bytes,
     }
 }

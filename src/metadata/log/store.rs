@@ -40,8 +40,8 @@ pub(crate) struct ShardLog {
 #[derive(Default)]
 struct OnlyVoter {
     marked: AtomicBool,
-    /// Counts the votes, truncations and membership changes, each of which clears `marked`. Prevents a mark that was
-    /// decided before such a change from being set after it.
+    /// Counts the votes, truncations and membership changes, each of which clears `marked`. The count keeps a caller
+    /// from setting `marked` on the basis of a check made before such a change.
     changes: Mutex<u64>,
 }
 
@@ -128,7 +128,8 @@ impl LogStore {
         pending.await.map(|_| ()).map_err(to_io)
     }
 
-    /// Removes the entries after `keep`. The truncation keeps its order in the log, but nobody waits for its sync.
+    /// Removes the entries after `keep`. The truncation is written in order with the other records, but nobody waits
+    /// for its sync.
     pub(super) fn truncate_after(&self, shard: ShardId, log: &ShardLog, keep: Option<LogId>) -> io::Result<()> {
         log.clear_only_voter();
         let record = head_record(TRUNCATE, &CutHead { shard, at: keep.map(LogIdRecord::of) });
@@ -165,7 +166,7 @@ impl LogStore {
             self.journal.append(vec![record], Reserve::Use)
         };
         pending.await.map_err(to_io)?;
-        // Appends that were still under way have noted their files meanwhile.
+        // Appends that were in flight may have registered their files in the meantime, so clear the state again.
         log.tail.lock().forget();
         Ok(())
     }
@@ -184,8 +185,8 @@ impl LogStore {
         self.journal.free_bytes().await
     }
 
-    /// Deletes the files that no shard needs. Before that, writes a checkpoint, so that their votes, purges and
-    /// generations are kept.
+    /// Deletes the files that no shard needs. Writes a checkpoint first, to preserve the votes, purges and generations
+    /// in those files.
     pub(crate) async fn release_files(&self) -> io::Result<()> {
         let files = self.journal.files();
         let oldest_needed = self.oldest_needed();
@@ -261,7 +262,8 @@ impl LogStore {
         self.journal.fenced().map(|error| error.to_string())
     }
 
-    /// Writes a checkpoint and deletes every file before it. Only for a log whose entries are all in the rows.
+    /// Writes a checkpoint and deletes every file before it. Only for a log whose entries have all been applied to the
+    /// rows.
     pub(crate) async fn discard_old_files(&self) -> io::Result<()> {
         let first = self.write_checkpoint().await?;
         for file in self.journal.files().into_iter().filter(|file| *file < first) {
@@ -286,8 +288,8 @@ impl LogStore {
         Ok(places.first().map(|place| place.position.file).unwrap_or_default())
     }
 
-    /// Appends a checkpoint. Holds every lock until the checkpoint has its place among the records, so that it is true
-    /// at that place.
+    /// Appends a checkpoint. Holds every lock until the checkpoint is queued, so that it matches the state at its
+    /// position in the log.
     fn append_checkpoint(&self) -> oneshot::Receiver<Result<Vec<Place>, AppendError>> {
         let shards = self.shards.lock();
         let generations = self.generations.lock();
@@ -305,7 +307,7 @@ impl LogStore {
         };
         let (sender, receiver) = oneshot::channel();
         let done = move |outcome| {
-            // The task that waited may have ended with its node.
+            // The waiting task may be gone if the node has stopped.
             let _ = sender.send(outcome);
         };
         if let Err(error) = self.journal.append_with(vec![head_record(CHECKPOINT, &head)], Reserve::Use, done) {
@@ -333,8 +335,8 @@ impl ShardLog {
         self.only_voter.marked.load(Ordering::Acquire)
     }
 
-    /// Returns the number of changes so far. Must be called before the caller checks whether the member is the only
-    /// voter.
+    /// Returns the number of votes, truncations and membership changes so far. Call this before checking whether the
+    /// member is the only voter.
     pub(crate) fn voter_changes(&self) -> u64 {
         *self.only_voter.changes.lock()
     }
@@ -352,12 +354,12 @@ impl ShardLog {
         self.tail.lock().last_membership().cloned()
     }
 
-    /// Requests that the entries up to `upto` are cut as soon as Raft releases them. `None` withdraws the request.
+    /// Requests that the entries up to `upto` be purged as soon as Raft releases them. `None` withdraws the request.
     pub(crate) fn want_cut(&self, upto: Option<LogId>) {
         self.tail.lock().want_cut(upto);
     }
 
-    /// Returns whether the entry after `previous` should be cut.
+    /// Returns whether the entry after `previous` is waiting to be purged.
     pub(crate) fn is_cut_at(&self, previous: Option<&LogId>) -> bool {
         self.tail.lock().is_cut_at(previous)
     }

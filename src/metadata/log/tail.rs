@@ -15,7 +15,7 @@ use crate::raft::{Entry, LogId, Membership, Vote};
 pub(crate) struct Tail {
     vote: Option<Vote>,
     purged: Option<LogId>,
-    /// Last entry that should be cut because space is short.
+    /// Last entry that should be purged because space is short.
     cut_wanted: Option<LogId>,
     entries: Entries,
     /// Files that hold entries, each with the highest index written there.
@@ -48,9 +48,9 @@ impl Tail {
         Ok(())
     }
 
-    /// Adds an entry during the replay, in place of all entries from its index on. So if a log was written again from
-    /// an earlier entry on, the new copy replaces everything here. The purge before its first entry may come later in
-    /// the replay.
+    /// Adds an entry during replay, replacing all entries at or after its index. So if the log was rewritten starting
+    /// at an earlier entry, the new copy replaces the old one. Gaps are allowed here, because the purge that explains a
+    /// gap may come later in the replay.
     pub(crate) fn put(&mut self, entry: Entry) {
         self.entries.cut_from(entry.log_id.index());
         self.entries.push(entry);
@@ -87,8 +87,8 @@ impl Tail {
         self.files.retain(|_, highest| *highest > upto.index());
     }
 
-    /// Forgets everything but the vote. The node has given the shard up. If it takes the shard on again, it must not
-    /// vote twice in one term.
+    /// Clears everything but the vote, when the node stops hosting the shard. The vote is kept so that the node cannot
+    /// vote twice in one term if it hosts the shard again.
     pub(crate) fn forget(&mut self) {
         *self = Self { vote: self.vote, ..Self::default() };
     }
@@ -130,12 +130,12 @@ impl Tail {
         self.cut_wanted = upto;
     }
 
-    /// Returns whether the entry after `previous` should be cut.
+    /// Returns whether the entry after `previous` is waiting to be purged.
     pub(crate) fn is_cut_at(&self, previous: Option<&LogId>) -> bool {
         self.cut_wanted > self.purged && previous < self.cut_wanted.as_ref()
     }
 
-    /// Forgets in which files the entries are. They are being written again.
+    /// Forgets which files hold the entries. Called when the entries are rewritten at the end of the log.
     pub(crate) fn moves(&mut self) {
         self.files.clear();
     }
@@ -169,12 +169,12 @@ impl Tail {
         })
     }
 
-    /// Returns the entries in `range`, as far as the log has them.
+    /// Returns the entries in `range` that the log contains.
     pub(crate) fn find(&self, range: impl RangeBounds<u64>) -> Vec<Found> {
         self.entries.find(range)
     }
 
-    /// Returns the entries from `start` to before `end`: as many as `bytes_max` allows, at least one.
+    /// Returns the entries in `start..end`: as many as fit into `bytes_max`, but at least one.
     pub(crate) fn limited(&self, start: u64, end: u64, bytes_max: usize) -> Vec<Found> {
         self.entries.limited(start, end, bytes_max)
     }

@@ -120,7 +120,7 @@ fn commands_that_are_dropped_from_memory_are_read_from_disk() {
         settle(&store).await;
         store.shrink(MIB);
         assert!(store.bytes() < MIB, "{} bytes", store.bytes());
-        // The entries after a truncation take the places of others.
+        // An entry appended after a truncation reuses the index of a removed entry.
         store.truncate_after(SHARD, &store.shard(SHARD), Some(entry(1, 4, 0).log_id)).unwrap();
         append(&store, SHARD, entry(2, 5, 100 * KIB));
         settle(&store).await;

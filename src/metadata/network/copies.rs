@@ -1,9 +1,11 @@
-//! Copies of a shard's rows that the leader sends to other members, and the log that they need.
+//! Tracks the copies of a shard's rows (snapshots) that the leader is sending, and the log entries that their receivers
+//! will need.
 //!
 //! A member that has received the rows also needs all entries since the copy began. Under load, these are more than the
-//! log usually keeps. So the log is kept until the member is up to date, in rounds: each round sends the entries that
-//! were written during the round before. If a round leaves more entries than it sent, the member is slower than the
-//! writers. Then the log is cut as usual, and one slow member does not fill the disks of the others.
+//! log usually keeps. So the log is kept until the member is up to date. The member catches up in rounds: each round
+//! sends the entries that were written during the round before. If the backlog does not shrink during a round, the
+//! member is slower than the writers. Then the log is purged as usual, so that one slow member cannot fill the disks of
+//! the others.
 
 use std::collections::BTreeMap;
 
@@ -31,7 +33,7 @@ struct Copy {
 struct Round {
     /// Number of entries that the round sends.
     entries: u64,
-    /// Index of the last one.
+    /// Index of the round's last entry.
     last: u64,
 }
 
@@ -75,8 +77,8 @@ impl Copies {
         self.0.lock().remove(&member);
     }
 
-    /// Returns the entry after which the log must be kept; `None` if nobody copies. Forgets members that have received
-    /// nothing for a while.
+    /// Returns the entry after which the log must be kept; `None` if no copy is in progress. Forgets members that have
+    /// received nothing for a while.
     pub(crate) fn oldest(&self, now: Instant) -> Option<LogId> {
         let mut copies = self.0.lock();
         copies.retain(|_, copy| now < copy.last_heard + SNAPSHOT_IDLE);

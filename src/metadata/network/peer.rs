@@ -26,7 +26,7 @@ use crate::raft::{
 use crate::service::{Directory, MetadataService, ServiceError, TransferCall};
 use crate::state::ShardSnapshot;
 
-/// Parts that the clients of all peers of a shard share.
+/// State shared by all peer clients of one shard.
 pub(crate) struct NetworkParts {
     pub(crate) log: Arc<ShardLog>,
     pub(crate) copies: Arc<Copies>,
@@ -40,7 +40,7 @@ pub(crate) struct NetworkParts {
     pub(crate) shard: ShardId,
 }
 
-/// Members of a shard that have told its leader that their logs have little space.
+/// Members that have told the shard's leader that they are low on log space.
 #[derive(Default)]
 pub(crate) struct LowSpaceMembers(Mutex<BTreeSet<NodeId>>);
 
@@ -54,7 +54,8 @@ impl LowSpaceMembers {
         }
     }
 
-    /// Returns whether every majority includes one of these members. Calls `membership` only if there are such members.
+    /// Returns whether a majority is impossible without a member that is low on space. Calls `membership` only if some
+    /// member is low on space.
     pub(crate) fn are_needed(&self, membership: impl FnOnce() -> Membership) -> bool {
         let low_space = self.0.lock().clone();
         let is_needed = |voters: &BTreeSet<NodeId>| 2 * voters.difference(&low_space).count() <= voters.len();
@@ -94,7 +95,7 @@ impl Peer {
         answer.unwrap_or(Err(ServiceError::Unknown))
     }
 
-    /// Tells the copies that the member has all entries up to `stored`.
+    /// Records in `copies` that the member has all entries up to `stored`.
     fn note_stored(&self, stored: Option<LogId>) {
         let index = |id: Option<LogId>| id.map_or(0, |id| id.index());
         let last = index(self.parts.log.last());
@@ -176,8 +177,8 @@ impl RaftNetworkV2<RaftTypes> for Peer {
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<RaftTypes>, RPCError<RaftTypes>> {
         if !request.entries.is_empty() && self.parts.log.is_cut_at(request.prev_log_id.as_ref()) {
-            // Raft keeps entries in memory while they are being sent. For a member that always lags, these would be all
-            // entries. This error makes Raft release them, and the member gets a snapshot instead.
+            // Raft keeps entries in memory while they are being sent. For a member that always lags, the log could then
+            // never be purged. This error makes Raft release the entries, and the member gets a snapshot instead.
             let behind = io::Error::other("the member is too far behind: it gets a snapshot instead of entries");
             return Err(RPCError::Network(NetworkError::new(&behind)));
         }

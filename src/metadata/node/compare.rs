@@ -91,7 +91,7 @@ mod tests {
         let ours = [at(256, 1), at(512, 2)];
         assert!(contradicts(&ours, &[peer(512, 9), peer(512, 9)], 3));
         assert!(!contradicts(&ours, &[peer(512, 2), peer(512, 9)], 3));
-        assert!(!contradicts(&ours, &[peer(512, 9)], 3), "one other is no majority");
+        assert!(!contradicts(&ours, &[peer(512, 9)], 3), "one peer is not a majority");
         assert!(!contradicts(&ours, &[peer(768, 9), peer(768, 9)], 3), "other indexes say nothing");
     }
 }

@@ -13,7 +13,7 @@ pub enum OpenNodeError {
     Identity(#[source] io::Error),
     #[error("the log of the metadata directory could not be opened")]
     Log(#[source] OpenLogError),
-    /// There is a log, but no identity file that it belongs to.
+    /// The directory has a log but no identity file.
     #[error("the metadata directory has a log but no identity file")]
     LogWithoutIdentity,
 }

@@ -1,4 +1,5 @@
-//! Flushes the rows of a node, so that the log can be cut. Also notices a failed log, failed shards and little space.
+//! Flushes the rows of a node, so that the log can be purged. Also detects a failed log, failed shards and low disk
+//! space.
 
 use std::sync::Arc;
 
@@ -35,7 +36,7 @@ pub(super) async fn run(node: Arc<Node>) {
 }
 
 impl Node {
-    /// Removes the shards whose member here could not apply a command or use its log. The other shards continue.
+    /// Removes the shards whose local member could not apply a command or use its log. The other shards continue.
     async fn stop_failed_shards(&self) {
         for shard in self.all_shards() {
             let Some(failure) = shard.failure() else { continue };
@@ -60,8 +61,8 @@ impl Node {
         }
     }
 
-    /// Returns whether the log must be cut now, because it takes too much memory or disk space. While another member
-    /// copies rows, the log may be long.
+    /// Returns whether the log must be purged now, because it takes too much memory or disk space. While a snapshot is
+    /// being sent, the number of files is limited only if disk space is short.
     fn is_pressed(&self) -> bool {
         let now = self.context.clock.now();
         let files_max = match self.space.is_short() {
@@ -84,14 +85,14 @@ impl Node {
             shard.flush(is_pressed, self.space.is_short(), self.settings.entries_kept).await;
         }
         if is_pressed {
-            // Entries that are still needed are needed on disk only.
+            // Entries that cannot be purged yet need not stay in memory: they can be read from disk.
             self.log.shrink(self.settings.log_bytes_before_flush / 2);
             self.move_failed_logs().await;
         }
     }
 
-    /// Writes the logs of stopped shards again at the end of the node's log. Nothing cuts them any more, so they would
-    /// keep old files from being deleted.
+    /// Writes the logs of stopped shards again at the end of the node's log. Their entries are never purged, so they
+    /// would otherwise keep old files from being deleted.
     async fn move_failed_logs(&self) {
         let failed: Vec<ShardId> = self.failed.lock().keys().copied().collect();
         for shard in failed {
@@ -103,8 +104,8 @@ impl Node {
 }
 
 impl Shard {
-    /// Cuts the log below the flushed rows, and below what running copies of the rows need. Keeps the last
-    /// `entries_kept` entries there, unless the log is pressed for space. Then flushes the applied rows.
+    /// Purges the log entries whose rows are flushed, except for entries that the receiver of a snapshot still needs.
+    /// Keeps another `entries_kept` entries unless `is_pressed` is set. Then flushes the applied rows.
     async fn flush(&self, is_pressed: bool, is_space_short: bool, entries_kept: u64) {
         let flushed = self.state.flushed();
         let copied = self.copies.oldest(self.clock().now()).filter(|_| !is_space_short);

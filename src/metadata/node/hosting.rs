@@ -1,9 +1,9 @@
-//! Takes on and gives up members of shards while the node runs. The leader of a shard decides this.
+//! Starts and stops hosting members of shards while the node runs, as instructed by each shard's leader.
 //!
 //! # Crash
-//! A node that takes a shard on writes its identity file first. A node that gives a shard up writes it last, so that
-//! the next attempt finds what is left. In between, the member may start without its log or without its rows. This does
-//! no harm: the other members have removed it.
+//! When a node starts hosting a shard, it updates its identity file first. When it stops, it removes the shard from
+//! that file last, so that a retry after a crash finds the leftovers. Until the retry, the member may start without its
+//! log or its rows. This is harmless, because it has already been removed from the shard.
 
 use std::io;
 use std::sync::Arc;
@@ -17,8 +17,8 @@ use crate::service::{HostCall, ServiceError};
 use crate::state::ShardState;
 
 impl Node {
-    /// Takes on a member of a shard, or gives it up. A repeated call changes nothing, and neither does one that was
-    /// overtaken by a later one.
+    /// Starts or stops hosting a member of a shard. A repeated call changes nothing. Neither does a delayed call that
+    /// arrives after a newer one.
     pub(super) async fn set_host(&self, call: HostCall) -> Result<(), ServiceError> {
         let _changing = self.changing.lock().await;
         let identity = self.identity.lock().clone().ok_or(ServiceError::NotMember)?;
@@ -63,7 +63,7 @@ impl Node {
 
     /// Stops the member, and deletes its log and rows. Only the vote stays.
     async fn give_up_shard(&self, identity: IdentityRecord, shard: ShardId, at: Option<LogIdRecord>) -> io::Result<()> {
-        // From now on, a restart does not found the shard again, even if its log is gone.
+        // From now on, a restart does not initialise the shard as a new Raft group, even if its log is gone.
         let mut identity = self.note_since(identity, shard, at).await?;
         let member = self.shards.write().remove(&shard);
         let state = match member {

@@ -1,4 +1,4 @@
-//! The identity file of a metadata directory: to which node of which cluster the directory belongs.
+//! The identity file of a metadata directory. It names the node and the cluster that the directory belongs to.
 //!
 //! # Crash
 //! The file is replaced as a whole: after a crash, either the old or the new one is there.
@@ -53,7 +53,7 @@ record! {
         5 => pub shards: Vec<HostedShard>,
         /// First voters of the cluster; empty if the node is not one of them.
         6 => pub founders: Vec<NodeId>,
-        /// Reason of the quarantine; empty if the node is not quarantined.
+        /// Reason for the quarantine; empty if the node is not quarantined.
         7 => pub quarantine: String,
         /// Members that an operator gave up for good. If their directories turn up again, they must not be opened
         /// beside this one: two of them could elect a leader of their own.
@@ -73,7 +73,7 @@ impl IdentityRecord {
         self.shards.iter().copied().find(|hosted| hosted.shard == shard)
     }
 
-    /// Adds members that were given up, each once.
+    /// Adds `nodes` to the list of members that were given up, without duplicates.
     pub(crate) fn add_given_up(&mut self, nodes: impl Iterator<Item = NodeId>) {
         let all: BTreeSet<NodeId> =
             self.given_up.iter().copied().chain(nodes).filter(|node| *node != self.node).collect();
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn a_changed_or_short_file_is_no_identity() {
+    fn a_damaged_or_truncated_identity_file_is_rejected() {
         let bytes = encode(&identity());
         for place in 0..bytes.len() {
             let mut changed = bytes.to_vec();

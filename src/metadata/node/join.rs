@@ -13,8 +13,8 @@ use crate::service::{HelloAnswer, HelloCall, JoinAnswer, JoinCall, ServiceError}
 use crate::state::StateParts;
 
 impl Node {
-    /// Durably takes an identity, and starts the node. A repeated call gets the same answer. A node that already has
-    /// another identity refuses.
+    /// Durably stores the identity assigned by the call, and starts the node. A repeated call gets the same answer. A
+    /// node that already has another identity refuses.
     pub(super) async fn join_cluster(&self, call: JoinCall) -> Result<JoinAnswer, ServiceError> {
         let changing = self.changing.lock().await;
         let known = self.identity.lock().clone();
@@ -47,9 +47,9 @@ impl Node {
         Ok(JoinAnswer { generation: identity.generation, ..JoinAnswer::default() })
     }
 
-    /// Durably records a peer's start. Refuses the peer if a later start is known, or a different one of the same
-    /// generation. Also refuses a peer that was given up for good: if most of the old members return together, they
-    /// must not elect a leader of their own.
+    /// Durably records a peer's start. Refuses the peer if this node already knows of a later start, or of a different
+    /// start with the same generation. Also refuses a peer that was given up for good: if most of the old members
+    /// return together, they must not elect a leader of their own.
     pub(super) async fn record_hello(&self, call: HelloCall) -> Result<HelloAnswer, ServiceError> {
         let _changing = self.changing.lock().await;
         let identity = self.identity.lock().clone().ok_or(ServiceError::NotMember)?;

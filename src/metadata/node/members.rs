@@ -1,8 +1,8 @@
 //! Changes the members of a shard; runs on the shard's leader.
 //!
 //! # Invariants
-//! Only a member that is up to date becomes a voter. A node deletes its copy only after the entry that removed it is
-//! committed.
+//! Only a member that is up to date becomes a voter. A node deletes its copy of a shard only after its removal from the
+//! shard is committed.
 
 use std::collections::BTreeSet;
 
@@ -36,7 +36,8 @@ impl Shard {
                 MemberChange::Add(member) => self.add(node, member).await,
                 MemberChange::Remove(member) => self.remove(node, member).await,
                 MemberChange::SetVoters(change) => self.set_voters(node, change).await,
-                // This names no voter to add. So the result is the set of voters that the begun change leads to.
+                // Adding an empty set of voters makes openraft finish the membership change that is already in
+                // progress.
                 MemberChange::FinishChange(_) => self.change(node, ChangeMembers::AddVoterIds(BTreeSet::new())).await,
                 MemberChange::Lead(member) => {
                     let triggered = self.raft.trigger().transfer_leader(member).await;
@@ -59,7 +60,7 @@ impl Shard {
         added.map(|_| ()).map_err(|error| change_error(&error))
     }
 
-    /// Removes a learner, or tells a node that it is no member any more.
+    /// Removes a learner, or tells a node that it is no longer a member.
     async fn remove(&self, node: &Node, member: NodeId) -> Result<(), ServiceError> {
         let membership = self.membership();
         if membership.voter_ids().any(|voter| voter == member) {
@@ -68,7 +69,7 @@ impl Shard {
         if membership.get_node(&member).is_some() {
             return self.change(node, ChangeMembers::RemoveNodes([member].into())).await;
         }
-        // The applied members are committed. The present ones may still be lost with this leader.
+        // Use the applied membership, which is committed. A newer membership could still be lost if this leader fails.
         let applied = self.state.progress().membership;
         if applied.membership().get_node(&member).is_some() {
             return Err(ServiceError::Busy);
@@ -85,7 +86,7 @@ impl Shard {
         {
             return Err(ServiceError::Busy);
         }
-        // A leader that removed itself would leave the shard without one until an election.
+        // A leader that removed itself would leave the shard leaderless until the next election.
         if !to.contains(&self.node()) {
             return Err(ServiceError::Invalid);
         }
@@ -100,8 +101,8 @@ impl Shard {
         matched.is_some_and(|matched| last.saturating_sub(matched) <= VOTER_LAG_MAX)
     }
 
-    /// Commits a change, and then tells the nodes that are no members any more. A node that misses this is told again
-    /// when the root's leader finds its copy.
+    /// Commits a membership change, then notifies the removed nodes. A node that misses the message is told again when
+    /// the root's leader notices that it still has a copy of the shard.
     async fn change(&self, node: &Node, change: ChangeMembers<NodeId, EmptyNode>) -> Result<(), ServiceError> {
         let before = self.membership();
         let changed = self.raft.change_membership(change, false).await.map_err(|error| change_error(&error))?;
@@ -134,7 +135,7 @@ impl Shard {
     }
 }
 
-/// What a node is told about its member of a shard, with the entry that decides which of two calls counts.
+/// Tells a node to start or stop hosting a shard. The log id lets the node recognise an outdated call.
 #[derive(Clone, Copy)]
 enum Hosting {
     TakeOn(Option<LogIdRecord>),

@@ -60,7 +60,7 @@ pub struct NodeParts {
     pub context: Context,
     /// Directory of the log and of the identity file.
     pub disk: Arc<dyn Disk>,
-    /// Engine of the rows. It must hold rows of this node only.
+    /// Key-value engine that stores the rows. It must hold rows of this node only.
     pub kv: Arc<dyn Kv>,
     /// Services of the other nodes. The node adds itself once it has an id.
     pub directory: Directory,
@@ -85,7 +85,7 @@ pub(crate) struct Node {
     shards: RwLock<BTreeMap<ShardId, Arc<Shard>>>,
     receiving: peers::Receiving,
     started: watch::Sender<bool>,
-    /// Whether the generation of this start is recorded here.
+    /// Whether the generation of this start has been recorded on the node's own disk.
     begun: AtomicBool,
     /// Held while the identity or a generation changes.
     changing: tokio::sync::Mutex<()>,
@@ -115,7 +115,7 @@ impl MetadataNode {
         self.0.identity.lock().as_ref().map(IdentityRecord::identity)
     }
 
-    /// Returns the reason of the quarantine; `None` if the node is not quarantined.
+    /// Returns the reason for the quarantine; `None` if the node is not quarantined.
     pub fn quarantine(&self) -> Option<String> {
         self.0.quarantine.lock().clone()
     }
@@ -147,7 +147,7 @@ impl MetadataNode {
         }
     }
 
-    /// Waits until a majority of each shard knows the node's start, and the node's shards run.
+    /// Waits until a majority of each shard has recorded this start of the node, and the node's shards are running.
     pub async fn started(&self, deadline: Instant) -> Result<(), StartError> {
         if let Some(reason) = self.quarantine() {
             return Err(StartError::Quarantined(reason));

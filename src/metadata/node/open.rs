@@ -45,7 +45,7 @@ pub(super) async fn open(parts: NodeParts, settings: NodeSettings) -> Result<Arc
     Ok(node)
 }
 
-/// A member whose node does not run, as found in its directory.
+/// A member whose node is not running, as found in its directory.
 #[derive(Clone, Debug)]
 pub struct StoppedMember {
     pub identity: IdentityRecord,

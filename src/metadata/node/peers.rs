@@ -76,8 +76,8 @@ impl Node {
         Ok(answer)
     }
 
-    /// Refuses a candidate that lacks entries which were committed when this node took on the shard. A member whose log
-    /// is still empty would otherwise vote for a node that was away while the members changed.
+    /// Refuses a candidate whose log lacks entries that were already committed when this node joined the shard. A
+    /// member whose log is still empty would otherwise vote for a node that missed the membership change.
     fn refuse_old_candidate(&self, call: &VoteCall) -> Result<(), ServiceError> {
         let identity = self.identity.lock();
         let since = identity.as_ref().and_then(|identity| identity.hosted(call.shard)).and_then(|hosted| hosted.since);
@@ -105,7 +105,7 @@ impl Node {
         response.map_err(|_| ServiceError::Busy)
     }
 
-    /// Takes a piece of a snapshot. After the last piece, the snapshot replaces the shard's rows.
+    /// Receives a piece of a snapshot. After the last piece, the snapshot replaces the shard's rows.
     pub(super) async fn take_snapshot(&self, mut call: SnapshotCall) -> Result<SnapshotAnswer, ServiceError> {
         let shard = self.called(call.shard, Caller { node: call.from, generation: call.generation }, call.recipient)?;
         if call.cluster != shard.state.parts.cluster {
@@ -134,7 +134,7 @@ impl Node {
         install(&shard, &call, incoming).await
     }
 
-    /// Takes the transfer that a piece belongs to out of `receiving`; the first piece begins a new transfer.
+    /// Removes this piece's transfer from `receiving` and returns it. The first piece starts a new transfer.
     async fn incoming(
         &self,
         receiving: &mut BTreeMap<ShardId, Incoming>,

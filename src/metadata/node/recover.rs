@@ -3,12 +3,12 @@
 //!
 //! # Invariants
 //! Everything in the survivor's log is kept. Commands that only the other members have are lost; the report names the
-//! last entry that is kept. A number that a lost entry may have given out is never given out again, and no version goes
-//! back.
+//! last entry that is kept. Ids that lost entries may have allocated are never allocated again, and version numbers
+//! never decrease.
 //!
 //! # Crash
-//! All entries of the log are durably applied to the rows before the old log files are deleted. The quarantine in the
-//! identity file ends last. So recovery may be repeated after a crash at any step.
+//! All entries of the log are durably applied to the rows before the old log files are deleted. Clearing the quarantine
+//! in the identity file is the last step. So recovery may be repeated after a crash at any step.
 
 use std::io;
 use std::sync::Arc;
@@ -41,7 +41,7 @@ pub enum RecoverError {
     /// The rows cannot be read or written.
     #[error("the rows of the metadata directory could not be read or written")]
     Rows(#[source] io::Error),
-    /// Entries between the rows and the log are lost. The later ones cannot be applied without them.
+    /// Entries are missing between the last applied entry and the start of the log, so the log cannot be applied.
     #[error("entries {from} to {to} of shard {shard} are neither in the log nor in the rows")]
     Gap {
         shard: ShardId,
@@ -145,9 +145,9 @@ impl Survivor {
         Ok(Self { log, state, report: RecoveredShard { shard, last, lost_members } })
     }
 
-    /// Applies the rest of the log, and makes `node` the only member. Then lets the log continue [`RECOVERY_GAP`]
-    /// entries further on: sessions, garbage and feeds are numbered by log index, and the lost members may have given
-    /// out the numbers in between. The root shard has other numbers that are raised too.
+    /// Applies the rest of the log, and makes `node` the only member. Then skips [`RECOVERY_GAP`] log indexes:
+    /// sessions, garbage and feeds are numbered by log index, and the lost members may have used some of those indexes.
+    /// In the root shard, the counters for ids and versions are advanced as well.
     async fn continue_alone(&self, store: &LogStore, node: NodeId) -> Result<(), RecoverError> {
         let last = self.log.last();
         let next = next_index(self.state.applied());
@@ -168,7 +168,7 @@ impl Survivor {
     }
 }
 
-/// Checks that no entry is missing between the rows and the log.
+/// Checks that no entry is missing between the last applied entry and the start of the log.
 fn check_gap(shard: ShardId, applied: Option<LogId>, purged: Option<LogId>) -> Result<(), RecoverError> {
     let (next, begins) = (next_index(applied), next_index(purged));
     if next < begins {

@@ -1,8 +1,9 @@
-//! Raises the numbers that the root shard gives out one after the other, when a survivor continues alone.
+//! Advances the root shard's counters (ids, epochs and configuration versions) when one surviving member continues
+//! alone.
 //!
-//! The lost members may have given out more numbers than the survivor knows. Shards and gateways remember the highest
-//! version of a bucket's configuration and of a map that they have seen, and refuse or ignore older ones. Ids of nodes
-//! and disks are written on disks.
+//! The lost members may have allocated numbers that the survivor never saw, and these must not be reused. Shards and
+//! gateways remember the highest version they have seen of each bucket configuration and map, and they refuse or ignore
+//! older versions. Node and disk ids are stored on the disks themselves.
 
 use std::io;
 
@@ -15,7 +16,7 @@ use cairn_types::{ConfigVersion, DiskId, Epoch, NodeId};
 
 use crate::limits::{RECOVERY_ID_GAP, RECOVERY_VERSION_GAP};
 
-/// Returns the writes that raise each number above all that the lost members may have given out.
+/// Returns the writes that advance each counter past any value that the lost members may have allocated.
 pub(super) async fn raised_numbers(kv: &dyn Kv) -> io::Result<Vec<KvWrite>> {
     kv::read(kv, |view| {
         let mut writes = Vec::new();
@@ -23,7 +24,8 @@ pub(super) async fn raised_numbers(kv: &dyn Kv) -> io::Result<Vec<KvWrite>> {
         raise_configurations(view, &mut writes)?;
         raise_map(view, MapKind::Groups, &mut writes, |map: &mut ClusterMap, epoch| {
             map.epoch = epoch;
-            // Disks refuse fragments under older epochs of a group, and may know newer ones than the survivor.
+            // A disk refuses fragments with an outdated group epoch, and it may have seen a newer epoch than the
+            // survivor has.
             map.groups.iter_mut().for_each(|group| group.epoch = Epoch(group.epoch.0 + RECOVERY_VERSION_GAP));
         })?;
         raise_map(view, MapKind::Shards, &mut writes, |map: &mut ShardMap, epoch| map.epoch = epoch)?;

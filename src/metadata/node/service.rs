@@ -83,8 +83,8 @@ impl MetadataService for Node {
     }
 
     async fn host(&self, call: HostCall, _: Instant) -> Result<(), ServiceError> {
-        // In a task of this node. A caller in the same process may give up halfway, and the tasks of a new member would
-        // belong to the caller's node.
+        // Run the change in one of this node's tasks. Otherwise a caller in the same process could cancel it halfway,
+        // and the new member's tasks would belong to the caller's node.
         let node = self.me();
         let change =
             self.context.tasks.spawn("member of a shard", OnExit::Ignore, async move { node.set_host(call).await });

@@ -10,15 +10,15 @@ use crate::limits::{FLUSH_INTERVAL, LEASE, LOG_BYTES_BEFORE_FLUSH, PROPOSED_BYTE
 pub struct NodeSettings {
     /// Size of each file of the log.
     pub log_file_bytes: u64,
-    /// Bytes of log entries in memory above which the node flushes its rows.
+    /// The node flushes its rows early when the log entries in memory exceed this many bytes.
     pub log_bytes_before_flush: u64,
     /// Time between two flushes of a node that writes little.
     pub flush_interval: Duration,
-    /// Entries that the log keeps below the flushed rows.
+    /// Number of entries that the log keeps even though their rows are flushed.
     pub entries_kept: u64,
-    /// Most bytes of commands that are accepted but not answered yet.
+    /// Maximum total size of the commands that are accepted but not answered yet.
     pub proposed_bytes_max: u64,
-    /// Free bytes for the log below which commands that add data are refused.
+    /// Commands that add data are refused when the log has fewer free bytes than this.
     pub log_reserve_bytes: u64,
     /// Time without a renewal after which a session is fenced.
     pub lease: Duration,

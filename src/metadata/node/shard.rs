@@ -1,9 +1,9 @@
 //! A member of a shard: proposes commands, answers queries and reports its state.
 //!
 //! # Invariants
-//! Reads are linearizable. They share rounds of heartbeats, of which one runs at a time, and a read joins only a round
-//! that begins after the read arrived. The only voter of a shard needs no rounds once it has applied an entry of its
-//! own term.
+//! Reads are linearizable. Before it answers, the leader confirms its leadership with a round of heartbeats. Concurrent
+//! reads share a round. Only one round runs at a time, and a read joins only a round that begins after the read
+//! arrived. The only voter of a shard needs no rounds once it has applied an entry of its own term.
 
 use std::io;
 use std::sync::Arc;
@@ -43,7 +43,7 @@ pub(crate) struct Shard {
     pub(crate) log: Arc<ShardLog>,
     node: NodeId,
     clock: Clock,
-    /// Time of the last command proposed here. While a leader leads, its times never go back.
+    /// Timestamp of the last command proposed here. The timestamps assigned by one leader never decrease.
     proposed: AtomicU64,
     rounds: Arc<Rounds<Result<(), ServiceError>>>,
     /// Copies of the rows that this member sends while it leads.
@@ -144,13 +144,13 @@ impl Shard {
         }
     }
 
-    /// Returns whether this member's log has little space, or the logs of so many others that every majority needs one
-    /// of them.
+    /// Returns whether this member is low on log space, or whether a majority is impossible without a member that is
+    /// low on space.
     fn is_short_of_space(&self, node: &Node) -> bool {
         node.space.is_short() || self.low_space.are_needed(|| self.membership())
     }
 
-    /// Answers a query from rows that are at least as new as the call.
+    /// Answers a query. The answer reflects every command that was committed before this call.
     pub(crate) async fn query(&self, query: Arc<Query>, deadline: Instant) -> Result<Answered, ServiceError> {
         self.confirm_lead(deadline).await?;
         let at = self.state.applied().map(|id| LogIndex(id.index())).unwrap_or_default();
@@ -158,13 +158,13 @@ impl Shard {
         Ok(Answered { answer, at, ..Answered::default() })
     }
 
-    /// Makes sure that this member leads, and that the rows here are at least as new as the call.
+    /// Confirms that this member is the leader and has applied every command that was committed before this call.
     pub(super) async fn confirm_lead(&self, deadline: Instant) -> Result<(), ServiceError> {
         self.must_lead()?;
         self.linearize(deadline).await
     }
 
-    /// Waits until the rows here are at least as new as the call.
+    /// Waits until this member has applied every command that was committed before this call.
     pub(super) async fn linearize(&self, deadline: Instant) -> Result<(), ServiceError> {
         if self.log.is_only_voter() {
             return Ok(());
@@ -233,7 +233,7 @@ impl Shard {
     }
 }
 
-/// Parts that a round for reads needs.
+/// Everything needed to run a round of heartbeats on behalf of reads.
 #[derive(Clone)]
 struct ReadRound {
     raft: ShardRaft,
@@ -274,7 +274,7 @@ fn only_voter(membership: &Membership) -> Option<NodeId> {
     voters.first().copied().filter(|_| voters.len() == 1)
 }
 
-/// Returns whether a command takes space that only other commands free again.
+/// Returns whether a command stores new data. Such commands are refused when space is short.
 fn adds_data(body: &CommandBody) -> bool {
     matches!(
         body,
@@ -290,7 +290,7 @@ fn adds_data(body: &CommandBody) -> bool {
     )
 }
 
-/// Encodes a command with its time. These bytes travel through the log as they are.
+/// Encodes a command with its timestamp. These bytes travel through the log as they are.
 fn encode(command: &Command, at: UnixMillis) -> Proposal {
     let mut out = Writer::with_capacity(1_024);
     command.write_fields(&mut out);

@@ -20,11 +20,11 @@ use crate::root;
 use crate::service::{HelloCall, ServiceError};
 use crate::state::ShardState;
 
-/// Sets of voters of a shard. A majority of each set must know the start. There is one set, or two while the members
-/// change.
+/// The voter sets of a shard: normally one, but two during a membership change. A majority of each set must record the
+/// node's new generation.
 type Majorities = Vec<BTreeSet<NodeId>>;
 
-/// Starts the node. If this fails, the quarantine has the reason.
+/// Starts the node. If this fails, the node is quarantined, with the error as the reason.
 pub(super) async fn start(node: Arc<Node>) {
     match try_start(&node).await {
         Ok(true) => {
@@ -39,8 +39,8 @@ pub(super) async fn start(node: Arc<Node>) {
     }
 }
 
-/// Begins a new generation and tells the peers. Starts each shard once a majority of it knows the generation. Returns
-/// `false` if the node was quarantined or stopped meanwhile.
+/// Begins a new generation and tells the peers. Starts each shard once a majority of its voters knows the generation.
+/// Returns `false` if the node was quarantined or stopped meanwhile.
 async fn try_start(node: &Arc<Node>) -> io::Result<bool> {
     let (identity, start) = begin_generation(node).await?;
     let mut waiting = Vec::new();
@@ -78,8 +78,8 @@ struct WaitingShard {
     majorities: Majorities,
 }
 
-/// Starts the shards of which a majority knows the node's start, and takes them out of `waiting`. Also takes out those
-/// that the node has given up meanwhile, even if it has taken them on again.
+/// Starts each shard in which a majority knows the node's new generation, and removes it from `waiting`. Also removes
+/// shards that the node has stopped hosting in the meantime, even if it now hosts them again.
 async fn start_known(node: &Node, announcement: &Announcement, waiting: &mut Vec<WaitingShard>) -> io::Result<()> {
     let _changing = node.changing.lock().await;
     let identity = node.identity.lock().clone().expect("only a node with an identity starts");
@@ -116,8 +116,8 @@ async fn begin_generation(node: &Node) -> io::Result<(IdentityRecord, Bytes)> {
     Ok((identity, start))
 }
 
-/// Returns the voters of a shard, from the log or the rows. If the node founds the shard, these are the first voters.
-/// If the node has nothing of the shard yet, there are none.
+/// Returns the voters of a shard, from the log or the rows. If neither has a membership yet, returns the initial voters
+/// if this node is a founder of the shard, and an empty set otherwise.
 fn majorities(node: &Node, identity: &IdentityRecord, hosted: HostedShard, state: &ShardState) -> Majorities {
     let logged = node.log.shard(hosted.shard).last_membership();
     let membership = logged.unwrap_or_else(|| state.progress().membership.membership().clone());
@@ -145,8 +145,8 @@ impl Announcement {
         Self { call, missing: voters.filter(|voter| *voter != identity.node).collect() }
     }
 
-    /// Tells the remaining peers too. Perhaps only one of them knows that this directory is an old copy, or that its
-    /// member was given up.
+    /// Keeps trying to reach the remaining peers. One of them may be the only node that knows that this directory is an
+    /// old copy, or that an operator has given this node up.
     async fn finish(mut self, node: Arc<Node>) {
         while !self.missing.is_empty() && !is_over_after(&node, LATE_HELLO_PAUSE).await {
             self.missing.retain(|peer| !node.has_given_up(*peer));
@@ -156,7 +156,7 @@ impl Announcement {
         }
     }
 
-    /// Tells each remaining peer once. If a peer refuses this node, quarantines it and returns `false`.
+    /// Contacts each remaining peer once. If a peer refuses the start, quarantines this node and returns `false`.
     async fn tell(&mut self, node: &Node) -> bool {
         let answers = self.missing.iter().map(|peer| hello(node, *peer, self.call.clone()));
         for (peer, answer) in futures::future::join_all(answers).await {
@@ -192,6 +192,6 @@ async fn hello(node: &Node, peer: NodeId, call: HelloCall) -> (NodeId, Result<()
     let deadline = node.context.clock.now() + HELLO_TIMEOUT;
     let answer = node.context.clock.until(deadline, service.hello(call, deadline)).await;
     let answer = answer.unwrap_or(Err(ServiceError::Unknown));
-    // If another node answers at the peer's address, the peer still does not know.
+    // An answer from a different node at the peer's address does not count.
     (peer, answer.and_then(|answer| if answer.node == peer { Ok(()) } else { Err(ServiceError::Foreign) }))
 }

@@ -16,7 +16,7 @@ record! {
     pub struct LogIdRecord without unknown {
         /// Term of the leader that wrote the entry.
         1 => pub term: u64,
-        /// Index of the entry, plus 1: so the first entry, with index 0, differs from a missing value.
+        /// Index of the entry plus 1, so that index 0 can be distinguished from a missing value.
         2 => pub index_plus_1: u64,
     }
 }
@@ -33,7 +33,7 @@ impl LogIdRecord {
 }
 
 record! {
-    /// A vote for a candidate, or the claim of a leader.
+    /// A vote for a candidate, or the vote that elected a leader.
     #[derive(Copy, Eq)]
     pub struct VoteRecord without unknown {
         1 => pub term: u64,
@@ -91,7 +91,7 @@ record! {
     /// Members of a shard, and the entry that set them.
     #[derive(Eq)]
     pub struct StoredMembershipRecord {
-        /// The entry; `None` before the first.
+        /// The entry that set the members; `None` if there is none yet.
         1 => pub log_id: Option<LogIdRecord>,
         2 => pub membership: MembershipRecord,
     }

@@ -36,7 +36,7 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn entries_survive_the_wire_and_raft(record in entry()) {
+    fn entries_round_trip_through_bytes_and_openraft_types(record in entry()) {
         let decoded = EntryRecord::decode(record.encode()).expect("what was encoded is decoded");
         prop_assert_eq!(&decoded, &record);
         let entry = decoded.into_entry().expect("a log id of an entry has an index");
@@ -44,7 +44,7 @@ proptest! {
     }
 
     #[test]
-    fn votes_survive_raft(term in any::<u64>(), node in any::<u64>(), committed in any::<bool>()) {
+    fn votes_round_trip(term in any::<u64>(), node in any::<u64>(), committed in any::<bool>()) {
         let record = VoteRecord { term, node: NodeId(node), committed };
         prop_assert_eq!(VoteRecord::of(&record.to_vote()), record);
         prop_assert_eq!(VoteRecord::decode(record.encode()), Ok(record));

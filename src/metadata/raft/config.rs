@@ -18,11 +18,11 @@ pub(crate) fn raft_config(shard: ShardId) -> io::Result<Arc<Config>> {
         election_timeout_max: millis(ELECTION_MAX),
         install_snapshot_timeout: millis(SNAPSHOT_TIMEOUT),
         max_payload_entries: APPEND_ENTRIES_MAX,
-        // A member gets a snapshot only if its next entries have been cut from the log.
+        // A member gets a snapshot only if its next entries have been purged from the log.
         replication_lag_threshold: APPEND_ENTRIES_MAX,
         // The node's flusher triggers snapshots.
         snapshot_policy: SnapshotPolicy::Never,
-        // The node's flusher cuts the log.
+        // The node's flusher purges the log.
         max_in_snapshot_log_to_keep: u64::MAX,
         purge_batch_size: 1,
         api_channel_size: Some(RAFT_QUEUE_MAX),

@@ -12,7 +12,7 @@ record! {
         2 => pub from: NodeId,
         /// Generation of the sender.
         3 => pub generation: Generation,
-        /// The leader's claim.
+        /// The vote that elected the leader.
         4 => pub vote: VoteRecord,
         /// The entry before the first one sent.
         5 => pub previous: Option<LogIdRecord>,
@@ -31,7 +31,7 @@ record! {
         1 => pub stored: bool,
         /// Only the entries up to this one were stored.
         2 => pub stored_to: Option<LogIdRecord>,
-        /// This member has another entry in the place of `previous`.
+        /// This member's log does not contain the entry `previous`.
         3 => pub conflict: bool,
         /// This member knows a higher vote.
         4 => pub higher_vote: Option<VoteRecord>,

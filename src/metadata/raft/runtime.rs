@@ -84,7 +84,7 @@ impl AsyncRuntime for RaftRuntime {
         TokioRuntime::sleep(duration)
     }
 
-    /// Lengthens the pauses between openraft's ticks, and lets ticks begin at multiples of [`TICK_GRID`]. By default
+    /// Lengthens the pauses between openraft's ticks, and aligns the ticks to multiples of [`TICK_GRID`]. By default
     /// every shard ticks five times per heartbeat, each at its own time, and waking up for that would be most of the
     /// work of an idle node. Short sleeps are not ticks and stay as they are.
     fn sleep_until(deadline: Self::Instant) -> Self::Sleep {
@@ -107,8 +107,8 @@ impl AsyncRuntime for RaftRuntime {
         TokioRuntime::timeout_at(deadline, future)
     }
 
-    /// Always returns `false`. The task seam handles a panic and fails the run; openraft only sees that the task has
-    /// stopped.
+    /// Always returns `false`. Our own task runtime catches a panic and fails the run; openraft only sees that the task
+    /// has stopped.
     fn is_panic(_: &Self::JoinError) -> bool {
         false
     }

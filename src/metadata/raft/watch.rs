@@ -1,5 +1,5 @@
-//! Gives openraft the watch channels of our runtime. Their waiters wake in the same order in every run with the same
-//! seed.
+//! Implements openraft's watch channels with those of our runtime. Their waiters wake in the same order in every run
+//! with the same seed.
 
 use cairn_runtime::watch::{Receiver, Ref, Sender, channel};
 use openraft::async_runtime::watch::{RecvError, SendError, Watch, WatchReceiver, WatchSender};

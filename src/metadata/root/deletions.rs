@@ -86,8 +86,8 @@ async fn deleted_buckets(
     }
 }
 
-/// Sends one command to each shard, then one to the root shard. If a shard does not answer, its buckets stay in the
-/// root's list.
+/// Tells the data shards, and then the root shard, to forget the deleted buckets. If a shard does not answer, its
+/// buckets stay in the root's list.
 async fn forget(
     client: &MetadataClient,
     deleted: &BTreeMap<BucketId, LogIndex>,

@@ -12,7 +12,8 @@ use crate::client::{MetadataClient, Route};
 use crate::error::MetadataError;
 use crate::node::Node;
 
-/// The horizon that this leader has sent to each shard.
+/// The horizon that this leader has sent to each shard. A shard fences every session below the horizon that is not
+/// listed as live.
 #[derive(Default)]
 pub(super) struct Fencing {
     sent: BTreeMap<ShardId, SessionId>,

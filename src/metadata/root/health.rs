@@ -1,9 +1,9 @@
-//! Reports of the storage nodes, their work and the healer's summary, in the memory of the root's leader. Also the
-//! shards that lack live voters, which the summary names.
+//! Health data that the root's leader keeps in memory: the reports of the storage nodes, the work assigned to them, the
+//! healer's summary, and the list of shards with too few live voters.
 //!
 //! # Invariants
 //! All content belongs to one term. When the term ends, the content is gone, even if the same node leads again. A node
-//! is called silent only after it had a whole interval in which this leader could hear it.
+//! counts as silent only if it sent no report for a full `SILENCE_MAX` while this leader was reachable.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,11 +19,12 @@ use crate::limits::{
 };
 use crate::service::{Health, PlaceName, ReportAnswer, ReportCall, ServiceError};
 
-/// Hands the reports of the storage nodes to the healer. Takes work for the nodes and a summary from the healer.
+/// State shared by the metadata service and the healer. The healer reads the reports of the storage nodes here, and
+/// posts their work and its summary.
 pub struct HealthBoard {
     clock: Clock,
     led_term: Box<dyn Fn() -> Option<u64> + Send + Sync>,
-    /// `None` while another node leads, as far as the last caller saw.
+    /// `None` if this node was not the leader at the last access.
     content: Mutex<Option<Content>>,
 }
 
@@ -32,7 +33,7 @@ pub struct HealthBoard {
 pub struct Reports {
     /// The term in which this node leads the root shard.
     pub term: u64,
-    /// Time since which every node could report here.
+    /// When this leader started listening for reports. Silence before this time does not count.
     pub since: Instant,
     pub nodes: BTreeMap<NodeId, Arc<ReceivedReport>>,
 }
@@ -45,7 +46,7 @@ pub struct ReceivedReport {
 
 struct Content {
     reports: Reports,
-    /// When the last report of any node came, or the term began.
+    /// When the last report from any node arrived; initially the start of the term.
     heard: Instant,
     /// Places that each node must fill; `None` until the healer has planned.
     work: Option<BTreeMap<NodeId, Vec<PlaceName>>>,
@@ -62,7 +63,7 @@ impl HealthBoard {
         Self { clock, led_term: Box::new(led_term), content: Mutex::default() }
     }
 
-    /// Returns whether this node believes that it leads the root shard. Cheap: nobody is asked.
+    /// Returns whether this node believes that it leads the root shard. This is a cheap, local check.
     pub fn is_leading(&self) -> bool {
         (self.led_term)().is_some()
     }
@@ -96,7 +97,7 @@ impl HealthBoard {
         self.with_content(|content| content.lacking_voters.clone()).flatten()
     }
 
-    /// Takes a report, and answers with the node's work.
+    /// Stores a report and returns the work assigned to the reporting node.
     pub fn take_report(&self, report: ReportCall) -> Result<ReportAnswer, ServiceError> {
         if report.encode().len() > REPORT_BYTES_MAX {
             return Err(ServiceError::Invalid);
@@ -108,8 +109,8 @@ impl HealthBoard {
     /// Returns the healer's summary.
     ///
     /// # Errors
-    /// `Busy` until the healer has made one in this term, and when the last one is too old. So callers wait for this
-    /// leader instead of looking for another.
+    /// `Busy` if the healer has made no summary in this term, or if the last summary is too old. This error makes
+    /// callers wait for this leader instead of looking for another.
     pub fn health(&self) -> Result<Health, ServiceError> {
         let health = self.with_content(|content| content.health.clone()).ok_or(NOT_LEADER)?;
         let fresh = health.filter(|(made, _)| self.clock.now() < *made + SUMMARY_AGE_MAX);
@@ -155,8 +156,8 @@ impl Content {
 
     fn take_report(&mut self, report: ReportCall, now: Instant) -> Result<ReportAnswer, ServiceError> {
         if now >= self.heard + SILENCE_MAX {
-            // All nodes were silent. Most likely this leader was cut off or stood still, so all get a whole interval
-            // again. Old reports say nothing about the present.
+            // All nodes were silent. Most likely this leader was cut off or paused, so restart the silence timer for
+            // all nodes and drop the outdated reports.
             self.reports.since = now;
             self.reports.nodes.clear();
         }
@@ -198,7 +199,7 @@ mod tests {
 
     const SOON: Duration = Duration::from_millis(1);
 
-    /// A board whose node leads in a term that the test sets; 0 stands for another leader.
+    /// A board whose term the test controls. Term 0 means that another node is the leader.
     struct Case {
         board: HealthBoard,
         term: Arc<AtomicU64>,
@@ -247,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_outlives_the_term_in_which_it_came() {
+    fn the_board_is_cleared_when_the_term_changes() {
         Case::run(|case| async move {
             case.board.take_report(report(1)).unwrap();
             case.board.set_work(1, BTreeMap::new());
@@ -268,7 +269,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_does_not_lead_takes_and_tells_nothing() {
+    fn a_follower_refuses_reports_and_health_queries() {
         Case::run(|case| async move {
             case.board.take_report(report(1)).unwrap();
             case.lead_in(0);
@@ -343,7 +344,7 @@ mod tests {
     }
 
     #[test]
-    fn a_report_is_taken_at_any_length_once_it_is_shortened() {
+    fn an_oversized_report_is_accepted_after_it_is_shortened() {
         Case::run(|case| async move {
             let mut report = longest_report();
             assert_eq!(case.board.take_report(report.clone()), Err(ServiceError::Invalid));

@@ -22,7 +22,7 @@ pub(crate) struct Leases {
 struct LeaseTable {
     /// Term in which this node leads. The table is worthless in any other term.
     term: u64,
-    /// Time at which this leader gave every session a whole lease.
+    /// Time at which this leader gave every session a full lease.
     since: Instant,
     sessions: BTreeMap<SessionId, Lease>,
 }
@@ -42,7 +42,7 @@ impl Leases {
         *self.table.lock() = None;
     }
 
-    /// Gives every session a whole lease when the node begins to lead. Returns `false` if the sessions cannot be read
+    /// Gives every session a full lease when the node begins to lead. Returns `false` if the sessions cannot be read
     /// yet.
     pub(crate) async fn begin(&self, root: &Shard, clock: &Clock, deadline: Instant) -> bool {
         let Some(term) = root.led_term() else { return false };
@@ -84,7 +84,7 @@ impl Leases {
         Ok(true)
     }
 
-    /// Drops the leases of sessions that are no longer registered, and gives a whole lease to registered sessions
+    /// Drops the leases of sessions that are no longer registered, and gives a full lease to registered sessions
     /// without one. Returns the sessions whose lease has expired.
     pub(super) fn expired(&self, open: &OpenSessions, now: Instant) -> NumberSet {
         let mut table = self.table.lock();
@@ -100,8 +100,8 @@ impl Leases {
     /// Returns for each shard the oldest read that any session has open.
     ///
     /// # Errors
-    /// `Busy` until every session has had time to report its reads. So callers wait for this leader instead of looking
-    /// for another.
+    /// `Busy` until every session has had time to report its reads. This error makes callers wait for this leader
+    /// instead of looking for another.
     pub(crate) fn oldest_reads(
         &self,
         led_term: Option<u64>,
@@ -119,7 +119,7 @@ impl Leases {
     }
 }
 
-/// Returns the registered sessions, from rows that are at least as new as the call.
+/// Returns the registered sessions, using a linearizable read.
 pub(super) async fn open_sessions(root: &Shard, deadline: Instant) -> Result<OpenSessions, ServiceError> {
     let query = Arc::new(Query::OpenSessions(Nothing::default()));
     match root.query(query, deadline).await?.answer {

@@ -1,5 +1,5 @@
-//! Keeps three live voters in every shard: asks all metadata nodes what they hold, and lets the leaders of the shards
-//! take the steps that [`plan`](super::plan) decides. Works only on the root's leader.
+//! Keeps three live voters in every shard: asks all metadata nodes which shards they host, and tells the shard leaders
+//! to carry out the steps that [`plan`](super::plan) decides. Active only on the root's leader.
 //!
 //! # Crash
 //! The next leader sees the same members and goes on. It waits a whole [`REPLACE_AFTER`](crate::limits::REPLACE_AFTER)
@@ -25,7 +25,7 @@ use crate::limits::{BACKGROUND_TIMEOUT, HELLO_TIMEOUT, MEMBERS_CHECK_INTERVAL};
 use crate::node::Node;
 use crate::service::{ChangeMembersCall, NodeStatus, ServiceError, ShardStatus};
 
-/// Runs on every node until shutdown, but works only on the root's leader.
+/// Runs on every node until shutdown, but is active only on the root's leader.
 pub(crate) async fn run_members(node: Arc<Node>) {
     let context = node.context().clone();
     let client = MetadataClient::new(context.clone(), node.directory().clone());
@@ -86,7 +86,7 @@ struct Seat {
 struct Heard {
     /// Term in which this node leads. The times are worthless in any other term.
     term: u64,
-    /// Time since which this leader listens. Until then, nobody counts as silent.
+    /// When this leader started watching. Silence before this time does not count.
     since: Instant,
     last: BTreeMap<Seat, Instant>,
 }
@@ -138,7 +138,7 @@ fn survey(
     }
 }
 
-/// Describes a shard as its leader does. If two members say that they lead, the one with the higher term does.
+/// Describes a shard as its leader sees it. If two members claim to be the leader, uses the one with the higher term.
 fn view(shard: ShardId, statuses: &[NodeStatus], heard: &Heard, now: Instant) -> ShardView {
     let reports = statuses.iter().flat_map(|status| {
         let of_shard = status.shards.iter().filter(move |reported| reported.shard == shard);
@@ -162,7 +162,7 @@ fn members(status: &ShardStatus, heard: &Heard, now: Instant) -> BTreeMap<NodeId
     status.members.iter().map(member).collect()
 }
 
-/// Asks the leader of a shard for a step. If it fails, the next check decides anew.
+/// Asks a shard's leader to carry out a step. If the step fails, the next check plans again.
 async fn take(node: &Node, step: Step, deadline: Instant) {
     let Some(service) = node.directory().get(step.leader) else { return };
     tracing::info!(shard = %step.shard, change = ?step.change, "the members of a shard change");
@@ -176,7 +176,7 @@ async fn take(node: &Node, step: Step, deadline: Instant) {
     }
 }
 
-/// Writes the present members to the shard map, by which clients find them.
+/// Writes the current members to the shard map, where clients look them up.
 async fn record_members(
     client: &MetadataClient,
     map: &ShardMap,
@@ -203,7 +203,7 @@ async fn record_members(
     }
 }
 
-/// Replaces the shard map `before` by `next`. Refused if the map is another one by now.
+/// Replaces the shard map `before` with `next`. Refused if the map has changed in the meantime.
 pub(crate) async fn set_shard_map(
     client: &MetadataClient,
     before: &ShardMap,

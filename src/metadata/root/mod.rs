@@ -4,10 +4,10 @@
 //!
 //! # Invariants
 //! Leases only decide when to fence. Safety comes from the shards, which refuse the work of fenced sessions. A new
-//! leader gives every session a whole lease before it fences any.
+//! leader gives every session a full lease before it fences any.
 //!
 //! # Crash
-//! The next leader does everything again, from the rows. Every command may be repeated.
+//! The next leader starts over from the stored rows. Every command may be repeated.
 
 mod deletions;
 mod fence;
@@ -33,7 +33,7 @@ use crate::client::MetadataClient;
 use crate::limits::{BACKGROUND_TIMEOUT, DELETION_CHECK_INTERVAL, LEASE_CHECK_INTERVAL};
 use crate::node::Node;
 
-/// Runs on every node until shutdown, but works only on the root's leader.
+/// Runs on every node until shutdown, but is active only on the root's leader.
 pub(crate) async fn run(node: Arc<Node>) {
     let context = node.context().clone();
     let client = MetadataClient::new(context.clone(), node.directory().clone());

@@ -1,8 +1,9 @@
 //! Decides how the members of the shards change: a pure function over what the root's leader sees.
 //!
 //! # Invariants
-//! A shard takes one step at a time. No step leaves a shard with one voter that had more. Nothing is remembered between
-//! two decisions: a learner is a move that has begun, and every leader of the root goes on with it.
+//! A shard takes one step at a time. No step reduces a shard to a single voter. Nothing is remembered between two
+//! decisions: the presence of a learner shows that a move is in progress, so any leader of the root shard can continue
+//! the move.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -15,7 +16,7 @@ use crate::service::{MemberChange, Nothing, VoterChange};
 /// The metadata nodes and the members of the shards, as the root's leader sees them.
 #[derive(Clone, Default, Debug)]
 pub(super) struct Survey {
-    /// Time for which this leader has led.
+    /// How long this node has been the root's leader.
     pub(super) led_for: Duration,
     pub(super) hosts: BTreeMap<NodeId, Host>,
     pub(super) shards: Vec<ShardView>,
@@ -28,7 +29,7 @@ pub(super) struct Host {
     pub(super) is_wanted: bool,
     /// Whether the node has just answered.
     pub(super) is_up: bool,
-    /// Whether an operator works on the node: its members are not replaced meanwhile.
+    /// Whether the node is under planned maintenance, during which its voters are not replaced for being silent.
     pub(super) is_held: bool,
 }
 
@@ -36,19 +37,19 @@ pub(super) struct Host {
 #[derive(Clone, Debug)]
 pub(super) struct ShardView {
     pub(super) shard: ShardId,
-    /// The leader; `None` if no member says that it leads. The shard then has no members here.
+    /// The leader; `None` if no member says that it leads. In that case `members` is empty.
     pub(super) leader: Option<NodeId>,
     /// Whether a change of the voters has begun and is not finished.
     pub(super) is_joint: bool,
     pub(super) members: BTreeMap<NodeId, Member>,
-    /// Nodes with a copy of the shard that are no members.
+    /// Nodes that still have a copy of the shard but are not members.
     pub(super) strays: BTreeSet<NodeId>,
 }
 
 #[derive(Clone, Copy, Default, Debug)]
 pub(super) struct Member {
     pub(super) is_voter: bool,
-    /// Entries that the member lacks.
+    /// Number of entries by which the member is behind the leader.
     pub(super) lag: u64,
     /// Time since the member was last seen running.
     pub(super) silence: Duration,
@@ -66,13 +67,14 @@ pub(super) struct Step {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct VoterLack {
     pub shard: ShardId,
-    /// Number of live voters; `None` if the shard has no leader that could tell.
+    /// Number of live voters; `None` if the shard has no leader to report it.
     pub live: Option<usize>,
     /// Whether there is a node that can become the missing voter. If not, the cluster needs another metadata node.
     pub has_free_node: bool,
 }
 
-/// Returns the next step of each shard that needs one. If none does, the members or the leaders are spread evenly.
+/// Returns the next step of each shard that needs one. If no shard needs repair, may return a step that balances
+/// members or leaders across the nodes.
 pub(super) fn next_steps(survey: &Survey) -> Vec<Step> {
     let mut seats = survey.seats();
     let mut steps = Vec::new();
@@ -121,7 +123,8 @@ impl Survey {
         seats
     }
 
-    /// Returns the step that brings a shard closer to live voters on wanted nodes, and to nothing else.
+    /// Returns the next step towards the shard's target state: three live voters on nodes that may hold members, with
+    /// no learners or stray copies.
     fn repair(&self, shard: &ShardView, seats: &BTreeMap<NodeId, usize>) -> Option<Step> {
         if shard.is_joint {
             return shard.step(MemberChange::FinishChange(Nothing::default()));
@@ -144,7 +147,8 @@ impl Survey {
             (false, _, Some(ready)) => return self.finish_move(shard, ready, seats),
             (_, true, None) | (false, false, None) => None,
         };
-        // A node that is wanted as a member keeps its copy: it catches up faster.
+        // Remove a stray copy only if there is no other step. If its node is added as a member again, the copy helps it
+        // catch up faster.
         let stray = shard.strays.iter().find(|node| self.host(**node).is_up).copied();
         change.or_else(|| stray.map(MemberChange::Remove)).and_then(|change| shard.step(change))
     }
@@ -159,8 +163,9 @@ impl Survey {
         is_silent || !host.is_wanted
     }
 
-    /// Returns whether a voter may leave although no node takes its place. Its node must be off the map: one that is
-    /// only drained stays until another node is free. The voters that remain must be live, or the shard would stop.
+    /// Returns whether a voter may be removed without a replacement. Its node must have been removed from the shard
+    /// map; a node that is merely draining keeps its voter until another node is free. At least two live voters must
+    /// remain, or the shard would stop.
     fn can_leave(&self, shard: &ShardView, voter: NodeId) -> bool {
         let remains = |(node, member): &(&NodeId, &Member)| **node != voter && member.silence < MEMBER_SILENCE_MAX;
         !self.hosts.contains_key(&voter) && shard.voters().filter(remains).count() >= 2
@@ -204,7 +209,7 @@ impl Survey {
     }
 
     /// Moves the leader of one shard from the node that leads the most shards to one that leads at least two fewer. The
-    /// root's leader stays: the next one would have to learn again who is missing.
+    /// root's leader stays: a new leader would have to find out again which nodes are missing.
     fn spread_leaders(&self) -> Option<Step> {
         if self.led_for < LEADERS_SETTLE {
             return None;
@@ -244,7 +249,8 @@ impl ShardView {
         self.leader.map(|leader| Step { shard: self.shard, leader, change })
     }
 
-    /// Exchanges a voter. A leader that is to go hands over first.
+    /// Returns the step that replaces voter `old` with `new`. If `old` is the leader, the step transfers leadership
+    /// first.
     fn replace(&self, old: Option<NodeId>, new: Option<NodeId>) -> Option<Step> {
         if old.is_some() && old == self.leader {
             return self.step(MemberChange::Lead(self.successors().next()?));

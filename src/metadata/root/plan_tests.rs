@@ -1,4 +1,4 @@
-//! Lets a model of the shards take the planned steps until none is left.
+//! Tests the planner by applying its steps to a model of the shards until no step is left.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -32,7 +32,7 @@ fn survey(nodes: u64, voters: &[&[u64]]) -> Survey {
     }
 }
 
-/// Lets a member fall silent; its node is down.
+/// Marks a node as down, and its members as silent for the given time.
 fn silence(survey: &mut Survey, node: u64, silence: Duration) {
     survey.hosts.insert(NodeId(node), Host { is_up: false, ..UP });
     for shard in &mut survey.shards {
@@ -67,7 +67,7 @@ fn apply(survey: &mut Survey, step: Step) {
         }
         MemberChange::Lead(node) => shard.leader = Some(node),
         MemberChange::SetVoters(change) => {
-            assert!(change.to.len() >= 2 || change.from.len() < 2, "a shard kept one voter");
+            assert!(change.to.len() >= 2 || change.from.len() < 2, "only one voter is left");
             assert!(change.to.contains(&step.leader));
             shard.members.retain(|node, member| change.to.contains(node) || !member.is_voter);
             shard.members.iter_mut().for_each(|(node, member)| member.is_voter = change.to.contains(node));
@@ -76,7 +76,7 @@ fn apply(survey: &mut Survey, step: Step) {
     }
 }
 
-/// Takes all steps until there are none. Returns how often it asked for steps.
+/// Applies planned steps until none are left. Returns the number of planning rounds that produced steps.
 fn settle(survey: &mut Survey) -> usize {
     for round in 0..200 {
         let steps = next_steps(survey);
@@ -88,7 +88,8 @@ fn settle(survey: &mut Survey) -> usize {
     panic!("the members never come to rest: {survey:?}");
 }
 
-/// Returns the difference between the highest and the lowest count of a node that is up and wanted.
+/// Counts how often each usable node occurs in `counted`. Returns the difference between the highest and the lowest
+/// count.
 fn unevenness(survey: &Survey, counted: impl Iterator<Item = NodeId>) -> usize {
     let up = survey.hosts.iter().filter(|(_, host)| host.is_up && host.is_wanted);
     let mut counts: BTreeMap<NodeId, usize> = up.map(|(node, _)| (*node, 0)).collect();
@@ -123,10 +124,10 @@ fn a_silent_voter_stays_while_no_node_is_free() {
 }
 
 #[test]
-fn a_removed_node_leaves_at_once_and_never_leaves_one_voter_behind() {
+fn a_removed_node_leaves_at_once_unless_only_one_voter_would_remain() {
     let mut survey = survey(3, &[&[1, 2, 3]]);
     survey.hosts.remove(&NodeId(1));
-    // The leader hands over before it goes.
+    // The leader transfers leadership before it is removed.
     assert_eq!(changes(&survey), [MemberChange::Lead(NodeId(2))]);
     settle(&mut survey);
     assert_eq!(survey.shards[0].members.keys().copied().collect::<Vec<_>>(), [NodeId(2), NodeId(3)]);
@@ -162,7 +163,7 @@ fn a_silent_voter_is_not_replaced_during_planned_work_on_its_node() {
 }
 
 #[test]
-fn a_begun_change_is_finished_before_anything_else() {
+fn a_voter_change_in_progress_is_finished_before_anything_else() {
     let mut survey = survey(4, &[&[1, 2, 3]]);
     survey.shards[0].is_joint = true;
     silence(&mut survey, 3, REPLACE_AFTER);

@@ -15,7 +15,7 @@ record! {
     /// Proposes a command.
     pub struct SubmitCall {
         1 => pub shard: ShardId,
-        /// The command without its time, which the leader adds.
+        /// The command without its timestamp, which the leader adds.
         2 => pub command: Command,
     }
 }
@@ -73,7 +73,8 @@ record! {
         2 => pub node: NodeId,
         /// Generation of the sender, which grows with every start.
         3 => pub generation: Generation,
-        /// Random bytes of this start. They tell a repeated call from a start of an old copy of the directory.
+        /// Random bytes that identify this start. They distinguish a retried call from a second process that was
+        /// started on an old copy of the directory.
         4 => pub start: Bytes,
     }
 }
@@ -97,9 +98,9 @@ record! {
         /// The id that the node gets.
         2 => pub node: NodeId,
         3 => pub region: RegionNumber,
-        /// Shards that the node founds together with the other founders.
+        /// Shards that the node creates together with the other founders.
         4 => pub shards: Vec<ShardId>,
-        /// The first voters of a new cluster, including this node; empty if the node founds nothing.
+        /// The first voters of a new cluster, including this node; empty if the node joins an existing cluster.
         5 => pub founders: Vec<NodeId>,
     }
 }
@@ -122,8 +123,8 @@ record! {
         3 => pub shard: ShardId,
         /// Whether the node holds a member from now on.
         4 => pub is_host: bool,
-        /// The leader's last entry, or the entry that removed the member. Of two calls the one with the later entry
-        /// counts, whichever arrives first.
+        /// The leader's last entry, or the entry that removed the member. If two calls conflict, the one with the later
+        /// entry wins, regardless of the order in which they arrive.
         5 => pub at: Option<LogIdRecord>,
     }
 }
@@ -132,7 +133,7 @@ record! {
     /// Replaces the voters of a shard.
     #[derive(Eq)]
     pub struct VoterChange {
-        /// The present voters. If the shard has others, it refuses.
+        /// The expected current voters. The shard refuses the change if its voters differ.
         1 => pub from: Vec<NodeId>,
         2 => pub to: Vec<NodeId>,
     }
@@ -143,7 +144,7 @@ record_choice! {
     pub enum MemberChange {
         /// Adds a learner, which the leader then brings up to date.
         1 => Add(NodeId),
-        /// Removes a learner. A node that is no member any more deletes what it has of the shard.
+        /// Removes a learner. A node that is no longer a member deletes its copy of the shard.
         2 => Remove(NodeId),
         /// Makes this member the leader.
         3 => Lead(NodeId),
@@ -190,12 +191,12 @@ record! {
         3 => pub generation: Generation,
         /// Cluster of the sender; a node of another cluster refuses the snapshot.
         4 => pub cluster: ClusterId,
-        /// Object keys of the shard.
+        /// The range of object keys that the shard owns.
         5 => pub range: RangeRow,
-        /// The leader's claim.
+        /// The vote that elected the leader.
         6 => pub vote: VoteRecord,
         7 => pub meta: SnapshotMetaRecord,
-        /// Random number of this transfer.
+        /// Random id of this transfer.
         8 => pub transfer: u64,
         /// Number of the piece, from 0.
         9 => pub piece: u64,
@@ -219,14 +220,14 @@ record! {
 }
 
 record! {
-    /// A leader asks that another member takes over.
+    /// A leader asks another member to take over.
     #[derive(Eq)]
     pub struct TransferCall {
         1 => pub shard: ShardId,
         2 => pub from: NodeId,
         /// Generation of the sender.
         3 => pub generation: Generation,
-        /// The leader's claim.
+        /// The vote that elected the leader.
         4 => pub vote: VoteRecord,
         /// The next leader.
         5 => pub to: NodeId,

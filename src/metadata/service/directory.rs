@@ -29,7 +29,8 @@ impl Directory {
         self.0.write().insert(node, Entry { service, address: None });
     }
 
-    /// Adds a node behind a transport. Changes nothing if the node is known at this address, or runs in this process.
+    /// Adds a remote node that is reached through `transport`. Changes nothing if the node is known at this address, or
+    /// runs in this process.
     pub fn put_remote(&self, node: NodeId, transport: &Arc<dyn Transport>, address: SocketAddr) {
         let mut entries = self.0.write();
         if entries.get(&node).is_some_and(|entry| entry.address.is_none_or(|known| known == address)) {

@@ -4,18 +4,19 @@ use cairn_rpc::{CallError, Failure};
 use cairn_types::record::{Record, record, record_enum};
 use cairn_types::{ErrorKind, HasKind, NodeId};
 
-/// Reason why a call to a metadata node failed. Only [`ServiceError::Unknown`] means that the call may have happened.
+/// Reason why a call to a metadata node failed. Only [`ServiceError::Unknown`] means that the call may have taken
+/// effect.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ServiceError {
     #[error("this member does not lead the shard")]
     NotLeader {
-        /// The member that may lead.
+        /// The member that is believed to be the leader.
         hint: Option<NodeId>,
     },
     /// The node holds no member of the shard, or waits to be invited to a cluster.
     #[error("the node is no member of the shard")]
     NotMember,
-    /// A majority does not know the node's start yet.
+    /// The node is still waiting for a majority to record its new generation.
     #[error("the node has not started yet")]
     NotStarted,
     /// The node's log or state is damaged: it neither votes nor answers.
@@ -31,7 +32,7 @@ pub enum ServiceError {
     Busy,
     #[error("the node cannot be reached")]
     Unreachable,
-    /// The call may have happened.
+    /// The call may have taken effect.
     #[error("the answer was lost: the call may have taken effect")]
     Unknown,
     #[error("rows are damaged")]
@@ -64,7 +65,7 @@ record! {
     #[derive(Eq)]
     pub struct ErrorRecord {
         1 => pub number: ErrorNumber,
-        /// The member that may lead.
+        /// The member that is believed to be the leader.
         2 => pub hint: Option<NodeId>,
     }
 }

@@ -1,4 +1,4 @@
-//! Answers calls of other processes with a metadata node of this process.
+//! Serves RPC calls from other processes.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use cairn_types::record::Record;
 use super::calls::{Nothing, OldestReads, QueryCall, SubmitCall};
 use super::{MetadataService, ServiceError};
 
-/// Answers `metadata/…` calls with a node of this process.
+/// Forwards `metadata/…` calls to a node in this process.
 pub struct MetadataHandler {
     service: Arc<dyn MetadataService>,
 }

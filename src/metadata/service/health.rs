@@ -1,7 +1,8 @@
 //! Reports of storage nodes, and the healer's summary (docs/formats/metadata-messages.md).
 //!
 //! # Invariants
-//! A number that a shard did not confirm is unknown, never 0: an operator who reads 0 pulls the next disk.
+//! A count that a shard has not confirmed is reported as unknown, never as 0. An operator who sees 0 endangered blobs
+//! would think it safe to remove another disk.
 
 use std::collections::BTreeMap;
 
@@ -24,23 +25,23 @@ record! {
         4 => pub is_fenced: bool,
         /// Size of the device.
         5 => pub capacity_bytes: u64,
-        /// Bytes that new fragments can still take.
+        /// Bytes available for new fragments.
         6 => pub free_bytes: u64,
-        /// Bytes that fragments take.
+        /// Bytes used by fragments.
         7 => pub used_bytes: u64,
-        /// Fragments not deleted.
+        /// Number of fragments that are not deleted.
         8 => pub fragments: u64,
     }
 }
 
 record! {
-    /// Names a place for as long as one disk has it.
+    /// Identifies the assignment of a place (one position in a placement group) to a disk.
     #[derive(Copy, Eq, PartialOrd, Ord, Hash)]
     pub struct PlaceName without unknown {
         1 => pub group: GroupId,
         /// Index of the fragments that belong there.
         2 => pub index: u8,
-        /// Epoch of the group since which the disk has the place. For a place that is not being filled: the group's
+        /// The group's epoch when the disk was given the place. If the place is not being filled, the group's current
         /// epoch.
         3 => pub since: Epoch,
     }
@@ -65,7 +66,7 @@ record! {
         /// Names the bucket and the key.
         1 => pub label: Label,
         2 => pub blob: BlobId,
-        /// For people.
+        /// Human-readable explanation.
         3 => pub reason: String,
     }
 }
@@ -77,7 +78,7 @@ record! {
         1 => pub node: NodeId,
         /// All disks that are mounted on the node.
         2 => pub disks: Vec<DiskReport>,
-        /// Places that were found whole. The node names a place again until the map says the same.
+        /// Places that are now whole (completely filled). The node repeats a place until the map shows it as whole.
         3 => pub whole: Vec<PlaceName>,
         4 => pub filling: Vec<FillReport>,
         /// Bytes rebuilt since the process started.
@@ -87,8 +88,8 @@ record! {
 }
 
 impl ReportCall {
-    /// Shortens the lists to the length that the leader takes. The disks stay: one that is left out would count as
-    /// missing.
+    /// Truncates the lists to the lengths that the leader accepts. The list of disks is never truncated, because an
+    /// omitted disk would count as missing.
     pub(crate) fn shorten(&mut self) {
         self.whole.truncate(REPORT_PLACES_MAX);
         self.filling.truncate(REPORT_PLACES_MAX);
@@ -140,7 +141,7 @@ record_choice! {
 }
 
 record! {
-    /// Line of a disk in the summary.
+    /// A disk's entry in the summary.
     #[derive(Eq)]
     pub struct DiskHealth {
         1 => pub disk: DiskId,
@@ -149,7 +150,7 @@ record! {
         /// Where the node mounts the disk.
         3 => pub directory: String,
         4 => pub state: DiskState,
-        /// `None` while the disk is there.
+        /// `None` while the disk is present.
         5 => pub missing_since: Option<UnixMillis>,
         /// Whether the disk takes new fragments now.
         6 => pub takes_writes: bool,
@@ -167,16 +168,16 @@ record! {
 }
 
 record! {
-    /// Line of a node in the summary.
+    /// A node's entry in the summary.
     #[derive(Eq)]
     pub struct NodeHealth {
         1 => pub node: NodeId,
         2 => pub name: String,
         3 => pub zone: String,
         4 => pub state: NodeState,
-        /// End of planned work: until then the node's disks are not rebuilt elsewhere.
+        /// End of planned maintenance: until then the node's disks are not rebuilt elsewhere.
         5 => pub held_until: Option<UnixMillis>,
-        /// When this leader last received a report of the node.
+        /// When this leader last received a report from the node.
         6 => pub last_heard: Option<UnixMillis>,
     }
 }
@@ -205,7 +206,7 @@ record! {
 }
 
 record! {
-    /// Places find no disk, because blobs of this geometry need a disk in one more domain.
+    /// Some places cannot be given a disk, because this geometry needs one more failure domain.
     #[derive(Eq)]
     pub struct DomainNeeded {
         1 => pub geometry: Geometry,
@@ -217,12 +218,12 @@ record! {
 }
 
 record! {
-    /// Places find no disk, because the allowed ones are full.
+    /// Some places cannot be given a disk, because all eligible disks are full.
     #[derive(Eq)]
     pub struct RoomNeeded {
         /// Bytes that must move.
         1 => pub needed_bytes: u64,
-        /// Bytes that the allowed disks can take.
+        /// Free bytes on the eligible disks.
         2 => pub free_bytes: u64,
     }
 }
@@ -251,7 +252,8 @@ record_choice! {
 }
 
 record! {
-    /// The healer's summary: how much is in danger, how far rebuilding is, and what is needed.
+    /// The healer's summary: how many blobs are at risk, the progress of rebuilds, and which resources the cluster
+    /// lacks.
     #[derive(Eq)]
     pub struct Health {
         /// When the healer made the summary.
@@ -268,7 +270,7 @@ record! {
         7 => pub stuck: Vec<StuckBlob>,
         /// Number of shards.
         8 => pub shards: u64,
-        /// Live voters of the shard that has the fewest. `None` while they are unknown.
+        /// The lowest number of live voters in any shard; `None` while unknown.
         9 => pub fewest_voters: Option<u64>,
     }
 }
@@ -392,7 +394,7 @@ mod tests {
     }
 
     #[test]
-    fn golden_bytes_of_a_report_stay() {
+    fn a_report_encodes_to_its_golden_bytes() {
         let golden =
             b"\x08\x02\x12\x10\x08\x04\x10\x01\x18\x01\x20\x01(\x050\x068\x07@\x08\x1a\x06\x08\x11\x10\x03\x18\x02\
             \x22\x0c\x0a\x06\x08\x11\x10\x03\x18\x02\x10\x02\x18\x03(\x052\x18\x0a\x0b\x08\x09\x12\x01k\x1a\x04\
@@ -404,7 +406,7 @@ mod tests {
     }
 
     #[test]
-    fn golden_bytes_of_the_summary_stay() {
+    fn the_summary_encodes_to_its_golden_bytes() {
         let golden =
             b"\x08\x01\x12\x10\x12\x0e\x08\x01\x12\x04\x08\x00\x10\x02\x12\x04\x08\x01\x10\x03\x1a\x1a\x08\x04\x10\
             \x02\x1a\x02/d\x20\x03(\x050\x018\x07@\x08H\x09P\x0aX\x0b`\x0c\x22\x0e\x08\x02\x12\x01n\x1a\x01z\x20\

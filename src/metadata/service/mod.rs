@@ -1,7 +1,7 @@
 //! The interface of a metadata node, its client and its handler.
 //!
 //! # Invariants
-//! An error says whether the call may have happened: only [`ServiceError::Unknown`] means that it may.
+//! After [`ServiceError::Unknown`] the call may have taken effect. After any other error it has not.
 
 mod calls;
 mod directory;
@@ -49,16 +49,16 @@ pub const SERVICE_NAME: &str = "metadata";
 #[async_trait]
 pub trait MetadataService: Send + Sync + 'static {
     /// Proposes a command, and answers once it is applied. Only the shard's leader does this; it also sets the
-    /// command's time.
+    /// command's timestamp.
     async fn submit(&self, shard: ShardId, command: Arc<Command>, deadline: Instant) -> Result<Reply, ServiceError>;
-    /// Answers a query on the shard's state, linearizable. Only the leader does this.
+    /// Answers a query with a linearizable read of the shard's state. Only the leader does this.
     async fn query(&self, shard: ShardId, query: Arc<Query>, deadline: Instant) -> Result<Answered, ServiceError>;
     /// Renews a session's lease. Only the root's leader does this.
     async fn renew(&self, call: RenewCall, deadline: Instant) -> Result<RenewAnswer, ServiceError>;
     /// Returns for each shard the oldest read that any session has open. Only the root's leader does this, and only
     /// once every session has had time to report to it.
     async fn oldest_reads(&self, deadline: Instant) -> Result<BTreeMap<ShardId, LogIndex>, ServiceError>;
-    /// Takes a storage node's report, and answers with the node's work. Only the root's leader does this.
+    /// Accepts a storage node's report and returns the work assigned to that node. Only the root's leader does this.
     async fn report(&self, call: ReportCall, deadline: Instant) -> Result<ReportAnswer, ServiceError>;
     /// Returns the healer's summary. Only the root's leader does this, and only once its healer has made one.
     async fn health(&self, deadline: Instant) -> Result<Health, ServiceError>;
@@ -66,9 +66,9 @@ pub trait MetadataService: Send + Sync + 'static {
     async fn status(&self, deadline: Instant) -> Result<NodeStatus, ServiceError>;
     /// Records a start of a peer.
     async fn hello(&self, call: HelloCall, deadline: Instant) -> Result<HelloAnswer, ServiceError>;
-    /// Makes a node with an empty directory a metadata node of a cluster.
+    /// Makes a node with an empty directory join a cluster as a metadata node.
     async fn join(&self, call: JoinCall, deadline: Instant) -> Result<JoinAnswer, ServiceError>;
-    /// Takes on a member of a shard, or gives it up.
+    /// Starts or stops hosting a member of a shard.
     async fn host(&self, call: HostCall, deadline: Instant) -> Result<(), ServiceError>;
     /// Changes the members of a shard, and answers once the change is committed. Only the shard's leader does this.
     async fn change_members(&self, call: ChangeMembersCall, deadline: Instant) -> Result<(), ServiceError>;
@@ -78,8 +78,8 @@ pub trait MetadataService: Send + Sync + 'static {
     async fn vote(&self, call: VoteCall, deadline: Instant) -> Result<VoteAnswer, ServiceError>;
     /// Returns whether a vote would be granted; changes nothing.
     async fn pre_vote(&self, call: VoteCall, deadline: Instant) -> Result<VoteAnswer, ServiceError>;
-    /// Takes a piece of a snapshot.
+    /// Receives a piece of a snapshot.
     async fn snapshot(&self, call: SnapshotCall, deadline: Instant) -> Result<SnapshotAnswer, ServiceError>;
-    /// Handles a leader's request that another member takes over.
+    /// Handles a leader's request for another member to take over.
     async fn transfer(&self, call: TransferCall, deadline: Instant) -> Result<(), ServiceError>;
 }

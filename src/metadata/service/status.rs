@@ -39,13 +39,13 @@ record! {
         5 => pub applied: LogIndex,
         /// Last entry in the flushed rows.
         6 => pub flushed: LogIndex,
-        /// Last entry that was cut from the log.
+        /// Last entry that was purged from the log.
         7 => pub purged: LogIndex,
         /// All members. Only the leader knows their progress.
         8 => pub members: Vec<MemberStatus>,
         /// Rounds of heartbeats made for reads.
         9 => pub read_rounds: u64,
-        /// Digests at the last few indexes at which members compare.
+        /// The most recent digests, which members compare with each other.
         10 => pub digests: Vec<DigestAt>,
         /// Reason why this member has stopped; empty while it runs.
         11 => pub failure: String,
@@ -64,7 +64,7 @@ record! {
         3 => pub generation: Generation,
         /// Whether a majority of each shard knows the node's generation, and the node's shards run.
         4 => pub is_started: bool,
-        /// Reason of the quarantine; empty if the node is not quarantined.
+        /// Reason for the quarantine; empty if the node is not quarantined.
         5 => pub quarantine: String,
         6 => pub shards: Vec<ShardStatus>,
     }

@@ -1,4 +1,4 @@
-//! Gives out the blob sequences of a session.
+//! Allocates the sequence numbers of a session's blobs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 
 use super::incarnation::Incarnation;
 
-/// Knows which blob sequences are in use, and what each shard has been told about them.
+/// Tracks which blob sequence numbers are in use, and what each shard has been told about them.
 #[derive(Default)]
 pub(crate) struct Blobs(Mutex<Sequences>);
 
@@ -23,7 +23,8 @@ struct Sequences {
 }
 
 /// A blob in use, from before its first byte is sent until it is published or abandoned. When the ticket is dropped,
-/// the blob counts as resolved, and its fragments are collected if nothing references them.
+/// the blob counts as resolved (no longer in use by the writer), and its fragments are collected if nothing references
+/// them.
 pub struct BlobTicket {
     blob: BlobId,
     incarnation: Arc<Incarnation>,
@@ -51,7 +52,7 @@ impl Drop for BlobTicket {
 }
 
 impl Blobs {
-    /// Returns what `shard` must be told about resolved blobs; `None` if it already knows.
+    /// Returns the blob floor and exceptions to send to `shard`, or `None` if the shard is up to date.
     pub(crate) fn update(&self, shard: ShardId) -> Option<ResolveBlobs> {
         let sequences = self.0.lock();
         let floor = sequences.open.iter().nth(FLOOR_EXCEPTIONS_MAX).map_or(sequences.last + 1, |sequence| *sequence);
@@ -91,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn the_floor_stops_at_the_first_open_blob_that_the_exceptions_have_no_room_for() {
+    fn the_floor_stops_rising_when_the_list_of_exceptions_is_full() {
         let incarnation = Arc::new(Incarnation::new(SessionId(7)));
         let tickets: Vec<_> =
             (0..FLOOR_EXCEPTIONS_MAX + 5).map(|_| BlobTicket::take(Arc::clone(&incarnation))).collect();

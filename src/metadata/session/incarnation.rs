@@ -1,4 +1,4 @@
-//! One session id, and everything that belongs to it and ends with it.
+//! The state that belongs to one session id. A writer gets a new incarnation each time its session is fenced.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 

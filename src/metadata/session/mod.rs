@@ -2,8 +2,8 @@
 //! next one.
 //!
 //! # Invariants
-//! E1: a request number is given out once per session and shard, and kept through retries. E3: a blob's sequence is
-//! given out once. A blob counts as in use until its ticket is dropped. Below the floor that a shard knows, only the
+//! E1: a request number is given out once per session and shard, and kept through retries. E3: a blob's sequence number
+//! is given out once. A blob counts as in use until its ticket is dropped. Below the floor that a shard knows, only the
 //! blobs in its list of exceptions are in use. Work of a fenced session fails with an error that says so; it never
 //! continues under the next session.
 //!
@@ -36,7 +36,7 @@ use crate::error::MetadataError;
 #[derive(Clone, Debug)]
 pub struct SessionOwner {
     pub node: NodeId,
-    /// Purpose of the session, for people.
+    /// Human-readable purpose of the session, such as "gateway".
     pub purpose: String,
 }
 
@@ -99,7 +99,7 @@ impl WriterSession {
         }
     }
 
-    /// Gives out the next blob of the current session.
+    /// Allocates the next blob id of the current session.
     pub fn next_blob(&self) -> BlobTicket {
         BlobTicket::take(self.0.incarnation())
     }

@@ -55,7 +55,7 @@ mod tests {
     use super::{Arc, LogIndex, OpenRead, OpenReads, ShardId};
 
     #[test]
-    fn the_oldest_read_counts_until_all_that_began_with_it_are_done() {
+    fn an_index_stays_the_oldest_until_all_reads_at_that_index_have_ended() {
         let reads = Arc::new(OpenReads::default());
         let begin = |at| OpenRead::begin(Arc::clone(&reads), ShardId(2), LogIndex(at));
         let (first, twin, later) = (begin(5), begin(5), begin(9));

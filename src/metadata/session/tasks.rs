@@ -61,7 +61,7 @@ async fn reopen(state: &State, fenced: &Incarnation, deadline: Instant) {
         }
         Err(error) => {
             tracing::warn!(%error, "no session could be opened in place of the fenced one; retrying");
-            // Notify again, so that `renew` calls this function again after the pause.
+            // Wake `renew`, so that it retries after the pause.
             state.note_fenced(fenced);
             state.client.context().clock.sleep(crate::limits::RETRY_PAUSE_MAX).await;
         }
@@ -84,7 +84,7 @@ pub(super) async fn raise_floors(state: Arc<State>) {
     }
 }
 
-/// Tells every shard once. Tries all shards before it returns the first error.
+/// Sends the current blob floor to every shard. Tries all shards before it returns the first error.
 pub(super) async fn raise_floors_once(state: &State, deadline: Instant) -> Result<(), MetadataError> {
     let incarnation = state.incarnation();
     if incarnation.is_ended() {

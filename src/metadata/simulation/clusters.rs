@@ -1,4 +1,4 @@
-//! Whole clusters: they are created, serve, and lose nothing.
+//! Creates whole clusters and checks that they return what was written.
 
 use cairn_runtime::sim::SimWorld;
 use cairn_types::ShardId;

@@ -24,7 +24,7 @@ async fn find_in(cluster: &TestCluster, namespace: &str, name: &str) -> Result<B
 }
 
 #[test]
-fn a_bucket_with_a_version_stays_and_takes_writes_again() {
+fn deleting_a_non_empty_bucket_fails_and_leaves_it_active() {
     SimWorld::run(61, |world| async move {
         let cluster = TestCluster::created(&world, 1).await;
         let session = cluster.session().await;
@@ -89,7 +89,7 @@ async fn log_ends(cluster: &TestCluster) -> Vec<LogIndex> {
 }
 
 #[test]
-fn deleted_buckets_are_forgotten_although_a_session_that_knew_them_lives() {
+fn deleted_buckets_are_forgotten_even_while_a_session_that_used_them_is_open() {
     SimWorld::run(66, |world| async move {
         let cluster = TestCluster::created(&world, 1).await;
         let session = cluster.session().await;

@@ -1,4 +1,4 @@
-//! Metadata directories: to which node they belong, and how much space their logs take.
+//! Metadata directories: which node they belong to, and how much space their logs take.
 
 use std::sync::Arc;
 

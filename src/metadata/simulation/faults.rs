@@ -110,7 +110,7 @@ fn a_member_that_was_away_while_the_log_was_cut_catches_up() {
         let caught_up = shard_status(&cluster, away, shard).await;
         assert_eq!(caught_up.applied, shard_status(&cluster, leader, shard).await.applied);
         assert!(caught_up.purged >= before.purged, "{caught_up:?}");
-        // The member serves together with one other.
+        // Crash the leader, so that the member that caught up is needed for a majority.
         cluster.crash(leader).await;
         assert_eq!(cluster.get(bucket, "k0").await.unwrap().len(), 9_000);
         cluster.put(&session, bucket, "after", "all").await.unwrap();
@@ -179,7 +179,7 @@ fn damage_below_the_synced_end_of_the_log_quarantines_the_node() {
         let call = crate::VoteCall { from: id(1), recipient: id(0), ..crate::VoteCall::default() };
         let vote = cluster.node(0).service().vote(call, cluster.deadline(1)).await;
         assert_eq!(vote.err(), Some(ServiceError::Quarantined));
-        // The others serve.
+        // The other two nodes keep serving.
         assert_eq!(cluster.get(bucket, "k7").await.unwrap(), "kept");
     });
 }

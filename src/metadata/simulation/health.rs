@@ -1,4 +1,4 @@
-//! Reports of storage nodes: they reach the root's leader, and end with its term.
+//! Reports of storage nodes: they reach the root's leader, and are forgotten when its term ends.
 
 use cairn_runtime::sim::SimWorld;
 use cairn_types::{DiskId, Epoch, GroupId, NodeId, ShardId, UnixMillis};

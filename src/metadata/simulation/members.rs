@@ -81,7 +81,7 @@ async fn wait_for_voters(cluster: &TestCluster) {
     panic!("shards lack voters for ten minutes: {:#?}", statuses(cluster).await);
 }
 
-/// Counts for each node the shards for which `counts` is true there.
+/// Counts, for each node, how many of its shards satisfy `counts`.
 fn count(
     statuses: &[NodeStatus],
     counts: impl Fn(&NodeStatus, &crate::ShardStatus) -> bool,
@@ -90,7 +90,7 @@ fn count(
     statuses.iter().map(|status| (status.node, of(status))).collect()
 }
 
-/// Makes a cluster on the first `founders` of `hosts` hosts.
+/// Starts `hosts` nodes and creates a cluster on the first `founders` of them.
 async fn cluster_with_spares(world: &SimWorld, hosts: usize, founders: usize) -> TestCluster {
     let cluster = TestCluster::vacant_with(world, hosts, small_settings()).await;
     create_cluster(&cluster.client, new_cluster(founders), cluster.deadline(60)).await.unwrap();
@@ -150,7 +150,7 @@ fn a_voter_that_stays_away_is_replaced_by_a_free_node_and_gives_up_its_copies_wh
             let statuses = statuses(&cluster).await;
             let held = count(&statuses, |_, _| true);
             assert_eq!(held.values().sum::<usize>(), 9, "three copies of three shards: {held:?}");
-            // It has members again, because the members are spread.
+            // Rebalancing has given the returning node new members.
             assert!(held[&id(away)] >= 2, "{held:?}");
             load.finish(&cluster).await;
         });
@@ -158,7 +158,7 @@ fn a_voter_that_stays_away_is_replaced_by_a_free_node_and_gives_up_its_copies_wh
 }
 
 #[test]
-fn a_change_of_voters_that_a_killed_leader_left_is_finished() {
+fn a_voter_change_is_finished_after_the_leader_is_killed_halfway() {
     for seed in 321..326 {
         SimWorld::run(seed, |world| async move {
             let mut cluster = cluster_with_spares(&world, 4, 3).await;
@@ -168,7 +168,7 @@ fn a_change_of_voters_that_a_killed_leader_left_is_finished() {
             let shard = cluster.shard_of(bucket).await;
             add_member(&cluster.client, id(3), cluster.deadline(60)).await.unwrap();
             let leader = begin_change(&mut cluster, shard).await;
-            assert!(is_joint(&cluster, shard).await, "the killed leader has left a begun change");
+            assert!(is_joint(&cluster, shard).await, "the killed leader left an unfinished change");
             cluster.sleep(seconds(60)).await;
             assert!(!is_joint(&cluster, shard).await);
             assert_eq!(cluster.get(bucket, "a").await.unwrap(), "kept");
@@ -183,7 +183,7 @@ async fn is_joint(cluster: &TestCluster, shard: ShardId) -> bool {
     statuses.iter().flat_map(|status| &status.shards).any(|status| status.shard == shard && status.is_joint)
 }
 
-/// Kills the leader of a shard in the middle of a change of the voters; returns its place.
+/// Kills the leader of a shard in the middle of a change of the voters; returns the index of its host.
 async fn begin_change(cluster: &mut TestCluster, shard: ShardId) -> usize {
     loop {
         let leader = cluster.leader(shard).await;
@@ -202,7 +202,7 @@ async fn begin_change(cluster: &mut TestCluster, shard: ShardId) -> usize {
         let stays = from.iter().copied().find(|node| *node != id(leader));
         let to: Vec<NodeId> = [id(leader), new].into_iter().chain(stays).collect();
         let voters = VoterChange { from, to, ..VoterChange::default() };
-        // The call ends before the second of the two entries that change the voters is written.
+        // A voter change takes two log entries. This deadline ends the call before the second is written.
         let until = Context::current().clock.now() + std::time::Duration::from_micros(300);
         let _ = service.change_members(change(MemberChange::SetVoters(voters)), until).await;
         cluster.sleep(std::time::Duration::from_millis(5)).await;
@@ -218,7 +218,7 @@ async fn begin_change(cluster: &mut TestCluster, shard: ShardId) -> usize {
 fn a_member_catches_up_under_load_although_the_log_is_cut_faster_than_rows_are_copied() {
     for seed in 351..354 {
         SimWorld::run(seed, |world| async move {
-            // Every second, all flushed entries are cut from the log.
+            // Every second, all flushed entries are purged from the log.
             let settings = NodeSettings { entries_kept: 0, flush_interval: seconds(1), ..small_settings() };
             let cluster = TestCluster::vacant_with(&world, 3, settings).await;
             create_cluster(&cluster.client, new_cluster(2), cluster.deadline(60)).await.unwrap();
@@ -268,7 +268,7 @@ fn five_nodes_share_nine_shards_evenly() {
 }
 
 #[test]
-fn a_node_whose_shards_would_keep_one_voter_is_not_removed() {
+fn a_node_is_not_removed_if_a_shard_would_be_left_with_one_voter() {
     SimWorld::run(341, |world| async move {
         let cluster = TestCluster::created(&world, 2).await;
         let refused = remove_member(&cluster.client, id(1), cluster.deadline(60)).await;

@@ -128,7 +128,8 @@ fn a_delete_whose_session_was_fenced_before_its_reply_came_is_not_repeated() {
         let leader = cluster.hosts[cluster.leader(shard).await].address();
         let here = world.node("test").unwrap().address();
 
-        // A client that does not know the shard's leader searches until its deadline, like one that was suspended.
+        // A new client has never seen the shard's leader, so it keeps retrying until its deadline. This mimics a
+        // process that was suspended during the call.
         let client = MetadataClient::new(Context::current(), cluster.client.directory().clone());
         let suspended = SessionOwner { node: NodeId(98), purpose: "suspended".into() };
         let session = WriterSession::open(client, suspended, cluster.deadline(60)).await.unwrap();

@@ -1,4 +1,4 @@
-//! Sessions: one that is not renewed is fenced, and the next one follows.
+//! A session that is not renewed is fenced, and its writer opens a new one.
 
 use std::sync::Arc;
 
@@ -59,7 +59,7 @@ fn a_renewed_session_outlives_the_leaders_of_the_root() {
 }
 
 #[test]
-fn a_closed_session_is_lost_to_its_owner() {
+fn a_write_in_a_closed_session_fails_with_session_lost() {
     SimWorld::run(53, |world| async move {
         let cluster = TestCluster::created(&world, 1).await;
         let session = cluster.session().await;
@@ -98,7 +98,7 @@ fn shards_learn_which_blobs_are_resolved_and_the_root_learns_of_open_reads() {
 }
 
 #[test]
-fn a_command_without_a_session_that_needs_one_is_refused() {
+fn a_command_that_needs_a_session_is_refused_without_one() {
     SimWorld::run(55, |world| async move {
         let cluster = TestCluster::created(&world, 1).await;
         let body = CommandBody::ResolveBlobs(cairn_catalog::command::ResolveBlobs::default());

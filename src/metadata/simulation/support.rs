@@ -24,7 +24,8 @@ use crate::{
 pub(super) const PORT: u16 = 7_000;
 pub(super) const CLUSTER: ClusterId = ClusterId(*b"a test's cluster");
 
-/// Hosts, the metadata node on each, and a client on the test's own host. The place of a node is its index here.
+/// Hosts, the metadata node on each, and a client on the test's own host. In these tests, `place` is a node's index in
+/// `hosts`.
 pub(super) struct TestCluster {
     pub(super) world: SimWorld,
     pub(super) hosts: Vec<SimNode>,
@@ -115,8 +116,8 @@ impl TestCluster {
         self.hosts[place].crash().await;
     }
 
-    /// Recovers the cluster with one host, whose node does not run. Then starts the node, and returns once this node
-    /// answers for every shard.
+    /// Recovers the cluster from the stopped node at `place`. Then starts the node, and returns once this node answers
+    /// for every shard.
     pub(super) async fn recover(&mut self, place: usize) -> Recovered {
         let context = self.hosts[place].restart();
         let (disk, kv) = (self.hosts[place].disk("meta"), self.hosts[place].kv("meta"));

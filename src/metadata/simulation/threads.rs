@@ -38,7 +38,7 @@ async fn open_node(folder: &Path) -> (MetadataNode, MetadataClient) {
         directory: directory.clone(),
     };
     let node = MetadataNode::open(parts, small_settings()).await.unwrap();
-    // The node has no id yet and is invited under its first one.
+    // The node has no id yet, so register it under the id that it will get.
     directory.put(NodeId(1), node.service());
     (node, MetadataClient::new(context, directory))
 }

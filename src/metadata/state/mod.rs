@@ -2,9 +2,10 @@
 //!
 //! # Invariants
 //! E7: members that have applied the same log index have the same rows. Therefore an entry's changes, the running
-//! digest and the applied index are written in one batch. R6: purged ≤ flushed ≤ applied. Raft cuts the log only up to
-//! its last snapshot, which covers only flushed entries. A refused command gets a reply, but an error while applying
-//! stops the member. An engine without space stops nothing: applying waits, and a flush is tried again.
+//! digest and the applied index are written in one batch. R6: purged ≤ flushed ≤ applied. Raft purges the log only up
+//! to its last snapshot, which covers only flushed entries. A refused command gets a reply, but an error while applying
+//! stops the member. A full disk does not stop the member: writes to the engine wait for space, and flushes are
+//! retried.
 //!
 //! # Crash
 //! After a crash, the engine has the rows as of some earlier batch, and the log has the later entries. A received
@@ -12,7 +13,7 @@
 //!
 //! # Concurrency
 //! Entries are first applied on the state machine's task, which reads only cached rows. An entry that needs other rows
-//! is applied again where blocking is allowed.
+//! is retried on a thread that may block.
 
 mod apply;
 mod machine;

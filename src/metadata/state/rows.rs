@@ -1,4 +1,4 @@
-//! The row that says up to which entry a shard is applied (docs/formats/raft.md).
+//! The row that records a shard's last applied entry (docs/formats/raft.md).
 
 use bytes::Bytes;
 use cairn_catalog::keys::{ShardContext, prefix_range, shard_ranges};
@@ -8,7 +8,8 @@ use std::ops::Range;
 
 use crate::raft::{LogIdRecord, StoredMembershipRecord};
 
-/// Table of the applied rows. Tables from 128 on do not belong to the catalog, but to the code that keeps its rows.
+/// Number of the table that holds each shard's `AppliedRow`. Tables from 128 up belong to the storage layer, not to the
+/// catalog.
 const APPLIED_TABLE: u8 = 128;
 
 record! {

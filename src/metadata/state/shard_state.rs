@@ -86,18 +86,18 @@ impl ShardState {
         *flushed = (*flushed).max(upto);
     }
 
-    /// Returns the digests at the last few indexes at which members compare.
+    /// Returns the most recent digests, which members compare with each other.
     pub(crate) fn digests(&self) -> Vec<DigestAt> {
         self.digests.lock().iter().copied().collect()
     }
 
-    /// Waits until entry `index` is applied; returns `false` if the shard stops before.
+    /// Waits until entry `index` is applied; returns `false` if the shard stops first.
     pub(crate) async fn wait_applied(&self, index: u64) -> bool {
         let mut applied = self.applied.subscribe();
         applied.wait_for(|next| *next > index).await.is_ok()
     }
 
-    /// Deletes all rows. Later writes fail, also those of a command that is being applied.
+    /// Deletes all rows. Later writes fail, including those of a command that is being applied.
     pub(crate) async fn give_up(&self) -> io::Result<()> {
         *self.is_given_up.lock().await = true;
         let parts = self.parts.clone();
@@ -114,8 +114,8 @@ impl ShardState {
         self.reload().await
     }
 
-    /// Writes a batch together with the new progress, and then tells those who wait for it. While the engine has no
-    /// space, waits instead of failing: an error would stop the member until the next start.
+    /// Writes a batch together with the new progress, and then wakes the tasks that are waiting for these entries.
+    /// While the engine has no space, waits instead of failing: an error would stop the member until the next start.
     pub(super) async fn write(&self, mut batch: Vec<KvWrite>, progress: Progress) -> io::Result<()> {
         batch.push(KvWrite::Put(applied_key(self.parts.shard), applied_row(&progress).to_value()));
         if progress.digest != DigestRow::default() {
@@ -149,7 +149,7 @@ impl ShardState {
         self.write(changes, Progress { applied: Some(at), membership, ..self.progress() }).await
     }
 
-    /// Remembers the digest if members compare at this index.
+    /// Remembers the digest if `index` is one of the indexes at which members compare digests.
     pub(super) fn note_digest(&self, index: u64, digest: DigestRow) {
         if !index.is_multiple_of(DIGEST_EVERY) {
             return;
@@ -171,7 +171,7 @@ impl ShardState {
     }
 
     /// Answers a query from cached rows if they are enough, otherwise on a thread that may block. In both cases all
-    /// rows come from one view, although commands are applied meanwhile.
+    /// rows come from one consistent view, even if commands are applied meanwhile.
     pub(crate) async fn answer(&self, query: Arc<Query>) -> Result<Answer, ReadError> {
         match self.answer_from_memory(&query) {
             Err(ReadError::NotCached) => {}

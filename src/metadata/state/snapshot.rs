@@ -30,7 +30,7 @@ pub(crate) struct SnapshotReader {
     view: Arc<dyn KvRead>,
     /// The shard's range in this view.
     pub(crate) range: RangeRow,
-    /// Key ranges that are left to read, the next one at the end.
+    /// Key ranges that are left to read, in reverse order.
     rest: Vec<Range<Bytes>>,
 }
 
@@ -71,7 +71,7 @@ impl SnapshotReader {
     }
 }
 
-/// Reads rows from the last range of `rest` on, and removes from `rest` what has been read.
+/// Reads one chunk of rows, starting with the last range in `rest`. Leaves only the unread ranges in `rest`.
 fn read_some(view: &dyn KvRead, rest: &mut Vec<Range<Bytes>>) -> io::Result<Vec<KvRow>> {
     let (mut rows, mut bytes) = (Vec::new(), 0);
     while let Some(range) = rest.pop() {

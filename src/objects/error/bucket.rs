@@ -4,7 +4,8 @@ use cairn_catalog::reply::Refusal;
 use cairn_metadata::MetadataError;
 use cairn_types::{ConfigVersion, ErrorKind, HasKind};
 
-/// Why a shard refuses the caller's view of the bucket. The caller looks the bucket up, decides again, and calls again.
+/// Why a shard refuses the caller's view of the bucket. The caller should reload the bucket, authorise the request
+/// again, and retry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum BucketRefusal {
     /// A newer configuration governs the bucket. Holds the version that the shard knows; there may be a still newer
@@ -35,7 +36,7 @@ impl BucketRefusal {
         error.refusal().and_then(Self::of)
     }
 
-    /// Returns the oldest configuration version that can help: the caller must find this one or a newer one.
+    /// Returns the minimum configuration version that the caller must load before it retries.
     pub fn at_least(&self) -> ConfigVersion {
         match self {
             Self::Stale(version) | Self::Sealed(version) => *version,

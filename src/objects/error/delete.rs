@@ -14,7 +14,7 @@ pub enum DeleteError {
     Bucket(#[source] BucketRefusal),
     #[error("a condition does not hold")]
     PreconditionFailed,
-    /// A condition names a version, and the key has none.
+    /// A condition requires an existing version, but the key has none.
     #[error("the key has no version to match")]
     NoSuchKey,
     /// Retention or a legal hold protects the version.

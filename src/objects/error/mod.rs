@@ -1,4 +1,4 @@
-//! One error type for each family of operations. It translates the refusals of shards into variants of its own.
+//! One error type for each family of operations. Each type translates shard refusals into its own variants.
 
 mod bucket;
 mod delete;

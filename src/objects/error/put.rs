@@ -14,10 +14,11 @@ pub enum PutError {
     Bucket(#[source] BucketRefusal),
     #[error("the precondition does not hold")]
     PreconditionFailed,
-    /// The precondition names a version, and the key has none.
+    /// The precondition requires an existing version, but the key has none.
     #[error("the key has no version to match")]
     NoSuchKey,
-    /// Another version has taken the place of the one that was read. The caller reads and decides again.
+    /// The version that was read has since been replaced. The caller should read the new version and check the request
+    /// again.
     #[error("the source changed since it was read")]
     SourceChanged,
     /// Retention or a legal hold protects the version that would be replaced.
@@ -28,14 +29,14 @@ pub enum PutError {
     /// The append does not begin at the end of the object. Holds the object's size.
     #[error("the append does not begin at the end of the object, which has {0} bytes")]
     InvalidWriteOffset(u64),
-    /// The object has had as many appends as it can take.
+    /// The object has reached the maximum number of appends.
     #[error("the object takes no more appends")]
     TooManyAppends,
     /// The keys of a rename lie in different shards.
     #[error("the keys lie in different shards")]
     KeysApart,
-    /// The staged bytes cannot be published: their session has ended, or they were published before. The caller stages
-    /// the body again.
+    /// The staged bytes cannot be published: their session has ended, or they were published before. The caller must
+    /// stage the body again.
     #[error("the stored bytes cannot be published any more; send them again")]
     StagedLost,
     /// The shard did not answer.

@@ -4,7 +4,7 @@ use cairn_encryption::Damaged;
 use cairn_metadata::MetadataError;
 use cairn_types::{BlobId, ErrorKind, HasKind};
 
-/// Why the stream of a body ended early. The bytes returned before are correct.
+/// Why the stream of a body ended early. The bytes returned so far are correct.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 pub enum ReadError {
     #[error("only {readable} of the {needed} fragments needed for blob {blob} can be read")]

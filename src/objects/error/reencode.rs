@@ -1,4 +1,4 @@
-//! Errors of encoding a stored blob again.
+//! Errors of re-encoding a stored blob.
 
 use cairn_catalog::reply::Refusal;
 use cairn_metadata::MetadataError;
@@ -7,7 +7,7 @@ use cairn_types::{ErrorKind, HasKind};
 use super::{ReadError, StageError};
 use crate::objects::SubmitError;
 
-/// Why a blob was not encoded again. Readers see no difference.
+/// Why re-encoding a blob failed. Readers are not affected.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 pub enum ReencodeError {
     /// The old blob could not be read, or the new blob could not be stored with all of its fragments.

@@ -1,4 +1,4 @@
-//! Errors of making bytes durable.
+//! Errors of staging: storing a body durably before it is published.
 
 use std::error::Error;
 
@@ -10,14 +10,14 @@ use cairn_types::{ErrorKind, HasKind};
 pub enum BlobError {
     #[error("too few disks are up to store a blob")]
     NoPlacement,
-    /// Fewer fragments than the write floor became durable, in every group that was tried.
+    /// In every group that was tried, the number of durable fragments stayed below the write floor.
     #[error("only {written} fragments became durable; at least {floor} are needed")]
     BelowFloor {
         /// Number of durable fragments.
         written: u8,
         floor: u8,
     },
-    /// The disks had no room within the deadline.
+    /// The disks could not reserve memory for the fragments before the deadline.
     #[error("the disks are busy and gave no room in time")]
     Busy,
     /// The placement groups could not be looked up.

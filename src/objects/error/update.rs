@@ -19,7 +19,8 @@ pub enum UpdateError {
     /// The version is a delete marker, which has no attributes to change.
     #[error("the version is a delete marker")]
     IsDeleteMarker,
-    /// Another version has taken the place of the one that the decision was about. The caller decides again.
+    /// The version for which the request was authorised has since been replaced. The caller should authorise the
+    /// request again.
     #[error("another version took the place of the one to change")]
     VersionChanged,
     /// The change would shorten or weaken a retention that is still in force.

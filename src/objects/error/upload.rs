@@ -17,7 +17,7 @@ pub enum UploadError {
     /// The key has no such upload.
     #[error("no such upload")]
     NoSuchUpload,
-    /// A part that the client listed does not exist, or has another ETag or checksum.
+    /// A part that the client listed does not exist, or has a different ETag or checksum.
     #[error("part {0} does not exist, or has another ETag or checksum than listed")]
     InvalidPart(u16),
     /// The client did not list the parts in ascending order.
@@ -43,7 +43,7 @@ pub enum UploadError {
     ChecksumMissing(u16),
     #[error("the precondition does not hold")]
     PreconditionFailed,
-    /// The precondition names a version, and the key has none.
+    /// The precondition requires an existing version, but the key has none.
     #[error("the key has no version to match")]
     NoSuchKey,
     /// A part was replaced after the caller had read the list of parts.
@@ -52,8 +52,8 @@ pub enum UploadError {
     /// The checksums of an encrypted upload could not be decrypted.
     #[error("could not decrypt the checksums")]
     Sealed(#[source] Damaged),
-    /// The staged bytes cannot be published: their session has ended, or they were published before. The caller stages
-    /// the body again.
+    /// The staged bytes cannot be published: their session has ended, or they were published before. The caller must
+    /// stage the body again.
     #[error("the stored bytes cannot be published any more; send them again")]
     StagedLost,
     /// The shard did not answer.

@@ -115,8 +115,8 @@ impl<T> ListPage<T> {
         };
     }
 
-    /// Returns whether the last item of the page is a common prefix. A key below a common prefix is never an entry, so
-    /// the two are never equal.
+    /// Returns whether the last item of the page is a common prefix. The last key cannot equal the last prefix, because
+    /// a key that starts with a common prefix is never listed as an entry.
     fn ends_with_prefix(&self) -> bool
     where
         T: Listed,

@@ -71,7 +71,7 @@ mod tests {
     use super::{Bytes, may_hold};
 
     #[test]
-    fn a_shard_that_begins_behind_the_prefix_is_not_asked() {
+    fn a_shard_that_begins_after_the_prefix_is_not_asked() {
         let bytes = |text: &'static str| Bytes::from_static(text.as_bytes());
         assert!(may_hold(&bytes("b"), &bytes("")));
         assert!(may_hold(&bytes("a"), &bytes("b/")));

@@ -1,4 +1,4 @@
-//! Reads a whole blob by its place alone, without a version.
+//! Reads a whole blob given only its location, without looking up a version.
 
 use std::sync::Arc;
 

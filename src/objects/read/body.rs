@@ -80,7 +80,7 @@ impl Stream for BodyStream {
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let next = self.pieces.poll_next_unpin(context);
         if let Poll::Ready(Some(Err(_))) = next {
-            // Windows that were read ahead lie behind a gap now, so the body ends here.
+            // End the stream. Returning the windows that were read ahead would leave a gap in the body.
             self.pieces = stream::empty().boxed();
         }
         next

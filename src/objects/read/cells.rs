@@ -51,7 +51,7 @@ impl WindowCells {
         Stripes { first, count: last - first + 1 }
     }
 
-    /// Keeps the cells from a disk that match their digests. Returns whether all of them match.
+    /// Verifies the cells that a disk sent, and keeps the good ones. Returns whether all cells matched their digests.
     pub(super) fn take(&mut self, index: FragmentIndex, stripes: Stripes, sent: &Cells) -> bool {
         let mut all_good = true;
         let mut start = 0;

@@ -34,7 +34,7 @@ pub(super) async fn fetch(version: &VersionReader, window: BlobWindow) -> Result
     }
 }
 
-/// Fetches the bytes of a window by the newest manifest and map.
+/// Fetches the bytes of a window using the newest manifest and placement map.
 async fn fetch_again(version: &VersionReader, window: BlobWindow) -> Result<Vec<Bytes>, ReadError> {
     let core = version.core();
     let stretches = version.stretches_from(window.offset).await?;
@@ -42,7 +42,8 @@ async fn fetch_again(version: &VersionReader, window: BlobWindow) -> Result<Vec<
     let stretch = stretches.first().ok_or(ReadError::Manifest)?;
     let (mut position, end) = (window.offset, window.offset + window.len());
     let mut pieces = Vec::new();
-    // If the blob was replaced, the new one may have other stripes. Then the bytes may take several windows.
+    // If the blob was replaced, the new one may have a different stripe size. The same bytes may then span several
+    // windows.
     while position < end {
         let Window::Blob(window) = window_of(stretch, position..end)? else { return Err(ReadError::Manifest) };
         pieces.extend(fetch_window(core, version.label(&window), &window).await.map_err(|failed| failed.error)?);
@@ -51,8 +52,7 @@ async fn fetch_again(version: &VersionReader, window: BlobWindow) -> Result<Vec<
     Ok(pieces)
 }
 
-/// Returns the verified bytes of a window, without a second look at the manifest. `label` is the label of the blob's
-/// run.
+/// Returns the verified bytes of a window, without reloading the manifest. `label` is the label of the blob's run.
 pub(super) async fn fetch_window(core: &Arc<Core>, label: Label, window: &BlobWindow) -> Result<Vec<Bytes>, Failed> {
     let failed = |error| Failed { error, some_gone: false };
     let group = core.placement.group(&core.context, window.place.group).await;
@@ -81,7 +81,7 @@ struct Fetch<'a> {
     /// Reads that are running and not late.
     trusted: BTreeSet<FragmentRead>,
     some_gone: bool,
-    /// Whether to ask also for fragments that the manifest names as missing. A damaged fragment may still have the
+    /// Whether to also request fragments that the manifest lists as missing. A damaged fragment may still have the
     /// cells that are needed.
     asks_missing: bool,
 }
@@ -166,7 +166,7 @@ impl<'a> Fetch<'a> {
             };
             let Some(end) = end else { continue };
             let FragmentRead { index, stripes, .. } = end.read;
-            // Another disk that has the fragment costs one read; parity costs up to `k`.
+            // Reading the same fragment from another disk costs one read; reconstructing it costs up to `k`.
             if !self.take(end) && !self.ask_disk_that_is_up(index, stripes) {
                 self.ask_for_reconstruction();
             }
@@ -211,7 +211,8 @@ impl<'a> Fetch<'a> {
         }
     }
 
-    /// Notes that a disk does not have a fragment. This is normal while the fragment's place is being filled.
+    /// Notes that a disk does not have a fragment. This is normal while a new disk is still taking over the fragments
+    /// of another.
     fn note_absence(&mut self, read: FragmentRead) {
         // The disk has no other cells of the fragment either.
         self.asked.insert(FragmentRead { stripes: self.cells.stripes(), ..read });
@@ -221,7 +222,7 @@ impl<'a> Fetch<'a> {
         }
     }
 
-    /// Lets the disk verify a fragment that it may have lost, unless the fragment is already known to be missing.
+    /// Queues a possibly lost fragment for verification, unless the fragment is already known to be missing.
     fn suspect(&self, index: FragmentIndex, disk: DiskId) {
         let place = &self.window.place;
         if place.missing.contains(index) {
@@ -240,8 +241,8 @@ impl<'a> Fetch<'a> {
         }
     }
 
-    /// Asks for all cells of enough fragments to compute the missing cells. Prefers fragments whose disks are believed
-    /// to be up, and avoids those that are already late.
+    /// Requests enough fragments of the window to reconstruct the missing cells. Prefers fragments whose disks are
+    /// believed to be up, and avoids those that are already late.
     fn ask_for_reconstruction(&mut self) {
         let geometry = self.window.layout.geometry();
         let (mut have, mut others) = (0, Vec::new());
@@ -268,8 +269,8 @@ impl<'a> Fetch<'a> {
         self.asked.iter().any(is_of) && !self.trusted.iter().any(is_of)
     }
 
-    /// Starts to read cells of a fragment from the likeliest disk that is up and was not asked before. Returns `false`
-    /// if there is none.
+    /// Starts reading cells of a fragment from a disk that is up and has not been asked yet. Prefers the disk most
+    /// likely to have the fragment. Returns `false` if there is no such disk.
     fn ask_disk_that_is_up(&mut self, index: FragmentIndex, stripes: Stripes) -> bool {
         let choice = self.next_choice(index, stripes).filter(|choice| choice.is_up);
         let is_found = choice.is_some();

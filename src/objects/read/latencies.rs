@@ -29,7 +29,7 @@ struct Disk {
 }
 
 impl Latencies {
-    /// Records that a read of `disk` took `took`.
+    /// Records the duration of a read from `disk`.
     pub(crate) fn note(&self, disk: DiskId, took: Duration) {
         let mut state = self.0.lock();
         let known = state.disks.entry(disk).or_default();
@@ -44,8 +44,8 @@ impl Latencies {
         }
     }
 
-    /// Returns the time after which a read is late: the 95th percentile of the median disk. One slow disk therefore
-    /// does not raise it.
+    /// Returns the time after which a read is late: the median of the disks' 95th-percentile latencies. One slow disk
+    /// therefore does not raise it.
     pub(crate) fn hedge_after(&self) -> Duration {
         self.0.lock().hedge.unwrap_or(HEDGE_MAX).clamp(HEDGE_MIN, HEDGE_MAX)
     }

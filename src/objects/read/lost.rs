@@ -1,7 +1,8 @@
 //! Notes in the catalog which fragments are lost, so that the number of blobs below full redundancy is exact.
 //!
-//! A read puts each fragment that is missing or damaged into a queue of suspects. A background task then lets the disks
-//! that may have the fragment read it back whole, and marks it as missing only if none of them can.
+//! A read puts each fragment that is missing or damaged into a queue of suspects. A background task then asks every
+//! disk that may have the fragment to read it back in full. The fragment is marked as missing only if no disk can read
+//! it.
 //!
 //! # Invariants
 //! E8: a fragment is noted as lost only if every disk that may have it says that it cannot read the fragment back. A
@@ -47,7 +48,7 @@ pub(crate) struct SuspectQueue {
 /// The receiving end of the queue.
 pub(crate) struct SuspectReceiver(mpsc::Receiver<Suspect>);
 
-/// Suspects that were accepted, and the time until which they are not accepted again.
+/// Recently queued suspects, each with the earliest time at which it may be queued again.
 #[derive(Default)]
 struct Seen(BTreeMap<(BlobId, FragmentIndex), Instant>);
 
@@ -102,7 +103,8 @@ pub(crate) async fn verify_suspects(core: Arc<Core>, mut suspects: SuspectReceiv
     }
 }
 
-/// Returns whether the suspect is resolved. If not, the next read of the fragment queues it again.
+/// Returns `true` if the fragment was found intact or was marked as missing. Otherwise, the next read of the fragment
+/// queues it again.
 async fn verify(core: &Core, suspect: &Suspect) -> bool {
     match is_lost(core, suspect).await {
         Some(true) => mark(core, suspect).await,
@@ -111,8 +113,8 @@ async fn verify(core: &Core, suspect: &Suspect) -> bool {
     }
 }
 
-/// Returns whether no disk has the fragment. Returns `None` if this is not certain: a disk does not answer, or a place
-/// of the group has just got another disk or become whole.
+/// Returns whether no disk has the fragment. Returns `None` if this is not certain: a disk does not answer, or the
+/// placement group has changed in the meantime.
 async fn is_lost(core: &Core, suspect: &Suspect) -> Option<bool> {
     let group = core.placement.group(&core.context, suspect.group).await.ok()??;
     for disk in group.holders(suspect.index, suspect.written) {
@@ -124,7 +126,7 @@ async fn is_lost(core: &Core, suspect: &Suspect) -> Option<bool> {
     (newest.map().group(group.id) == Some(&group)).then_some(true)
 }
 
-/// Lets a disk read the whole fragment back. Returns `None` if there is no answer.
+/// Asks a disk to read the whole fragment back. Returns `None` if there is no answer.
 async fn can_read_back(core: &Core, disk: DiskId, suspect: &Suspect) -> Option<bool> {
     let service = core.services.of(disk)?;
     let clock = &core.context.clock;
@@ -166,7 +168,7 @@ mod tests {
     use super::{BlobId, LOST_SEEN_FOR, LOST_SEEN_MAX, Seen};
 
     #[test]
-    fn suspects_are_verified_once_in_a_while_and_their_number_is_limited() {
+    fn recent_suspects_are_not_verified_again_and_their_number_is_limited() {
         SimWorld::run(1, |_| async {
             let index = Geometry::new(1, 1).unwrap().index(0).unwrap();
             let name = |number: usize| (BlobId::new(SessionId(1), BlobSequence(number as u64)), index);

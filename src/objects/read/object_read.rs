@@ -36,7 +36,8 @@ impl ObjectRead {
         Self { core, scope, found, open, key: None }
     }
 
-    /// Provides the key of an encrypted body. Without the key, the body cannot be read and its checksums have no value.
+    /// Provides the key of an encrypted body. Without the key, the body cannot be read and its checksum values are
+    /// empty.
     ///
     /// # Errors
     /// [`ReadError::Sealed`] if the key is wrong.
@@ -70,12 +71,12 @@ impl ObjectRead {
         self.found.version.facts.size
     }
 
-    /// Returns the parts of an object from a multipart upload, else `None`.
+    /// Returns the parts of a multipart object, or `None` for any other object.
     pub fn parts(&self) -> Option<&PartIndex> {
         self.upload_place().map(|place| &place.parts)
     }
 
-    /// Returns the place of the parts of an object from a multipart upload, else `None`.
+    /// Returns where the parts of a multipart object are stored, or `None` for any other object.
     pub fn upload_place(&self) -> Option<&UploadPlace> {
         match &self.found.version.body {
             BodyPlace::Upload(place) => Some(place),
@@ -83,7 +84,7 @@ impl ObjectRead {
         }
     }
 
-    /// Returns the part at `ordinal`, which counts from 0 (S3's `partNumber` less 1). Offset and length of the part
+    /// Returns the part at `ordinal`, which counts from 0 (S3's `partNumber` minus 1). Offset and length of the part
     /// count the bytes that clients see, not the stored bytes. A body without parts counts as one part.
     pub fn part(&self, ordinal: u32) -> Option<PartPlace> {
         match self.parts() {
@@ -97,7 +98,7 @@ impl ObjectRead {
         }
     }
 
-    /// Returns the bytes of a range if they are inline and not encrypted, and so need no waiting.
+    /// Returns the bytes of a range if they are inline and not encrypted, and so are available immediately.
     pub fn inline(&self, range: Range<u64>) -> Option<Bytes> {
         if self.found.version.meta.encryption.is_some() {
             return None;
@@ -142,8 +143,8 @@ impl ObjectRead {
         BodyStream::new(Arc::clone(&self.core), (walk, range), decryptor, self.open.clone())
     }
 
-    /// Returns the stored bytes that contain a range of an encrypted body, and their decryptor. Returns `None` if the
-    /// body is not encrypted.
+    /// Maps a plaintext range to the stored range that contains it, and creates a decryptor for it. Returns `None` if
+    /// the body is not encrypted.
     fn decryptor(&self, range: Range<u64>) -> Result<Option<(Range<u64>, Decryptor)>, ReadError> {
         let Some(lengths) = self.segment_lengths() else { return Ok(None) };
         let key = self.key.clone().ok_or(ReadError::Locked)?;

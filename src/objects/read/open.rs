@@ -11,13 +11,13 @@ use crate::bucket_view::BucketView;
 use crate::error::LookupError;
 use crate::objects::{Objects, unexpected_answer};
 
-/// The version to read, and the place in its body where reading will begin.
+/// The version to read, and the position in its body where reading will begin.
 #[derive(Clone, Debug)]
 pub struct ReadRequest {
     pub key: ObjectKey,
     pub target: VersionTarget,
-    /// The place where reading will probably begin. The manifest of these bytes comes with the version; other bytes
-    /// need another query. [`BodyRange::Nothing`] if only metadata is needed.
+    /// Where reading will probably begin. The lookup also returns the part of the manifest for this position; reading
+    /// elsewhere needs another query. Use [`BodyRange::Nothing`] if only metadata is needed.
     pub body: BodyRange,
 }
 
@@ -35,7 +35,7 @@ impl Objects {
         let (route, deadline) = (Route::of_scope(&scope), self.0.catalog_deadline());
         let answered = self.metadata().query_at(route, Query::LookupVersion(lookup), deadline).await?;
         let Answer::Version(found) = answered.answer else { return Err(LookupError::Metadata(unexpected_answer())) };
-        // Inline bytes have arrived with the row, so no collection can remove them.
+        // Inline bytes have arrived with the row, so they need no protection from garbage collection.
         let open = if reads_body && found.stretches.iter().any(|stretch| stretch.inline.is_none()) {
             let map = self.metadata().shard_map(deadline).await?;
             let shard = map.shard_for(scope.bucket, scope.key.as_bytes());

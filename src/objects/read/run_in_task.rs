@@ -1,4 +1,4 @@
-//! Work for a stream that must go on while the client pauses.
+//! Runs a stream's work in the background, so that it continues while the client pauses.
 
 use std::future::Future;
 
@@ -9,7 +9,7 @@ use tokio::sync::oneshot;
 use crate::error::ReadError;
 
 /// Starts `work` in a task of its own and returns its result as a future. Calls to disks and to the catalog have
-/// deadlines. Without a task, `work` would stand still while the client does not read, and miss these deadlines.
+/// deadlines. Without a task, `work` would stall whenever the client stops reading, and miss these deadlines.
 ///
 /// # Cancel safety
 /// Dropping the future cancels the work.

@@ -20,7 +20,7 @@ pub fn layers_of(mode: EncryptionMode) -> Layers {
 /// The encrypted segments that contain a range of a body.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub(super) struct SealedRange {
-    /// Place of the segments among the stored bytes.
+    /// Byte range of the segments in the stored body.
     pub(super) stored: Range<u64>,
     /// The parts that contain the segments. Each part is encrypted separately.
     pub(super) parts: VecDeque<SealedPart>,
@@ -34,7 +34,7 @@ pub(super) struct SealedRange {
 pub(super) struct SealedPart {
     /// Stored length of the whole part.
     pub(super) length: u64,
-    /// Place in the part where reading begins.
+    /// Offset in the part where reading begins.
     pub(super) from: u64,
 }
 
@@ -65,7 +65,7 @@ impl SealedRange {
     }
 }
 
-/// Converts the place of a part from stored bytes to the bytes that clients see.
+/// Converts the offset and length of a part from stored bytes to the bytes that clients see.
 pub(super) fn plain_part(
     body: (&BodyPlace, u64),
     lengths: SegmentLengths,
@@ -80,7 +80,7 @@ pub(super) fn plain_part(
     Err(ReadError::Manifest)
 }
 
-/// The place of a part, in the bytes that clients see and in stored bytes.
+/// The byte range of a part, both in the plaintext and in the stored body.
 struct PlainPart {
     plain: Range<u64>,
     stored: Range<u64>,

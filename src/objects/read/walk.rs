@@ -33,9 +33,9 @@ pub(super) struct BlobWindow {
     pub(super) label: Option<ObjectKey>,
     pub(super) place: BlobPlace,
     pub(super) layout: BlobLayout,
-    /// The bytes' place in the blob.
+    /// Byte range within the blob.
     pub(super) range: Range<u64>,
-    /// Place of the first byte in the body.
+    /// Offset of the first byte in the body.
     pub(super) offset: u64,
 }
 
@@ -49,7 +49,7 @@ pub(super) struct Walk {
     salt: Bytes,
 }
 
-/// Reads further stretches of one version's manifest.
+/// Reads further sections ("stretches") of one version's manifest.
 pub(super) struct VersionReader {
     core: Arc<Core>,
     scope: Mutex<KeyScope>,

@@ -17,7 +17,7 @@ use crate::limits::ADMISSION_WAIT_MAX;
 use crate::objects::Core;
 use crate::read::BlobReader;
 
-/// A durable blob that no run names yet.
+/// A durable blob that no run references yet.
 pub(crate) struct StagedBlob {
     pub(crate) place: BlobPlace,
     pub(crate) held: Arc<HeldRun>,
@@ -39,7 +39,8 @@ impl Core {
         let writer = Writer { core: Arc::clone(self), label, filled, ticket };
         self.context.tasks.spawn("write blob", OnExit::Ignore, writer.write(group, publish_signal.watch(), sender));
         let written = written.await.map_err(|_| BlobError::Stopped)??;
-        // The group failed, or a disk was late. The old blob is at least as safe.
+        // The blob ended up in another geometry or lacks a fragment, because a group failed or a disk was slow. Keep
+        // the old blob.
         if written.place.geometry != geometry || !written.place.missing.is_empty() {
             return Err(BlobError::NoPlacement.into());
         }

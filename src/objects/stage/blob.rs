@@ -1,4 +1,4 @@
-//! Filling a blob: the bytes of a body are encoded stretch by stretch.
+//! Filling a blob: the bytes of a body are encoded in *stretches* of about 1 MiB.
 
 use std::sync::Arc;
 
@@ -61,14 +61,14 @@ pub(super) struct BlobFiller<'a> {
 }
 
 impl<'a> BlobFiller<'a> {
-    /// Begins `blob`. It becomes `len_max` bytes long unless the body ends before.
+    /// Begins `blob`. It becomes `len_max` bytes long unless the body ends earlier.
     pub(super) fn new(pool: &'a BufferPool, blob: BlobId, geometry: Geometry, len_max: u64) -> Self {
         let digest = DigestBuilder::new(blob.digest_seed());
         Self { pool, blob, geometry, len_max, len: 0, encoder: None, stretches: Vec::new(), digest }
     }
 
-    /// Takes bytes from the front of `bytes` and returns their number. If [`BlobFiller::stretch_count`] has grown after
-    /// the call, [`BlobFiller::last_stretch`] returns the stretch that became full.
+    /// Consumes a prefix of `bytes` and returns its length. If [`BlobFiller::stretch_count`] has grown after the call,
+    /// [`BlobFiller::last_stretch`] returns the stretch that became full.
     pub(super) fn push(&mut self, bytes: &[u8]) -> usize {
         if self.is_full() {
             return 0;

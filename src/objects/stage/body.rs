@@ -67,7 +67,7 @@ where
         }
     }
 
-    /// Returns the measurements of an encrypted body after its end, else `None`.
+    /// Returns the size and checksums of an encrypted body that has been read to its end. Otherwise returns `None`.
     pub(super) fn measured(&mut self) -> Option<Measured> {
         self.encryptor.as_mut()?.measured()
     }
@@ -104,7 +104,8 @@ where
         self.ahead.push_front(piece);
     }
 
-    /// Returns the whole body if at most `limit` bytes are to be stored. Else returns `None`, and no byte is lost.
+    /// Returns the whole body if at most `limit` bytes are to be stored. Otherwise returns `None` and puts back the
+    /// bytes that were read.
     pub(super) async fn read_if_short(&mut self, limit: u64) -> Result<Option<Vec<Bytes>>, StageError<E>> {
         if self.stored_length().is_some_and(|length| length > limit) {
             return Ok(None);
@@ -121,7 +122,7 @@ where
         Ok(Some(pieces))
     }
 
-    /// Returns the number of bytes to be stored that have not been handed out, if the length of the body is known.
+    /// Returns how many more bytes `next` will return, or `None` if the length of the body is unknown.
     pub(super) fn rest(&self) -> Option<u64> {
         let ahead: u64 = self.ahead.iter().map(|piece| piece.len() as u64).sum();
         self.stored_length().map(|length| length - self.given + ahead)

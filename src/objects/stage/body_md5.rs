@@ -32,7 +32,7 @@ impl BodyMd5 {
     }
 
     /// Passes all collected bytes to the shared task. Call this before waiting for memory: the collected bytes hold
-    /// memory, and two bodies could wait for each other's.
+    /// memory, so two bodies could otherwise deadlock, each waiting for the other's memory.
     pub(super) fn hand_over(&mut self) {
         if self.held.is_empty() {
             return;

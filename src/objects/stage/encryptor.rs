@@ -8,8 +8,8 @@ use super::measured::Measured;
 use super::source::{BodySeal, SealedETag};
 use super::tally::Tally;
 
-/// Measures the plain bytes and returns the encrypted ones. The MD5 is computed here and not in a shared task, because
-/// the plain bytes are gone once they are encrypted.
+/// Computes the size and checksums of the plaintext, and encrypts it. The MD5 is computed here and not in a shared
+/// task, because the plain bytes are gone once they are encrypted.
 pub(super) struct Encryptor {
     sealer: Sealer,
     etag: SealedETag,
@@ -53,7 +53,7 @@ impl Encryptor {
         self.sealer.finish()
     }
 
-    /// Returns the measurements of the body after its end.
+    /// Returns the size and checksums of the body, once `finish` has been called.
     pub(super) fn measured(&mut self) -> Option<Measured> {
         self.measured
     }

@@ -34,8 +34,9 @@ impl Group {
 }
 
 impl Core {
-    /// Chooses a complete group that new blobs should have. While one of two nodes is down, there is none: blobs in the
-    /// groups of the other node must be spread later.
+    /// Chooses a group for a re-encoded blob. The group must have the target geometry, have all disks up, and not be
+    /// outdated. For example, there is no such group while one node of a two-node cluster is down: a blob stored only
+    /// on the other node would have to be moved again later.
     pub(super) async fn choose_target_group(&self) -> Result<Group, BlobError> {
         let table = self.placement.table(&self.context).await.map_err(BlobError::Maps)?;
         let group = self.choose_from(&table, &[]).filter(Group::is_whole);
@@ -46,8 +47,8 @@ impl Core {
         group.filter(is_lasting).ok_or(BlobError::NoPlacement)
     }
 
-    /// Returns `group` if none of its places got another disk. Else chooses a group again: a slow client may need
-    /// minutes to fill a blob after the first choice.
+    /// Returns `group` if its disks have not changed, and otherwise chooses again. A slow client may need minutes to
+    /// fill a blob after the first choice.
     pub(super) async fn choose_again_if_moved(&self, group: Group) -> Result<Group, BlobError> {
         let table = self.placement.table(&self.context).await.map_err(BlobError::Maps)?;
         let is_same = table.map().group(group.id).is_some_and(|known| known.epoch == group.epoch);

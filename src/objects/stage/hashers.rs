@@ -4,9 +4,9 @@
 //! The bytes of a body are hashed once each, in the order pushed, in the buffers that also hold them for the disks. No
 //! byte is copied.
 //! # Concurrency
-//! Simultaneous bodies share a task, which hashes a piece of each in one pass. The task ends with its last body. It
-//! never waits for the bodies that push, so memory that is queued here always comes back. If the task is stopped or
-//! panics, its bodies get no digest, their memory is released, and later bodies get a new task.
+//! Simultaneous bodies share a task, which hashes a piece of each in one pass. The task ends with its last body. A slow
+//! body never holds up the others, so queued memory is always released. If the task is stopped or panics, its bodies
+//! get no digest, their memory is released, and later bodies get a new task.
 //! # Limits
 //! All queued bytes hold a permit for their memory.
 
@@ -119,7 +119,7 @@ impl Drop for TaskGuard {
             inbox.is_dead = true;
             std::mem::take(&mut inbox.messages)
         };
-        // Dropped without the lock, because this wakes those who wait for a digest.
+        // Drop the messages outside the lock, because dropping them wakes the tasks that wait for a digest.
         drop(messages);
     }
 }
@@ -153,7 +153,7 @@ impl Drop for BodyHash {
     }
 }
 
-/// The task's state of one body.
+/// The hashing state of one body.
 #[derive(Default)]
 struct Body {
     md5: Md5Lane,

@@ -1,8 +1,9 @@
 //! Fragments that become durable after their blob was staged without them.
 //!
-//! A blob may be published as soon as the write floor is durable. Its row then names the other fragments as missing.
-//! When one of them becomes durable after all, this module corrects the row. That is right even if the fragment's place
-//! got another disk meanwhile: the new disk takes the fragment over from the one that it was written to.
+//! A blob may be published as soon as enough fragments are durable (the write floor). Its row then lists the other
+//! fragments as missing. When one of them becomes durable after all, this module corrects the row. This is correct even
+//! if the fragment's disk has been replaced in the group meanwhile, because the new disk copies the fragment from the
+//! old one.
 
 use std::sync::Arc;
 
@@ -43,9 +44,9 @@ impl LateFragments {
     }
 
     /// Clears the "missing" marks of the `durable` fragments in the catalog, once the body is published. The wait for
-    /// the publish may be long, but holds no memory of the body.
+    /// the publish may be long, but the body's buffers have been released by then.
     pub(super) async fn note(&self, durable: Vec<FragmentIndex>, mut publish_signal: watch::Receiver<bool>) {
-        // The wait fails if the body was given up.
+        // The wait fails if the upload was abandoned.
         if durable.is_empty() || publish_signal.wait_for(|published| *published).await.is_err() {
             return;
         }

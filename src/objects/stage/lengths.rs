@@ -8,7 +8,7 @@ use cairn_types::Geometry;
 
 use crate::limits::{BEGINNING_BYTES, BLOB_BYTES_SCARCE, BODY_BYTES_MAX, SCARCE_FILL_TIME};
 
-/// The lengths that one blob may get, in whole stripes unless the body ends before.
+/// The possible lengths of one blob. They are multiples of the stripe size, unless the body ends earlier.
 pub(super) struct Lengths {
     pub(super) geometry: Geometry,
     /// Length of the beginning, whose memory is reserved before the bytes arrive.
@@ -18,8 +18,8 @@ pub(super) struct Lengths {
 }
 
 impl Lengths {
-    /// Returns the lengths of a blob that should have `wished` bytes. `rest` is the number of bytes that the body still
-    /// has, if known.
+    /// Returns the lengths of a blob whose preferred size is `wished`. `rest` is the number of bytes left in the body,
+    /// if known.
     pub(super) fn new(geometry: Geometry, wished: u64, rest: Option<u64>) -> Self {
         let within_body = |len: u64| rest.map_or(len, |rest| rest.min(len));
         let longest = within_body(whole_stripes(geometry, wished));
@@ -32,16 +32,16 @@ impl Lengths {
         self.longest.min(whole_stripes(self.geometry, BLOB_BYTES_SCARCE))
     }
 
-    /// Returns the length while memory is scarce and the beginning took `took` to arrive. A slow body gets no more than
-    /// the beginning.
+    /// Returns a length that matches the client's speed, for use while memory is scarce. `took` is how long the
+    /// beginning took to arrive. For a very slow client, the blob ends after its beginning.
     pub(super) fn at_pace(&self, took: Duration) -> u64 {
         let filled = u128::from(self.beginning) * SCARCE_FILL_TIME.as_nanos() / took.as_nanos().max(1);
         let filled = u64::try_from(filled).unwrap_or(u64::MAX);
         self.scarce().min(whole_stripes(self.geometry, filled)).max(self.beginning)
     }
 
-    /// Returns whether this blob may end early. A run has at most [`BLOBS_PER_RUN_MAX`] blobs, so a body with `blobs`
-    /// blobs before this one must still be able to store its rest in the others.
+    /// Returns whether this blob may end early. A run has at most [`BLOBS_PER_RUN_MAX`] blobs, and the rest of the body
+    /// must still fit into the remaining ones. `blobs` is the number of blobs before this one.
     pub(super) fn may_end_early(&self, blobs: usize, rest: Option<u64>) -> bool {
         let later = rest.unwrap_or(BODY_BYTES_MAX).div_ceil(self.scarce());
         blobs as u64 + 1 + later < BLOBS_PER_RUN_MAX as u64

@@ -36,13 +36,13 @@ impl Measured {
         }
     }
 
-    /// Returns the facts for the row of a version, with one checksum.
+    /// Returns the size, ETag and checksum to store in a version's row.
     pub(crate) fn body_facts(&self, verified: Option<&VerifiedChecksum>) -> BodyFacts {
         self.facts(vec![self.first_sum(verified)])
     }
 
-    /// Returns the facts for the row of a part, with all computed checksums. They include CRC-64/NVME, from which the
-    /// object's checksum is computed if the upload promised no other.
+    /// Returns the size, ETag and all computed checksums to store in a part's row. The checksums include CRC-64/NVME,
+    /// from which the object's checksum is computed if the upload specified no other algorithm.
     pub(crate) fn part_facts(&self, verified: Option<&VerifiedChecksum>) -> BodyFacts {
         let first = self.first_sum(verified);
         let others = self.requested_checksum.iter().chain([&self.crc64_nvme]).map(computed);

@@ -1,15 +1,15 @@
-//! Staging: the bytes of a body become durable fragments that no row names yet.
+//! Staging: the bytes of a body become durable fragments that no row references yet.
 //!
 //! # Invariants
-//! D2: a staged body is durable on at least the write floor of distinct disks. A body up to the inline limit is not
-//! stored by disks at all: its bytes are part of the command that publishes it. Each payload byte is copied once, from
-//! the receive buffer into its stripe, and hashed once for each digest. Encryption costs one more copy. X4: if a body
-//! is to be encrypted, disks and the catalog get only encrypted bytes.
+//! D2: each blob of a staged body has enough durable fragments (the write floor), on distinct disks. A body up to the
+//! inline limit is not stored by disks at all: its bytes are part of the command that publishes it. Each payload byte
+//! is copied once, from the receive buffer into its stripe, and hashed once for each digest. Encryption costs one more
+//! copy. X4: if a body is to be encrypted, disks and the catalog get only encrypted bytes.
 //! # Crash
-//! Staged fragments that no command published are orphans. They are collected once their sequence numbers count as
-//! resolved.
+//! Staged fragments that no command published are orphans. They are collected once their session has ended or has
+//! reported their blobs as no longer in use.
 //! # Cancel safety
-//! Dropping the call, or the [`Staged`] that it returned, leaves orphans like a crash.
+//! Dropping the call, or the [`Staged`] that it returned, leaves orphans just as a crash would.
 //! # Limits
 //! All memory comes from one budget. Bytes are read from the client only once the memory for their fragments is
 //! reserved. A body reserves [`BEGINNING_BYTES`](crate::limits::BEGINNING_BYTES) first. When these bytes have arrived,
@@ -58,8 +58,8 @@ use crate::error::StageError;
 use crate::objects::Objects;
 
 impl Objects {
-    /// Makes a body durable without making it visible. Reads the body to its end. The last item of `body` may be an
-    /// error that the caller can detect only there, such as a wrong checksum; then nothing is staged.
+    /// Makes a body durable without making it visible. Reads the body to its end. Some errors, such as a wrong
+    /// checksum, show only at the end of a body. If the last item of `body` is an error, nothing is staged.
     pub async fn stage<S, E>(&self, target: StageTarget, body: S) -> Result<Staged, StageError<E>>
     where
         S: Stream<Item = Result<Bytes, E>> + Send,
@@ -67,7 +67,7 @@ impl Objects {
     {
         let body = pin!(body);
         let encryptor = target.seal.clone().map(|seal| Encryptor::new(seal, target.checksum));
-        // The client's length decides whether a body is inline. The extra bytes of encryption do not count.
+        // The plaintext length decides whether a body is inline. The extra bytes of encryption do not count.
         let overhead = encryptor.as_ref().map_or(0, Encryptor::overhead);
         let inline_max = (self.0.settings.inline_bytes() + overhead).min(INLINE_BYTES_MAX as u64);
         let checksums = target.seal.as_ref().map(|seal| seal.checksums.clone());

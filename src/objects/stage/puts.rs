@@ -14,7 +14,7 @@ use futures::stream::FuturesUnordered;
 use crate::limits::FRAGMENT_PUT_MAX;
 use crate::objects::Core;
 
-/// Room that one disk reserved for a fragment.
+/// Memory that one disk has reserved for a fragment.
 pub(super) struct Room {
     pub(super) index: FragmentIndex,
     pub(super) service: Arc<dyn FragmentService>,
@@ -33,8 +33,8 @@ pub(super) struct PutEnd {
     pub(super) index: FragmentIndex,
     pub(super) took: Duration,
     pub(super) result: Result<(), StorageError>,
-    /// Whether the disk refused a fragment that had no reserved room. Nothing was stored then, as when a reservation is
-    /// refused.
+    /// Whether the disk refused a fragment that was sent without a reservation. Nothing was stored, so this is
+    /// equivalent to a refused reservation.
     pub(super) is_refused: bool,
 }
 

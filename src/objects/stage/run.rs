@@ -189,8 +189,8 @@ impl RunStager {
         self.memory_within(wait, bytes).await.ok_or(StageError::Busy)
     }
 
-    /// Reserves memory for the rest of a blob whose beginning took `took` to arrive. Returns the memory and the new
-    /// length of the blob, or `None` if the blob shall end after its beginning.
+    /// Reserves memory for the rest of a blob. `took` is how long the blob's beginning took to arrive. Returns the
+    /// blob's new length and the memory, or `None` if the blob should end after its beginning.
     async fn more_memory<E: Error + 'static>(
         &mut self,
         lengths: &Lengths,

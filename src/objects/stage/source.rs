@@ -12,7 +12,8 @@ pub struct StageTarget {
     pub key: ObjectKey,
     /// Length of the body in bytes, if known in advance.
     pub length: Option<u64>,
-    /// A checksum to compute in addition to CRC-64. Needed if a checksum was promised and no earlier step computes it.
+    /// A checksum to compute in addition to CRC-64. Needed if the client asked for an algorithm and no earlier step
+    /// computes it.
     pub checksum: Option<ChecksumAlgorithm>,
     /// Encryption of the body. `None` to store it in clear text.
     pub seal: Option<BodySeal>,
@@ -34,6 +35,6 @@ pub struct BodySeal {
 pub enum SealedETag {
     /// The ETag is the MD5 of the plain bytes.
     Md5,
-    /// The ETag reveals nothing.
+    /// The ETag reveals nothing about the plaintext.
     Opaque,
 }

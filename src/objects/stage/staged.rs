@@ -12,8 +12,8 @@ use cairn_runtime::{Entropy, watch};
 use super::measured::{Measured, VerifiedChecksum};
 use crate::sealed_checksums::sealed;
 
-/// A body ready to be published. When this value is dropped, the body's blobs count as resolved; they are collected
-/// unless a command published them.
+/// A body ready to be published. When this value is dropped, the body's blobs count as no longer in use. They are
+/// collected unless a command published them.
 pub struct Staged {
     measured: Measured,
     place: Place,
@@ -26,8 +26,8 @@ enum Place {
     Run(Arc<HeldRun>),
 }
 
-/// A staged run. Its blobs are not collected while this value lives. A publisher therefore holds it until the reply is
-/// there.
+/// A staged run. Its blobs are not collected while this value lives. A publisher therefore holds it until the shard
+/// replies.
 pub(crate) struct HeldRun {
     run: StagedRun,
     _tickets: Vec<BlobTicket>,
@@ -53,7 +53,7 @@ impl PublishSignal {
         Self(watch::Sender::new(false))
     }
 
-    /// Returns a receiver that becomes `true` when the body is published, and closes if the body is given up.
+    /// Returns a receiver that becomes `true` when the body is published, and closes if the upload is abandoned.
     pub(super) fn watch(&self) -> watch::Receiver<bool> {
         self.0.subscribe()
     }
@@ -104,12 +104,12 @@ impl Staged {
         }
     }
 
-    /// Returns the facts for the row of a version. Each call encrypts the checksums anew.
+    /// Returns the size, ETag and checksums to store in a version's row. Each call encrypts the checksums anew.
     pub(crate) fn body_facts(&self, verified: Option<&VerifiedChecksum>, entropy: &Entropy) -> BodyFacts {
         self.stored_facts(self.measured.body_facts(verified), entropy)
     }
 
-    /// Returns the facts for the row of a part. Each call encrypts the checksums anew.
+    /// Returns the size, ETag and checksums to store in a part's row. Each call encrypts the checksums anew.
     pub(crate) fn part_facts(&self, verified: Option<&VerifiedChecksum>, entropy: &Entropy) -> BodyFacts {
         self.stored_facts(self.measured.part_facts(verified), entropy)
     }
@@ -121,7 +121,7 @@ impl Staged {
         }
     }
 
-    /// Returns the run, which the publisher must hold until the reply is there. `None` if the bytes are part of the
+    /// Returns the run, which the publisher must hold until the shard replies. `None` if the bytes are part of the
     /// command.
     pub(crate) fn held(&self) -> Option<Arc<HeldRun>> {
         match &self.place {

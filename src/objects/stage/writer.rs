@@ -1,13 +1,14 @@
 //! Writes one blob to the disks of a placement group.
 //!
 //! # Invariants
-//! All fragments of a blob go to one group, and at least the write floor under one epoch of it. If the group fails, or
-//! its places have moved, the same bytes are written again as a new blob. No run names the fragments that the first
-//! attempt left behind, so they are collected.
+//! All fragments of a blob go to one group. Enough of them (the write floor) are written under the same epoch of that
+//! group. If the group fails, or its disks have changed, the same bytes are written again as a new blob. No run
+//! references the fragments that the first attempt left behind, so they are collected.
 //! # Concurrency
-//! Room on all disks is reserved before the first cell is sent, in the order of disk ids, so that two blobs never wait
-//! for each other's room. Puts then wait for nobody. Short fragments are an exception: they reserve nothing and ask for
-//! room when they arrive. While such a fragment waits, it holds no room elsewhere, so this cannot deadlock either.
+//! Memory ("room") on all disks is reserved before the first cell is sent, in the order of disk ids, so that two blobs
+//! never wait for each other's room. After that, a put never has to wait for room. Short fragments are an exception:
+//! they reserve nothing and ask for room when they arrive. While such a fragment waits, it holds no room elsewhere, so
+//! this cannot deadlock either.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,13 +31,13 @@ use crate::limits::{
 };
 use crate::objects::Core;
 
-/// A blob that is durable on at least the write floor of disks.
+/// A blob with enough durable fragments to be published (the write floor).
 pub(super) struct Written {
     pub(super) place: BlobPlace,
     pub(super) ticket: BlobTicket,
 }
 
-/// A blob that may be published, and the puts that still run.
+/// A blob that may be published, and the puts that are still running.
 struct Sent {
     place: BlobPlace,
     puts: Puts,
@@ -48,8 +49,8 @@ pub(super) struct Writer {
     /// Label of the run that the blob belongs to.
     pub(super) label: Label,
     pub(super) filled: FilledBlob,
-    /// Keeps the blob from being collected. When the bytes get another blob id, the old blob is given up at once, so
-    /// that nobody tries to complete its fragments.
+    /// Keeps the blob from being collected. If the bytes are rewritten under a new blob id, the old ticket is dropped
+    /// at once, so that nobody tries to repair the abandoned blob.
     pub(super) ticket: BlobTicket,
 }
 
@@ -70,7 +71,7 @@ impl Writer {
                 // Each put holds its own payload. The permit is released when the last put ends.
                 let memory = filled.memory.clone();
                 drop(filled);
-                // The receiver may be gone because the body was given up. Then these fragments are orphans.
+                // The receiver may be gone because the upload was abandoned. Then these fragments are orphans.
                 let _ = done.send(Ok(Written { place, ticket }));
                 let durable = late_fragments.gather(puts).await;
                 drop(memory);
@@ -152,8 +153,8 @@ impl Writer {
         Ok(Sent { place, puts })
     }
 
-    /// Reserves room on all disks of the group. If the group was chosen as complete, one refusing disk is enough to try
-    /// another group. If no complete group exists, the write floor is enough.
+    /// Reserves room on all disks of the group. If all its disks were believed to be up, a single refusal fails the
+    /// attempt, so that another group is tried. Otherwise it is enough to reach the write floor.
     async fn reserve(&self, group: &Group) -> Result<Vec<Room>, GroupFailure> {
         let deadline = self.core.context.clock.now() + RESERVE_WAIT_MAX;
         let bytes = self.filled.layout.payload_len() as u64;
@@ -189,7 +190,7 @@ impl Writer {
         }
     }
 
-    /// Waits until the write floor is durable, and then a short time for the other fragments.
+    /// Waits until enough fragments are durable (the write floor), then waits briefly for the others.
     async fn wait_until_durable(&self, group: &Group, puts: &mut Puts) -> Result<FragmentSet, GroupFailure> {
         let floor = group.geometry.write_floor();
         let (mut durable, mut times, mut rest_until) = (FragmentSet::EMPTY, Vec::new(), None);
@@ -204,8 +205,8 @@ impl Writer {
                 Err(_) if end.is_refused && group.is_whole() => {
                     return Err(below_floor(FailureCause::Puts, durable.count()));
                 }
-                // A blob that has reached the floor may still be published: the new disk of a place finds the blob on
-                // the other disks.
+                // A stale epoch fails the attempt only below the write floor. A blob that has reached the floor may
+                // still be published, because the group's new disk will find it on the other disks.
                 Err(StorageError::StaleEpoch) if rest_until.is_none() => {
                     return Err(below_floor(FailureCause::OldEpoch, durable.count()));
                 }
@@ -245,11 +246,12 @@ struct GroupFailure {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum FailureCause {
-    /// The disks gave no room. No cell was sent, so the blob keeps its id.
+    /// The disks did not reserve room. No cell was sent, so the blob keeps its id.
     NoRoom,
     /// Puts failed. Some fragments may be stored, so the next attempt needs a new blob id.
     Puts,
-    /// A disk knows a newer epoch of the group: a place got another disk. Some fragments may be stored.
+    /// A disk knows a newer epoch of the group, so one of the group's disks has been replaced. Some fragments may be
+    /// stored.
     OldEpoch,
 }
 

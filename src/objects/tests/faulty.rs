@@ -29,8 +29,8 @@ pub(super) struct Faults {
     pub(super) corrupts_reads: bool,
     /// The disk cannot read anything back.
     pub(super) damaged: bool,
-    /// Reservations succeed without reserving anything, like those of short fragments for another process. Room is then
-    /// requested by the put.
+    /// Reservations succeed without reserving anything, as they do for short fragments that go to a remote node. Room
+    /// is then requested by the put.
     pub(super) reserves_nothing: bool,
 }
 

@@ -1,4 +1,4 @@
-//! Fragments that reads find lost are noted as missing in the catalog.
+//! When a read finds that a fragment is lost, the fragment is marked as missing in the catalog.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,8 +12,8 @@ use crate::ReadError;
 /// Enough time for the background task to note all lost fragments.
 const NOTED_MS: u64 = 5_000;
 
-/// Finds the fragment with the first cells of a body of one blob. Returns the position of its node, its disk and its
-/// name.
+/// Finds fragment 0 of a single-blob object. Returns the index of its node, its disk, and its blob id and fragment
+/// index.
 async fn first_fragment(cluster: &Cluster, key: &str) -> (usize, DiskId, (BlobId, FragmentIndex)) {
     let blob = cluster.open(key).await.first_blob().unwrap().blob;
     let fragments = cluster.fragments().await;

@@ -1,4 +1,4 @@
-//! Reads and writes while places of a group get other disks.
+//! Reads and writes while disks of a placement group are being replaced.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -18,7 +18,7 @@ const MAP_KNOWN_MS: u64 = 3_000;
 /// Enough time for the background task to note lost fragments.
 const NOTED_MS: u64 = 5_000;
 
-/// Disks without a place at first.
+/// Disks that initially belong to no group.
 const SPARE: DiskId = DiskId(7);
 const OTHER_SPARE: DiskId = DiskId(8);
 
@@ -85,7 +85,7 @@ impl OneGroup {
         (place.blob, place.group_epoch)
     }
 
-    /// Copies the first fragment of a body from one disk to another, as a disk does that fills its new place.
+    /// Copies the first fragment of a body from one disk to another, as happens when a new disk takes over a place.
     async fn fill(&self, name: &str, from: DiskId, to: DiskId) {
         let (blob, _) = self.blob_of(name).await;
         let found = self.fragments().await.into_iter().find(|(disk, found)| *disk == from && found.blob == blob);
@@ -248,8 +248,8 @@ fn refused_blobs_are_written_under_the_new_epoch_after_one_lookup_for_all() {
         let puts = (0..32).map(|number| async move { shared.put(&format!("key {number}"), &body(BLOB, number)).await });
         join_all(puts).await;
         assert_eq!(cluster.objects.0.placement.lookups() - lookups, 1);
-        assert!(cluster.context.clock.now() - began < Duration::from_millis(500), "nobody waits for the next turn");
-        assert!(cluster.all_up(), "a refusal is no failure of the disk");
+        assert!(cluster.context.clock.now() - began < Duration::from_millis(500), "no put waits for a map refresh");
+        assert!(cluster.all_up(), "a refusal is not a disk failure");
         cluster.node(former).faults.lock().down = true;
         for number in 0..32 {
             let name = format!("key {number}");
@@ -262,7 +262,8 @@ fn refused_blobs_are_written_under_the_new_epoch_after_one_lookup_for_all() {
 
 #[test]
 fn a_blob_refused_after_it_reached_the_floor_is_published_under_its_old_epoch() {
-    // The last disk answers within the short wait for the rest, or long after the blob was published.
+    // The last disk answers either during the short wait for the remaining fragments, or long after the blob was
+    // published.
     for delay in [Duration::from_millis(10), Duration::from_secs(2)] {
         on_one_group(|cluster| async move {
             let last = cluster.group().await.disks[5];
@@ -286,7 +287,7 @@ fn a_blob_refused_after_it_reached_the_floor_is_published_under_its_old_epoch() 
 }
 
 #[test]
-fn a_slow_body_goes_to_the_disks_that_have_the_places_when_it_has_arrived() {
+fn a_slow_upload_uses_the_new_disks_if_its_group_changes_meanwhile() {
     on_one_group(|cluster| async move {
         let body = body(BLOB, 80);
         let clock = cluster.context.clock.clone();

@@ -21,7 +21,7 @@ async fn slow_object(cluster: &Cluster) -> Vec<u8> {
 }
 
 #[test]
-fn a_client_that_pauses_reads_on_and_no_disk_is_blamed() {
+fn a_client_can_resume_reading_after_a_pause_and_no_disk_is_marked_down() {
     on_cluster(6, |cluster| async move {
         let body = slow_object(&cluster).await;
         let mut stream = cluster.open("key").await.stream(0..body.len() as u64);
@@ -38,7 +38,7 @@ fn a_client_that_pauses_reads_on_and_no_disk_is_blamed() {
 }
 
 #[test]
-fn a_copy_that_waits_for_memory_reads_on() {
+fn a_copy_resumes_reading_after_waiting_for_memory() {
     on_cluster(6, |cluster| async move {
         let body = slow_object(&cluster).await;
         let source = cluster.open("key").await;

@@ -1,4 +1,4 @@
-//! Bugs of healing that the data path must not have, each with the test that must find it.
+//! Switches on planted bugs in the healing code, and checks that a data path test catches each of them.
 
 use cairn_types::planted::Bug;
 

@@ -29,7 +29,7 @@ fn uploads_do_not_deadlock_on_room_or_memory() {
 }
 
 #[test]
-fn uploads_at_disks_that_are_busy_for_long_wait_for_their_turn() {
+fn uploads_wait_for_their_turn_when_disks_stay_busy() {
     // 64 uploads of two blobs each. Only one blob at a time finds room or memory, and each needs 450 ms: about a minute
     // in all.
     let slow = Duration::from_millis(450);

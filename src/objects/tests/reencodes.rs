@@ -1,4 +1,4 @@
-//! Blobs are encoded again while their objects are read, overwritten and deleted.
+//! Blobs are re-encoded while their objects are read, overwritten and deleted.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,7 +11,8 @@ use futures::StreamExt;
 use super::support::{Cluster, Plan, body, collect, on_cluster_with};
 use crate::{BlobError, ReencodeError, StageError};
 
-/// Length of the blobs. A window of 1 MiB in 4 + 2 takes two windows in 3 + 2, because windows end with a stripe.
+/// Length of the blobs. A window of 1 MiB in 4 + 2 spans two windows in 3 + 2, because windows end at stripe
+/// boundaries.
 const BLOB: usize = 3 * MIB as usize;
 
 fn narrower() -> Geometry {
@@ -44,7 +45,7 @@ async fn delete_fragments(cluster: &Cluster, blob: BlobId) {
 }
 
 #[test]
-fn a_blob_encoded_again_has_the_same_bytes_and_reads_under_way_go_on() {
+fn reencoding_keeps_the_bytes_and_does_not_disturb_running_reads() {
     on_large_blobs(|cluster| async move {
         let body = body(2 * BLOB + 5, 90);
         cluster.put("key", &body).await;

@@ -114,7 +114,7 @@ impl Cluster {
         StageTarget { bucket: self.bucket.id, key: key(name), length, checksum: None, seal: None }
     }
 
-    /// Stages `body` with a known length, in pieces that match no boundary.
+    /// Stages `body` with a known length, in pieces that are not aligned with cells or blobs.
     pub(super) async fn stage(&self, name: &str, body: &[u8]) -> Result<Staged, StageError<Infallible>> {
         self.objects.stage(self.target(name, Some(body.len())), pieces(body)).await
     }
@@ -124,7 +124,7 @@ impl Cluster {
         self.objects.put(&self.bucket, put(name), &staged).await.unwrap()
     }
 
-    /// Completes an upload that is not encrypted. Works also for an upload that was completed before.
+    /// Completes an upload that is not encrypted. Also works for an upload that was completed before.
     pub(super) async fn complete(&self, complete: &CompleteParts) -> Result<Completed, UploadError> {
         let found = match self.objects.upload_parts(&self.bucket, &complete.key, complete.upload).await {
             Ok(found) => Some(found),
@@ -156,7 +156,7 @@ impl Cluster {
         }
     }
 
-    /// Lets every disk count as up again.
+    /// Marks every disk as up again.
     pub(super) fn forget_failures(&self) {
         for number in 1..=self.nodes.len() as u64 {
             self.directory.note(DiskId(number), true);
@@ -172,7 +172,7 @@ impl Cluster {
         set_groups(client, epoch, map, deadline).await;
     }
 
-    /// Returns the node with a disk.
+    /// Returns the node that has `disk`.
     pub(super) fn node(&self, disk: DiskId) -> &Faulty {
         &self.nodes[usize::try_from(disk.0).unwrap() - 1]
     }
@@ -242,7 +242,7 @@ async fn storage(context: &Context, disk: DiskId, room_bytes: u64) -> Arc<Faulty
     Arc::new(Faulty::new(Arc::new(node), context.clock.clone()))
 }
 
-/// Returns a map in which every node has one disk with the node's number.
+/// Returns a map in which every node has one disk whose id equals the node's id.
 fn cluster_map(nodes: u64) -> ClusterMap {
     let mut map = ClusterMap { epoch: Epoch(0), ..ClusterMap::default() };
     for number in 1..=nodes {
@@ -265,7 +265,7 @@ fn cluster_map(nodes: u64) -> ClusterMap {
     map
 }
 
-/// Replaces the placement map of the epoch `expected`.
+/// Replaces the placement map, which must currently have the epoch `expected`.
 async fn set_groups(client: &MetadataClient, expected: Epoch, map: ClusterMap, deadline: Instant) {
     let change = MapChange { kind: MapKind::Groups, expected, document: map.encode(), ..MapChange::default() };
     let body = CommandBody::SetMaps(SetMaps { maps: vec![change], ..SetMaps::default() });

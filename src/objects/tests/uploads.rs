@@ -106,7 +106,7 @@ fn complete_refuses_wrong_parts_sizes_and_checksums() {
 }
 
 #[test]
-fn promised_checksums_are_made_of_the_parts() {
+fn the_checksum_of_an_upload_is_computed_from_its_parts() {
     on_cluster(6, |cluster| async move {
         let bodies = [body(PART, 65), body(17, 66)];
         let crc32 = Some(ChecksumAlgorithm::Crc32);

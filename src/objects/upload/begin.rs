@@ -9,7 +9,6 @@ use crate::bucket_view::BucketView;
 use crate::error::UploadError;
 use crate::objects::{Core, Objects, SubmitError, unexpected_answer};
 
-/// The parameters of a new upload.
 #[derive(Clone, Debug)]
 pub struct NewUpload {
     pub key: ObjectKey,
@@ -17,7 +16,7 @@ pub struct NewUpload {
     pub initiator: CanonicalId,
     /// Metadata of the future object.
     pub meta: ObjectMeta,
-    /// Checksum that the client promised for the object.
+    /// Algorithm and type of the object's checksum, if the client announced them.
     pub checksum: Option<ChecksumForm>,
 }
 
@@ -67,8 +66,8 @@ impl Objects {
 }
 
 impl Core {
-    /// Creates an upload id. The id starts with the time, because S3 lists the uploads of a key in the order of their
-    /// beginning.
+    /// Creates an upload id. The id starts with the time, because S3 lists the uploads of a key in the order in which
+    /// they were created.
     pub(crate) fn new_upload_id(&self) -> UploadId {
         let mut id = [0; 16];
         id[..8].copy_from_slice(&self.context.clock.wall().0.to_be_bytes());

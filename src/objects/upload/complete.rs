@@ -71,7 +71,7 @@ impl UploadParts {
         Ok(Self { key, ..self })
     }
 
-    /// Encrypts the checksums in `facts` if the upload is encrypted.
+    /// Encrypts the checksums in `facts` for storage, if the upload is encrypted.
     fn stored(&self, facts: BodyFacts, entropy: &Entropy) -> BodyFacts {
         match &self.key {
             Some(key) => sealed(facts, &key.checksums(PartSalt::Whole), entropy),
@@ -87,7 +87,7 @@ impl UploadParts {
 }
 
 impl Objects {
-    /// Reads an open upload and all of its parts. The first step of completing the upload.
+    /// Reads an open upload and all of its parts. This is the first step of completing the upload.
     pub async fn upload_parts(
         &self,
         bucket: &BucketView,
@@ -111,8 +111,8 @@ impl Objects {
         }
     }
 
-    /// Makes the listed parts a version. If the client repeats a request that has succeeded, the upload no longer
-    /// exists, and the caller passes `None` for `found`. The shard then answers as it did the first time.
+    /// Publishes the listed parts as a new version. If the client repeats a request that has succeeded, the upload no
+    /// longer exists, and the caller passes `None` for `found`. The shard then answers as it did the first time.
     ///
     /// # Errors
     /// [`UploadError::PartChanged`] if the caller must read the parts again.
@@ -156,13 +156,14 @@ impl Objects {
     }
 }
 
-/// Returns the listed parts of an upload that no longer exists. Without part rows, the attempts are unknown.
+/// Converts the client's list of parts when the upload no longer exists. Each `attempt` is `None`, because its value
+/// would come from the upload's part rows.
 fn parts_without_attempt(complete: &CompleteParts) -> Vec<ListedPart> {
     complete.parts.iter().map(|part| ListedPart { number: part.number, attempt: None }).collect()
 }
 
-/// Compares the client's list with the parts that exist. Returns the parts to publish, and size, ETag and checksums of
-/// the object.
+/// Compares the client's list with the parts that exist. Returns the parts to publish, along with the size, ETag and
+/// checksums of the object.
 fn decide(found: &UploadParts, complete: &CompleteParts) -> Result<(Vec<ListedPart>, BodyFacts), UploadError> {
     if let Some(pair) = complete.parts.windows(2).find(|pair| pair[0].number >= pair[1].number) {
         return Err(UploadError::InvalidPartOrder(pair[1].number));

@@ -11,7 +11,7 @@ use crate::error::{LookupError, UploadError};
 use crate::objects::{Objects, unexpected_answer};
 use crate::stage::{Staged, VerifiedChecksum};
 
-/// A new part, except for its bytes.
+/// Describes a new part. Its bytes are passed separately.
 #[derive(Clone, Debug)]
 pub struct PutPart {
     /// The key for which the bytes were staged.

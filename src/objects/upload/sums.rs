@@ -1,4 +1,4 @@
-//! Computes size, ETag and checksums of an object from those of its parts.
+//! Computes an object's size, ETag and checksums by combining the values of its parts.
 
 use cairn_catalog::rows::{
     BodyFacts, Checksum, ChecksumAlgorithm as StoredAlgorithm, ChecksumKind, ChecksumOrigin, ETag, ETagKind, PartRow,
@@ -13,7 +13,8 @@ use crc_fast::{CrcAlgorithm, checksum_combine};
 use crate::checksum_rows::{row, row_algorithm, row_kind, wire_algorithm, wire_kind, wire_value};
 use crate::error::UploadError;
 
-/// Returns the facts of the object, and its checksum if the client promised one when it began the upload.
+/// Returns the object's size, ETag and checksums. If the client chose a checksum algorithm when it created the upload,
+/// also returns that checksum separately.
 pub(super) fn object_facts(
     upload: &UploadRow,
     parts: &[(u16, &PartRow)],
@@ -66,7 +67,7 @@ fn promised_sum(promised: UploadChecksum, parts: &[(u16, &PartRow)]) -> Result<O
     ObjectChecksum::from_parts(promised, sums).ok_or(UploadError::ChecksumMissing(last))
 }
 
-/// Computes the CRC-64/NVME of the object. S3 gives this checksum to every object for which no other was promised.
+/// Computes the CRC-64/NVME of the object. S3 uses this algorithm by default, if the client did not choose one.
 fn nvme_sum(parts: &[(u16, &PartRow)]) -> Option<ObjectChecksum> {
     let form = UploadChecksum::new(ChecksumAlgorithm::Crc64Nvme, ChecksumType::FullObject).ok()?;
     let sums: Option<Vec<PartChecksum>> =
@@ -117,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn sums_of_parts_combine_to_those_of_the_whole() {
+    fn part_checksums_combine_into_the_checksums_of_the_whole_object() {
         let (first, second) = (vec![7; 100_000], vec![9; 12_345]);
         let rows = [part(&first), part(&second)];
         let parts = [(1, &rows[0]), (5, &rows[1])];
@@ -131,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn an_etag_that_is_no_md5_is_not_read_as_one() {
+    fn parse_md5_rejects_multipart_and_malformed_etags() {
         assert!(parse_md5("d41d8cd98f00b204e9800998ecf8427e").is_some());
         assert!(parse_md5("d41d8cd98f00b204e9800998ecf8427e-2").is_none());
         assert!(parse_md5("zz1d8cd98f00b204e9800998ecf8427e").is_none());

@@ -1,8 +1,8 @@
-//! Keeps groups of smaller geometries ready for whatever failure domains are down.
+//! Spreads the groups of smaller geometries so that a usable group exists no matter which failure domains are down.
 //!
 //! There is a group for every combination of domains, as long as there are few combinations. Emptying a disk breaks
-//! that: with six nodes, all groups of 3 + 2 end up on the five that are left. Once the disk is back or replaced, those
-//! groups move apart again.
+//! that: if one of six nodes is emptied, all 3 + 2 groups end up on the other five. Once the disk is back or replaced,
+//! this module spreads the groups out again.
 
 use std::collections::{BTreeMap, BTreeSet};
 

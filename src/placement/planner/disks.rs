@@ -1,7 +1,8 @@
-//! The disks as the planner sees them: where they are, what belongs on them, and what they can still take.
+//! The planner's view of the disks: their failure domains, the bytes assigned to them, and their remaining capacity.
 //!
-//! What belongs on a disk follows from the map and the number of blobs in each group, not from the disk's used bytes. A
-//! disk keeps moved copies and garbage for a while. Moving even more because of them would never end.
+//! The bytes assigned to a disk are estimated from the map and the number of blobs in each group. The disk's own used
+//! bytes would be misleading, because they include garbage and old copies of moved fragments for a while. The planner
+//! would keep moving data off a disk that only looks full.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +14,7 @@ use crate::limits::FILLED_MAX;
 use crate::places::PlaceMove;
 use crate::topology::{Topology, distinct};
 
-/// A disk with what belongs on it, according to the map and the moves planned so far.
+/// A disk and the bytes assigned to it, according to the map and the moves planned so far.
 pub(super) struct PlannedDisk {
     pub(super) id: DiskId,
     pub(super) node: NodeId,
@@ -23,10 +24,10 @@ pub(super) struct PlannedDisk {
     pub(super) capacity: f64,
     /// Bytes that belong on the disk.
     assigned: f64,
-    /// Work of the places that the disk is still filling.
+    /// Estimated bytes to write for the places that the disk is still filling.
     work: f64,
     is_gone: bool,
-    /// The disk has reported.
+    /// Whether there is a current report about the disk.
     pub(super) answers: bool,
     /// The disk answers and is active.
     pub(super) is_in_use: bool,
@@ -35,12 +36,12 @@ pub(super) struct PlannedDisk {
 }
 
 impl PlannedDisk {
-    /// Returns how full the disk is once it has all that belongs on it: 1 for full.
+    /// Returns the disk's fill level once it holds all of its assigned bytes: 0 is empty and 1 is full.
     pub(super) fn level(&self) -> f64 {
         self.assigned / self.capacity
     }
 
-    /// Returns the work of filling places for the disk's capacity, if it gets `more`.
+    /// Returns the disk's pending work plus `more`, as a fraction of its capacity.
     pub(super) fn relative_work(&self, more: f64) -> f64 {
         (self.work + more) / self.capacity
     }
@@ -49,7 +50,7 @@ impl PlannedDisk {
         self.takes_writes && self.assigned + bytes <= self.capacity * FILLED_MAX
     }
 
-    /// Returns the number of the disk's failure domain among those of the same kind.
+    /// Returns a number that identifies the disk itself, its node or its zone, depending on `kind`.
     pub(super) fn domain(&self, kind: FailureDomain) -> u64 {
         match kind {
             FailureDomain::Disk => self.id.0,
@@ -64,13 +65,15 @@ pub(super) struct Disks {
     all: Vec<PlannedDisk>,
     /// Estimated bytes of one place of each group.
     place_bytes: BTreeMap<GroupId, f64>,
-    /// Work of a place without blobs. It is small and not 0, so that such places are spread over the disks as well.
+    /// The work that is charged for an empty place. It is slightly above 0, so that empty places are also spread over
+    /// the disks.
     least_work: f64,
-    /// A place with at most so many bytes changes nothing about how full a disk is.
+    /// A place of up to this many bytes is "light": its effect on a disk's fill level is negligible.
     light_bytes: f64,
     /// Kind of failure domain that new blobs are spread over.
     target_domain: FailureDomain,
-    /// The most disks in one zone that a group needs, by its number of fragments and its kind of failure domain.
+    /// Number of fragments in a group's most crowded zone if the group is spread as evenly as possible. The key is the
+    /// group's number of fragments and its kind of failure domain.
     zone_shares: BTreeMap<(u8, FailureDomain), usize>,
 }
 
@@ -150,7 +153,7 @@ impl Disks {
         self.bytes_of(group) + self.least_work
     }
 
-    /// Takes note of a planned move away from the disk `from`.
+    /// Updates the load of both disks for a planned move away from the disk `from`.
     pub(super) fn note(&mut self, from: DiskId, planned: PlaceMove) {
         let (bytes, work) = (self.bytes_of(planned.group), self.work_of(planned.group));
         if let Some(disk) = self.get_mut(from) {
@@ -162,7 +165,7 @@ impl Disks {
         }
     }
 
-    /// Returns whether some zone has more fragments of the group than it must.
+    /// Returns whether some zone has more fragments of the group than the most even spread would put there.
     pub(super) fn is_crowded(&self, group: &PlacementGroup) -> bool {
         let zones: Vec<usize> = group.disks.iter().filter_map(|disk| Some(self.get(*disk)?.zone)).collect();
         let in_zone = |zone: &usize| zones.iter().filter(|other| *other == zone).count();
@@ -173,7 +176,7 @@ impl Disks {
         self.zone_shares.get(&(group.geometry.fragments(), group.domain)).copied().unwrap_or(1)
     }
 
-    /// Returns where the other fragments of the group are, seen from the place `index`.
+    /// Returns the locations of all places of the group except `index`.
     pub(super) fn neighbours(&self, group: &PlacementGroup, index: FragmentIndex) -> Neighbours {
         let others = || group.geometry.indexes().zip(&group.disks).filter(|(other, _)| *other != index);
         let present: Vec<&PlannedDisk> = others().filter_map(|(_, disk)| self.get(*disk)).collect();
@@ -192,7 +195,7 @@ impl Disks {
     }
 }
 
-/// Where the other fragments of a group are, seen from one of its places.
+/// The locations of a group's other places. They determine which disks may take over a given place.
 pub(super) struct Neighbours {
     kind: FailureDomain,
     /// The node that all disks of the group must be on. Only set for groups that take blobs while other nodes are down.
@@ -202,7 +205,7 @@ pub(super) struct Neighbours {
     /// Failure domains of the former disks of the other places. These disks still keep copies.
     former: Vec<u64>,
     zones: Vec<usize>,
-    /// The most fragments in one zone that the group needs.
+    /// Number of fragments in the most crowded zone if the group is spread as evenly as possible.
     zone_share: usize,
 }
 
@@ -212,26 +215,28 @@ impl Neighbours {
         !self.exclude(disk) && !self.delay(disk)
     }
 
-    /// Returns whether the failure domain of `disk` has another place of the group, or `disk` is on a wrong node.
+    /// Returns whether `disk` is ruled out: its failure domain holds another place of the group, or the group must stay
+    /// on a different node.
     pub(super) fn exclude(&self, disk: &PlannedDisk) -> bool {
         self.present.contains(&disk.domain(self.kind)) || self.node.is_some_and(|node| node != disk.node)
     }
 
-    /// Returns whether the failure domain of `disk` has an old copy of another fragment, which is still needed.
+    /// Returns whether `disk` has to wait, because its failure domain holds an old copy of another fragment that is
+    /// still needed.
     pub(super) fn delay(&self, disk: &PlannedDisk) -> bool {
         self.former.contains(&disk.domain(self.kind))
     }
 
-    /// Returns how many fragments too many the zone of `disk` has, if `disk` has the place. With 0, the loss of the
-    /// zone takes no more of a blob than it must.
+    /// Returns the number of fragments by which the zone of `disk` would exceed `zone_share` if `disk` held the place.
+    /// 0 means that the zone would not be overcrowded.
     pub(super) fn crowding(&self, disk: &PlannedDisk) -> usize {
         let in_zone = self.zones.iter().filter(|zone| **zone == disk.zone).count() + 1;
         in_zone.saturating_sub(self.zone_share)
     }
 }
 
-/// Estimates the bytes of one place of each group. A fragment has a `k`-th of its blob, and blobs are taken to be
-/// equally large everywhere, so that all places together have the bytes that the disks report.
+/// Estimates the bytes of one place of each group. A fragment is `1/k` of its blob, and all blobs are assumed to have
+/// the same size. That size is chosen so that the places add up to the used bytes that the disks report.
 fn place_bytes(map: &ClusterMap, loads: &BTreeMap<DiskId, DiskLoad>, counts: &[GroupCount]) -> BTreeMap<GroupId, f64> {
     let mut sizes: BTreeMap<GroupId, f64> = map.groups.iter().map(|group| (group.id, 0.0)).collect();
     for count in counts {

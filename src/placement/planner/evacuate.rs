@@ -1,4 +1,4 @@
-//! Gives the places of disks that are to be emptied, or that are missing, to other disks.
+//! Moves places off disks that are missing or must be emptied.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -13,8 +13,8 @@ use crate::places::PlaceMove;
 /// Why a place cannot leave its disk.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum StuckReason {
-    /// Every failure domain with a disk in use has another fragment of the group. An example: 4 + 2 needs a disk in a
-    /// sixth node.
+    /// Every usable failure domain already holds another fragment of the group. For example, a 4 + 2 group is stuck if
+    /// only five nodes have usable disks.
     NeedsDomain,
     /// There are disks in other failure domains, but they are full or take no writes.
     NeedsRoom,
@@ -36,9 +36,9 @@ pub struct StuckPlace {
 /// The plan that empties disks.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Evacuation {
-    /// The groups that can lose the fewest further disks come first.
+    /// Ordered by urgency: the groups with the least remaining redundancy come first.
     pub moves: Vec<PlaceMove>,
-    /// Places that should leave their disks and cannot.
+    /// Places that should move to another disk, but cannot.
     pub stuck: Vec<StuckPlace>,
 }
 
@@ -56,7 +56,7 @@ pub fn evacuate(
     let live = map.live_groups(counts);
     let groups = map.groups.iter().filter(|group| live.contains(&group.id));
     let mut impaired: Vec<ImpairedGroup> = groups.filter_map(|group| ImpairedGroup::new(group, leaving)).collect();
-    // Large places first: small ones then even out the shares.
+    // Among equally urgent groups, assign large places first. The small places then even out the load.
     impaired.sort_by(|a, b| {
         let sizes = disks.bytes_of(b.group.id).total_cmp(&disks.bytes_of(a.group.id));
         a.spare().cmp(&b.spare()).then(sizes)
@@ -80,7 +80,7 @@ impl<'a> ImpairedGroup<'a> {
         (!places.is_empty()).then_some(Self { group, places })
     }
 
-    /// Returns how many more disks the group can lose, or 0.
+    /// Returns how many more disks the group can afford to lose, in addition to the disks that are leaving.
     fn spare(&self) -> usize {
         usize::from(self.group.geometry.parity()).saturating_sub(self.places.len())
     }
@@ -94,7 +94,7 @@ struct Plan<'a> {
 
 impl Plan<'_> {
     /// Moves all places of the group that can move. A move may free the failure domain that another place needs, so the
-    /// rest is tried again after each.
+    /// remaining places are tried again after each move.
     fn empty(&mut self, impaired: &ImpairedGroup<'_>) {
         let mut group = impaired.group.clone();
         let mut rest = impaired.places.clone();
@@ -117,8 +117,9 @@ impl Plan<'_> {
         places.iter().enumerate().find_map(found)
     }
 
-    /// Chooses the disk that takes over a place. The best one had the place before, so it has most fragments already.
-    /// Else the disk with the least work for its capacity is chosen.
+    /// Chooses the disk that takes over a place. An even spread over zones comes first. Next, a disk that held the
+    /// place before is preferred, because it already has most of the fragments. After that, the disk with the least
+    /// work relative to its capacity wins.
     fn new_disk(&self, group: &PlacementGroup, index: FragmentIndex) -> Result<DiskId, StuckReason> {
         let present = group.disks[usize::from(index.get())];
         let former = group.filling_of(index).map(|filling| &filling.former[..]);

@@ -1,4 +1,4 @@
-//! Plans which places get other disks: to empty disks, and to even out how full they are.
+//! Plans moves of places between disks, either to empty a disk or to even out the disks' fill levels.
 //!
 //! The planner only proposes. [`ClusterMap::move_places`](crate::ClusterMap::move_places) carries the moves out, and then
 //! planning again finds nothing more to do.
@@ -16,7 +16,7 @@ mod rebalance;
 pub use evacuate::{Evacuation, StuckPlace, StuckReason, evacuate};
 pub use rebalance::rebalance;
 
-/// What a disk reports. The planner uses no disk without a report.
+/// The load that a disk reports. The planner moves places only to disks that have reported.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct DiskLoad {
     pub capacity_bytes: u64,

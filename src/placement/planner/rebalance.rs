@@ -13,15 +13,16 @@ use crate::places::PlaceMove;
 
 /// Moves places from fuller disks to emptier ones, and returns at most `most` moves.
 ///
-/// A place moves only if that evens out the disks by more than [`UNEVEN_MIN`], so that the moves end. Zones come first:
-/// a group that has too many fragments in one zone is spread again, even onto fuller disks.
+/// A place moves only if that evens out the disks by more than [`UNEVEN_MIN`], which guarantees that rebalancing
+/// terminates. Spreading over zones has priority: a group that has too many fragments in one zone is spread again, even
+/// onto fuller disks.
 ///
-/// Groups of smaller geometries that hardly have any blobs move for another reason: so that there is one for as many
-/// combinations of failure domains as possible.
+/// Nearly empty groups of smaller geometries move for a different reason: as many combinations of failure domains as
+/// possible should have such a group.
 ///
-/// Some groups wait: those with a missing disk, those with a place that is not whole, and those whose blobs are to be
-/// encoded again. Yet a place that is still being filled may return to a former disk. So a disk that was missing for
-/// long gets its places back.
+/// A group is skipped if one of its disks is missing, if one of its places is being filled, or if its blobs are due to
+/// be re-encoded. There is one exception: a place that is being filled may return to a former disk. This way, a disk
+/// that comes back after a long outage gets its places back.
 pub fn rebalance(
     map: &ClusterMap,
     loads: &BTreeMap<DiskId, DiskLoad>,
@@ -63,13 +64,13 @@ struct Plan {
 }
 
 impl Plan {
-    /// Returns the level of the group's fullest disk.
+    /// Returns the fill level of the group's fullest disk.
     fn fullest(&self, group: &PlacementGroup) -> f64 {
         let levels = group.disks.iter().filter_map(|disk| self.disks.get(*disk)).map(PlannedDisk::level);
         levels.fold(0.0, f64::max)
     }
 
-    /// Finds and notes the best move for the group.
+    /// Finds the best move for the group, and updates the planned load of the disks.
     fn next_move(&mut self, group: &PlacementGroup) -> Option<PlaceMove> {
         let (index, to) = if group.filling.is_empty() { self.any_better_disk(group) } else { self.former_disk(group) }?;
         let planned = PlaceMove { group: group.id, index, to };
@@ -135,14 +136,14 @@ impl Plan {
     }
 }
 
-/// Returns whether the disks are clearly more even after `bytes` have moved. The sum of all squared levels, weighted by
-/// capacity, falls with each such move, so the moves cannot go round in circles.
+/// Returns whether moving `bytes` would noticeably improve the balance between the two disks. The sum of all squared
+/// levels, weighted by capacity, falls with each such move, so the moves cannot go round in circles.
 fn evens_out(from: &PlannedDisk, to: &PlannedDisk, bytes: f64) -> bool {
     from.level() - to.level() > gap_min(from, to, bytes)
 }
 
-/// Returns the least difference between the levels of two disks that is worth moving `bytes`. A smaller one would only
-/// change which disk is the fuller one.
+/// Returns how much the fill levels of two disks must differ to justify moving `bytes`. With a smaller difference, the
+/// move would only swap which disk is fuller.
 fn gap_min(from: &PlannedDisk, to: &PlannedDisk, bytes: f64) -> f64 {
     UNEVEN_MIN + (bytes / from.capacity + bytes / to.capacity) / 2.0
 }

@@ -50,7 +50,7 @@ fn with_one_of_three_nodes_down_two_of_three_copies_are_written() {
     let table = table(cluster(&[1, 1, 1]));
     for mask in masks(3, 1) {
         let up = |disk: DiskId| mask & 1 << (disk.0 - 1) == 0;
-        let choice = table.choose(&up, &|_| 0, 5, &[]).expect("two of three are the floor");
+        let choice = table.choose(&up, &|_| 0, 5, &[]).expect("two of three disks reach the write floor");
         assert_eq!(choice.group.geometry, geometry(1, 2));
         let missing: Vec<DiskId> =
             choice.missing.iter().map(|index| choice.group.disks[usize::from(index.get())]).collect();
@@ -68,7 +68,7 @@ fn with_three_or_more_nodes_one_failed_node_never_stops_writes() {
 }
 
 #[test]
-fn with_two_or_three_of_six_to_sixteen_nodes_down_some_group_has_all_disks_up() {
+fn clusters_of_six_to_sixteen_nodes_keep_a_complete_group_with_two_or_three_nodes_down() {
     for nodes in 6..=16 {
         let table = table(cluster(&vec![1; nodes]));
         for mask in masks(nodes as u32, 2).chain(masks(nodes as u32, 3)) {
@@ -79,7 +79,7 @@ fn with_two_or_three_of_six_to_sixteen_nodes_down_some_group_has_all_disks_up() 
 }
 
 #[test]
-fn a_failed_zone_of_three_never_stops_writes() {
+fn losing_one_of_three_zones_never_stops_writes() {
     let zones = ["a", "b", "c"];
     for nodes in (3..=24).step_by(3) {
         let table = table(grown(bare(&vec![2; nodes], &zones)));
@@ -145,7 +145,7 @@ fn while_one_of_two_nodes_is_down_blobs_go_to_two_disks_of_the_other() {
 }
 
 #[test]
-fn one_of_two_nodes_alone_needs_two_disks() {
+fn with_one_of_two_nodes_down_writes_need_two_disks_on_the_other_node() {
     let table = table(cluster(&[1, 2]));
     assert!(choice(&table, 0b01, 0).is_some());
     assert!(choice(&table, 0b10, 0).is_none(), "one copy is too few to acknowledge");
@@ -160,7 +160,8 @@ fn emptier_disks_get_more_blobs() {
         let choice = table.choose(&|_| true, &filled, mix(random), &[]).expect("all are up");
         choice.group.disks.iter().for_each(|disk| *written.entry(*disk).or_default() += 1);
     }
-    // Two of three groups have disk 1. Both of two random groups have it in four of nine cases.
+    // Disk 1 is in 2/3 of the groups. It gets a blob only if both random candidates contain it, which happens in 4/9 of
+    // the cases.
     assert!((2400..3000).contains(&written[&DiskId(1)]), "{written:?}");
     assert!(written.iter().all(|(disk, count)| disk.0 == 1 || *count > 3500), "{written:?}");
 }
@@ -181,7 +182,9 @@ proptest! {
     #![proptest_config(cases(64))]
 
     #[test]
-    fn a_choice_has_distinct_nodes_and_at_least_the_floor_up(nodes in 1..14usize, disks in 1..4usize, down in any::<u64>(), random in any::<u64>()) {
+    fn a_chosen_group_can_reach_the_write_floor(
+        nodes in 1..14usize, disks in 1..4usize, down in any::<u64>(), random in any::<u64>(),
+    ) {
         let table = table(cluster(&vec![disks; nodes]));
         let up = |disk: DiskId| down.rotate_right(disk.0 as u32) & 3 != 0;
         if let Some(choice) = table.choose(&up, &|_| 0, random, &[]) {

@@ -9,7 +9,7 @@ use crate::cluster_map::{ClusterMap, PlacementGroup};
 use crate::danger::{Danger, danger};
 use crate::places::PlaceMove;
 
-/// Returns 100 blobs in each group, all of them whole.
+/// Returns counts of 100 blobs for each group, with no fragments missing.
 fn whole_blobs(map: &ClusterMap) -> Vec<GroupCount> {
     map.groups.iter().map(|group| GroupCount { group: group.id, missing: FragmentSet::EMPTY, blobs: 100 }).collect()
 }
@@ -33,7 +33,7 @@ fn one_group() -> ClusterMap {
 }
 
 #[test]
-fn blobs_on_missing_disks_count_at_once() {
+fn blobs_on_missing_disks_count_as_endangered_immediately() {
     let map = cluster(&[1; 6]);
     let counts = whole_blobs(&map);
     assert_eq!(with_missing_disks(&map, &[], &counts), Danger::default());
@@ -54,12 +54,12 @@ fn missing_fragments_and_missing_disks_add_up() {
 }
 
 #[test]
-fn a_lost_place_counts_until_it_is_whole_and_a_moved_one_never() {
+fn an_unfinished_move_endangers_blobs_only_if_the_former_disk_is_missing() {
     let mut map = one_group();
     let node = add_node(&mut map, "");
     let new = add_disk(&mut map, node, TIB);
     let (group, counts) = (map.groups[0].id, whole_blobs(&map));
-    let index = map.groups[0].geometry.index(3).expect("4 + 2 has it");
+    let index = map.groups[0].geometry.index(3).expect("the index is valid for 4 + 2");
     map.move_places(&[PlaceMove { group, index, to: new }]);
     let moved = with_missing_disks(&map, &[], &counts);
     assert_eq!(moved.can_lose, BTreeMap::new(), "disk 4 still has the fragments");
@@ -75,7 +75,7 @@ fn the_most_endangered_places_come_first() {
     let mut map = cluster(&[1; 7]);
     map.groups.truncate(4);
     map.groups.iter_mut().for_each(|group| group.disks = (1..=6).map(DiskId).collect());
-    let index = map.groups[2].geometry.index(5).expect("4 + 2 has it");
+    let index = map.groups[2].geometry.index(5).expect("the index is valid for 4 + 2");
     map.move_places(&[PlaceMove { group: map.groups[2].id, index, to: DiskId(7) }]);
     let counts = [
         missing(&map, 0, &[1], 20),
@@ -85,12 +85,12 @@ fn the_most_endangered_places_come_first() {
     ];
     let places = with_missing_disks(&map, &[], &counts).places;
     let order: Vec<_> = places.iter().map(|place| (place.group.0, place.index.get(), place.can_lose)).collect();
-    // Nothing can be done for the blobs that miss three fragments, unless the disks find them again.
+    // Nothing can be done for the blobs that are missing three fragments, unless the disks find them again.
     assert_eq!(order, [(2, 2, 0), (2, 3, 0), (4, 1, 1), (1, 1, 1), (3, 5, 2), (4, 0, 2), (4, 2, 2)]);
 }
 
 #[test]
-fn blobs_of_a_smaller_cluster_count_once_it_has_grown() {
+fn blobs_with_one_parity_fragment_count_as_endangered_once_a_third_node_joins() {
     let mut map = cluster(&[1, 1]);
     let counts = whole_blobs(&map);
     assert_eq!(with_missing_disks(&map, &[], &counts), Danger::default());
@@ -102,7 +102,7 @@ fn blobs_of_a_smaller_cluster_count_once_it_has_grown() {
 }
 
 #[test]
-fn an_old_map_gives_no_numbers() {
+fn danger_is_unknown_if_the_map_lacks_a_counted_group() {
     let unknown = GroupCount { group: GroupId(9999), missing: FragmentSet::EMPTY, blobs: 1 };
     assert_eq!(danger(&cluster(&[1; 3]), &|_| false, &[unknown]), None);
 }

@@ -1,4 +1,4 @@
-//! Checks the stored bytes of both maps.
+//! Checks the encoding of the cluster map and the shard map.
 
 use cairn_types::record::Record;
 use cairn_types::{DiskId, NodeId, ShardId};

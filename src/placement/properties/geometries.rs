@@ -18,7 +18,7 @@ fn add_nodes(map: &mut ClusterMap, count: usize) {
 }
 
 #[test]
-fn the_target_stays_when_a_node_is_lost_until_an_administrator_gives_it_up() {
+fn after_losing_a_node_the_target_stays_until_an_administrator_lowers_it() {
     let mut map = cluster(&[1; 6]);
     map.disks[5].state = DiskState::Gone;
     let mut map = grown(map);
@@ -41,7 +41,7 @@ fn a_second_node_makes_nodes_the_failure_domains() {
 }
 
 #[test]
-fn blobs_of_a_smaller_cluster_are_outdated_if_they_are_unsafe_or_large() {
+fn after_growth_old_groups_are_outdated_if_they_are_unsafe_or_waste_space() {
     let on_nodes = |nodes: usize| grown(bare(&vec![1; nodes], &[""]));
     for (nodes, old, could_be_safer, is_outdated) in [
         (2, geometry(1, 0), true, true),

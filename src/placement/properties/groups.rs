@@ -60,7 +60,7 @@ proptest! {
     }
 
     #[test]
-    fn the_same_map_gives_the_same_groups_and_then_nothing_more(bare in clusters()) {
+    fn growth_is_deterministic_and_idempotent(bare in clusters()) {
         prop_assert_eq!(growth(&bare), growth(&bare));
         let map = grown(bare);
         let again = growth(&map).expect("some disk takes writes");
@@ -172,7 +172,7 @@ fn the_number_of_groups_is_bounded() {
 }
 
 #[test]
-fn a_cluster_that_outgrows_its_geometry_gets_groups_of_the_next() {
+fn a_growing_cluster_gets_groups_of_a_wider_geometry() {
     let mut map = cluster(&[1; 3]);
     assert_eq!(map.target.geometry, geometry(1, 2));
     for _ in 0..3 {
@@ -185,7 +185,7 @@ fn a_cluster_that_outgrows_its_geometry_gets_groups_of_the_next() {
 }
 
 #[test]
-fn domains_are_zones_where_there_are_enough_else_nodes_else_disks() {
+fn the_target_prefers_zones_then_nodes_then_disks_as_failure_domains() {
     let domain = |nodes: &[usize], zones: &[&str]| grown(bare(nodes, zones)).target.domain;
     assert_eq!(domain(&[6], &[""]), FailureDomain::Disk);
     assert_eq!(domain(&[6, 6], &[""]), FailureDomain::Node);

@@ -34,7 +34,8 @@ pub(super) fn add_disk(map: &mut ClusterMap, node: NodeId, capacity_bytes: u64) 
     id
 }
 
-/// Creates a map without groups. `nodes` gives the number of disks per node, and the nodes are in the `zones` in turn.
+/// Creates a map without groups. `nodes` gives the number of disks per node. The nodes are assigned to the `zones`
+/// round-robin.
 pub(super) fn bare(nodes: &[usize], zones: &[&str]) -> ClusterMap {
     let mut map = ClusterMap::default();
     for (place, disks) in nodes.iter().enumerate() {
@@ -73,7 +74,7 @@ pub(super) fn masks(nodes: u32, count: u32) -> impl Iterator<Item = u64> {
     (0..1u64 << nodes).filter(move |mask| mask.count_ones() == count)
 }
 
-/// Turns off proptest's file of failures, which would lie among the crates. The failing input is printed.
+/// Configures proptest without a regression file, which would clutter the source tree. The failing input is printed.
 pub(super) fn cases(cases: u32) -> proptest::test_runner::Config {
     proptest::test_runner::Config { cases, failure_persistence: None, ..Default::default() }
 }

@@ -87,7 +87,7 @@ impl Cluster {
         rebalance(&self.map, &self.loads(), &self.counts(), most)
     }
 
-    /// Carries out the moves. The new disks have everything at once, but no place is whole yet.
+    /// Carries out the moves. The bytes count as moved immediately, but the places are not yet marked as whole.
     fn apply(&mut self, moves: &[PlaceMove]) {
         for planned in moves {
             let group = self.map.group(planned.group).expect("the group exists");
@@ -97,7 +97,7 @@ impl Cluster {
         self.map.move_places(moves);
     }
 
-    /// Declares all places whole whose disks answer.
+    /// Marks each place as whole, unless its disk is missing.
     fn fill(&mut self) {
         for group in self.map.groups.clone() {
             for filling in &group.filling {
@@ -124,7 +124,7 @@ impl Cluster {
         panic!("the moves never end");
     }
 
-    /// Returns the lowest and the highest level of the given disks.
+    /// Returns the lowest and the highest fill level of the given disks.
     fn spread(&self, disks: impl Iterator<Item = DiskId>) -> (f64, f64) {
         disks.map(|disk| self.level(disk)).fold((f64::MAX, 0.0), |(low, high), level| (low.min(level), high.max(level)))
     }
@@ -139,7 +139,7 @@ fn reasons(evacuation: &Evacuation) -> BTreeSet<StuckReason> {
 }
 
 #[test]
-fn a_new_disk_gets_its_share_and_hardly_more_is_moved() {
+fn a_new_disk_gets_its_share_with_little_extra_data_movement() {
     for percent in [5, 50, 85] {
         for nodes in [vec![6], vec![12], vec![1; 7], vec![1; 10], vec![2; 8], vec![4; 12]] {
             let mut cluster = Cluster::new(cluster(&nodes), percent);
@@ -155,7 +155,7 @@ fn a_new_disk_gets_its_share_and_hardly_more_is_moved() {
 }
 
 #[test]
-fn a_second_disk_in_one_of_six_nodes_relieves_only_the_first() {
+fn with_six_nodes_a_new_disk_takes_data_only_from_its_own_node() {
     let mut cluster = Cluster::new(cluster(&[1; 6]), 80);
     let node = cluster.map.nodes[2].id;
     let new = add_disk(&mut cluster.map, node, TIB);
@@ -204,7 +204,7 @@ fn every_disk_that_can_help_takes_part_in_a_rebuild_and_none_does_more_than_twic
             assert_eq!(evacuation.stuck, [], "{nodes:?}");
             cluster.apply(&evacuation.moves);
             assert_eq!(cluster.bytes()[&DiskId(dead)], 0);
-            // On exactly as many nodes as a blob has fragments, only the dead disk's node can take over.
+            // If the cluster has exactly one node per fragment, only disks in the dead disk's own node can take over.
             let is_bound = nodes.len() == usize::from(cluster.map.target.geometry.fragments());
             let node = cluster.map.disk(DiskId(dead)).expect("on the map").node;
             let helpers = cluster.map.disks.iter().filter(|disk| disk.id.0 != dead && (!is_bound || disk.node == node));
@@ -282,7 +282,7 @@ fn another_disk_in_the_same_node_takes_over_where_there_is_no_other_node() {
 }
 
 #[test]
-fn without_room_places_stay() {
+fn places_are_stuck_if_no_other_disk_has_room() {
     let mut cluster = Cluster::new(cluster(&[1; 7]), 90);
     cluster.map.disks[3].state = DiskState::Draining;
     let evacuation = cluster.evacuation(usize::MAX);
@@ -335,7 +335,7 @@ fn a_disk_that_was_missing_for_long_gets_its_places_back() {
 }
 
 #[test]
-fn after_a_long_failure_any_domains_that_are_up_have_a_group_again() {
+fn after_a_disk_returns_every_combination_of_domains_has_a_group_again() {
     let mut cluster = Cluster::new(cluster(&[1; 6]), 60);
     for disk in [DiskId(4), DiskId(2), DiskId(3)] {
         cluster.missing = [disk].into();
@@ -403,7 +403,7 @@ fn events() -> impl Strategy<Value = Vec<(Event, usize)>> {
 }
 
 impl Cluster {
-    /// Lets an event happen to the disk or node with the number `which`.
+    /// Applies an event to the disk or node with the number `which`.
     fn happen(&mut self, event: Event, which: usize) {
         let disk = which % self.map.disks.len();
         let id = self.map.disks[disk].id;
@@ -428,7 +428,7 @@ impl Cluster {
     }
 }
 
-/// Checks P1, P2 and P3 for one change of the map.
+/// Checks the invariants P1, P2 and P3 (see `docs/architecture.md`) for one change of the map.
 fn check_change(before: &ClusterMap, after: &ClusterMap) -> Result<(), TestCaseError> {
     for (old, new) in before.groups.iter().zip(&after.groups) {
         let domains: BTreeSet<_> = new.disks.iter().map(|disk| domain_of(after, new.domain, *disk)).collect();
@@ -447,7 +447,9 @@ proptest! {
     #![proptest_config(cases(32))]
 
     #[test]
-    fn whatever_happens_the_moves_are_safe_and_end(bare in clusters(), percent in 0..90u64, events in events(), most in 1..200usize) {
+    fn moves_are_safe_and_terminate_after_any_events(
+        bare in clusters(), percent in 0..90u64, events in events(), most in 1..200usize,
+    ) {
         let mut cluster = Cluster::new(grown(bare), percent);
         for (event, which) in events {
             cluster.happen(event, which);
@@ -468,7 +470,7 @@ proptest! {
         cluster.settle();
         let evacuation = cluster.evacuation(usize::MAX);
         prop_assert!(evacuation.moves.is_empty());
-        // A place that stays on a disk that is to be emptied is named as stuck.
+        // Every place that remains on a leaving disk must be reported as stuck.
         let leaving = |group: &PlacementGroup| group.disks.iter().filter(|disk| cluster.is_leaving(**disk)).count();
         let live = cluster.map.live_groups(&cluster.counts());
         let groups = cluster.map.groups.iter().filter(|group| live.contains(&group.id));
@@ -476,7 +478,7 @@ proptest! {
     }
 
     #[test]
-    fn growth_and_moves_come_to_an_end_together(bare in clusters(), percent in 0..90u64, events in events()) {
+    fn alternating_growth_and_moves_converges(bare in clusters(), percent in 0..90u64, events in events()) {
         let mut cluster = Cluster::new(grown(bare), percent);
         for (event, which) in events {
             cluster.happen(event, which);

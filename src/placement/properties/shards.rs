@@ -43,7 +43,7 @@ fn the_initial_map_is_a_partition_into_equal_ranges() {
 }
 
 #[test]
-fn gaps_overlaps_and_repeated_ids_are_no_partition() {
+fn is_partition_rejects_gaps_overlaps_and_repeated_ids() {
     let whole = || ShardMap::initial(3, &[]);
     let spoil = |change: &dyn Fn(&mut ShardMap)| {
         let mut map = whole();
@@ -80,7 +80,7 @@ proptest! {
     #![proptest_config(cases(64))]
 
     #[test]
-    fn every_key_has_exactly_one_shard_and_a_walk_meets_it(
+    fn every_key_has_exactly_one_shard_and_a_listing_visits_that_shard(
         near in any::<u8>(), bounds in proptest::collection::vec(proptest::collection::vec(any::<u8>(), 0..12), 0..12),
         close in proptest::collection::vec(proptest::collection::vec(any::<u8>(), 0..3), 0..6), key in proptest::collection::vec(any::<u8>(), 0..4),
     ) {

@@ -8,19 +8,19 @@ use super::{Acl, AclError, Grant, Group, Permission};
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum CannedAcl {
     Private,
-    /// Everybody reads.
+    /// Everybody may read.
     PublicRead,
-    /// Everybody reads and writes.
+    /// Everybody may read and write.
     PublicReadWrite,
-    /// Every caller with an account reads.
+    /// Every caller with an account may read.
     AuthenticatedRead,
-    /// Amazon's machines read. This server has none, so the ACL equals [`Self::Private`].
+    /// On AWS, this lets Amazon EC2 read. Cairn has no such service, so the ACL equals [`Self::Private`].
     AwsExecRead,
-    /// The bucket's owner reads the object.
+    /// The bucket's owner may read the object.
     BucketOwnerRead,
     /// The bucket's owner has full control of the object.
     BucketOwnerFullControl,
-    /// The service that delivers access logs writes into the bucket and reads its ACL.
+    /// The service that delivers access logs may write to the bucket and read its ACL.
     LogDeliveryWrite,
 }
 
@@ -64,7 +64,7 @@ impl CannedAcl {
     /// S3: the owner has full control already.
     ///
     /// # Errors
-    /// `log-delivery-write` is only for buckets.
+    /// Fails if `log-delivery-write` is applied to an object. It is valid only for buckets.
     pub fn acl(self, target: AclTarget<'_>) -> Result<Acl, AclError> {
         let (owner, bucket_owner) = match target {
             AclTarget::Bucket { owner } => (owner, None),

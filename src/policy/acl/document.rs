@@ -100,7 +100,7 @@ impl Group {
         all.into_iter().find(|group| group.uri() == uri)
     }
 
-    /// Returns whether strangers belong to the group.
+    /// Returns whether a grant to this group counts as public access.
     pub fn is_public(self) -> bool {
         match self {
             Self::AllUsers | Self::AuthenticatedUsers => true,
@@ -131,12 +131,12 @@ impl Acl {
         Ok(Self { grants, ..Self::default() })
     }
 
-    /// Returns the ACL of a bucket or object that was given none: full control for its owner.
+    /// Returns the default ACL of a bucket or object: full control for its owner.
     pub fn private(owner: &CanonicalId) -> Self {
         Self { grants: vec![Grant::to_account(owner, Permission::FullControl)], ..Self::default() }
     }
 
-    /// Returns whether the ACL grants anything to strangers.
+    /// Returns whether the ACL grants anything to a public group (`AllUsers` or `AuthenticatedUsers`).
     pub fn is_public(&self) -> bool {
         self.grants.iter().any(|grant| match &grant.grantee {
             Grantee::Account(_) => false,

@@ -14,8 +14,8 @@ pub(crate) enum GrantScope {
 }
 
 impl GrantScope {
-    /// Returns the permission that allows `action`, or `None` if only a policy can allow it. Locks, for example, are a
-    /// matter of policies alone.
+    /// Returns the permission that allows `action`, or `None` if only a policy can allow it. For example, only a policy
+    /// can allow the Object Lock actions.
     fn permission_for(self, action: Action) -> Option<Permission> {
         match (self, action) {
             (Self::OnBucket, Action::ListBucket | Action::ListBucketVersions | Action::ListBucketMultipartUploads) => {
@@ -45,7 +45,8 @@ impl GrantScope {
 }
 
 impl Acl {
-    /// Returns how the ACL lets `principal` do `action`, or `None` if no grant does.
+    /// Returns whether the ACL allows `action` to `principal` directly or through its account. Returns `None` if no
+    /// grant allows the action.
     pub(crate) fn principal_match(
         &self,
         scope: GrantScope,

@@ -1,4 +1,4 @@
-//! Reads the actions in statements, which may have wildcards and are written in any case.
+//! Parses the action names in statements. The names are case-insensitive and may contain wildcards.
 
 use super::{Action, ActionSet};
 use crate::pattern::Glob;
@@ -23,7 +23,7 @@ mod tests {
     use super::{Action, ActionSet, actions_matching, is_action_text};
 
     #[test]
-    fn names_match_in_any_case_and_with_wildcards() {
+    fn action_names_match_case_insensitively_and_with_wildcards() {
         assert_eq!(actions_matching("S3:getOBJECT"), [Action::GetObject].into_iter().collect());
         assert_eq!(actions_matching("s3:GetObject?cl"), [Action::GetObjectAcl].into_iter().collect());
         let lists = actions_matching("s3:List*");

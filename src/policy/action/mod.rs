@@ -14,9 +14,10 @@ pub enum ActionScope {
     /// The caller's own account.
     Account,
     Bucket,
-    /// An object, or the key of an object to come. The bucket's owner decides, because the owner pays for all objects
-    /// and may delete, lock and restore any of them.
+    /// An object, or the key of an object that does not exist yet. The bucket's owner controls access, because the
+    /// owner pays for all objects and may delete, lock and restore any of them.
     Object,
-    /// An object, for actions that the object's owner decides about: reading the object, its ACL and its tags.
+    /// An object whose own owner controls access. This applies to reading the object, and to reading or changing its
+    /// ACL and tags.
     OwnedObject,
 }

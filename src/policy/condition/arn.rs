@@ -14,7 +14,7 @@ pub(crate) struct ArnPattern {
 }
 
 impl ArnPattern {
-    /// Returns `None` if `text` is no ARN.
+    /// Returns `None` if `text` is not an ARN.
     pub(super) fn parse(text: &str, has_variables: bool) -> Result<Option<Self>, PolicyError> {
         let mut parts = vec![Vec::new()];
         for piece in pieces_of(text, Syntax { has_wildcards: true, has_variables })? {

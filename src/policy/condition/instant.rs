@@ -36,7 +36,8 @@ impl Instant {
     }
 }
 
-/// Returns the days from 1970-01-01 to a date. `is_whole` requires year, month and day, as in front of a time.
+/// Returns the days from 1970-01-01 to a date. If `is_whole` is set, year, month and day must all be present. This is
+/// required when a time follows the date.
 fn unix_days(date: &str, is_whole: bool) -> Option<u64> {
     let parts = date.split('-').collect::<Vec<_>>();
     let (year, month, day) = match (parts.as_slice(), is_whole) {
@@ -48,7 +49,7 @@ fn unix_days(date: &str, is_whole: bool) -> Option<u64> {
     if year < 1970 {
         return None;
     }
-    // The day lies between these bounds. A binary search over the inverse function finds it, or shows that the date
+    // The day lies between these bounds. A binary search over `civil_from_unix_days` finds it, or shows that the date
     // does not exist.
     let first = (year - 1970) * 365 + (month.checked_sub(1)?) * 28;
     let last = (year - 1970) * 366 + month * 31;

@@ -24,17 +24,18 @@ pub(crate) struct Condition {
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Test {
-    /// `true` requires that the key is absent, `false` that it is present. Either of the listed values is enough.
+    /// `true` requires that the key is absent, `false` that it is present. If both values are listed, the condition
+    /// always holds.
     Null(Vec<bool>),
     /// The key's values are compared with the policy's.
     Compare { operator: Operator, comparison: Comparison },
 }
 
 impl Condition {
-    /// Compiles a condition. `has_variables` tells whether the policy's version has variables.
+    /// Compiles a condition. `has_variables` tells whether the policy's version supports variables.
     ///
     /// # Errors
-    /// A value that the operator cannot compare, or a malformed variable.
+    /// Fails if the operator cannot compare one of the values, or if a variable is malformed.
     pub(crate) fn new(
         operator: Operator,
         key: ConditionKey,

@@ -12,7 +12,7 @@ pub(crate) struct Network {
 }
 
 impl Network {
-    /// Returns `None` if `text` is no network. Bits of the address after the prefix are ignored, as on AWS.
+    /// Returns `None` if `text` is not a valid network. Bits of the address after the prefix are ignored, as on AWS.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let (base, prefix) = match text.split_once('/') {
             Some((base, prefix)) => (base, Some(prefix)),
@@ -40,14 +40,14 @@ impl Network {
         }
     }
 
-    /// Returns whether S3 treats the network like the whole internet: shorter prefixes than `/8` for IPv4 and `/32` for
-    /// IPv6.
+    /// Returns whether S3 treats the network like the whole internet. It does so if the prefix is shorter than `/8` for
+    /// IPv4, or `/32` for IPv6.
     pub(crate) fn is_very_broad(&self) -> bool {
         self.prefix_bits < if self.base.is_ipv4() { 8 } else { 32 }
     }
 }
 
-/// Converts a request's value to an address. An IPv4 address inside an IPv6 address becomes IPv4.
+/// Converts a request's value to an address. An IPv4-mapped IPv6 address is converted to IPv4.
 pub(super) fn address_of(value: &Value<'_>) -> Option<IpAddr> {
     let address = match value {
         Value::Address(address) => *address,
@@ -66,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn a_network_holds_the_addresses_with_its_first_bits() {
+    fn a_network_contains_the_addresses_that_share_its_prefix() {
         assert!(holds("54.240.143.0/24", "54.240.143.255") && !holds("54.240.143.0/24", "54.240.144.0"));
         assert!(holds("0.0.0.0/0", "255.255.255.255") && holds("::/0", "2001:db8::1"));
         assert!(holds("10.1.2.3", "10.1.2.3") && !holds("10.1.2.3", "10.1.2.4"));

@@ -17,7 +17,8 @@ pub(crate) struct Operator {
 /// How many of the request's values must meet the condition.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Quantifier {
-    /// No prefix. If there are several values, a positive operator needs any of them and a negated one needs all.
+    /// No prefix. If the request has several values, a positive operator acts like `ForAnyValue:`, and a negated
+    /// operator like `ForAllValues:`.
     None,
     /// `ForAllValues:`
     ForAll,

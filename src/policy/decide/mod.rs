@@ -2,7 +2,8 @@
 //!
 //! Two sides may have a say. The caller's side is the caller's account and the policies of the calling user. The
 //! resource's side is the bucket's policy, the ACLs of bucket and object, and the initiator of an upload. One account
-//! **governs** the resource: its own users need only one side, while callers of other accounts need both.
+//! **governs** the resource: its own users need permission from only one side, while callers from other accounts need
+//! permission from both.
 //!
 //! # Order
 //! 1. Every authenticated caller may use `sts:GetCallerIdentity`, even if a policy denies it.
@@ -10,20 +11,21 @@
 //!    owner of the object. There is one exception: the account that owns a bucket can always read, replace and delete
 //!    the bucket's policy, so it cannot lock itself out.
 //! 3. Anonymous callers cannot take part in multipart uploads.
-//! 4. **The governing account.** The bucket's owner governs the bucket, and writing, deleting, locking, restoring and
-//!    uploading objects. The object's owner governs reading the object, its ACL and its tags. With the ownership
-//!    `BucketOwnerEnforced`, the bucket's owner owns all objects.
+//! 4. **The governing account.** The bucket's owner governs the bucket itself, as well as writing, deleting, locking,
+//!    restoring and uploading objects. The object's owner governs reading the object, its ACL and its tags. With the
+//!    ownership `BucketOwnerEnforced`, the bucket's owner owns all objects.
 //! 5. **The resource's side** allows the action if one of these does:
 //!    - the bucket's policy, if the bucket's owner governs. If the policy is public and the public access block
 //!      restricts public policies, the policy counts only for callers of the bucket's account;
 //!    - an ACL, unless ownership has switched ACLs off. Grants to public groups do not count if the public access block
 //!      ignores them;
 //!    - the upload, if the caller's account began it.
-//! 6. **The caller's side** allows an account everything. It allows a user the actions that a policy of that user
-//!    allows.
+//! 6. **The caller's side** allows every action if the caller is an account itself. If the caller is a user, one of the
+//!    user's policies must allow the action.
 //! 7. The governing account may do everything. Its users need *either* side, but on the resource's side only a rule for
-//!    the user or for everybody counts. A rule for the whole account is not enough: the account passes the right on by
-//!    its own policies. A caller of another account needs *both* sides. An anonymous caller needs the resource's side.
+//!    the user or for everybody counts. A rule for the whole account is not enough: the account must delegate the right
+//!    to the user with a policy. A caller of another account needs *both* sides. An anonymous caller needs the
+//!    resource's side.
 //! 8. Only a bucket's own account manages the bucket's policy.
 //!
 //! Everything else is refused.
@@ -78,7 +80,7 @@ enum Governor<'a> {
     /// caller.
     Caller(Option<&'a CanonicalId>),
     BucketOwner(&'a CanonicalId),
-    /// The owner of an object, who does not own the bucket.
+    /// The object's owner, if that is a different account from the bucket's owner.
     ObjectOwner(&'a CanonicalId),
 }
 
@@ -116,7 +118,7 @@ fn is_about_policy(action: Action) -> bool {
     matches!(action, Action::GetBucketPolicy | Action::PutBucketPolicy | Action::DeleteBucketPolicy)
 }
 
-/// Decides for a user of the governing account, who needs either side.
+/// Decides for a user of the governing account. Permission from either side is enough.
 fn either_side(evaluation: &Evaluation<'_>, governor: Governor<'_>) -> Decision {
     let identity = evaluation.identity_side();
     if let IdentitySide::Allows(allowed) = identity {
@@ -129,7 +131,7 @@ fn either_side(evaluation: &Evaluation<'_>, governor: Governor<'_>) -> Decision 
     }
 }
 
-/// Decides for an authenticated caller of another account, who needs both sides.
+/// Decides for an authenticated caller from another account. Both sides must allow the action.
 fn both_sides(evaluation: &Evaluation<'_>, governor: Governor<'_>) -> Decision {
     let identity = evaluation.identity_side();
     if identity == IdentitySide::Silent {
@@ -146,7 +148,7 @@ fn both_sides(evaluation: &Evaluation<'_>, governor: Governor<'_>) -> Decision {
     }
 }
 
-/// Decides for an anonymous caller, who needs the resource's side.
+/// Decides for an anonymous caller. Only the resource's side can allow the action.
 fn resource_side_only(evaluation: &Evaluation<'_>, governor: Governor<'_>) -> Decision {
     let resource = evaluation.resource_side(governor);
     match resource.directly {

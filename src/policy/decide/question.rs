@@ -1,4 +1,4 @@
-//! The question that a decision answers, and everything that the answer depends on.
+//! The input of an access decision: the caller, the action, the resource and the rules that apply to them.
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ pub struct Question<'a> {
     pub identity_policies: &'a [Arc<IdentityPolicy>],
     pub action: Action,
     pub resource: Resource<'a>,
-    /// Answers the conditions of policies.
+    /// Provides the values of condition keys.
     pub context: &'a dyn RequestContext,
 }
 
@@ -33,7 +33,7 @@ pub enum Resource<'a> {
     /// A bucket that the request creates in the caller's account.
     NewBucket(BucketRef<'a>),
     Bucket(&'a BucketAccess),
-    /// An object, or a key without one.
+    /// An object key. The object does not have to exist.
     Object {
         bucket: &'a BucketAccess,
         key: &'a ObjectKey,
@@ -56,12 +56,14 @@ pub struct BucketAccess {
     pub public_access_block: PublicAccessBlock,
 }
 
-/// The object under a key, as far as the gateway has read it.
+/// What the gateway knows so far about the object under a key.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub enum ObjectState<'a> {
-    /// The object was not read yet. If the decision depends on the object, it is [`super::Decision::NeedsObject`].
+    /// The object was not read yet. If the decision depends on the object, the result is
+    /// [`super::Decision::NeedsObject`].
     Unread,
-    /// There is no object. Also used for the ACL, tags and retention that a request gives to the object it creates.
+    /// There is no object. Also used when a request sets the ACL, tags or retention of an object that it is about to
+    /// create.
     Absent,
     Present {
         owner: &'a CanonicalId,
@@ -76,7 +78,7 @@ pub enum ObjectState<'a> {
 }
 
 impl BucketAccess {
-    /// Returns a new bucket: private to its owner.
+    /// Returns the access settings of a new bucket, which is private to its owner.
     pub fn private(bucket: BucketRef<'_>, owner: CanonicalId) -> Self {
         Self {
             namespace: bucket.namespace.to_owned(),

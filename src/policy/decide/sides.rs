@@ -27,7 +27,7 @@ pub(super) struct ResourceSide {
     pub(super) by_account: Option<Allowed>,
     /// Another rule may allow the action, depending on the object.
     pub(super) needs_object: bool,
-    /// The bucket's policy allows the action, but the public access block makes that void.
+    /// The bucket's policy allows the action, but the public access block overrides the policy.
     is_restricted: bool,
 }
 
@@ -40,7 +40,7 @@ impl ResourceSide {
         }
     }
 
-    /// Returns the decision if the resource's side does not allow the action.
+    /// Returns the decision to use when the resource's side does not allow the action.
     pub(super) fn refusal(&self) -> Decision {
         match (self.needs_object, self.is_restricted) {
             (true, _) => Decision::NeedsObject,
@@ -74,7 +74,8 @@ impl<'a> Evaluation<'a> {
         self.question.action
     }
 
-    /// Returns the refusal of an explicit deny, if there is one. Returns `NeedsObject` if a deny depends on the object.
+    /// Returns a refusal if a policy explicitly denies the request. Returns `NeedsObject` if a deny depends on the
+    /// object.
     pub(super) fn explicit_deny(&self) -> Option<Decision> {
         let (policy, identity) = self.find_in_identity_policies(Effect::Deny);
         if let Some(statement) = identity.directly {
@@ -91,8 +92,8 @@ impl<'a> Evaluation<'a> {
         (identity.needs_object || bucket.needs_object).then_some(Decision::NeedsObject)
     }
 
-    /// Returns whether the owner of a bucket manages the bucket's policy. Denials in that policy do not count then, so
-    /// that an account cannot lock itself out of its own bucket.
+    /// Returns whether the caller owns the bucket and is reading or changing the bucket's policy. In that case the
+    /// policy's `Deny` statements are ignored, so that an account cannot lock itself out of its own bucket.
     fn manages_own_policy(&self) -> bool {
         let is_owner = match (self.question.principal, self.question.resource.bucket()) {
             (Principal::Account { id, .. }, Some(bucket)) => *id == bucket.owner,
@@ -169,7 +170,7 @@ impl<'a> Evaluation<'a> {
             {
                 AclApplies::No
             }
-            // The object's owner decides about the ACL and the tags of an existing object.
+            // The object's owner controls the ACL and the tags of an existing object.
             (Action::PutObjectAcl | Action::PutObjectTagging, Some(ObjectState::Present { .. })) => AclApplies::No,
             _ => AclApplies::Yes,
         }

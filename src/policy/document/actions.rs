@@ -10,9 +10,9 @@ use crate::action::{Action, ActionScope, ActionSet, actions_matching, is_action_
 /// Returns the actions that a statement covers.
 ///
 /// # Errors
-/// A text that does not look like an action. In a bucket's policy also unknown actions, and actions that fit no
-/// resource of the statement: such a statement covers less than its author believes. Policies of users may name the
-/// actions of other services.
+/// Fails if a value does not have the form of an action. A bucket policy is also refused if an action is unknown or
+/// applies to none of the statement's resources, because such a statement covers less than its author believes.
+/// Policies of users may name the actions of other services.
 pub(super) fn parse(
     (json, is_negated): (Json, bool),
     attached: Attached<'_>,

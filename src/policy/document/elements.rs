@@ -1,4 +1,4 @@
-//! The elements of a JSON object in a policy, taken out by name.
+//! Reads the elements of a JSON object in a policy by name.
 
 use std::collections::BTreeMap;
 
@@ -34,7 +34,7 @@ impl Elements {
         self.left.remove(name)
     }
 
-    /// Takes one of two elements that exclude each other. The result tells whether it was the second.
+    /// Takes one of two mutually exclusive elements. The returned flag is `true` if the element is `second`.
     ///
     /// # Errors
     /// Both are present.
@@ -77,7 +77,7 @@ impl Elements {
     }
 }
 
-/// Reads a text or a list of texts.
+/// Reads a string or a list of strings.
 ///
 /// # Errors
 /// Any other type, an empty list, too many values or a value that is too long.

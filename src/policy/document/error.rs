@@ -20,7 +20,7 @@ pub enum PolicyError {
     /// The document is not JSON, names a key twice in one object, or is nested too deeply.
     #[error("This policy contains invalid Json: {reason}")]
     Json {
-        /// The fault and its position.
+        /// The parser's message, with the position of the error.
         reason: String,
     },
     #[error("Unknown field {name}")]
@@ -32,7 +32,7 @@ pub enum PolicyError {
     /// The statement has two elements that exclude each other.
     #[error("Invalid policy syntax: {first} and {second} exclude each other.")]
     BothElements { first: &'static str, second: &'static str },
-    /// No known version of the policy language.
+    /// `Version` is not a known version of the policy language.
     #[error("The policy must contain a valid version string")]
     Version,
     #[error("Could not parse the policy: Statement is empty!")]
@@ -62,7 +62,7 @@ pub enum PolicyError {
     DuplicateSid { text: String },
     #[error("Policy has invalid action: {text}")]
     Action { text: String },
-    /// The action fits no resource of the statement.
+    /// The action applies to none of the statement's resources.
     #[error("Action does not apply to any resource(s) in statement: {text}")]
     ActionWithoutResource { text: String },
     #[error("Invalid principal in policy: {text}")]
@@ -73,12 +73,12 @@ pub enum PolicyError {
     /// `NotPrincipal` with `Allow` would allow the action to everybody in the world except a few.
     #[error("Allow with NotPrincipal is not allowed.")]
     NotPrincipalWithAllow,
-    /// The resource is no valid ARN or belongs to another bucket.
+    /// The resource is not a valid ARN, or belongs to another bucket.
     #[error("Policy has invalid resource: {text}")]
     Resource { text: String },
     #[error("Invalid Condition type : {text}")]
     Operator { text: String },
-    /// The condition key is unknown, or no request to this server could have it.
+    /// The condition key is unknown or unsupported.
     #[error("Policy has an invalid condition key: {text}")]
     ConditionKey { text: String },
     /// The operator cannot compare this value.

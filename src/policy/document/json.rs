@@ -33,7 +33,7 @@ impl Json {
         Ok(value)
     }
 
-    /// Counts how often `wanted` occurs in the texts of the value.
+    /// Counts how often `wanted` occurs in all string values, including nested ones.
     pub(super) fn count(&self, wanted: &str) -> usize {
         match self {
             Self::Null | Self::Bool(_) | Self::Number(_) => 0,

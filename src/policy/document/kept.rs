@@ -30,7 +30,7 @@ impl KeptPolicy {
     /// Compiles the policy of `bucket`.
     ///
     /// # Errors
-    /// Those of [`BucketPolicy::parse`].
+    /// The same as for [`BucketPolicy::parse`].
     pub fn compile(&self, bucket: BucketRef<'_>) -> Result<BucketPolicy, PolicyError> {
         let mut policy = BucketPolicy::parse(self.text.as_bytes(), bucket)?;
         policy.set_user_ids(|arn| self.users.iter().find(|user| user.arn == arn).map(|user| user.user_id.clone()));

@@ -133,7 +133,7 @@ impl BucketPolicy {
     /// Reads and compiles the policy of `bucket`.
     ///
     /// # Errors
-    /// The document is no valid policy of this bucket (S3: `MalformedPolicy`).
+    /// The document is not a valid policy for this bucket (S3: `MalformedPolicy`).
     pub fn parse(document: &[u8], bucket: BucketRef<'_>) -> Result<Self, PolicyError> {
         if document.len() > BUCKET_POLICY_BYTES_MAX {
             return Err(PolicyError::BucketPolicyTooLarge);
@@ -173,7 +173,7 @@ impl IdentityPolicy {
     /// Reads and compiles a policy that names no principal.
     ///
     /// # Errors
-    /// The document is no valid policy of a user (IAM: `MalformedPolicyDocument`).
+    /// The document is not a valid policy for a user (IAM: `MalformedPolicyDocument`).
     pub fn parse(document: &[u8]) -> Result<Self, PolicyError> {
         let characters = document.iter().filter(|byte| !byte.is_ascii_whitespace() && **byte & 0xc0 != 0x80).count();
         if document.len() > IDENTITY_POLICY_BYTES_MAX || characters > IDENTITY_POLICY_CHARACTERS_MAX {

@@ -24,7 +24,7 @@ pub enum NamedPrincipal {
         /// id.
         user_id: Option<String>,
     },
-    /// A role, a service or an identity provider. No caller of this server is one.
+    /// A role, a service or an identity provider. Cairn has no such callers, so this never matches.
     Nobody,
 }
 
@@ -46,7 +46,7 @@ pub(crate) struct Principals {
 
 impl Principals {
     /// # Errors
-    /// A text that names no principal.
+    /// Fails if a value is not a valid principal.
     pub(super) fn parse((json, is_negated): (Json, bool)) -> Result<Self, PolicyError> {
         let named = match json {
             Json::Text(text) if text == "*" => vec![NamedPrincipal::Everyone],
@@ -70,7 +70,7 @@ impl Principals {
         }
     }
 
-    /// Returns whether the statement covers strangers.
+    /// Returns whether the statement covers arbitrary callers, through `*` or `NotPrincipal`.
     pub(crate) fn include_everyone(&self) -> bool {
         self.is_negated || self.named.contains(&NamedPrincipal::Everyone)
     }
@@ -120,7 +120,7 @@ impl NamedPrincipal {
         }
     }
 
-    /// Parses a value of `AWS`: an account's number, the ARN of an account or of somebody in it, or `*`.
+    /// Parses a value of `AWS`: an account's number, the ARN of an account or of one of its users or roles, or `*`.
     fn parse_aws(text: &str) -> Option<Self> {
         if text == "*" {
             return Some(Self::Everyone);

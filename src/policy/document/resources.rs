@@ -21,7 +21,7 @@ pub(crate) struct Resources {
 
 impl Resources {
     /// # Errors
-    /// A text that is no ARN. In a bucket's policy, also an ARN outside the bucket.
+    /// Fails if a value is not an ARN. In a bucket policy, also fails if an ARN refers to something outside the bucket.
     pub(super) fn parse(
         (json, is_negated): (Json, bool),
         attached: Attached<'_>,

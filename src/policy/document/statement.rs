@@ -1,4 +1,4 @@
-//! Parses one statement and matches it with requests.
+//! Parses one statement and matches it against requests.
 
 use super::PolicyError;
 use super::actions;
@@ -25,20 +25,20 @@ pub(crate) struct Statement {
     pub(crate) sid: Option<String>,
     pub(crate) effect: Effect,
     pub(crate) actions: ActionSet,
-    /// `None` in the policy of a user, which applies to that user.
+    /// `None` in a user's policy, because such a policy always applies to that user.
     pub(crate) principals: Option<Principals>,
     pub(crate) resources: Resources,
     pub(crate) conditions: Vec<Condition>,
 }
 
-/// A request, with everything that statements compare.
+/// The properties of a request that statements are matched against.
 #[derive(Clone, Copy)]
 pub(crate) struct AccessRequest<'a> {
     pub(crate) principal: &'a Principal,
     pub(crate) action: Action,
     pub(crate) arns: AcceptedArns<'a>,
     pub(crate) keys: Keys<'a>,
-    /// Whether condition keys that depend on the object have their values.
+    /// `false` if the object has not been read yet, so that condition keys about the object have no values.
     pub(crate) is_object_read: bool,
 }
 

@@ -3,8 +3,8 @@
 /// A pattern in which `*` stands for any text and `?` for any single character.
 ///
 /// # Limits
-/// Matching never backtracks. The pieces between two `*` are searched from left to right, and the first place found for
-/// a piece is final. So each character of the text costs at most one step for every 64 characters of the pattern.
+/// Matching never backtracks. The pieces between two `*` are searched from left to right, and the first match of a
+/// piece is final. So each character of the text costs at most one step for every 64 characters of the pattern.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Glob {
     /// The part before the first `*`, or the whole pattern if there is none.
@@ -26,7 +26,7 @@ pub(crate) enum PatternToken {
     Char(char),
     /// Any single character.
     AnyChar,
-    /// Any text, also none.
+    /// Any text, including the empty string.
     AnyText,
 }
 
@@ -103,7 +103,7 @@ impl Glob {
         tail.is_end_of(text)
     }
 
-    /// Returns the text that the pattern matches if it has no wildcards.
+    /// Returns the pattern as literal text, or `None` if it has wildcards.
     pub(crate) fn as_fixed(&self) -> Option<&str> {
         match (&self.head, &self.rest) {
             (Segment::Text(text), None) => Some(text),

@@ -1,4 +1,4 @@
-//! Patterns with variables such as `${aws:username}`, which each request replaces by its own values.
+//! Patterns with variables such as `${aws:username}`. The variables are expanded separately for each request.
 
 use std::borrow::Cow;
 
@@ -23,7 +23,7 @@ pub(crate) enum Casing {
 }
 
 impl Casing {
-    /// Converts a text for patterns of this casing.
+    /// Prepares `text` for matching: converts it to lower case if matching is case-insensitive.
     pub(crate) fn of(self, text: &str) -> Cow<'_, str> {
         match self {
             Self::Exact => text.into(),
@@ -120,7 +120,7 @@ impl Variable {
 pub(crate) enum Pattern {
     /// A pattern without variables: the same for every request.
     Fixed(Glob),
-    /// A pattern with variables, which each request fills in.
+    /// A pattern with variables, which are expanded for each request.
     Open(Vec<Piece>, Casing),
 }
 
@@ -146,8 +146,8 @@ impl Pattern {
         match self {
             Self::Fixed(glob) => glob.matches(text),
             Self::Open(pieces, casing) => {
-                // In a match, the text contains the values of all variables. So values longer than the text cannot
-                // match, and filling them in stops early.
+                // A matching text contains the values of all variables. So expansion can stop as soon as the values
+                // together are longer than the text.
                 let mut left = text.len();
                 let glob = complete(pieces, *casing, |variable| {
                     let value = casing.of(&variable.text(keys)?).into_owned();
@@ -159,7 +159,7 @@ impl Pattern {
         }
     }
 
-    /// Returns the text that the pattern matches if it has neither wildcards nor variables.
+    /// Returns the pattern as literal text, or `None` if it has wildcards or variables.
     pub(crate) fn as_fixed(&self) -> Option<&str> {
         match self {
             Self::Fixed(glob) => glob.as_fixed(),

@@ -165,7 +165,7 @@ fn write_on_a_bucket_allows_puts_and_deletes_of_own_objects() {
     assert!(!ask(&other, Action::DeleteObject, present(&of_owner)).is_allowed());
     assert!(!ask(&Caller::anonymous(), Action::DeleteObject, present(&of_owner)).is_allowed());
     assert!(!ask(&other, Action::DeleteObjectVersion, present(&of_other)).is_allowed());
-    // A writer sets the ACL and the tags of a new object, but cannot change those of an existing one.
+    // A writer sets the ACL and the tags of a new object, but cannot change them on an existing object.
     for action in [Action::PutObjectAcl, Action::PutObjectTagging] {
         for caller in [&other, &Caller::anonymous()] {
             assert!(ask(caller, action, ObjectState::Absent).is_allowed());
@@ -215,7 +215,7 @@ mod table {
     }
 
     #[test]
-    fn a1_a_public_bucket_lists_its_objects_and_does_not_hand_them_out() {
+    fn a1_a_public_bucket_allows_listing_but_not_reading_objects() {
         // In S3, objects do not inherit the ACL of their bucket.
         let fixture = AclFixture::new(CannedAcl::PublicRead, None);
         assert_eq!(fixture.get_put_delete(&Caller::anonymous()), [false; 3]);
@@ -236,7 +236,7 @@ mod table {
     }
 
     #[test]
-    fn a4_anonymous_callers_put_into_a_public_bucket_but_not_in_parts() {
+    fn a4_anonymous_callers_can_put_into_a_public_bucket_but_cannot_use_multipart_uploads() {
         let bucket = bucket_canned(CannedAcl::PublicReadWrite);
         let ask = |state| Caller::anonymous().ask_object(Action::PutObject, &bucket, "k", state);
         assert!(ask(ObjectState::Absent).is_allowed());
@@ -313,7 +313,7 @@ proptest! {
     }
 
     #[test]
-    fn no_bytes_panic_the_decoder(bytes in any::<Vec<u8>>()) {
+    fn decoding_arbitrary_bytes_as_an_acl_never_panics(bytes in any::<Vec<u8>>()) {
         let _ = Acl::decode(bytes);
     }
 }
@@ -342,7 +342,7 @@ fn unknown_fields_are_kept_and_unknown_grants_are_refused() {
     let newer = Bytes::from_static(b"\x12\x02hi");
     let acl = Acl::decode(newer.clone()).expect("a newer ACL");
     assert_eq!((acl.grants.len(), acl.encode()), (0, newer));
-    // An unknown permission or group must not be taken for another one.
+    // An unknown permission or group must not be mistaken for a known one.
     for unknown in [&b"\x0a\x06\x0a\x02\x10\x01\x10\x06"[..], b"\x0a\x04\x0a\x02\x10\x04", b"\x0a\x02\x18\x01"] {
         assert!(matches!(Acl::decode(Bytes::copy_from_slice(unknown)), Err(FieldError::OutOfRange | FieldError::Form)));
     }
@@ -356,7 +356,7 @@ fn an_acl_has_at_most_a_hundred_grants() {
 }
 
 #[test]
-fn the_page_of_formats_names_every_field() {
+fn the_acl_format_page_documents_every_field() {
     let (page, source) = (include_str!("../../../docs/formats/acl.md"), include_str!("../acl/document.rs"));
     let mut rows = 0;
     for line in source.lines().filter_map(|line| line.trim().strip_suffix(',')) {

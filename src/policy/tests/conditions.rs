@@ -102,7 +102,7 @@ fn every_operator_compares_as_its_name_says() {
 }
 
 #[test]
-fn a_missing_key_meets_negated_for_all_and_if_exists_conditions() {
+fn a_missing_key_satisfies_negated_operators_and_the_forallvalues_and_ifexists_forms() {
     let mut seen = std::collections::BTreeSet::new();
     for (operator, wanted, ..) in ONE_VALUE.iter().copied() {
         let is_negated = operator.contains("Not");
@@ -132,7 +132,7 @@ fn sets_compare_all_or_any_of_their_values() {
         ("ForAnyValue:StringEquals", true, true, false),
         ("ForAllValues:StringNotEquals", false, false, true),
         ("ForAnyValue:StringNotEquals", false, true, true),
-        // Without a prefix, a positive operator needs any of the values, and a negated one needs all.
+        // Without a prefix, a positive operator acts like `ForAnyValue:`, and a negated operator like `ForAllValues:`.
         ("StringEquals", true, true, false),
         ("StringNotEquals", false, false, true),
     ] {
@@ -158,7 +158,7 @@ fn all_operators_and_keys_must_hold() {
 }
 
 #[test]
-fn names_of_keys_are_the_same_in_any_case() {
+fn condition_key_names_are_case_insensitive() {
     let bucket = readable(json!({"StringEquals": {"AWS:referer": "x"}}));
     assert!(Caller::anonymous().says("aws:Referer", "x").may_on_object(Action::GetObject, &bucket, "k"));
     let bucket = readable(json!({"StringEquals": {"s3:RequestObjectTag/Team": "x"}}));
@@ -178,7 +178,7 @@ fn keys_about_the_caller_are_taken_from_the_principal() {
         ("aws:PrincipalAccount", Some("222222222222"), Some("222222222222")),
         ("aws:PrincipalType", Some("User"), Some("Account")),
     ] {
-        // The request's own claims about these keys do not count.
+        // Values that the request itself supplies for these keys are ignored.
         for (caller, value) in [(Caller::user(OTHER, "Bob"), of_user), (Caller::account(OTHER), of_account)] {
             let caller = caller.says(name, "forged");
             let condition = match value {
@@ -258,7 +258,7 @@ fn variables_are_replaced_by_values_of_the_request() {
     assert!(may(new, "${*}${?}${$}", &bob, "*?$") && !may(new, "${*}", &bob, "anything"));
     assert!(!may("2008-10-17", "${aws:username}", &bob, "Bob"));
     assert!(may("2008-10-17", "${aws:username}", &bob, "${aws:username}"));
-    // A `*` in a request's value is no wildcard.
+    // A `*` in a request's value is not a wildcard.
     assert!(!may(new, "${s3:x-amz-acl}", &bob.clone().says("s3:x-amz-acl", "*"), "anything"));
     assert!(may(new, "${s3:x-amz-acl}", &bob.clone().says("s3:x-amz-acl", "*"), "*"));
     assert!(!may(new, "${s3:x-amz-acl}", &bob.says("s3:x-amz-acl", &"k".repeat(20_000)), "k"));

@@ -25,7 +25,7 @@ fn deny(principal: Json, action: &str) -> BucketAccess {
     bucket_with(&about("Deny", principal, action))
 }
 
-/// Returns a bucket whose policy allows everybody everything, except for the statements in `denied`.
+/// Returns a bucket whose policy allows all actions to everybody, and also contains the statements in `denied`.
 fn allow_but(mut denied: Json) -> BucketAccess {
     let mut document = about("Allow", json!("*"), "s3:*");
     let statements = document["Statement"].as_array_mut().expect("statements");
@@ -131,7 +131,7 @@ fn an_explicit_deny_outweighs_everything() {
 }
 
 #[test]
-fn an_account_can_always_mend_the_policy_of_its_bucket() {
+fn an_account_can_always_manage_the_policy_of_its_bucket() {
     let bucket = deny(json!("*"), "s3:*");
     let mending = [Action::GetBucketPolicy, Action::PutBucketPolicy, Action::DeleteBucketPolicy];
     for action in Action::ALL.iter().filter(|action| **action != Action::GetCallerIdentity) {
@@ -164,7 +164,7 @@ fn within_an_account_either_side_is_enough_if_it_names_the_user() {
     assert!(bob.may_on_object(Action::GetObject, &bucket, "k") && !eve.may_on_object(Action::GetObject, &bucket, "k"));
     let bucket = allow(json!("*"), "s3:GetObject");
     assert!(bob.may_on_object(Action::GetObject, &bucket, "k") && eve.may_on_object(Action::GetObject, &bucket, "k"));
-    // A policy that names the account is not enough: its user also needs a policy of the account.
+    // A bucket policy that names only the account is not enough. The user also needs an identity policy.
     for principal in [json!({"AWS": "111111111111"}), json!({"CanonicalUser": canonical(OWNER).digits})] {
         let bucket = allow(principal, "s3:GetObject");
         assert!(!bob.may_on_object(Action::GetObject, &bucket, "k"));
@@ -187,7 +187,7 @@ fn between_accounts_both_sides_are_needed() {
         assert_eq!(ask(&bob), Decision::Deny(Denied::NoIdentityPolicy), "{principal}");
         let allowed = Decision::Allow(Allowed::BucketPolicy { statement: 0 });
         assert_eq!(ask(&bob.allowed("s3:GetObject")), allowed, "{principal}");
-        // An account needs no policy on its own side. But a rule for one of its users does not cover the account.
+        // An account needs no identity policy. But a rule for one of its users does not cover the account.
         assert_eq!(ask(&Caller::account(OTHER)).is_allowed(), principal != json!({"AWS": OTHERS_BOB_ARN}));
         assert_eq!(ask(&Caller::account(THIRD)).is_allowed(), principal == json!("*"));
     }
@@ -226,7 +226,7 @@ fn not_principal_exempts_only_the_named_principals() {
 }
 
 #[test]
-fn not_action_and_not_resource_name_all_others() {
+fn notaction_and_notresource_match_everything_except_the_listed_values() {
     let statement = json!({"Effect": "Allow", "Principal": "*", "NotAction": ["s3:Delete*", "s3:Put*"],
         "NotResource": ["arn:aws:s3:::examplebucket/secret/*"]});
     let bucket = bucket_with(&policy_of(statement));
@@ -330,7 +330,7 @@ fn ignored_public_acls_still_grant_rights_to_named_accounts() {
 }
 
 #[test]
-fn a_restricted_public_policy_is_for_the_buckets_account_alone() {
+fn a_restricted_public_policy_applies_only_within_the_owning_account() {
     let public_access_block = PublicAccessBlock { restrict_public_buckets: true, ..PublicAccessBlock::default() };
     let mut document = about("Allow", json!("*"), "s3:GetObject");
     let also = about("Allow", json!({"AWS": OTHER_ARN}), "s3:ListBucket")["Statement"][0].clone();
@@ -346,7 +346,7 @@ fn a_restricted_public_policy_is_for_the_buckets_account_alone() {
     let tame = about("Allow", json!({"AWS": OTHER_ARN}), "s3:ListBucket");
     let bucket = BucketAccess { public_access_block, ..bucket_with(&tame) };
     assert!(Caller::account(OTHER).may(Action::ListBucket, &bucket));
-    // This switch does not concern ACLs.
+    // `restrict_public_buckets` has no effect on ACLs.
     let bucket = BucketAccess { public_access_block, ..bucket_canned(CannedAcl::PublicRead) };
     assert!(Caller::anonymous().may(Action::ListBucket, &bucket));
 }
@@ -355,7 +355,7 @@ fn a_restricted_public_policy_is_for_the_buckets_account_alone() {
 fn a_decision_that_depends_on_the_object_asks_for_it() {
     let unread =
         |caller: &Caller, action, bucket: &BucketAccess| caller.ask_object(action, bucket, "k", ObjectState::Unread);
-    // The object's owner governs reading, and is not known yet.
+    // Read access depends on the object's owner, which is unknown until the object is read.
     for caller in [Caller::account(OWNER), Caller::anonymous(), Caller::account(OTHER)] {
         assert_eq!(unread(&caller, Action::GetObject, &private_bucket()), Decision::NeedsObject);
     }
@@ -380,7 +380,7 @@ fn a_decision_that_depends_on_the_object_asks_for_it() {
         let state = ObjectState::Present { owner: &owner, acl: None };
         assert_eq!(tagged.ask_object(Action::PutObjectTagging, &bucket, "k", state).is_allowed(), effect == "Allow");
     }
-    // The same for a variable in a user's policy.
+    // A user's policy with a tag variable also depends on the object.
     let bucket = BucketAccess { ownership: Ownership::BucketOwnerEnforced, ..private_bucket() };
     let bob = Caller::user(OWNER, "Bob")
         .with(&policy_of(json!({"Effect": "Allow", "Action": "s3:GetObject", "Resource":
@@ -424,7 +424,8 @@ fn a_short_arn_means_the_shared_namespace_in_policies_of_other_accounts() {
         (OTHER, "arn:aws:s3::team:examplebucket", true),
         (OTHER, "arn:aws:s3::*:examplebucket", true),
     ] {
-        // A user of the bucket's owner needs one side, a user of the other account both. The ACL lets everybody list.
+        // A user of the owner's account needs permission from either its own policy or the bucket. A user of the other
+        // account needs both. The bucket's ACL lets everybody list.
         let caller = bob(account, resource);
         assert_eq!(caller.may(Action::GetBucketTagging, &bucket), account == OWNER && is_named, "{account} {resource}");
         assert_eq!(caller.may(Action::ListBucket, &bucket), account == OWNER || is_named, "{account} {resource}");

@@ -36,7 +36,7 @@ fn text(text: &str) -> String {
 }
 
 #[test]
-fn a_document_that_is_no_json_object_is_refused() {
+fn a_document_that_is_not_a_json_object_is_refused() {
     for document in ["", " ", "[]", "null", "\"*\"", "policy", "\u{feff}{}"] {
         assert_eq!(parse_bucket_policy(document), Err(PolicyError::FirstByte), "{document}");
     }
@@ -126,7 +126,7 @@ fn every_required_element_must_be_present() {
 }
 
 #[test]
-fn values_are_texts_and_bounded() {
+fn values_must_be_strings_within_the_size_limits() {
     for name in ["Action", "Resource"] {
         let wanted = "text or a list of texts";
         for value in [json!(1), json!({}), json!([["s3:GetObject"]]), json!([null]), json!(true)] {
@@ -165,12 +165,12 @@ fn policies_have_the_size_limits_of_s3_and_iam() {
     assert_eq!(IdentityPolicy::parse(one_more.as_bytes()), Err(PolicyError::IdentityPolicyTooLarge));
 }
 
-/// Returns further values of a list, with this many characters in all.
+/// Returns extra JSON list items with a total length of `characters`.
 fn pad(characters: usize) -> String {
     let mut out = String::new();
     while out.len() < characters {
         let left = characters - out.len();
-        // Each value takes at least seven characters, so the last one must not get fewer.
+        // A value needs at least seven characters, so always leave at least seven for the last value.
         let take = if left <= 1_000 { left } else { 990 };
         out.push_str(&format!(r#","arn:{}""#, "x".repeat(take - 7)));
     }
@@ -229,7 +229,7 @@ fn resources_of_a_bucket_policy_are_the_bucket_and_its_objects() {
 }
 
 #[test]
-fn a_bucket_of_a_namespace_may_be_named_with_it() {
+fn a_resource_arn_may_include_the_namespace_of_the_bucket() {
     let name = bucket_name(BUCKET);
     let bucket = BucketRef { namespace: "team", name: &name };
     for (namespace, is_good) in [("", true), ("team", true), ("*", true), ("other", false)] {

@@ -64,7 +64,7 @@ fn only_certain_addresses_have_access() {
 }
 
 #[test]
-fn a_range_of_addresses_with_an_exception_in_both_families() {
+fn allowed_ipv4_and_ipv6_ranges_can_have_exceptions() {
     let bucket =
         bucket(json!({"Sid": "AllowIPmix", "Effect": "Allow", "Principal": "*", "Action": "s3:*", "Resource": ALL,
         "Condition": {
@@ -85,7 +85,7 @@ fn a_range_of_addresses_with_an_exception_in_both_families() {
 }
 
 #[test]
-fn objects_are_read_only_from_certain_pages() {
+fn reading_objects_requires_an_allowed_referer() {
     let pages = ["http://www.example.com/*", "http://example.com/*"];
     let bucket = bucket(json!([{"Sid": "Allow get requests originating from www.example.com and example.com.",
         "Effect": "Allow", "Principal": "*", "Action": ["s3:GetObject", "s3:GetObjectVersion"], "Resource": ALL,
@@ -229,7 +229,7 @@ fn users_have_their_own_home_folders() {
         |prefix: &str| david().says("s3:prefix", prefix).says("s3:delimiter", "/").may(Action::ListBucket, &bucket);
     assert!(list("") && list("home/") && list("home/David/x") && list("home/David"));
     assert!(!list("home/Bob/") && !list("home/Davida") && !list("hom"));
-    assert!(!david().says("s3:prefix", "home/").may(Action::ListBucket, &bucket), "the whole tree needs the delimiter");
+    assert!(!david().says("s3:prefix", "home/").may(Action::ListBucket, &bucket), "listing home/ needs the delimiter");
     assert!(david().may_on_object(Action::PutObject, &bucket, "home/David/x"));
     assert!(david().may_on_object(Action::DeleteObject, &bucket, "home/David/a/b"));
     assert!(
@@ -251,7 +251,7 @@ fn a_folder_is_denied_to_all_but_some() {
 }
 
 #[test]
-fn listing_is_for_a_prefix_and_for_few_keys_at_once() {
+fn listing_can_be_restricted_by_prefix_and_max_keys() {
     let bucket = bucket(json!([{"Sid": "statement1", "Effect": "Allow", "Principal": {"AWS": "222222222222"},
         "Action": "s3:ListBucket", "Resource": "arn:aws:s3:::examplebucket", "Condition": {
             "StringEquals": {"s3:prefix": "projects"}, "NumericLessThanEquals": {"s3:max-keys": "10"}}}]));
@@ -262,7 +262,7 @@ fn listing_is_for_a_prefix_and_for_few_keys_at_once() {
 }
 
 #[test]
-fn copies_come_from_one_folder_and_take_its_metadata_along() {
+fn copies_must_come_from_one_folder_and_keep_their_metadata() {
     let bucket = bucket(json!([
         {"Sid": "cross-account permission to user in your own account", "Effect": "Allow",
             "Principal": {"AWS": "arn:aws:iam::111111111111:user/Dave"}, "Action": "s3:PutObject", "Resource": ALL},

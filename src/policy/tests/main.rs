@@ -1,4 +1,4 @@
-//! Tests of the crate's public interface. They share one program, because each further program takes time to link.
+//! Tests of the crate's public interface. They are compiled into one binary to save link time.
 
 mod acls;
 mod conditions;

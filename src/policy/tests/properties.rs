@@ -89,7 +89,7 @@ fn condition() -> impl Strategy<Value = (String, &'static str, Vec<&'static str>
 
 fn statement(of_bucket: bool) -> impl Strategy<Value = Statement> {
     let principals = (not(), some_of(PRINCIPALS));
-    // In a document, an operator appears only once, and a key only once below an operator.
+    // JSON keys must be unique, so drop conditions that repeat the same operator and key.
     let conditions = vec(condition(), 1..3).prop_map(|mut conditions| {
         let mut seen = BTreeSet::new();
         conditions.retain(|(operator, key, _)| seen.insert((operator.clone(), *key)));
@@ -255,7 +255,7 @@ proptest! {
     #![proptest_config(cases(1_000))]
 
     #[test]
-    fn the_engine_decides_as_the_naive_evaluator(
+    fn the_engine_agrees_with_the_naive_evaluator(
         request in request(), own in vec(statement(false), 0..4), bucket in bucket(), content in content(),
     ) {
         let own = if request.requester.user.is_some() { own } else { Vec::new() };
@@ -285,7 +285,7 @@ proptest! {
     }
 
     #[test]
-    fn no_bytes_panic_the_parsers(bytes in any::<Vec<u8>>(), text in "[{}\\[\\]\",:a-zA-Z0-9$*?/ ]{0,200}") {
+    fn parsing_arbitrary_input_never_panics(bytes in any::<Vec<u8>>(), text in "[{}\\[\\]\",:a-zA-Z0-9$*?/ ]{0,200}") {
         let _ = parse_bucket_policy(&text);
         let _ = parse_bucket_policy(&format!(r#"{{"Statement":{{"Effect":"Allow","Resource":"{text}"}}}}"#));
         let _ = cairn_policy::IdentityPolicy::parse(&bytes);

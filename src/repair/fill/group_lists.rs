@@ -1,7 +1,7 @@
 //! The blobs of a placement group, as the disks of the group list them.
 //!
 //! Each disk lists its fragments in the order of their blob ids. Merging these lists shows for every blob which disks
-//! have a fragment of it, in one pass and with a page of each list in memory.
+//! have a fragment of it. The merge takes one pass and keeps only one page of each list in memory.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -26,7 +26,7 @@ pub(super) struct GroupBlob {
     pub(super) blob: BlobId,
     pub(super) geometry: Geometry,
     pub(super) blob_bytes: u64,
-    /// Oldest epoch under which a fragment was written. Rebuilt fragments have later ones.
+    /// Oldest epoch under which a fragment was written. Rebuilt fragments have later epochs.
     pub(super) written: Epoch,
     pub(super) copies: Vec<Copy>,
 }
@@ -61,7 +61,7 @@ pub(super) struct GroupLists {
     peers: Peers,
     group: GroupId,
     cursors: Vec<Cursor>,
-    /// Disks that did not list all of their fragments. The others are still merged.
+    /// Disks that did not list all of their fragments. The lists of the other disks are still merged.
     pub(super) silent: BTreeSet<DiskId>,
 }
 
@@ -103,7 +103,7 @@ impl GroupLists {
         Self { peers, group, cursors: disks.into_iter().map(cursor).collect(), silent: BTreeSet::new() }
     }
 
-    /// Returns the next blobs, at most `limit`; none at the end.
+    /// Returns up to `limit` further blobs. An empty result marks the end.
     pub(super) async fn next(&mut self, limit: usize) -> Vec<GroupBlob> {
         let mut blobs = Vec::new();
         while blobs.len() < limit {

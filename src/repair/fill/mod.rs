@@ -1,12 +1,13 @@
 //! Fills the places of a storage node's disks, and reports to the root shard's leader.
 //!
-//! A place is one position in a placement group, for example fragment 3 of group 17. The leader names the places whose
-//! disks lack fragments, the most endangered first. The node that owns the disk does the work: it compares lists with
-//! the other disks of the group, copies or computes the missing fragments, and has its own disk read them back.
+//! A place is one position in a placement group, for example fragment 3 of group 17. The leader tells each node which
+//! of its places lack fragments, the most endangered first. The node that owns the disk does the work: it compares
+//! lists with the other disks of the group, copies or computes the missing fragments, and has its own disk read them
+//! back.
 //!
 //! # Crash
-//! The filler stores no state of its own. After a restart the leader names the places again. Fragments that were
-//! written stay.
+//! The filler stores no state of its own. After a restart the leader sends the list of places again. Fragments that
+//! were written stay.
 
 mod group_lists;
 mod peers;
@@ -31,7 +32,8 @@ use self::place::Place;
 use self::work::{Filled, Work};
 use crate::limits::{FILL_PAUSE, FILLS_AT_ONCE, REPORT_WAIT_MAX, SHARD_CALL_MAX};
 
-/// Reports for a storage node, and fills the places that the answers name.
+/// Sends a storage node's reports to the root shard's leader, and fills the places that the leader lists in its
+/// replies.
 pub struct Filler {
     context: Context,
     client: MetadataClient,
@@ -57,7 +59,7 @@ impl Filler {
         Self { context, client, node, local, peers, work: Work::default(), map: Mutex::default() }
     }
 
-    /// Reports and fills until shutdown.
+    /// Starts the tasks that send reports and fill places. They run until shutdown.
     pub fn start(self) {
         let filler = Arc::new(self);
         let tasks = filler.context.tasks.clone();
@@ -80,7 +82,7 @@ impl Filler {
         }
     }
 
-    /// Sends one report, and takes the orders in its answer.
+    /// Sends one report, and updates the list of places to fill from the reply.
     async fn report(&self) {
         let deadline = self.context.clock.now() + REPORT_WAIT_MAX;
         let Ok(disks) = self.local.status(deadline).await else { return };
@@ -89,7 +91,7 @@ impl Filler {
         self.work.write_to(&mut report);
         match self.client.report(report, deadline).await {
             Ok(answer) if answer.is_planned => self.work.set_places(answer.places),
-            // A new leader has not planned yet: the present work goes on.
+            // A new leader has no plan yet. Keep working on the current list.
             Ok(_) => {}
             Err(error) => tracing::debug!(%error, "the root's leader did not take a report"),
         }
@@ -118,13 +120,14 @@ impl Filler {
         let filled =
             Place { peers, client, work, map: &map, group, index, name, is_full: AtomicBool::default() }.fill().await?;
         if filled == Filled::NotYet {
-            // The disks may know a newer epoch of the group.
+            // The disks may know a newer epoch of the group. Drop the cached map, so that the next attempt fetches a
+            // new one.
             *self.map.lock() = Arc::default();
         }
         Ok(filled)
     }
 
-    /// Returns a map that has the place; `None` if the place got another disk meanwhile.
+    /// Returns a map that contains the place `name`, or `None` if the place has been reassigned in the meantime.
     async fn map_with(&self, name: PlaceName) -> Result<Option<Arc<ClusterMap>>, MetadataError> {
         let known = Arc::clone(&self.map.lock());
         if has_place(&known, name) {
@@ -157,8 +160,8 @@ fn has_place(map: &ClusterMap, name: PlaceName) -> bool {
     map.group(name.group).and_then(|group| name_of(group, name.index)) == Some(name)
 }
 
-/// Returns the name of a place; `None` if the group has no such place. The name of a whole place contains the present
-/// epoch of the group.
+/// Returns the identifier of a place, or `None` if the group has no such place. For a place that is not being filled,
+/// `since` is the group's current epoch.
 pub(crate) fn name_of(group: &PlacementGroup, index: u8) -> Option<PlaceName> {
     let since = group.filling_of(group.geometry.index(index)?).map_or(group.epoch, |filling| filling.since);
     Some(PlaceName { group: group.id, index, since })

@@ -9,7 +9,7 @@ use cairn_types::DiskId;
 
 use crate::limits::DISK_CALL_MAX;
 
-/// Reaches the disks of all nodes; cheap to clone.
+/// A client for the disks of all nodes. Cheap to clone.
 #[derive(Clone)]
 pub(super) struct Peers {
     pub(super) clock: Clock,

@@ -6,8 +6,8 @@
 //! again. When nothing is lacking, the place is whole.
 //!
 //! # Invariants
-//! P3: a place counts as whole only if so many disks refuse the older epochs that no blob can reach the write floor
-//! under them, and a later comparison of the lists found nothing lacking.
+//! P3: a place counts as whole only after two steps. First, enough disks refuse the older epochs that no write with
+//! such an epoch can reach the write floor. Second, a later comparison of the lists finds no missing fragment.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -28,7 +28,7 @@ use super::restore::{Restore, RestoreError};
 use super::work::{Filled, Left, Work};
 use crate::limits::{FRAGMENTS_PER_CALL, RESTORES_AT_ONCE, SHARD_CALL_MAX};
 
-/// A place of a disk of this node.
+/// A place that is assigned to one of this node's disks.
 pub(super) struct Place<'a> {
     pub(super) peers: &'a Peers,
     pub(super) client: &'a MetadataClient,
@@ -44,14 +44,14 @@ pub(super) struct Place<'a> {
 /// A blob whose fragment the disk lacks.
 struct Lacking {
     blob: GroupBlob,
-    /// Whether the blob's run names the fragment as missing.
+    /// Whether the catalog lists the fragment as missing.
     is_noted: bool,
 }
 
 /// Result of one comparison of the lists.
 #[derive(Default)]
 struct Pass {
-    /// Fragments of blobs from older epochs that were lacking.
+    /// Number of missing fragments, counting only blobs that were written before the disk got the place.
     lacking: u64,
     /// Whether a fragment could not be written.
     has_failed: bool,
@@ -82,7 +82,8 @@ impl Place<'_> {
         self.group.disks[usize::from(self.index.get())]
     }
 
-    /// Has all disks of the group refuse fragments under older epochs. Returns the disks that do.
+    /// Tells all disks of the group to refuse writes with an older epoch. Returns the disks that now refuse such
+    /// writes.
     async fn refuse_older_epochs(&self) -> BTreeSet<DiskId> {
         let all: BTreeSet<DiskId> = self.group.geometry.indexes().flat_map(|index| self.older_holders(index)).collect();
         let all: Vec<DiskId> = all.into_iter().chain([self.disk()]).collect();
@@ -94,8 +95,9 @@ impl Place<'_> {
         all.into_iter().zip(raised).filter(|(_, result)| refuses(result)).map(|(disk, _)| disk).collect()
     }
 
-    /// Returns whether `disks`, which refuse the older epochs and have listed their fragments, prove that nothing is
-    /// lacking. A disk that an administrator gave up takes part in no new blob, but it lists nothing.
+    /// Returns whether the lists from `disks` are enough to prove that no fragment is missing. All of `disks` refuse
+    /// the older epochs and have listed their fragments. Disks that an administrator has removed are counted
+    /// separately: they cannot be listed, but they cannot receive new blobs either.
     fn are_enough(&self, disks: &BTreeSet<DiskId>) -> bool {
         let (mut hidden, mut gone) = (0, 0);
         for index in self.group.geometry.indexes() {
@@ -114,8 +116,8 @@ impl Place<'_> {
         self.peers.call(disk, |service, until| async move { service.raise_epochs(disk, epochs, until).await }).await
     }
 
-    /// Returns the disks that had a place under the older epochs. The present disk is one of them, unless it got the
-    /// place with the present epoch.
+    /// Returns the disks that held the place `index` in older epochs. This includes the current disk, unless it got the
+    /// place only in the current epoch.
     fn older_holders(&self, index: FragmentIndex) -> Vec<DiskId> {
         let present = self.group.disks[usize::from(index.get())];
         match self.group.filling_of(index) {
@@ -140,7 +142,8 @@ impl Place<'_> {
         self.work.measured(self.name, left);
     }
 
-    /// Compares the lists of `disks` with that of the place's own disk, and writes what the disk lacks.
+    /// Compares the fragment lists of `disks` with the list of the place's own disk, and writes the fragments that this
+    /// disk lacks.
     async fn compare(&self, disks: &BTreeSet<DiskId>) -> Result<Pass, MetadataError> {
         let mut lists = GroupLists::new(self.peers.clone(), self.group.id, disks.iter().copied());
         let mut pass = Pass::default();
@@ -158,12 +161,14 @@ impl Place<'_> {
         Ok(pass)
     }
 
-    /// Returns whether a blob was written before the disk got the place. Later ones were sent to the disk itself.
+    /// Returns whether a blob was written before the disk got the place. Writers of newer blobs send their fragments
+    /// directly to this disk.
     fn is_older(&self, blob: &GroupBlob) -> bool {
         blob.written < self.name.since
     }
 
-    /// Leaves out the blobs whose fragments have arrived since the disk listed its fragments: clients go on writing.
+    /// Filters out the blobs whose fragments arrived after the disk was listed. This happens because clients keep
+    /// writing.
     async fn still_absent(&self, blobs: Vec<GroupBlob>) -> Vec<GroupBlob> {
         if blobs.is_empty() {
             return blobs;
@@ -176,7 +181,7 @@ impl Place<'_> {
         }
     }
 
-    /// Leaves out the blobs that nothing will reference: they need no fragment.
+    /// Filters out the blobs that nothing will ever reference. Their fragments do not need to be rebuilt.
     async fn wanted(&self, blobs: Vec<GroupBlob>) -> Result<Vec<Lacking>, MetadataError> {
         let mut by_shard: BTreeMap<ShardId, Vec<GroupBlob>> = BTreeMap::new();
         let map = self.client.shard_map(self.deadline()).await?;
@@ -203,7 +208,8 @@ impl Place<'_> {
             blobs.into_iter().zip(checked.states).zip(checked.missing).filter_map(|((blob, state), missing)| {
                 let is_wanted = match state {
                     BlobState::Referenced => true,
-                    // The blob may still be published. If it is newer than the place, its writer sends the fragment.
+                    // The blob may still be published. If it was written after the disk got the place, its writer sends
+                    // the fragment.
                     BlobState::Undecided => self.is_older(&blob),
                     BlobState::Garbage | BlobState::Collectable | BlobState::WrongShard => false,
                 };
@@ -212,7 +218,7 @@ impl Place<'_> {
         Ok(lacking.collect())
     }
 
-    /// Writes fragments again, several at once. Returns whether all were written.
+    /// Restores the missing fragments, several at once. Returns whether all were written.
     async fn restore_all(&self, lacking: Vec<Lacking>) -> Result<bool, MetadataError> {
         let restores: Vec<_> = lacking.iter().map(|lacking| self.restore(lacking).boxed()).collect();
         let results: Vec<_> = futures::stream::iter(restores).buffer_unordered(RESTORES_AT_ONCE).collect().await;
@@ -221,7 +227,7 @@ impl Place<'_> {
 
     async fn restore(&self, lacking: &Lacking) -> Result<bool, MetadataError> {
         if self.is_full.load(Ordering::Relaxed) {
-            // Do not read from the other disks for nothing.
+            // The write would fail, so do not waste reads on the other disks.
             return Ok(false);
         }
         let Lacking { blob, is_noted } = lacking;
@@ -230,7 +236,7 @@ impl Place<'_> {
         let clock = &self.peers.clock;
         let began = clock.now();
         let restored = restore.run().await;
-        // Clients have at least half of the disk's time.
+        // Pause for as long as the restore took, to leave at least half of the disk's time to clients.
         clock.sleep(clock.now() - began).await;
         match restored {
             Ok(bytes) => {
@@ -266,11 +272,12 @@ impl Place<'_> {
     }
 }
 
-/// Returns whether every blob that can still be read has a fragment on a listed disk, although the disks of some places
-/// are `hidden`, because they did not answer, and those of others are `gone` for good.
+/// Returns whether every readable blob is certain to appear in at least one disk's list. `hidden` is the number of
+/// places with a disk that did not answer. `gone` is the number of other places with a permanently removed disk.
 ///
-/// A blob has fragments in as many places as the write floor demands, and needs k of them to be read. An example with
-/// 1 + 1: one disk is gone and the other one restarts. Then a list of the new disk alone proves nothing.
+/// A published blob has at least as many fragments as the write floor, and it is readable while k of them exist. For
+/// example, suppose that one disk of a 1 + 1 group is gone and the other is restarting. Then only the new disk can be
+/// listed, and its list proves nothing.
 fn no_blob_can_hide(geometry: Geometry, hidden: usize, gone: usize) -> bool {
     hidden < usize::from(geometry.data()) || hidden + gone < usize::from(geometry.write_floor())
 }
@@ -280,7 +287,7 @@ mod tests {
     use super::{Geometry, no_blob_can_hide};
 
     #[test]
-    fn so_many_disks_must_be_listed_that_no_blob_can_hide() {
+    fn finding_every_blob_requires_lists_from_a_minimum_number_of_disks() {
         let enough = [(4, 2, 2), (8, 4, 3), (1, 2, 2), (1, 1, 1), (1, 0, 1)];
         for (data, parity, enough) in enough {
             let geometry = Geometry::new(data, parity).expect("a geometry");
@@ -292,7 +299,7 @@ mod tests {
     }
 
     #[test]
-    fn lost_disks_make_the_lists_of_the_others_more_important() {
+    fn when_disks_are_gone_fewer_of_the_remaining_disks_may_be_silent() {
         let cases = [((1, 1), 1, 1, false), ((1, 1), 0, 1, true), ((1, 2), 1, 1, false), ((1, 2), 0, 2, true)];
         for ((data, parity), hidden, gone, is_proved) in
             cases.into_iter().chain([((4, 2), 3, 2, true), ((4, 2), 4, 1, false)])

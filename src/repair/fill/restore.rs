@@ -1,8 +1,9 @@
-//! Writes a lost fragment again: copies it from a disk that still has it, or computes it from others.
+//! Restores a lost fragment, either by copying it from a disk that still has it or by computing it from the blob's
+//! other fragments.
 //!
 //! # Invariants
-//! D6: only cells that match their digests are copied or computed with. A damaged cell would otherwise become a
-//! fragment that looks good. D7: the fragment counts only after its disk has read it back.
+//! D6: only cells that match their digests are copied or used for reconstruction. A damaged cell would otherwise become
+//! a fragment that looks good. D7: the fragment counts as restored only after its disk has read it back.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -25,13 +26,13 @@ pub(super) struct Restore<'a> {
     pub(super) blob: &'a GroupBlob,
     /// Fragment that the disk lacks.
     pub(super) index: FragmentIndex,
-    /// Disk that gets it.
+    /// Disk to write the fragment to.
     pub(super) disk: DiskId,
     /// Placement group, and its present epoch.
     pub(super) group: (GroupId, Epoch),
 }
 
-/// Why a fragment could not be written again.
+/// Why a fragment could not be restored.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum RestoreError {
     /// The fragment cannot be computed until another disk returns.
@@ -50,7 +51,7 @@ pub(super) enum RestoreError {
 /// Cells of one fragment in one window of stripes, all verified.
 type Cells = Vec<Bytes>;
 
-/// The new fragment as far as it is computed.
+/// The part of the new fragment that has been computed so far.
 #[derive(Default)]
 struct Built {
     payload: Vec<Bytes>,
@@ -58,7 +59,7 @@ struct Built {
 }
 
 impl Restore<'_> {
-    /// Writes the fragment and has it read back. Returns its length.
+    /// Writes the fragment, and asks the disk to verify it by reading it back. Returns the fragment's length.
     pub(super) async fn run(&self) -> Result<u64, RestoreError> {
         let layout = self.layout()?;
         let mut built = Built::default();
@@ -80,12 +81,13 @@ impl Restore<'_> {
     }
 
     fn layout(&self) -> Result<BlobLayout, RestoreError> {
-        // Only an impossible length has no layout, and a blob of such a length has no fragments.
+        // `BlobLayout::new` fails only for an invalid length. Such a blob cannot have fragments, so report that none
+        // are readable.
         let none = |_| self.too_few(0);
         BlobLayout::new(self.blob.geometry, self.blob.blob_bytes).map_err(none)
     }
 
-    /// Returns the fragment's cells of some stripes. Copies them if another disk can read them, and otherwise computes
+    /// Returns the fragment's cells in `stripes`. Copies them if another disk can read them, and otherwise computes
     /// them from other fragments.
     async fn window(&self, layout: BlobLayout, stripes: Range<u32>) -> Result<Cells, RestoreError> {
         for copy in self.blob.copies.iter().filter(|copy| copy.index == self.index && copy.disk != self.disk) {
@@ -110,7 +112,7 @@ impl Restore<'_> {
         Ok(cells)
     }
 
-    /// Reads the window of `k` other fragments. Asks further disks only in place of those that fail.
+    /// Reads `stripes` from `k` other fragments. Tries an additional disk only when a read fails.
     async fn read_enough(
         &self,
         layout: BlobLayout,

@@ -1,4 +1,4 @@
-//! The places that a node fills: its orders, the state of each place, and what its reports say about them.
+//! Tracks the places that a node has been told to fill, and their progress for the node's reports.
 
 use std::collections::BTreeMap;
 
@@ -30,25 +30,27 @@ impl Left {
 /// Result of filling a place.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Filled {
-    /// Nothing is lacking.
+    /// The disk has all fragments of the place.
     Whole,
-    /// Something may be lacking: disks did not answer, or blobs cannot be rebuilt. The place is tried again.
+    /// Fragments may still be missing, because disks did not answer, or blobs cannot be rebuilt. The place is tried
+    /// again.
     NotYet,
 }
 
-/// State of a place that the root's leader has named.
+/// State of a place that the root's leader has told this node to fill.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum State {
     Waiting,
     /// A task works on the place.
     Active,
-    /// The last attempt did not end well. The next one begins at this time.
+    /// The last attempt left the place incomplete. The next attempt may begin at this time.
     Paused(Instant),
-    /// Nothing was lacking. If the leader still names the place at this time, it lacks something again.
+    /// The last attempt found no missing fragment. If the leader still lists the place at this time, the place is
+    /// checked again, because it may have lost another fragment.
     Whole(Instant),
 }
 
-/// Shared by the tasks that fill places and the one that reports.
+/// The list of places to fill. Shared by the filling tasks and the reporting task.
 #[derive(Default)]
 pub(super) struct Work(Mutex<Content>);
 
@@ -64,7 +66,8 @@ struct Content {
 }
 
 impl Work {
-    /// Takes new orders. A place that is not named any more is whole, or another disk has it.
+    /// Replaces the list of places to fill. A place that is no longer listed is forgotten: it is either whole or
+    /// assigned to another disk.
     pub(super) fn set_places(&self, places: Vec<PlaceName>) {
         let mut content = self.0.lock();
         let known = std::mem::take(&mut content.states);
@@ -89,7 +92,7 @@ impl Work {
         Some(place)
     }
 
-    /// Notes how much a place lacks.
+    /// Records how many fragments and bytes a place still lacks.
     pub(super) fn measured(&self, place: PlaceName, left: Left) {
         self.0.lock().left.insert(place, left);
     }
@@ -171,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn a_whole_place_that_is_named_again_is_checked_again() {
+    fn a_whole_place_is_checked_again_if_the_leader_still_lists_it() {
         let (work, now) = (Work::default(), Instant::now());
         work.set_places(vec![place(1)]);
         assert_eq!(work.take(now), Some(place(1)));
@@ -182,14 +185,14 @@ mod tests {
     }
 
     #[test]
-    fn a_place_that_got_another_disk_is_forgotten_and_a_later_epoch_is_another_place() {
+    fn a_result_from_an_earlier_assignment_of_the_same_place_is_ignored() {
         let (work, now) = (Work::default(), Instant::now());
         work.set_places(vec![place(1)]);
         assert_eq!(work.take(now), Some(place(1)));
         let later = PlaceName { since: Epoch(6), ..place(1) };
         work.set_places(vec![later]);
         work.end(place(1), Filled::Whole, now);
-        assert!(whole(&work).is_empty(), "the disk has the place anew since epoch 6");
+        assert!(whole(&work).is_empty(), "the place was reassigned in epoch 6");
         assert_eq!(work.take(now), Some(later));
     }
 }

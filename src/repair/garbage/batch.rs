@@ -41,7 +41,7 @@ impl<'a> Batch<'a> {
         self.count
     }
 
-    /// Adds a complete run. Skips rows of uploads and buckets, which have yet to be unrolled.
+    /// Adds a run with all of its blobs to the batch. Skips rows of uploads and buckets, which have yet to be unrolled.
     pub(super) async fn gather(&mut self, entry: GarbageEntry) -> Result<(), CollectError> {
         let GarbageRow::Run(label) = &entry.row else { return Ok(()) };
         let mut blobs = entry.blobs;
@@ -60,7 +60,7 @@ impl<'a> Batch<'a> {
         Ok(())
     }
 
-    /// Deletes the fragments, and then the rows of all runs whose disks are done. A run with a busy disk stays. Returns
+    /// Deletes the fragments, then the rows of their runs. A run keeps its row if one of its disks was busy. Returns
     /// whether all runs were deleted. Empties the batch.
     pub(super) async fn finish(&mut self, collected: &mut CollectionReport) -> Result<bool, CollectError> {
         let fragments = std::mem::take(&mut self.fragments);

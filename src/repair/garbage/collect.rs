@@ -45,7 +45,7 @@ struct ShardCollector<'a> {
     round: &'a Round,
     disks: &'a Disks<'a>,
     shard: ShardId,
-    /// Garbage rows made by commands up to this one may be deleted.
+    /// Garbage created up to this log index may be deleted.
     to: LogIndex,
     collected: CollectionReport,
 }
@@ -53,7 +53,8 @@ struct ShardCollector<'a> {
 impl ShardCollector<'_> {
     async fn collect(&mut self) -> Result<(), CollectError> {
         let (core, shard) = (&self.round.core, self.shard);
-        // Set again below, or by another task that finds a new garbage row meanwhile.
+        // Clear the flag. It is set again below if garbage remains, or by another task that finds new garbage in the
+        // meantime.
         let had_garbage = core.progress(shard, |progress| std::mem::take(&mut progress.has_garbage));
         let result = match (had_garbage, self.to) {
             (false, _) => Ok(false),
@@ -67,7 +68,7 @@ impl ShardCollector<'_> {
         result.map(drop)
     }
 
-    /// Deletes all runs up to the bound. Returns whether some of them are left.
+    /// Deletes the garbage runs up to the log index `self.to`. Returns whether any of them had to be kept.
     async fn collect_rows(&mut self) -> Result<bool, CollectError> {
         let mut after = GarbageId::default();
         let mut batch = Batch::new(self.round, self.disks, self.shard);
@@ -88,8 +89,8 @@ impl ShardCollector<'_> {
         }
     }
 
-    /// Adds a run to the batch. Returns `false` if the run stays for another round because its group is unknown. The
-    /// other runs go on.
+    /// Adds a run to the batch. Returns `false` if the run is postponed to a later round because its group is unknown.
+    /// This does not affect the other runs.
     async fn gather(&mut self, batch: &mut Batch<'_>, entry: GarbageEntry) -> Result<bool, CollectError> {
         match batch.gather(entry).await {
             Ok(()) => Ok(true),

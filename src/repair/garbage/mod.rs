@@ -1,16 +1,16 @@
 //! Deletes the runs on the garbage tables of the shards.
 //!
 //! # Invariants
-//! D5: a run that a garbage row holds belongs to nobody else and never will again, so its fragments may be deleted at
-//! any time. E2: the run's row is removed last, when every disk of its group that is up has durably deleted its
-//! fragments. Disks that are down are not waited for: when they are back, no row names these blobs any more, and the
-//! sweep finds the fragments.
+//! D5: once a garbage row holds a run, no version or part can ever hold that run again, so its fragments may be deleted
+//! at any time. E2: the run's row is removed last, after all reachable disks of the group have durably deleted the
+//! run's fragments. Disks that are down are not waited for: when they are back, no row names these blobs any more, and
+//! the sweep finds the fragments.
 //!
 //! # Readers
-//! A run waits for reads that began before it became garbage, so that they are not cut off. Sessions report their open
-//! reads when they renew their leases. New garbage is kept for a grace period. Then the collector asks for the oldest
-//! open reads, and deletes only runs that became garbage before all of them began. After one day it no longer waits for
-//! readers.
+//! Deletion waits for reads that began before the run became garbage, so that these reads can finish. Sessions report
+//! their open reads when they renew their leases. New garbage is kept for a grace period. Then the collector asks for
+//! the oldest open reads, and deletes only runs that became garbage before any of these reads began. After one day, the
+//! collector no longer waits for readers.
 //!
 //! # Crash
 //! This module stores nothing of its own. A new process begins with the first garbage row.
@@ -35,27 +35,27 @@ use crate::error::{CollectError, ShardStep};
 use crate::limits::GARBAGE_ROWS_PER_PAGE;
 use crate::round::{Round, unexpected_answer};
 
-/// The progress in one shard, as this process remembers it. Losing it costs only work.
+/// The collector's progress in one shard. It is kept only in memory: if it is lost, some work is simply repeated.
 #[derive(Default)]
 pub(crate) struct Progress {
-    /// All garbage rows up to this one are rows of runs.
+    /// All garbage rows up to this id are unrolled, which means that each holds a single run.
     unrolled_to: GarbageId,
-    /// Whether the shard may have garbage rows of runs.
+    /// Whether the shard may have garbage runs to delete.
     pub(crate) has_garbage: bool,
     /// The shard's log positions at earlier times.
     past_positions: PastPositions,
-    /// Place after which the next check of degraded runs begins.
+    /// Cursor at which the next check of degraded runs resumes.
     pub(crate) degraded_after: Bytes,
 }
 
 /// The garbage that existed at a certain time.
 pub(crate) struct GarbageSnapshot {
     pub(crate) since: Instant,
-    /// For each shard, the last command at that time. All garbage rows made up to it are rows of runs.
+    /// Each shard's log index at the time `since`. All garbage created up to that index is unrolled.
     to: BTreeMap<ShardId, LogIndex>,
 }
 
-/// Returns a page of garbage rows, and the index of the last command that the page takes into account.
+/// Returns a page of garbage rows, and the shard's log index at which the page was read.
 async fn list(
     round: &Round,
     shard: ShardId,

@@ -1,4 +1,4 @@
-//! Decides which garbage no reader needs.
+//! Decides which garbage can be deleted without breaking a read in progress.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -8,11 +8,11 @@ use cairn_types::LogIndex;
 
 use crate::limits::AWAITED_MARK_SPACING;
 
-/// Returns the last command whose garbage may be deleted.
+/// Returns the log index up to which garbage may be deleted.
 ///
-/// `settled` is the last command that is old enough for all readers to have been reported. `oldest_read` is the last
-/// command that the oldest open read had seen. This read does not need garbage made up to there, because the garbage
-/// was already unreachable when the read began. `aged` is the last command that is too old to wait for readers at all.
+/// Garbage up to `settled` is old enough that all reads that might need it have been reported. `oldest_read` is the log
+/// index at which the oldest open read began. That read does not need garbage created up to this index, because such
+/// garbage was already unreachable. Garbage up to `aged` is so old that it is deleted regardless of readers.
 pub(super) fn collectable_to(settled: LogIndex, oldest_read: Option<LogIndex>, aged: Option<LogIndex>) -> LogIndex {
     settled.min(oldest_read.unwrap_or(settled)).max(aged.unwrap_or_default())
 }

@@ -1,7 +1,7 @@
-//! Replaces the garbage rows of uploads and buckets by rows of single runs ("unrolling").
+//! Splits the garbage row of an upload or a bucket into one row per run. This is called "unrolling".
 //!
-//! New rows always come last in the table, also those that unrolling makes. So one pass in ascending order meets them
-//! all. Unrolling deletes no fragment and therefore does not wait for readers.
+//! New rows are always appended to the table, including the rows that unrolling creates. So a single pass in ascending
+//! order visits every row. Unrolling deletes no fragment and therefore does not wait for readers.
 
 use cairn_catalog::command::{CommandBody, UnrollGarbage};
 use cairn_catalog::reply::Reply;

@@ -1,4 +1,4 @@
-//! Finds out which disks are there, and which of them must give their places to others.
+//! Determines which disks are available, and which disks must hand their places over to others.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -12,18 +12,18 @@ use cairn_types::{DiskId, NodeId, UnixMillis};
 
 use crate::limits::MISSING_DISKS_MAX_DIVISOR;
 
-/// Whether a disk does its work.
+/// Whether a disk is available.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Presence {
     /// Its node says that the disk can be read.
     Here,
-    /// The leader has not led for long enough to know.
+    /// The leader is new and has not yet received a report from the disk's node.
     Unknown,
-    /// Its node is silent, or reports without the disk.
+    /// The disk's node has stopped reporting, or does not report the disk as readable.
     Missing,
 }
 
-/// All disks of the cluster that were not removed, as the rows and the last reports describe them.
+/// The state of the cluster's disks, combined from their rows in the root shard and the latest reports.
 pub(super) struct Disks<'a> {
     members: &'a Members,
     reports: &'a Reports,
@@ -66,7 +66,7 @@ impl<'a> Disks<'a> {
         }
     }
 
-    /// Returns whether the leader has not led for long enough to know whether all disks are there.
+    /// Returns whether a new leader is still waiting for the first report about some disk.
     pub(super) fn any_unknown(&self) -> bool {
         self.all().any(|disk| self.presence(disk.disk) == Presence::Unknown)
     }
@@ -75,7 +75,7 @@ impl<'a> Disks<'a> {
         self.presence(disk) == Presence::Missing
     }
 
-    /// Returns the time since which a disk is missing or fenced; `None` while it does its work.
+    /// Returns the time at which a disk went missing or was fenced, or `None` if the disk is working.
     pub(super) fn out_since(&self, disk: DiskId) -> Option<UnixMillis> {
         let row = self.row(disk)?;
         let is_fenced = self.report(disk).is_some_and(|report| report.is_fenced);
@@ -91,7 +91,7 @@ impl<'a> Disks<'a> {
         self.now
     }
 
-    /// Returns the disks whose rows must change, with the time since which each is out.
+    /// Returns the disks whose stored `missing_since` is out of date, each with the new value (0 for a working disk).
     pub(super) fn notes(&self) -> Vec<(DiskId, UnixMillis)> {
         let changed = self.all().filter_map(|row| {
             let since = self.out_since(row.disk).unwrap_or_default();
@@ -101,16 +101,16 @@ impl<'a> Disks<'a> {
         changed.collect()
     }
 
-    /// Returns the number of missing disks and of all disks, if so many are missing that nothing may move. Then the
-    /// disks themselves are probably fine, and a switch or a power line has failed.
+    /// Returns `(missing, total)` if so many disks are missing that no place may move. In that case the likely cause is
+    /// a network or power failure, and the disks themselves are fine.
     pub(super) fn too_many_missing(&self) -> Option<(u64, u64)> {
         let all = self.all().count();
         let missing = self.all().filter(|disk| self.is_missing(disk.disk)).count();
         (missing * MISSING_DISKS_MAX_DIVISOR > all).then_some((missing as u64, all as u64))
     }
 
-    /// Returns the disks that must give up all of their places: removed and draining ones, and those that are out for
-    /// longer than `rebuild_after`.
+    /// Returns the disks that must give up all of their places: disks that are removed or draining, and disks that have
+    /// been missing or fenced for longer than `rebuild_after`.
     pub(super) fn leaving(&self, rebuild_after: Duration) -> BTreeSet<DiskId> {
         let nodes: BTreeMap<NodeId, NodeState> =
             self.members.nodes.iter().map(|node| (node.node, node.row.state)).collect();
@@ -129,12 +129,13 @@ impl<'a> Disks<'a> {
         self.out_since(disk.disk).is_some_and(is_long) && !self.is_held(disk.row.node)
     }
 
-    /// Returns whether an operator works on the node: its disks are not rebuilt elsewhere meanwhile.
+    /// Returns whether an operator has put the node on hold for maintenance. During the hold, its disks are not rebuilt
+    /// elsewhere.
     pub(super) fn is_held(&self, node: NodeId) -> bool {
         self.members.nodes.iter().any(|row| row.node == node && row.row.held_until > self.wall)
     }
 
-    /// Returns what the planner needs to know of the disks that are here.
+    /// Returns the capacity and usage of each readable disk, as input for the planner.
     pub(super) fn loads(&self) -> BTreeMap<DiskId, DiskLoad> {
         let load = |report: &DiskReport| DiskLoad {
             capacity_bytes: report.used_bytes + report.free_bytes,

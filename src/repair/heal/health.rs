@@ -1,4 +1,4 @@
-//! The summary for operators: what is in danger, what is missing, how long it takes.
+//! Builds the health summary for operators: endangered blobs, missing disks and the remaining rebuild time.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +15,7 @@ use cairn_types::{DiskId, GroupId, ShardId, UnixMillis};
 use super::disks::Disks;
 use crate::limits::RATE_WINDOW;
 
-/// Everything that the summary is made of.
+/// The inputs of the health summary.
 pub(super) struct Summary<'a> {
     pub(super) wall: UnixMillis,
     pub(super) map: &'a ClusterMap,
@@ -141,7 +141,8 @@ impl Summary<'_> {
         notices
     }
 
-    /// Returns the live voters of the shard that has the fewest; `None` if a shard has no leader that could tell.
+    /// Returns the smallest number of live voters in any shard, or `None` if that is unknown, for example because a
+    /// shard has no leader.
     fn fewest_voters(&self) -> Option<u64> {
         let mut live = self.lacking_voters?.iter().map(|lack| lack.live);
         live.try_fold(VOTERS_MAX, |fewest, live| Some(fewest.min(live?))).map(|fewest| fewest as u64)
@@ -184,8 +185,9 @@ impl Summary<'_> {
     }
 }
 
-/// Returns the notice about a shard that lacks live voters. `None` if the shard has no leader: then it does not answer
-/// either, and the summary names it for that. Also `None` for the only voter of a cluster with one metadata node.
+/// Returns the notice about a shard that lacks live voters. Returns `None` if the shard has no leader, because the
+/// summary already lists such a shard as not answering. Also returns `None` in a cluster with one metadata node, where
+/// a single voter is normal.
 fn voter_needed(lack: &VoterLack) -> Option<Notice> {
     let live = lack.live.filter(|live| *live > 1 || lack.has_free_node)?;
     Some(Notice::VoterNeeded(VoterNeeded {
@@ -199,7 +201,7 @@ fn voter_needed(lack: &VoterLack) -> Option<Notice> {
 /// Measures how fast the cluster rebuilds.
 #[derive(Default)]
 pub(super) struct Rate {
-    /// Bytes rebuilt since this healer began to watch.
+    /// Bytes rebuilt since this healer first saw the current rebuild.
     done: u64,
     /// Bytes that each node had rebuilt at its last report.
     known: BTreeMap<cairn_types::NodeId, u64>,
@@ -208,7 +210,7 @@ pub(super) struct Rate {
 }
 
 impl Rate {
-    /// Takes note of the reports, and returns the progress; `None` while nothing is left to rebuild.
+    /// Updates the rate from the latest reports. Returns the progress, or `None` if nothing is left to rebuild.
     pub(super) fn progress(&mut self, reports: &Reports, left_bytes: u64, now: Instant) -> Option<RebuildProgress> {
         for (node, received) in &reports.nodes {
             let rebuilt = received.report.rebuilt_bytes;
@@ -247,7 +249,7 @@ mod tests {
     use super::{Notice, ShardId, VoterLack, voter_needed};
 
     #[test]
-    fn a_shard_is_named_if_it_has_lost_a_voter() {
+    fn a_shard_that_has_lost_a_voter_causes_a_notice() {
         let needed = |live, has_free_node| match voter_needed(&VoterLack { shard: ShardId(2), live, has_free_node }) {
             Some(Notice::VoterNeeded(needed)) => Some((needed.voters, needed.is_coming)),
             _ => None,

@@ -1,7 +1,7 @@
-//! Decides which disks give their places to others, and tells operators how much is in danger.
+//! Decides which disks give their places to others, and tells operators how much data is in danger.
 //!
-//! A healer runs beside every member of the root shard and acts only while that member leads. Each turn it reads what
-//! the storage nodes report and what the shards count, plans, and writes the new map. The nodes then do the work.
+//! A healer runs beside every member of the root shard and acts only while that member leads. In each turn it reads the
+//! storage nodes' reports and the shards' blob counts, plans moves, and writes the new map. The nodes then do the work.
 //!
 //! # Crash
 //! The healer's only stored state is the time at which a disk went missing or was fenced, kept in the disk's row.
@@ -51,7 +51,7 @@ pub struct Healer {
 /// Returns the [`HealthBoard`] of the root shard's leader, or `None` if the leader is not in this process.
 pub type LeadingBoard = Box<dyn Fn() -> Option<Arc<HealthBoard>> + Send + Sync>;
 
-/// Blobs per group, as far as the shards have answered.
+/// Blob counts per group, from the shards that answered.
 struct Counts {
     counts: Vec<GroupCount>,
     silent: Vec<ShardId>,
@@ -66,7 +66,7 @@ impl Counts {
 }
 
 impl Healer {
-    /// Creates the healer of a process with metadata nodes.
+    /// Creates the healer for a process that runs metadata nodes.
     pub fn new(
         context: Context,
         client: MetadataClient,
@@ -107,13 +107,13 @@ impl Healer {
         let before = map.clone();
         take_members(&mut map, &members);
         let counts = self.counts(self.context.clock.now() + COUNTS_WAIT_MAX).await?;
-        // The reports come last. A slow answer of a shard must not make them look old.
+        // Read the reports last. Otherwise they could look stale just because a shard was slow to answer.
         let Some(reports) = board.reports() else { return Ok(()) };
         let (now, wall) = (self.context.clock.now(), self.context.clock.wall());
         let disks = Disks::new(&members, &reports, now, wall);
         if disks.any_unknown() {
-            // A new leader waits until it has heard of every disk. Until then there is no summary: 0 blobs in danger
-            // could be wrong.
+            // A new leader waits until it knows the state of every disk. It publishes no summary until then, because it
+            // might wrongly report that no blobs are in danger.
             return Ok(());
         }
         if let Err(error) = self.note(&disks, deadline).await {

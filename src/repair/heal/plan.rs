@@ -1,9 +1,11 @@
-//! Decides what to do: a pure function of the map, the rows, the reports and the counts.
+//! Plans one turn of the healer. The plan is a pure function of the map, the node and disk rows, the nodes' reports and
+//! the blob counts.
 //!
 //! # Rules
-//! A place moves if its disk is told to leave or is out for long. It moves at once if its disk is missing and blobs of
-//! the group cannot lose another fragment. When no place has such a reason and none is being filled, places move to
-//! make the disks equally full. While more than a third of all disks are missing, nothing moves.
+//! A place moves if its disk is draining or removed, or has been missing or fenced for too long. It moves at once if
+//! its disk is missing and blobs of the group cannot afford to lose another fragment. When no such move is needed and
+//! no blob is in danger, places move to make the disks equally full. While more than a third of all disks are missing,
+//! nothing moves.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,15 +21,15 @@ use crate::limits::{MOVES_PER_TURN_MAX, PLACES_FILLING_MAX};
 
 /// The decisions of one turn.
 pub(super) struct Plan {
-    /// The map after all moves and finished places.
+    /// The map with the planned moves applied and the filled places marked as whole.
     pub(super) map: ClusterMap,
     /// Blobs in danger; `None` if a shard did not answer.
     pub(super) danger: Option<Danger>,
-    /// Places that should leave their disks and cannot.
+    /// Places that should move to another disk, but cannot.
     pub(super) stuck: Vec<StuckPlace>,
 }
 
-/// Plans with the counts of all shards, or with `None` if one of them did not answer.
+/// Plans one turn. `counts` holds the blob counts of all shards, or is `None` if a shard did not answer.
 pub(super) fn plan(
     mut map: ClusterMap,
     disks: &Disks<'_>,
@@ -36,14 +38,15 @@ pub(super) fn plan(
     settings: HealerSettings,
 ) -> Plan {
     finish_whole_places(&mut map, reports);
-    // A new cluster gets its first groups when all of its disks are registered, by a command.
+    // Leave a map without groups alone. A separate command creates the first groups, once all disks of the new cluster
+    // are registered.
     if !map.groups.is_empty()
         && let Some(growth) = growth(&map)
     {
         map.grow(growth);
     }
     let mut stuck = Vec::new();
-    // Without the counts nobody knows how much data a place has, and whether a disk has room for it.
+    // Moves need the counts, to estimate how much data a place holds and whether a disk has room for it.
     if let Some(counts) = counts.filter(|_| disks.too_many_missing().is_none()) {
         let leaving = disks.leaving(settings.rebuild_after);
         let exposed = exposed_groups(&map, disks, counts);
@@ -53,7 +56,7 @@ pub(super) fn plan(
     Plan { map, danger, stuck }
 }
 
-/// Declares the places whole that their own nodes have found whole.
+/// Marks a place as whole if the node that holds the place has reported it as whole.
 fn finish_whole_places(map: &mut ClusterMap, reports: &Reports) {
     for (node, received) in &reports.nodes {
         for place in &received.report.whole {
@@ -67,8 +70,8 @@ fn finish_whole_places(map: &mut ClusterMap, reports: &Reports) {
     }
 }
 
-/// Returns the groups with blobs that can still be read and can lose no other fragment. Their missing disks are not
-/// waited for.
+/// Returns the groups with degraded blobs that would become unreadable if they lost one more fragment. The missing
+/// disks of these groups are replaced without the usual wait.
 fn exposed_groups(map: &ClusterMap, disks: &Disks<'_>, counts: &[GroupCount]) -> BTreeSet<GroupId> {
     let is_exposed = |count: &&GroupCount| {
         let Some(group) = map.group(count.group).filter(|_| count.blobs > 0) else { return false };
@@ -90,7 +93,8 @@ fn move_places(
     let most = MOVES_PER_TURN_MAX.min(PLACES_FILLING_MAX.saturating_sub(filling));
     let must_leave = |group: &PlacementGroup, disk: DiskId| {
         let is_held = || map.node_of(disk).is_some_and(|node| disks.is_held(node.id));
-        // A disk that is full before it has everything gives the place to another one.
+        // If a disk stops taking writes while it fills a place, for example because it is full, the place moves to
+        // another disk.
         let is_stalled = || {
             let present = |filling: &Filling| group.disks[usize::from(filling.index)] == disk;
             group.filling.iter().any(present) && loads.get(&disk).is_some_and(|load| !load.takes_writes)
@@ -101,7 +105,7 @@ fn move_places(
     let is_calm = moves.is_empty() && stuck.is_empty();
     let mut moves = if is_calm { rebalance(map, &loads, counts, most) } else { moves };
     if is_calm && has_endangered(map, disks, counts) {
-        // While data is being rebuilt, only disks that have come back get places again, namely those that they had.
+        // While data is being rebuilt, keep only the moves that return a place to a former disk that has come back.
         moves.retain(|planned| map.group(planned.group).is_some_and(|group| !group.filling.is_empty()));
     }
     map.move_places(&moves);
@@ -115,7 +119,7 @@ fn has_endangered(map: &ClusterMap, disks: &Disks<'_>, counts: &[GroupCount]) ->
 
 /// Returns for each node the places that it must fill, the most endangered first.
 pub(super) fn work(map: &ClusterMap, disks: &Disks<'_>, danger: Option<&Danger>) -> BTreeMap<NodeId, Vec<PlaceName>> {
-    // Without counts, only the places that have got other disks are known.
+    // Without counts, only the places that the map lists as being filled are known.
     let without_counts = || cairn_placement::danger(map, &|disk| disks.is_missing(disk), &[]);
     let places = match danger {
         Some(danger) => danger.places.clone(),

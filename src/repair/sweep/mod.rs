@@ -1,17 +1,20 @@
 //! Sweeps disks: asks the shards about every fragment, and deletes the fragments that nothing references.
 //!
-//! Only the sweep finds the fragments of crashed writers and fenced sessions, fragments that became durable after their
-//! run was collected, and fragments on a disk that was down at that time.
+//! Three kinds of fragments are found only by the sweep: fragments from crashed writers and fenced sessions, fragments
+//! that became durable after their run was collected, and fragments on a disk that was down when their run was
+//! collected.
 //!
 //! # Invariants
-//! P3: a copy that another disk has taken over is deleted only if its place is whole and that disk confirms the
-//! fragment. D5: a fragment is deleted only on an answer of the shard that owns its label, given after the fragment was
-//! listed. A fragment stays if its state is undecided, if a row references it, or if it has no owner.
+//! P3: after a place has moved, the old copy of a fragment is deleted only if the place is whole and the new disk
+//! confirms that it has the fragment. D5: a fragment is deleted only if the shard that owns its label allows it. The
+//! shard is asked after the fragment was listed. A fragment stays if its state is undecided, if a row references it, or
+//! if it has no owner.
 //!
 //! # Not here
-//! A disk can refuse late fragments below a floor of their session. The sweep does not set such floors. They would also
-//! refuse late fragments of published blobs, which then stay degraded. And floors of old sessions could not be
-//! distinguished from those still in use. The next sweep finds late fragments anyway.
+//! A disk can be told to refuse a session's fragments below a given blob number (a "floor"). The sweep does not use
+//! this feature, for two reasons. The disk would also refuse late fragments of published blobs, which would then stay
+//! degraded. And the disk could not tell the floors of ended sessions from the floors that are still needed. The next
+//! sweep finds late fragments anyway.
 
 mod orphan_finder;
 
@@ -77,7 +80,8 @@ impl<'a> Sweep<'a> {
         let mut moved = self.moved_copies(&found).await?;
         let orphans = self.orphan_finder.orphans(found).await;
         if !moved.is_empty() {
-            // A slow shard may have delayed the orphans, and the places may have returned to this disk meanwhile.
+            // Finding the orphans may have taken a long time. Check that the places have not moved back to this disk in
+            // the meantime.
             let places = &self.round.places;
             let refreshed = places.refresh(&self.round.core, self.round.call_deadline()).await;
             refreshed.map_err(DiskFailure::Later)?;
@@ -96,7 +100,8 @@ impl<'a> Sweep<'a> {
         Ok(())
     }
 
-    /// Returns the fragments whose places other disks have taken over, if these disks confirm that they have them.
+    /// Returns the fragments that are obsolete copies: their place has moved to another disk, and that disk confirms
+    /// that it has the fragment.
     async fn moved_copies(&self, found: &[FoundFragment]) -> Result<Vec<FoundFragment>, DiskFailure> {
         let places = &self.round.places;
         let has_moved = |found: &FoundFragment| places.successor(self.disk, found).is_some();

@@ -106,7 +106,7 @@ impl<'a> OrphanFinder<'a> {
         };
         let query = CheckBlobs { blobs: fragments.iter().map(check).collect(), ..CheckBlobs::default() };
         match self.round.ask(shard, step, Query::CheckBlobs(query)).await?.answer {
-            // States and fragments are matched by position, so an answer of another length is useless.
+            // States and fragments are matched by position, so an answer of the wrong length cannot be used.
             Answer::Checked(checked) if checked.states.len() == fragments.len() => Ok(checked.states),
             _ => Err(unexpected_answer(shard, step)),
         }

@@ -1,4 +1,4 @@
-//! Rounds with disks that are down, busy or silent, and without shards or maps.
+//! Tests of collection rounds in which disks are down, busy or unresponsive, or the metadata is unavailable.
 
 use std::sync::Arc;
 
@@ -71,7 +71,7 @@ fn a_disk_that_does_not_answer_counts_as_down() {
 }
 
 #[test]
-fn the_row_of_a_run_stays_while_a_disk_that_is_up_has_no_tombstone() {
+fn a_run_keeps_its_row_until_a_busy_disk_has_deleted_its_fragments() {
     on_cluster(13, |cluster| async move {
         cluster.put("gone", 1).await;
         cluster.delete("gone").await;
@@ -89,11 +89,11 @@ fn the_row_of_a_run_stays_while_a_disk_that_is_up_has_no_tombstone() {
 }
 
 #[test]
-fn without_the_oldest_reads_garbage_is_left_alone() {
+fn garbage_is_kept_while_the_oldest_open_reads_are_unknown() {
     on_cluster(15, |cluster| async move {
         cluster.put("gone", 1).await;
         cluster.delete("gone").await;
-        // A new leader learns the oldest reads only after a whole lease. The deadline is shorter than that.
+        // A new leader learns the oldest reads only after one full lease period. The deadline is shorter than that.
         let collected = cluster.collector.collect_once(cluster.deadline(20)).await;
         assert_eq!(collected.runs, 0);
         assert!(matches!(collected.failed[..], [CollectError::OldestReads(_), ..]), "{collected:?}");

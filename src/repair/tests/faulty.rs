@@ -1,4 +1,4 @@
-//! A storage node that fails as a test tells it to.
+//! A storage node into which tests can inject faults.
 
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ pub(super) enum Behavior {
     Busy,
     /// The node never answers a delete.
     Silent,
-    /// The node cannot be told newer epochs, as if it were cut off from the nodes that fill places.
+    /// Calls to `raise_epochs` fail, as if the node were cut off from the nodes that fill places.
     KeepsEpochs,
     /// The disk damages every fragment that it writes, and reports success.
     DamagesWrites,

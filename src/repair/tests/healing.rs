@@ -22,7 +22,8 @@ fn node_of(number: u64) -> NodeId {
 }
 
 impl Cluster {
-    /// Registers four storage nodes with a disk each, and has the cluster heal itself. The fourth disk is a spare.
+    /// Registers four storage nodes with a disk each, and starts their fillers and the healer. The fourth disk is a
+    /// spare.
     pub(super) async fn heal(&self) {
         for number in 1..=4 {
             self.register(number).await;

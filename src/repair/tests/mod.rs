@@ -1,5 +1,5 @@
-//! Collection and healing in simulation: a real metadata node, real fragment stores on simulated disks, faults between
-//! them.
+//! Simulated tests of collection and healing. They use a real metadata node and real fragment stores on simulated
+//! disks, and inject faults into the calls to the stores.
 
 mod background;
 mod faults;

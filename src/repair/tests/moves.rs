@@ -20,21 +20,21 @@ fn place() -> FragmentIndex {
 }
 
 impl Cluster {
-    /// Has another disk take over the places of disk 2.
+    /// Marks disk 2 as draining, so that another disk takes over its places.
     async fn empty_disk_2(&self) {
         let drain = SetDiskState { disk: DiskId(2), state: DiskState::Draining, ..SetDiskState::default() };
         self.client.submit(Route::ROOT, CommandBody::SetDiskState(drain), self.deadline(10)).await.unwrap();
     }
 
-    /// Returns whether the place is whole. Disk 4 must have it.
+    /// Returns whether the place is whole. Asserts that the place is assigned to disk 4.
     async fn is_whole(&self) -> bool {
         let group = self.group().await;
         assert_eq!(group.disks, [DiskId(1), DiskId(4), DiskId(3)]);
         group.filling.is_empty()
     }
 
-    /// Writes an object as a gateway does that still has the first map. The object exists only if enough disks take its
-    /// blob.
+    /// Writes an object like a gateway that still uses the initial map. The object is published only if enough disks
+    /// accept its fragments.
     async fn put_with_old_map(&self, name: &str) {
         let ticket = self.session.next_blob();
         let (blob, mut refused) = (ticket.blob(), FragmentSet::EMPTY);
@@ -51,7 +51,7 @@ impl Cluster {
         }
     }
 
-    /// Checks that every blob has all of its fragments, and that the healer says the same.
+    /// Checks that every blob has all of its fragments, and that the healer reports no endangered blobs.
     async fn nothing_is_lacking(&self) {
         let verified = self.collector.verify_redundancy(self.deadline(60)).await.unwrap();
         assert_eq!((verified.unreadable, verified.can_lose), (0, BTreeMap::new()), "no blob lacks a fragment");

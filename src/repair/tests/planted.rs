@@ -1,4 +1,5 @@
-//! Bugs of healing, each with the test that must find it. The other ones are found in `tests/sim` and `src/objects`.
+//! Each test here switches on a deliberate ("planted") bug in the healing code, and checks that a regular test detects
+//! it. The remaining planted bugs are covered in `tests/sim` and `src/objects`.
 
 use cairn_types::planted::Bug;
 

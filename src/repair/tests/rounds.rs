@@ -201,7 +201,7 @@ fn a_damaged_fragment_stays_noted_until_its_disk_can_read_it_back() {
         assert_eq!(cluster.collect().await.cleared, 0);
         assert_eq!(cluster.degraded().await, 1);
         *cluster.disks.0[&DiskId(2)].reads_back.lock() = true;
-        assert_eq!(cluster.collect().await.cleared, 1, "it was written anew");
+        assert_eq!(cluster.collect().await.cleared, 1, "the fragment is readable again");
         assert_eq!(cluster.degraded().await, 0);
         let gone = LostFragment { label: cluster.label("b", staged.run.run.0), ..lost };
         assert_eq!(marks.note(&gone).await, Noted::Yes, "no run holds it");

@@ -293,7 +293,7 @@ pub(super) fn body_of(blob: BlobId) -> Bytes {
     vec![blob.sequence.0 as u8; BLOB_BYTES as usize].into()
 }
 
-/// Returns the place of a blob that was written under the first map.
+/// Returns the location of a blob that was written with the initial map.
 pub(super) fn blob_place(blob: BlobId, missing: FragmentSet) -> BlobPlace {
     BlobPlace {
         blob,
@@ -315,7 +315,7 @@ pub(super) fn owner() -> CanonicalId {
     CanonicalId { digits: "0123456789abcdef".repeat(4) }
 }
 
-/// Returns a map in which every node has one disk with the node's number.
+/// Returns a map with three nodes. Node `n` has a single disk, whose id is also `n`.
 pub(super) fn cluster_map() -> ClusterMap {
     let geometry = three_copies();
     let target = Target { geometry, domain: FailureDomain::Node };

@@ -22,9 +22,9 @@ use crate::transport::{CallError, Transport};
 /// Upper limit for the bytes that the method's name, numbers and lengths add to a message.
 const ENVELOPE_BYTES_MAX: usize = 1_024;
 
-/// Makes calls over gRPC. Each peer has one HTTP/2 connection, made when first needed and again when lost. A silent
-/// connection is closed soon: after an outage the kernel may wait two minutes before it sends again on an old
-/// connection, while a new one works at once.
+/// Makes calls over gRPC. Each peer has one HTTP/2 connection, which is opened on first use and reopened if it breaks.
+/// An unresponsive connection is closed quickly, because after an outage the kernel may wait two minutes before it
+/// retransmits on an old connection, while a new one works at once.
 pub struct GrpcTransport {
     context: Context,
     peers: Mutex<BTreeMap<SocketAddr, PeerClient<Channel>>>,
@@ -85,8 +85,8 @@ fn check_size(message: &Message) -> Result<(), CallError> {
 }
 
 fn transport_error(peer: SocketAddr, status: &Status) -> CallError {
-    // tonic reports a connection that could not be made as Unavailable with a connect error as its source; everything
-    // else may have reached the peer.
+    // tonic reports a failure to connect as `Unavailable`, with a connect error as its source. After any other error,
+    // the request may have reached the peer.
     let never_sent = status.code() == Code::Unavailable && mentions_connect(status);
     let reason = status.message().to_owned();
     if never_sent { CallError::Unreachable { peer, reason } } else { CallError::Lost { peer, reason } }

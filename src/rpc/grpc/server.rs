@@ -21,7 +21,7 @@ use crate::handler::Router;
 use crate::limits::{ACCEPT_PAUSE, CALL_WAIT_MAX, CONTROL_BYTES_MAX};
 use crate::message::Message;
 
-/// Answers calls on `listener` until shutdown is asked for; calls under way are finished.
+/// Answers calls on `listener` until shutdown is requested. Calls in progress are allowed to finish.
 pub async fn serve_grpc(context: Context, listener: Arc<dyn Listener>, router: Router) {
     let service =
         PeerServer::new(Service { context: context.clone(), router }).max_decoding_message_size(CONTROL_BYTES_MAX);

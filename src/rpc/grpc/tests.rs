@@ -43,7 +43,8 @@ impl Handler for Scripted {
     }
 }
 
-/// A network that can silence its existing connections for good while new ones work, as a long outage does.
+/// A network that imitates the effect of a long outage: existing connections stay silent forever, but new connections
+/// work.
 struct Silenceable {
     inner: Net,
     outages: Arc<AtomicU64>,
@@ -52,7 +53,7 @@ struct Silenceable {
 struct SilenceableStream {
     inner: BoxStream,
     outages: Arc<AtomicU64>,
-    /// Outages before the connection was made.
+    /// Number of outages before the connection was made.
     before: u64,
 }
 
@@ -87,7 +88,7 @@ impl AsyncRead for SilenceableStream {
 
 impl AsyncWrite for SilenceableStream {
     fn poll_write(mut self: Pin<&mut Self>, context: &mut PollContext<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        // The kernel accepts bytes that it cannot send.
+        // Pretend that the write succeeded. A real kernel also buffers bytes that it cannot deliver.
         if self.is_silent() {
             Poll::Ready(Ok(bytes.len()))
         } else {
@@ -111,7 +112,7 @@ struct Served {
 }
 
 impl Served {
-    /// Serves in tasks of its own, so that the test can stop the server alone.
+    /// Starts the server under its own task owner, so that it can be stopped without stopping the client.
     async fn start(mut context: Context) -> Self {
         let transport = Arc::new(GrpcTransport::new(context.clone()));
         context.tasks = context.tasks.child();

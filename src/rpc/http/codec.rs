@@ -3,8 +3,9 @@
 //! The body is `head ‖ payload`, with a `content-length`. Headers:
 //!
 //! - `x-cairn-head`: length of the head.
-//! - `x-cairn-remaining-ms`, in requests: time that the caller still waits.
-//! - `x-cairn-kind`, in failures (status 500): error kind. The head is then the service's detail, the payload the text.
+//! - `x-cairn-remaining-ms`, in requests: time left until the caller's deadline.
+//! - `x-cairn-kind`, in failures (status 500): error kind. The head then holds `Failure::detail`, and the payload holds
+//!   `Failure::text`.
 
 use std::pin::Pin;
 use std::str::FromStr;
@@ -61,7 +62,7 @@ impl Body for Pieces {
     }
 }
 
-/// Reason why a body is not a message.
+/// Why an HTTP body could not be decoded as a message.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum BodyError {
     #[error("the body is not a valid message, or is too large")]
@@ -183,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn the_head_is_found_wherever_the_pieces_break() {
+    fn head_and_payload_are_decoded_no_matter_where_the_body_is_split() {
         let (whole, pool) = (b"headpayload", BufferPool::new(0));
         for cut in 0..=whole.len() {
             let mut parts = Parts::new(4, 7, &pool);
@@ -215,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn a_body_of_another_length_than_announced_is_no_message() {
+    fn a_body_that_differs_from_its_announced_length_is_refused() {
         let pool = BufferPool::new(0);
         for announced in [10, 100_000] {
             let mut short = Parts::new(4, announced, &pool);

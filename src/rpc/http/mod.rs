@@ -1,4 +1,4 @@
-//! Calls over HTTP/1.1: `POST /cairn/v1/<service>/<method>`, the body being the head followed by the payload.
+//! Calls over HTTP/1.1: `POST /cairn/v1/<service>/<method>`. The body is the head followed by the payload.
 
 mod client;
 mod codec;

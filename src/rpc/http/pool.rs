@@ -2,7 +2,7 @@
 //!
 //! # Invariants
 //! A call waits only for connections of its own class. So a disk that hangs blocks neither the other disks of its node
-//! nor the node's status.
+//! nor status calls to the node.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -62,7 +62,7 @@ impl Pool {
     /// connections stay in use until the deadline, the peer counts as busy, not as dead.
     ///
     /// # Cancel safety
-    /// Cancel-safe; the place in the line is lost.
+    /// Cancel-safe, but the caller loses its position in the queue.
     pub(super) async fn take(
         &self,
         address: SocketAddr,
@@ -99,7 +99,8 @@ impl Pool {
     fn class_pool(&self, address: SocketAddr, class: CallClass) -> Arc<ClassPool> {
         let now = self.context.clock.now();
         let mut class_pools = self.class_pools.lock();
-        // Check all pools here: one that no call uses any more has idle connections too.
+        // Close idle connections in all pools. Otherwise a pool that is no longer used would keep its connections
+        // forever.
         if now >= class_pools.swept + IDLE_CLOSE {
             class_pools.swept = now;
             class_pools.by_class.values().for_each(|class_pool| class_pool.close_idle(now));
@@ -138,7 +139,8 @@ impl ClassPool {
 
     fn take_idle(&self, now: Instant) -> Option<SendRequest<Pieces>> {
         self.close_idle(now);
-        // Take the connection that was used last. At a quiet peer the others then stay idle until they are closed.
+        // Take the most recently used connection. Under light load, the other connections then stay idle long enough to
+        // be closed.
         self.idle.lock().pop().map(|connection| connection.sender)
     }
 

@@ -26,12 +26,12 @@ use crate::limits::{
 };
 use crate::message::{Failure, Message};
 
-/// Answers calls on `listener` until shutdown is asked for; calls under way are finished.
+/// Answers calls on `listener` until shutdown is requested. Calls in progress are allowed to finish.
 pub async fn serve_http(context: Context, listener: Arc<dyn Listener>, router: Router) {
     serve_within(context, listener, router, ByteBudget::new(RECEIVING_BYTES_MAX)).await;
 }
 
-/// Works as [`serve_http`], but receives at most the bytes of `receiving` at once.
+/// Like [`serve_http`], but with `receiving` as the budget for request bytes held in memory.
 pub(super) async fn serve_within(context: Context, listener: Arc<dyn Listener>, router: Router, receiving: ByteBudget) {
     let buffers = BufferPool::new(RECEIVE_POOL_BYTES);
     let server = Arc::new(Server { context: context.clone(), router, receiving, buffers });

@@ -1,5 +1,5 @@
-//! A test of the [`Disk`] contract: compares random calls with a map of byte vectors. Every implementation must pass
-//! it.
+//! A test of the [`Disk`] contract. It makes random calls and compares the results with an in-memory model. Every
+//! implementation must pass it.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;

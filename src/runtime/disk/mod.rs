@@ -1,8 +1,8 @@
-//! The disk seam: files in one directory on one device.
+//! The interface to a disk, with a real and a simulated implementation. A disk is a directory of files on one device.
 //!
 //! # Invariants
 //! S1: data is durable once a later [`File::sync`] returned `Ok`; [`File::write_synced`] makes only its own bytes
-//! durable. S4: after an error of either call the caller must never acknowledge anything on this disk again.
+//! durable. S4: if either call fails, the caller must never acknowledge anything on this disk again.
 //!
 //! A crash leaves synced sectors unchanged, unless they were written again. Each unsynced sector may contain old bytes,
 //! new bytes or a mix of both. File names are durable only after [`Disk::sync_names`].
@@ -54,13 +54,13 @@ pub trait Disk: Send + Sync + 'static {
     async fn remove(&self, name: &str) -> io::Result<()>;
     /// Renames a file and replaces `to` if it exists. Durable after [`Disk::sync_names`].
     async fn rename(&self, from: &str, to: &str) -> io::Result<()>;
-    /// Makes all created, renamed and removed names durable.
+    /// Makes all earlier file creations, renames and removals durable.
     async fn sync_names(&self) -> io::Result<()>;
     /// Returns the size and free space of the device.
     async fn space(&self) -> io::Result<Space>;
     /// Returns the path, for messages.
     fn label(&self) -> &str;
-    /// Identifies the device. Shows whether several directories share one.
+    /// Returns the id of the device. Directories on the same device have the same id.
     fn device(&self) -> u64;
 }
 

@@ -1,4 +1,5 @@
-//! A test of the [`Kv`] contract: compares random calls with a map. Every implementation must pass it.
+//! A test of the [`Kv`] contract. It makes random calls and compares the results with a `BTreeMap`. Every
+//! implementation must pass it.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -62,7 +63,7 @@ impl Check<'_> {
     }
 
     fn key(&mut self) -> Bytes {
-        // Few different keys, so that ranges and overwrites often meet.
+        // Use few distinct keys, so that ranges and overwrites often hit existing rows.
         let len = 1 + self.random.index(3);
         (0..len).map(|_| b'a' + self.random.below(6) as u8).collect()
     }

@@ -1,9 +1,10 @@
-//! The key-value seam: an ordered engine without a log of its own. RocksDB in production, a map in simulation.
+//! The interface to an ordered key-value engine without a write-ahead log. The engine is RocksDB in production and a
+//! map in simulation.
 //!
 //! # Invariants
 //! Each batch of writes is atomic, and batches become visible in order. After a crash the engine contains all batches
-//! up to some point, which is never before the last successful [`Kv::flush`]. To keep later writes, the caller needs a
-//! log that it can replay.
+//! up to some point. This includes at least the batches written before the last successful [`Kv::flush`]. To keep later
+//! writes, the caller needs a log that it can replay.
 //!
 //! # Concurrency
 //! Each key range must have only one writer at a time. The number of readers is not limited.
@@ -38,7 +39,7 @@ pub enum CachedRead {
     Found(Bytes),
     /// The key does not exist.
     Missing,
-    /// Only a read from disk can tell.
+    /// The answer is not in memory, so a read from disk is needed.
     NotCached,
 }
 
@@ -47,8 +48,8 @@ pub type KvRow = (Bytes, Bytes);
 
 /// The rows of a scan, in the order of the scan.
 pub trait KvScan: Iterator<Item = io::Result<KvRow>> {
-    /// Skips the following rows whose keys begin with `prefix`. The next row must be the first of them, if there are
-    /// any. The cost is at most a few rows and a seek, however many rows are skipped.
+    /// Skips the following rows whose keys begin with `prefix`. If such rows exist, the scan must be positioned at the
+    /// first of them. The cost is at most a few rows and a seek, however many rows are skipped.
     fn skip_prefix(&mut self, prefix: &[u8]);
 }
 
@@ -103,9 +104,9 @@ pub trait Kv: Send + Sync + 'static {
 /// Replaces whole ranges of rows. The change becomes visible and durable in one step, or not at all.
 #[async_trait]
 pub trait Replace: Send {
-    /// Adds rows. Keys must ascend over all calls and lie within the ranges.
+    /// Adds rows. Keys must be in ascending order, also from one call to the next, and must lie within the ranges.
     async fn append(&mut self, rows: Vec<KvRow>) -> io::Result<()>;
-    /// Makes the new rows durable and visible. Dropping the replacement instead changes nothing.
+    /// Makes the new rows durable and visible. If the replacement is dropped without a commit, nothing changes.
     async fn commit(self: Box<Self>) -> io::Result<()>;
 }
 

@@ -1,4 +1,4 @@
-//! The production side of the seams: tokio, direct I/O, TCP and RocksDB.
+//! The production implementations of this crate's interfaces, built on tokio, direct I/O, TCP and RocksDB.
 
 mod disk;
 mod kv;

@@ -1,8 +1,8 @@
 //! Clock, randomness, tasks and network of a real process.
 //!
 //! # Invariants
-//! A panic in a task is logged and counted. If a task with [`OnExit::Abort`] ends early, the process aborts at once,
-//! because a restart leads to a defined state, and running on without a needed task does not.
+//! A panic in a task is logged and counted. If a task with [`OnExit::Abort`] ends early, the process aborts at once. A
+//! restart leads to a well-defined state, whereas continuing without an essential task does not.
 
 use std::future::Future;
 use std::io;
@@ -102,8 +102,8 @@ struct SystemEntropy;
 
 impl EntropySource for SystemEntropy {
     fn fill(&self, bytes: &mut [u8]) {
-        // getrandom(2) without flags fails only for a bad address or on a kernel without it. Stopping the process is
-        // better than using predictable ids and salts.
+        // getrandom(2) without flags fails only for a bad address or on a kernel that lacks the system call. Stopping
+        // the process is better than using predictable ids and salts.
         let mut filled = 0;
         while filled < bytes.len() {
             match rustix::rand::getrandom(&mut bytes[filled..], rustix::rand::GetRandomFlags::empty()) {
@@ -168,9 +168,9 @@ mod tests {
     }
 
     #[test]
-    fn a_panic_of_a_task_that_the_process_needs_aborts_it() {
+    fn a_panic_in_an_essential_task_aborts_the_process() {
         if std::env::var_os("CAIRN_ABORT_TEST").is_none() {
-            let output = run_in_a_process("a_panic_of_a_task_that_the_process_needs_aborts_it");
+            let output = run_in_a_process("a_panic_in_an_essential_task_aborts_the_process");
             let signal = std::os::unix::process::ExitStatusExt::signal(&output.status);
             assert_eq!(signal, Some(6), "{output:?}");
             return;

@@ -1,4 +1,5 @@
-//! The simulation side of the seams: a whole cluster in one thread, driven by one seed.
+//! The simulated implementations of this crate's interfaces. They run a whole cluster in one thread, driven by one
+//! seed.
 //!
 //! [`SimWorld::run`] runs a world of nodes, [`run()`] a single node. [`SimDisk`] and [`SimKv`] also work in any tokio
 //! test.

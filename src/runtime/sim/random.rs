@@ -40,7 +40,8 @@ impl Random {
         self.0.fill_bytes(bytes);
     }
 
-    /// Returns a new generator for one part of the run. Its use does not change the numbers that other parts get.
+    /// Returns a new generator for one part of the run. Drawing numbers from it does not change the numbers that other
+    /// parts get.
     pub fn fork(&mut self) -> Self {
         Self::new(self.u64())
     }

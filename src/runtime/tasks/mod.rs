@@ -21,7 +21,7 @@ pub type BoxFuture = Pin<Box<dyn Future<Output = ()> + Send + 'static>>;
 /// Decides how the end of a task is handled.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum OnExit {
-    /// The task was expected to end, for example after one request.
+    /// The task is expected to end, for example after one request.
     Ignore,
     /// The task should run until shutdown. An earlier end is logged as an error.
     Report,

@@ -2,8 +2,8 @@
 //! how the end of a task is handled.
 //!
 //! # Invariants
-//! A task runs within the context of its owner. A finished task leaves the list at once. Tasks that outlive the grace
-//! period of a shutdown are aborted, including those of child owners.
+//! A task runs within the context of its owner. A finished task is removed from the owner's list at once. Tasks that
+//! outlive the grace period of a shutdown are aborted, including those of child owners.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -145,7 +145,7 @@ impl Owner {
             owner.tracker.close();
             is_late |= tokio::time::timeout_at(deadline, owner.tracker.wait()).await.is_err();
         }
-        // Do not rely on the list: it may still contain tasks that have just ended in time.
+        // Use `is_late` rather than the list of running tasks, which may still contain tasks that have just ended.
         if !is_late {
             return;
         }

@@ -2,10 +2,10 @@
 
 use crate::error::S3Error;
 
-/// An ACL that S3 defines under a name. The owner always has full control.
+/// A predefined ACL, selected by name. The owner always has full control.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum CannedAcl {
-    /// Nobody else has access.
+    /// Only the owner has access.
     Private,
     /// Everyone may read.
     PublicRead,
@@ -13,7 +13,7 @@ pub enum CannedAcl {
     PublicReadWrite,
     /// Everyone with an account may read.
     AuthenticatedRead,
-    /// Amazon EC2 may read, so this grants nothing in this cluster.
+    /// Amazon EC2 may read. Outside AWS there is no EC2, so this ACL grants nothing extra.
     AwsExecRead,
     /// The owner of the bucket may read.
     BucketOwnerRead,

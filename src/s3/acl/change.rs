@@ -1,4 +1,4 @@
-//! The new ACL in a request that sets one.
+//! The new ACL in a `PutBucketAcl` or `PutObjectAcl` request.
 
 use super::{AccessControlPolicy, CannedAcl, Grant, RequestedAcl};
 use crate::error::{S3Error, S3ErrorCode};
@@ -18,8 +18,8 @@ impl AclChange {
     ///
     /// # Errors
     ///
-    /// `UnexpectedContent` if both contain an ACL; `MissingSecurityHeader` if neither does; the errors of
-    /// [`AccessControlPolicy::parse`] for the body.
+    /// `UnexpectedContent` if the request has both ACL headers and a body; `MissingSecurityHeader` if it has neither.
+    /// An invalid body gets the errors of [`AccessControlPolicy::parse`].
     pub fn new(requested: RequestedAcl, body: &[u8]) -> Result<Self, S3Error> {
         match requested {
             RequestedAcl::Unspecified if body.is_empty() => {

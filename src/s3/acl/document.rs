@@ -8,7 +8,7 @@ use crate::xml::{Document, malformed};
 /// An ACL from a document.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct AccessControlPolicy {
-    /// The canonical id of the owner, which must be the actual owner.
+    /// The canonical id in `<Owner>`. It must match the current owner of the bucket or object.
     pub owner: String,
     /// In the order of the document.
     pub grants: Vec<Grant>,
@@ -20,7 +20,8 @@ impl AccessControlPolicy {
     ///
     /// # Errors
     ///
-    /// `MalformedACLError`, also for more than [`ACL_GRANTS_MAX`] grants; `InvalidArgument` for an unknown group.
+    /// `MalformedACLError` for invalid XML or more than [`ACL_GRANTS_MAX`] grants; `InvalidArgument` for an unknown
+    /// group.
     pub fn parse(body: &[u8]) -> Result<Self, S3Error> {
         Self::read(body).map_err(|error| match error.code {
             S3ErrorCode::MalformedXML => S3ErrorCode::MalformedACLError.into(),

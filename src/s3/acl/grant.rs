@@ -20,7 +20,7 @@ pub enum Permission {
 /// A predefined group of callers.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum AclGroup {
-    /// Everyone, also without an account.
+    /// Everyone, including anonymous callers.
     AllUsers,
     /// Everyone with an account.
     AuthenticatedUsers,
@@ -45,10 +45,10 @@ pub struct Grant {
 }
 
 impl Permission {
-    /// All permissions, in the order in which the headers that grant them are read.
+    /// All permissions. The `x-amz-grant-*` headers are read in this order.
     pub const ALL: [Self; 5] = [Self::Read, Self::Write, Self::ReadAcp, Self::WriteAcp, Self::FullControl];
 
-    /// Returns the name in XML.
+    /// Returns the name used in XML.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::FullControl => "FULL_CONTROL",

@@ -25,7 +25,7 @@ pub(super) fn parse_grantees(name: &'static str, text: &str) -> Result<Vec<Grant
     if grantees.is_empty() { Err(bad()) } else { Ok(grantees) }
 }
 
-/// Makes a grantee. `None` for an unknown kind or an empty value.
+/// Creates a grantee. `None` for an unknown kind or an empty value.
 fn grantee(kind: &str, value: &str) -> Option<Result<Grantee, S3Error>> {
     if value.is_empty() {
         return None;

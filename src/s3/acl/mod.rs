@@ -2,9 +2,9 @@
 //!
 //! # Invariants
 //!
-//! A request gives an ACL in only one way: as a canned name, in headers or as a document. Grantees are only read here.
-//! The caller must look up their ids and e-mail addresses, and answer `InvalidArgument` or
-//! `UnresolvableGrantByEmailAddress` for unknown ones.
+//! A request gives an ACL in only one way: as a canned name, in headers or as a document. This module parses grantees
+//! but does not check that they exist. The caller must look up their ids and e-mail addresses, and answer
+//! `InvalidArgument` or `UnresolvableGrantByEmailAddress` for unknown ones.
 
 mod canned;
 mod change;

@@ -66,8 +66,8 @@ impl Addressing {
         Ok(Address { namespace: None, resource })
     }
 
-    /// Returns the bucket that the request's host names, if the host lies under one of the domains. Signatures of
-    /// version 2 cover this bucket, so it must be the same one that is served.
+    /// Returns the bucket name from the request's host, if the host is a subdomain of a configured domain. SigV2 signs
+    /// this name, so authentication and routing must both get it from this function.
     pub(crate) fn host_bucket(&self, head: &RequestHead<'_>) -> Result<Option<BucketName>, S3Error> {
         let host = without_port(super::request_host(head)?).trim_end_matches('.').to_ascii_lowercase();
         let label = self.domains.iter().find_map(|domain| {

@@ -22,7 +22,8 @@ pub struct CopySource {
 impl CopySource {
     /// Reads `bucket/key` or `/bucket/key`, URL-encoded, with an optional `?versionId=`.
     ///
-    /// Unlike in a path, AWS reads `+` as a space here. Clients write `%2B` for a plus.
+    /// AWS reads `+` as a space in this header, although `+` is literal in a request path. Clients write `%2B` for a
+    /// plus.
     pub fn parse(header: &[u8]) -> Result<Self, S3Error> {
         let text = std::str::from_utf8(header).map_err(|_| bad("", "is not UTF-8"))?;
         let (path, version_id) = match text.split_once('?') {

@@ -2,8 +2,8 @@
 //!
 //! # Invariants
 //!
-//! A key is decoded exactly once, and the same decoded key is authorised and stored. It is not normalised: `%252F`
-//! names the key `%2F`, `+` is a plus, and `//`, `.` and slashes at the beginning or end are part of the key.
+//! A key is decoded exactly once, and the same decoded key is authorised and stored. For example, `%252F` names the key
+//! `%2F`. Keys are not normalised: `+`, `//`, `.` and leading or trailing slashes are all kept as they are.
 
 mod addressing;
 mod copy_source;

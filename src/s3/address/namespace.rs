@@ -1,8 +1,9 @@
 //! Namespaces of bucket names.
 //!
-//! Bucket names are unique in the cluster, except for accounts with a namespace of their own. The requests of such an
-//! account address buckets in its namespace. Other accounts write `namespace:bucket` for them, and `:bucket` names a
-//! bucket in the shared namespace. S3 allows no `:` in bucket names, so there is no confusion.
+//! By default, all accounts share one namespace, in which bucket names are unique. An account can also have its own
+//! namespace; a plain bucket name in its requests then refers to that namespace. Other accounts address such a bucket
+//! as `namespace:bucket`. The form `:bucket` always refers to the shared namespace. S3 does not allow `:` in bucket
+//! names, so these forms are unambiguous.
 
 use std::fmt;
 

@@ -22,8 +22,8 @@ pub(crate) fn form_decode(text: &str) -> Result<Cow<'_, [u8]>, PercentError> {
 
 /// Encodes a key, prefix, delimiter or marker in a listing with `encoding-type=url`.
 ///
-/// AWS writes a space as `+`, but test suites of S3 expect `%20`. All decoders read `%20` as a space, and only form
-/// decoders do so for `+`, so we write `%20`. A plus is always `%2B`. Like AWS, this keeps `/` and `*`.
+/// AWS writes a space as `+`, but test suites of S3 expect `%20`. We write `%20` because every decoder reads it as a
+/// space, whereas `+` works only with form decoders. A plus is always `%2B`. Like AWS, we leave `/` and `*` unencoded.
 pub fn encode_key(text: &str) -> Cow<'_, str> {
     let kept = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.' | b'~' | b'/' | b'*');
     if text.bytes().all(kept) {
@@ -109,7 +109,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn encoded_keys_decode_to_themselves_in_both_ways(key in "\\PC{0,40}|[\\x01-\\x7f]{0,40}") {
+        fn encoded_keys_round_trip_through_both_decoders(key in "\\PC{0,40}|[\\x01-\\x7f]{0,40}") {
             let encoded = encode_key(&key);
             prop_assert!(encoded.is_ascii());
             prop_assert_eq!(percent_decode(&encoded).map(Cow::into_owned), Ok(key.clone().into_bytes()));

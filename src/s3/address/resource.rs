@@ -5,8 +5,8 @@ use cairn_types::{BucketName, NameError, ObjectKey};
 use super::{Namespace, percent_decode};
 use crate::error::{S3Error, S3ErrorCode};
 
-/// Beginnings of bucket names that are reserved for the cluster itself. No client can access such a bucket, whatever
-/// its rights.
+/// Bucket name prefixes that are reserved for the cluster itself. No client can access such a bucket, whatever its
+/// rights.
 const RESERVED_PREFIXES: [&str; 2] = ["cairn--", ".cairn"];
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -24,7 +24,7 @@ pub enum Resource {
     Bucket(BucketName),
     Object {
         bucket: BucketName,
-        /// Decoded.
+        /// Already percent-decoded.
         key: ObjectKey,
     },
 }
@@ -44,8 +44,8 @@ impl Address {
 }
 
 impl Resource {
-    /// Returns the object with this encoded key, or the bucket itself if the key is empty. `raw_key` begins after the
-    /// slash.
+    /// Returns the object with this encoded key, or the bucket itself if the key is empty. `raw_key` does not include
+    /// the slash that precedes the key.
     pub(super) fn in_bucket(bucket: BucketName, raw_key: &str) -> Result<Self, S3Error> {
         if raw_key.is_empty() {
             return Ok(Self::Bucket(bucket));
@@ -95,8 +95,8 @@ pub(crate) fn key_too_long(bytes: usize) -> S3Error {
         .element("MaxSizeAllowed", cairn_types::KEY_BYTES_MAX.to_string())
 }
 
-/// Returns whether the key would leave its bucket if it were a path, such as `a/../../b`. S3 refuses these keys and
-/// takes `..` literally in all others.
+/// Returns whether the key, read as a file path, would escape its bucket, as `a/../../b` does. S3 refuses such keys. In
+/// any other key, `..` has no special meaning.
 fn leaves_bucket(key: &str) -> bool {
     let mut depth = 0usize;
     for segment in key.split('/') {

@@ -2,18 +2,18 @@
 
 use cairn_types::{RegionNumber, VersionId, VersionOrder};
 
-/// A version id that no write can get, because its time is the largest possible one.
+/// A version id that is never assigned to a real version, because its timestamp is `u64::MAX`.
 const NEVER_WRITTEN: VersionId =
     VersionId::Ordered(VersionOrder { time: u64::MAX, region: RegionNumber(u16::MAX), index: u64::MAX });
 
-/// Length of the shortest version id of other stores.
+/// Minimum length at which a string is accepted as a version id from another object store.
 const FOREIGN_ID_BYTES_MIN: usize = 20;
 
-/// Reads a version id. `None` for text that is not an id of any store.
+/// Parses a version id. Returns `None` unless the text is one of our ids or looks like an id from another object store.
 ///
-/// Clients that moved here from another store still use its version ids. Such an id is read as [`NEVER_WRITTEN`], so
-/// the response is the same as for any unknown version, and comes after the checks of the bucket and the caller's
-/// rights.
+/// Clients that migrated from another store may still send that store's version ids. Such an id is mapped to
+/// [`NEVER_WRITTEN`] and treated like any unknown version: the bucket and the caller's rights are checked first, then
+/// the lookup finds nothing.
 pub(crate) fn parse_version_id(text: &str) -> Option<VersionId> {
     let is_foreign = || {
         let good = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);

@@ -1,4 +1,4 @@
-//! The canonical request and the string to sign of version 4.
+//! Builds the canonical request and the "string to sign" for Signature Version 4.
 
 use http::{HeaderMap, Method};
 use sha2::{Digest, Sha256};
@@ -6,7 +6,7 @@ use sha2::{Digest, Sha256};
 use super::scope::Scope;
 use super::signed_headers::SignedHeaders;
 
-/// The only algorithm that is accepted for signatures of version 4.
+/// The only algorithm that is accepted for SigV4 signatures.
 pub(super) const ALGORITHM: &str = "AWS4-HMAC-SHA256";
 
 pub(super) struct CanonicalRequest<'a> {
@@ -26,7 +26,7 @@ impl CanonicalRequest<'_> {
         [ALGORITHM, date, scope.as_str(), &hash].join("\n")
     }
 
-    /// Returns bytes, because header values may contain other bytes than UTF-8.
+    /// Serialises the canonical request. The result is bytes because header values need not be valid UTF-8.
     fn to_bytes(&self) -> Vec<u8> {
         let mut out = Vec::with_capacity(1_024);
         for piece in [self.method.as_str(), "\n", self.path, "\n", self.query, "\n"] {

@@ -1,4 +1,4 @@
-//! The string to sign of version 2.
+//! Builds the "string to sign" for Signature Version 2.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use super::query_parameters::QueryParameters;
 use crate::head::RequestHead;
 use crate::operation::ListResourceTags;
 
-/// Query parameters that signatures of version 2 cover.
+/// Query parameters that SigV2 signatures cover.
 const SIGNED: [&str; 40] = [
     "accelerate",
     "acl",
@@ -76,11 +76,11 @@ const UNSIGNED: [&str; 18] = [
     "Signature",
 ];
 
-/// The parts of a request that a signature of version 2 covers.
+/// The parts of a request that a SigV2 signature covers.
 pub(super) struct StringToSign<'a> {
     pub(super) head: &'a RequestHead<'a>,
     pub(super) query: &'a QueryParameters<'a>,
-    /// The bucket that the host names.
+    /// The bucket name from the host, for a virtual-hosted style request.
     pub(super) bucket: Option<&'a BucketName>,
     /// The date header, or the expiry time of a presigned URL.
     pub(super) date: &'a str,
@@ -89,11 +89,11 @@ pub(super) struct StringToSign<'a> {
 }
 
 impl StringToSign<'_> {
-    /// Returns the texts that the client may have signed. There are two for a bucket in the path: botocore signs
-    /// `/bucket/` where others sign `/bucket`.
+    /// Returns the strings that the client may have signed. If the path is just a bucket name, there are two: botocore
+    /// signs `/bucket/`, while other clients sign `/bucket`.
     ///
-    /// The result is empty if the query holds a parameter that version 2 does not cover. Somebody who was given the URL
-    /// may have added the parameter, and it could turn the request into another operation.
+    /// The result is empty if the query holds an unsigned parameter that is not known to be harmless. Somebody who was
+    /// given the URL may have added the parameter, and it could turn the request into another operation.
     pub(super) fn alternatives(&self) -> Vec<Vec<u8>> {
         let in_path = self.head.path.strip_prefix('/').filter(|_| self.bucket.is_none());
         let is_bucket = in_path.is_some_and(|rest| !rest.is_empty() && !rest.contains('/'));
@@ -115,8 +115,8 @@ impl StringToSign<'_> {
         Some(out)
     }
 
-    /// Returns the value of a header. `None` for a header that came in several lines: version 2 signs only one line,
-    /// but all of them would be stored.
+    /// Returns the value of a header, or an empty value if it is absent. Returns `None` if the header is repeated: the
+    /// signature would cover only one value, but all values would be stored.
     fn header(&self, name: &str) -> Option<Vec<u8>> {
         let mut lines = self.head.headers.get_all(name).iter().map(|value| value.as_bytes().trim_ascii().to_vec());
         let own = lines.next();
@@ -150,8 +150,9 @@ impl StringToSign<'_> {
 
     fn push_resource(&self, out: &mut Vec<u8>, slash: &str) -> Option<()> {
         if let Some(bucket) = self.bucket {
-            // This path may address the control API. With the host's bucket in front, the signed text would be the same
-            // as for an object in the bucket, and a signature for the object would also open the control API.
+            // Refuse control API paths when the host names a bucket. The string to sign would be `/bucket/v20180820/…`,
+            // the same as for an object with that key. A signature for the object would then also be valid for the
+            // control API.
             if ListResourceTags::control_path(self.head.path).is_some() {
                 return None;
             }
@@ -177,8 +178,8 @@ impl StringToSign<'_> {
         Some(())
     }
 
-    /// Returns `None` if an unsigned parameter makes the signature worthless. Parameters that stand for a header are
-    /// signed among the headers.
+    /// Returns `Some` if the parameter may be left out of the signed resource: either it is in `UNSIGNED`, or it
+    /// replaces a header in a presigned URL and is signed with the headers.
     fn check_unsigned(&self, name: &str) -> Option<()> {
         let as_header = is_amz(name) || matches!(name, "content-md5" | "content-type");
         (UNSIGNED.contains(&name) || self.presigned && as_header).then_some(())

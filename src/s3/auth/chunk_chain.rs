@@ -3,7 +3,8 @@
 use super::SigningKey;
 use super::scope::Scope;
 
-/// SHA-256 of an empty text. The format reserves this field for headers of a chunk, which do not exist.
+/// SHA-256 of the empty string. The string to sign has a field for the hash of per-chunk headers, but S3 chunks never
+/// have such headers.
 const EMPTY_SHA256: &str = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 
 /// Signs the chunks of one body. Each signature covers the previous one, and the first covers the signature of the
@@ -20,7 +21,7 @@ impl ChunkChain {
         Self { key, date, scope, previous: seed }
     }
 
-    /// Returns the signature of the last chunk, or of the request before the first chunk.
+    /// Returns the signature of the most recent chunk. Before any chunk is signed, returns the request's signature.
     pub fn last_signature(&self) -> &str {
         &self.previous
     }

@@ -14,7 +14,7 @@ use crate::error::{S3Error, S3ErrorCode};
 use crate::head::RequestHead;
 use crate::payload::{BodyProof, PayloadMode};
 
-/// The sender that a request names, not yet proved.
+/// The identity that a request claims to have, before it is verified.
 pub enum Claim {
     Anonymous(AnonymousClaim),
     /// The request names an access key and carries a signature.
@@ -25,8 +25,7 @@ pub struct AnonymousClaim {
     body: BodyProof,
 }
 
-/// A request that names an access key. Holds the text that must have been signed, so only the secret is missing to
-/// check the signature.
+/// A request that names an access key. Holds everything needed to verify the signature except the secret key.
 pub struct SignedClaim {
     pub(super) access_key: String,
     pub(super) session_token: Option<String>,
@@ -44,10 +43,11 @@ impl Claim {
     ///
     /// # Errors
     ///
-    /// `InvalidArgument` for two mechanisms at once, a repeated or unknown `Authorization`, or an unknown payload
-    /// literal; `AuthorizationHeaderMalformed` or `AuthorizationQueryParametersError` for form, region, service and
-    /// day; `AccessDenied` for missing dates, expired or early URLs and unsigned headers; `RequestTimeTooSkewed`;
-    /// `InvalidRequest` for version 2 where it is refused and for a missing `x-amz-content-sha256`.
+    /// `InvalidArgument` for two authentication mechanisms at once, a repeated or unknown `Authorization` header, or an
+    /// unknown `x-amz-content-sha256` value. `AuthorizationHeaderMalformed` or `AuthorizationQueryParametersError` if
+    /// the credentials are malformed or name the wrong region, service or day. `AccessDenied` for a missing date,
+    /// unsigned headers, or a URL that has expired or is not yet valid. `RequestTimeTooSkewed` if the client's clock is
+    /// too far off. `InvalidRequest` if SigV2 is used where it is disabled, or if `x-amz-content-sha256` is missing.
     pub fn parse(head: &RequestHead<'_>, settings: &AuthSettings, context: &ClaimContext<'_>) -> Result<Self, S3Error> {
         let query = QueryParameters::parse(head.query)?;
         let signed = match Mechanism::of(head, &query)? {
@@ -84,7 +84,8 @@ impl Claim {
 impl AnonymousClaim {
     /// Accepts a request without credentials. Its chunks cannot be signed, because there is no key to check them with.
     fn parse(headers: &HeaderMap, query: &QueryParameters<'_>) -> Result<Self, S3Error> {
-        // A session token without credentials comes from a client that believes it has signed the request.
+        // A session token without a signature means that the client intended to sign the request. Do not treat it as
+        // anonymous.
         if headers.contains_key("x-amz-security-token") {
             return Err(refusal::denied("Access Denied"));
         }
@@ -99,7 +100,7 @@ impl AnonymousClaim {
 }
 
 impl SignedClaim {
-    /// Returns the access key whose secret must have made the signature.
+    /// Returns the access key that the request claims to be signed with.
     pub fn access_key(&self) -> &str {
         &self.access_key
     }

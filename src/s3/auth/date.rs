@@ -1,4 +1,4 @@
-//! The time at which a request says that it was signed.
+//! The signing time stated in a request.
 
 use cairn_types::{UnixMillis, civil_from_unix_days};
 
@@ -44,7 +44,7 @@ impl RequestTime {
                 Some(local) => parse_http_date(&format!("{local} GMT")),
                 None => parse_http_date(text),
             };
-            // `parse_http_date` returns 0 for a date before 1970; a request with such a date counts as undated.
+            // A date at or before the Unix epoch is treated as missing.
             time.filter(|time| time.0 > 0).map(Self::from_millis)
         })
     }
@@ -74,7 +74,7 @@ fn unix_days(year: u64, month: u64, day: u64) -> Option<u64> {
     let day_of_year = (153 * shifted_month + 2) / 5 + day - 1;
     let day_of_era = year_of_era * 365 + year_of_era / 4 - year_of_era / 100 + day_of_year;
     let days = era * 146_097 + day_of_era - 719_468;
-    // Converting back changes a date that does not exist, such as 31 February.
+    // A date that does not exist, such as 31 February, fails the round trip.
     (civil_from_unix_days(days) == (year, month, day)).then_some(days)
 }
 

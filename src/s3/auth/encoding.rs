@@ -25,8 +25,8 @@ pub fn uri_encode_path(text: &[u8]) -> String {
     out
 }
 
-/// Returns the canonical form of a received path: each byte is encoded once, even if the client encoded more or fewer
-/// of them. An encoded slash stays encoded.
+/// Returns the canonical form of a received path: exactly the bytes that need escaping are percent-encoded, regardless
+/// of which ones the client escaped. An encoded slash stays encoded.
 pub(super) fn canonical_path(raw: &str) -> Result<Cow<'_, str>, S3Error> {
     encoded_once(raw, EncodedSlash::Kept)
 }
@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn a_plus_is_a_space_in_a_query_alone() {
+    fn a_plus_in_a_query_means_a_space() {
         assert_eq!(canonical_component("a+b%2B").expect("valid"), "a%20b%2B");
     }
 

@@ -16,7 +16,7 @@ use crate::error::{S3Error, S3ErrorCode};
 use crate::head::RequestHead;
 use crate::payload::PayloadMode;
 
-/// The components of the header. Each must come exactly once.
+/// The components of the header. Each must appear exactly once.
 struct Components<'a> {
     credential: &'a str,
     signed_headers: &'a str,
@@ -52,7 +52,7 @@ pub(super) fn parse(
     })
 }
 
-/// Reads the time of a signed request from `x-amz-date`, or from `date` if that is missing.
+/// Reads the time of a signed request from `x-amz-date`, falling back to the `date` header.
 pub(super) fn request_time(headers: &HeaderMap) -> Result<RequestTime, S3Error> {
     let name = if headers.contains_key("x-amz-date") { "x-amz-date" } else { "date" };
     let mut values = headers.get_all(name).iter();
@@ -61,7 +61,7 @@ pub(super) fn request_time(headers: &HeaderMap) -> Result<RequestTime, S3Error> 
     text.and_then(RequestTime::parse).ok_or_else(refusal::no_valid_date)
 }
 
-/// Reads the session token from its header, which may come only once.
+/// Reads the session token from its header, which may appear only once.
 pub(super) fn session_token(headers: &HeaderMap) -> Result<Option<String>, S3Error> {
     let mut values = headers.get_all("x-amz-security-token").iter();
     let Some(value) = values.next() else { return Ok(None) };
@@ -69,7 +69,7 @@ pub(super) fn session_token(headers: &HeaderMap) -> Result<Option<String>, S3Err
     text.map(|text| Some(text.trim().to_owned())).ok_or_else(|| S3Error::new(S3ErrorCode::InvalidToken))
 }
 
-/// Returns how the body is proved, and the text that stands for the body in the canonical request.
+/// Returns how the body is verified, and the text that stands for the body in the canonical request.
 fn payload(headers: &HeaderMap, service: Service) -> Result<(PayloadMode, Cow<'_, str>), S3Error> {
     match (PayloadMode::from_headers(headers)?, service) {
         (Some(mode), _) => Ok((mode, PayloadMode::header_text(headers).into())),

@@ -17,8 +17,8 @@ use super::{SecretKey, SigningKey};
 ///
 /// # Limits
 ///
-/// Holds at most `capacity` keys and drops the oldest first. A key is cached only after a good signature, so strangers
-/// cannot fill the cache with claims for other days.
+/// Holds at most `capacity` keys and drops the oldest first. A key is cached only after it has verified a signature, so
+/// an attacker cannot flood the cache with forged requests that name many different dates.
 pub struct SigningKeyCache {
     capacity: usize,
     cached: Mutex<CachedKeys>,
@@ -36,7 +36,7 @@ struct Entry {
 }
 
 impl SigningKeyCache {
-    /// Makes a cache of at most `capacity` keys, but at least one.
+    /// Creates a cache that holds at most `capacity` keys. A capacity of 0 is treated as 1.
     pub fn new(capacity: usize) -> Self {
         Self { capacity: capacity.max(1), cached: Mutex::default() }
     }
@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn the_key_of_a_bad_signature_is_not_kept() {
+    fn a_key_is_not_cached_if_verification_fails() {
         let (cache, scope) = (SigningKeyCache::new(3), Scope::new("20130524", "us-east-1", "s3"));
         let refused: Result<(), ()> = cache.checked("AK", &scope, &secret("s"), |_| Err(()));
         assert_eq!((refused, cache.cached.lock().keys.len()), (Err(()), 0));

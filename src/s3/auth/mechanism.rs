@@ -17,9 +17,9 @@ pub(super) enum Mechanism<'a> {
     HeaderV4(&'a str),
     /// `Authorization: AWS …`; holds the text after the scheme.
     HeaderV2(&'a str),
-    /// A presigned URL of version 4.
+    /// A SigV4 presigned URL.
     QueryV4,
-    /// A presigned URL of version 2.
+    /// A SigV2 presigned URL.
     QueryV2,
 }
 

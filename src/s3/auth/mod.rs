@@ -1,4 +1,4 @@
-//! Authenticates requests: finds out who sent a request and proves it, in two steps.
+//! Authenticates requests in two steps: parse the claimed identity, then verify the signature.
 //!
 //! First, [`Claim::parse`] reads the credentials in a request head and checks everything that needs no secret: their
 //! form, region, dates and expiry, and which headers are signed. The caller then looks up the secret of
@@ -7,13 +7,15 @@
 //!
 //! # Invariants
 //!
-//! X1: every malformed claim has its exact error. A request with any trace of credentials is never anonymous. X5:
-//! secrets have no `Debug`, are wiped when dropped, and signatures are compared in constant time. `host` and every
-//! `x-amz-*` header must be signed, so that nobody on the way can change the meaning of a request.
+//! X1: each kind of malformed credentials gets its specific error code. A request with even partial credentials is
+//! never treated as anonymous. X5: secrets do not implement `Debug` and are wiped when dropped. Signatures are compared
+//! in constant time. `host` and every `x-amz-*` header must be signed, so that the meaning of a request cannot be
+//! changed in transit.
 //!
 //! # Limits
 //!
-//! Work and memory are linear in the request head, which the caller bounds; [`SigningKeyCache`] is bounded.
+//! Time and memory are linear in the size of the request head, which the caller limits. [`SigningKeyCache`] has a fixed
+//! capacity.
 //!
 //! # Not here
 //!

@@ -27,13 +27,13 @@ pub struct PostPolicyFields<'a> {
     pub signature: Option<&'a str>,
     /// `x-amz-security-token`.
     pub security_token: Option<&'a str>,
-    /// `AWSAccessKeyId`, of version 2.
+    /// `AWSAccessKeyId` (SigV2 only).
     pub access_key_v2: Option<&'a str>,
-    /// `signature`, of version 2.
+    /// `signature` (SigV2 only).
     pub signature_v2: Option<&'a str>,
 }
 
-/// Reads the credentials of a form. `None` for a form without any of the fields.
+/// Reads the credentials of a form. Returns `None` if the form has no authentication fields.
 pub(super) fn parse(fields: &PostPolicyFields<'_>, settings: &AuthSettings) -> Result<Option<SignedClaim>, S3Error> {
     let has_v4 = [fields.algorithm, fields.credential, fields.date, fields.signature].iter().any(Option::is_some);
     let has_v2 = fields.access_key_v2.is_some() || fields.signature_v2.is_some();
@@ -41,7 +41,8 @@ pub(super) fn parse(fields: &PostPolicyFields<'_>, settings: &AuthSettings) -> R
         (true, true) => Err(refusal::two_mechanisms()),
         (true, false) => parse_v4(fields, settings).map(Some),
         (false, true) => parse_v2(fields, settings).map(Some),
-        // A policy without a signature comes from a page that was meant to send a signed form.
+        // A form with a policy was meant to be signed. Report the missing credentials instead of treating it as
+        // anonymous.
         (false, false) if fields.policy.is_some() => required(None, "AWSAccessKeyId").map(|_| None),
         (false, false) if fields.security_token.is_some() => Err(refusal::denied("Access Denied")),
         (false, false) => Ok(None),

@@ -13,7 +13,7 @@ use crate::payload::PayloadMode;
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) struct Parameter<'a> {
     pub(super) name: Cow<'a, str>,
-    /// `None` without an equals sign, which version 2 signs differently from an empty value.
+    /// `None` for `?name`, empty for `?name=`. SigV2 signs these two forms differently.
     pub(super) value: Option<Cow<'a, str>>,
 }
 
@@ -25,7 +25,7 @@ impl<'a> QueryParameters<'a> {
     ///
     /// # Errors
     ///
-    /// `InvalidURI` for a broken escape.
+    /// `InvalidURI` for a malformed percent escape.
     pub(super) fn parse(raw: Option<&'a str>) -> Result<Self, S3Error> {
         let pairs = raw.unwrap_or_default().split('&').filter(|pair| !pair.is_empty());
         let mut all = pairs.map(Parameter::parse).collect::<Result<Vec<_>, _>>()?;
@@ -41,24 +41,24 @@ impl<'a> QueryParameters<'a> {
         self.0.iter().any(|parameter| parameter.name == name)
     }
 
-    /// Returns the value of a parameter that comes exactly once.
+    /// Returns the value of a parameter that appears exactly once.
     pub(super) fn exactly_once(&self, name: &str) -> Option<&str> {
         let mut found = self.0.iter().filter(|parameter| parameter.name == name);
         let value = found.next()?.value.as_deref()?;
         found.next().is_none().then_some(value)
     }
 
-    /// Returns the decoded value of a parameter that comes exactly once; `None` also if the value is not UTF-8.
+    /// Returns the decoded value of a parameter, or `None` if the value is missing, repeated or not UTF-8.
     pub(super) fn text(&self, name: &str) -> Option<String> {
         String::from_utf8(decode_component(self.exactly_once(name)?)).ok()
     }
 
-    /// Returns the value of a hoisted header: a header that a presigned URL carries as a parameter. Upper and lower
-    /// case of its name are the same.
+    /// Returns the value of a hoisted header: a header that a presigned URL carries as a parameter. The name is
+    /// case-insensitive.
     ///
     /// # Errors
     ///
-    /// `AuthorizationQueryParametersError` for a parameter that comes twice or is not UTF-8.
+    /// `AuthorizationQueryParametersError` for a parameter that appears twice or is not UTF-8.
     pub(super) fn hoisted(&self, name: &str) -> Result<Option<String>, S3Error> {
         let mut found = self.0.iter().filter(|parameter| parameter.name.eq_ignore_ascii_case(name));
         let Some(parameter) = found.next() else { return Ok(None) };
@@ -67,7 +67,7 @@ impl<'a> QueryParameters<'a> {
         text.map(Some).ok_or_else(|| refusal::query_parameters(format!("{name} must be specified once")))
     }
 
-    /// Returns how the body is proved, as the query or a header says; `None` if neither does.
+    /// Returns the payload mode from `x-amz-content-sha256` in the query or the headers, or `None` if it is absent.
     ///
     /// # Errors
     ///

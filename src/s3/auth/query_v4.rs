@@ -1,4 +1,4 @@
-//! Presigned URLs of version 4.
+//! SigV4 presigned URLs.
 
 use cairn_types::UnixMillis;
 use http::HeaderMap;
@@ -20,8 +20,8 @@ use crate::payload::PayloadMode;
 const REQUIRED: [&str; 6] =
     ["X-Amz-Algorithm", "X-Amz-Credential", "X-Amz-Date", "X-Amz-Expires", "X-Amz-SignedHeaders", "X-Amz-Signature"];
 
-/// Returns whether any of the parameters is present. An incomplete set is a malformed signature, not an anonymous
-/// request.
+/// Returns whether any of the `REQUIRED` parameters is present. An incomplete set is a malformed signature, not an
+/// anonymous request.
 pub(super) fn is_claimed(query: &QueryParameters<'_>) -> bool {
     REQUIRED.iter().any(|name| query.contains(name))
 }
@@ -82,7 +82,7 @@ fn parse_expires(text: &str) -> Result<u64, S3Error> {
     if !text.bytes().all(|byte| byte.is_ascii_digit()) {
         return Err(refusal::query_parameters("X-Amz-Expires should be a number"));
     }
-    // More digits than a `u64` holds are also too many seconds.
+    // A number that overflows `u64` is treated as `u64::MAX`, so it fails the limit check below.
     let seconds = text.parse().unwrap_or(u64::MAX);
     if seconds > PRESIGNED_EXPIRES_SECONDS_MAX {
         return Err(refusal::query_parameters(
@@ -108,7 +108,7 @@ fn check_lifetime(time: RequestTime, expires: u64, now: UnixMillis) -> Result<()
     Ok(())
 }
 
-/// Returns how the body is proved, and the text that stands for the body in the canonical request. A presigned URL
+/// Returns how the body is verified, and the text that stands for the body in the canonical request. A presigned URL
 /// leaves its body unsigned, unless the query or a signed header names the body's hash.
 fn payload(
     headers: &HeaderMap,

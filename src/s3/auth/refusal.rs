@@ -1,4 +1,4 @@
-//! The errors of authentication, with the messages of AWS.
+//! Authentication errors, with the same messages as in AWS.
 
 use std::borrow::Cow;
 
@@ -9,7 +9,7 @@ use super::date::RequestTime;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::limits::CLOCK_SKEW_MAX;
 
-/// Where a request carries its signature of version 4. The same mistake has a different error code in each place.
+/// Where a request carries its SigV4 signature. The same mistake has a different error code in each place.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Place {
     /// The `Authorization` header.
@@ -19,7 +19,7 @@ pub(super) enum Place {
 }
 
 impl Place {
-    /// Makes the error for credentials of the wrong form.
+    /// Returns the error for malformed credentials.
     pub(super) fn malformed(self, detail: &str) -> S3Error {
         match self {
             Self::Header => S3Error::with_message(
@@ -30,8 +30,8 @@ impl Place {
         }
     }
 
-    /// Makes the error for a request that was signed for another region. Clients find our region in the error's body,
-    /// and after a HEAD in its header.
+    /// Returns the error for a request that was signed for another region. The error names our region in the body, and
+    /// also in a header because HEAD responses have no body.
     pub(super) fn wrong_region(self, signed: &str, ours: &str) -> S3Error {
         let error = self.malformed(&format!("the region '{signed}' is wrong; expecting '{ours}'"));
         let error = error.element("Region", ours);
@@ -82,7 +82,7 @@ pub(super) fn signature_does_not_match() -> S3Error {
     S3Error::new(S3ErrorCode::SignatureDoesNotMatch)
 }
 
-/// Checks that a request was signed within the last or next 15 minutes ([`CLOCK_SKEW_MAX`]).
+/// Checks that the request's signing time is within 15 minutes of our clock ([`CLOCK_SKEW_MAX`]).
 pub(super) fn check_skew(time: RequestTime, now: UnixMillis) -> Result<(), S3Error> {
     let ours = RequestTime::from_millis(now);
     if time.seconds.abs_diff(ours.seconds) <= CLOCK_SKEW_MAX.as_secs() {

@@ -1,6 +1,6 @@
 //! The credential scope: day, region, service.
 
-/// `YYYYMMDD/region/service/aws4_request`, always of this form.
+/// A string of the form `YYYYMMDD/region/service/aws4_request`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Scope(String);
 
@@ -12,8 +12,8 @@ pub(super) struct Credential {
 }
 
 impl Credential {
-    /// Reads `access-key/YYYYMMDD/region/service/aws4_request`, beginning at the end, because an access key may contain
-    /// a slash. `None` if a piece is missing or of the wrong form.
+    /// Reads `access-key/YYYYMMDD/region/service/aws4_request` from right to left, because an access key may contain a
+    /// slash. `None` if a piece is missing or of the wrong form.
     pub(super) fn parse(text: &str) -> Option<Self> {
         let mut pieces = text.rsplitn(5, '/');
         let terminator = pieces.next()?;

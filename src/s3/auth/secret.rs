@@ -11,8 +11,7 @@ use super::scope::Scope;
 #[derive(Clone)]
 pub struct SecretKey {
     text: Zeroizing<String>,
-    /// Shows whether a cached signing key was derived from this secret or from an earlier one, without deriving the key
-    /// again.
+    /// SHA-256 of the secret. The signing key cache compares fingerprints to detect that a secret has changed.
     fingerprint: Zeroizing<[u8; 32]>,
 }
 
@@ -26,7 +25,7 @@ impl SecretKey {
         Self { text: Zeroizing::new(text), fingerprint }
     }
 
-    /// Returns the secret itself, for signatures of version 2 and for showing it once to its owner.
+    /// Returns the secret itself, for SigV2 signatures and for showing it once to its owner.
     pub fn expose(&self) -> &str {
         &self.text
     }
@@ -38,7 +37,7 @@ impl SecretKey {
 }
 
 impl SigningKey {
-    /// Derives the key with four keyed hashes.
+    /// Derives the key with the four HMAC steps that SigV4 specifies.
     pub fn derive(secret: &SecretKey, date: &str, region: &str, service: &str) -> Self {
         let start = Zeroizing::new(format!("AWS4{}", secret.expose()));
         let date_key = Zeroizing::new(keyed(start.as_bytes(), date.as_bytes()));
@@ -60,7 +59,7 @@ impl SigningKey {
     }
 }
 
-/// Returns whether two texts are equal. The time depends only on their lengths.
+/// Returns whether two byte strings are equal. The running time depends only on their lengths, not their contents.
 pub(crate) fn equal_in_constant_time(left: &[u8], right: &[u8]) -> bool {
     left.ct_eq(right).into()
 }

@@ -4,11 +4,11 @@ use cairn_types::UnixMillis;
 
 use crate::address::Addressing;
 
-/// Where signatures of version 2 are accepted.
+/// Where SigV2 signatures are accepted.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum SigV2 {
     Refused,
-    /// Only in presigned URLs: boto3 still makes them for every endpoint that is not AWS.
+    /// Only in presigned URLs: boto3 still presigns with SigV2 by default for non-AWS endpoints.
     #[default]
     PresignedOnly,
     /// In presigned URLs and in the `Authorization` header.
@@ -33,7 +33,7 @@ impl AuthSettings {
 #[derive(Clone, Copy, Debug)]
 pub struct ClaimContext<'a> {
     pub service: Service,
-    /// How this listener finds the bucket in an address: signatures of version 2 cover the bucket that the host names.
+    /// The listener's addressing rules. They are needed because SigV2 signs the bucket name taken from the host.
     pub addressing: &'a Addressing,
     pub now: UnixMillis,
 }
@@ -43,8 +43,8 @@ pub struct ClaimContext<'a> {
 pub enum Service {
     /// S3: the request head says how the body is signed.
     S3,
-    /// A service of the query protocol (`sts`, `iam`) on the same port. Its clients sign the hash of the body without
-    /// sending the hash, so the (small) body must be read before the claim.
+    /// A service that uses the AWS Query protocol (`sts`, `iam`) and shares the S3 port. Its clients sign the body's
+    /// hash but do not send it, so the (small) body must be read and hashed before the credentials are parsed.
     Query {
         /// Service names that a credential scope may contain; error messages show the first.
         names: &'static [&'static str],

@@ -5,7 +5,7 @@ use http::HeaderMap;
 use super::refusal;
 use crate::error::S3Error;
 
-/// The list of signed headers in a request's credentials. Invariant: each name comes once and consists of lower-case
+/// The list of signed headers in a request's credentials. Invariant: each name appears once and consists of lower-case
 /// header characters.
 pub(super) struct SignedHeaders<'a> {
     text: &'a str,

@@ -1,5 +1,5 @@
-//! Signatures of version 2, in presigned URLs (boto3 makes these by default) and in the old header `Authorization: AWS
-//! id:sig`.
+//! SigV2 signatures, in presigned URLs (boto3 makes these by default) and in the old header
+//! `Authorization: AWS id:sig`.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -21,7 +21,8 @@ use crate::payload::{BodyProof, PayloadMode};
 
 const REQUIRED: [&str; 3] = ["AWSAccessKeyId", "Expires", "Signature"];
 
-/// A signature of version 2 and the texts that it may cover. Without any text, no signature is right.
+/// A SigV2 signature and the candidate strings that the client may have signed. If there are no candidates,
+/// verification always fails.
 pub(super) struct V2Proof {
     pub(super) strings_to_sign: Vec<Vec<u8>>,
     pub(super) signature: String,
@@ -34,7 +35,7 @@ impl V2Proof {
     }
 }
 
-/// Returns the signature of version 2, in base64.
+/// Returns the SigV2 signature, in base64.
 pub(super) fn sign(secret: &SecretKey, message: &[u8]) -> String {
     let key = secret.expose().as_bytes();
     let mut mac = Hmac::<Sha1>::new_from_slice(key).expect("HMAC takes keys of any length");
@@ -42,8 +43,8 @@ pub(super) fn sign(secret: &SecretKey, message: &[u8]) -> String {
     STANDARD.encode(mac.finalize().into_bytes())
 }
 
-/// Returns whether the query carries credentials of version 2. `Expires` alone does not count: clients use that name
-/// for other parameters too.
+/// Returns whether the query carries SigV2 credentials. `Expires` alone does not count: clients use that name for other
+/// parameters too.
 pub(super) fn is_claimed_by_query(query: &QueryParameters<'_>) -> bool {
     query.contains("AWSAccessKeyId") || query.contains("Signature")
 }

@@ -1,4 +1,4 @@
-//! A signature of version 4, and the text that it must cover.
+//! A SigV4 signature, and the text that it must cover.
 
 use std::borrow::Cow;
 
@@ -24,7 +24,7 @@ pub(super) struct V4Proof {
     pub(super) strings_to_sign: Vec<String>,
 }
 
-/// The credentials of a request, and the signed parts that do not come from its head directly.
+/// The inputs for a `V4Proof` besides the request head: the credentials, the canonical query and the payload hash.
 pub(super) struct V4Parts<'a> {
     pub(super) scope: Scope,
     pub(super) date: String,
@@ -36,15 +36,16 @@ pub(super) struct V4Parts<'a> {
 }
 
 impl V4Proof {
-    /// Works out the text that must have been signed.
+    /// Computes the strings that the client may have signed.
     ///
     /// # Errors
     ///
-    /// `AccessDenied` for unsigned headers, `InvalidURI` for a broken escape.
+    /// `AccessDenied` for unsigned headers, `InvalidURI` for a malformed percent escape.
     pub(super) fn new(head: &RequestHead<'_>, parts: V4Parts<'_>) -> Result<Self, S3Error> {
         parts.signed.check_coverage(head.headers)?;
-        // If a listed header is missing, somebody removed it after signing. In the text, a missing header looks like an
-        // empty one, so the signature could still match. An empty list of texts makes every signature wrong.
+        // If a header listed in `SignedHeaders` is missing, it was removed after signing. The canonical request cannot
+        // distinguish a missing header from an empty one, so the signature could still match. Leave the list of
+        // candidates empty to make verification fail.
         let paths = match parts.signed.names_absent_header(head.headers) {
             true => Vec::new(),
             false => paths(head.path)?,
@@ -64,7 +65,7 @@ impl V4Proof {
         Ok(Self { scope: parts.scope, date: parts.date, signature: parts.signature, strings_to_sign })
     }
 
-    /// Checks the signature, and returns the chain that signatures of chunks continue.
+    /// Verifies the signature, and returns the chain for verifying the body's chunk signatures.
     pub(super) fn verify(self, key: SigningKey) -> Result<ChunkChain, S3Error> {
         let matches = |text: &String| {
             let expected = key.sign(text.as_bytes());

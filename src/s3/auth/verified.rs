@@ -32,19 +32,19 @@ impl AuthScheme {
     }
 }
 
-/// Facts about a signature that conditions of policies can ask for.
+/// Properties of a signature that policy conditions can test.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct SignatureFacts {
     pub scheme: AuthScheme,
-    /// When the signature was made; `None` for version 2, which does not say.
+    /// When the request was signed. `None` for SigV2.
     pub signed_at: Option<UnixMillis>,
     /// How the signature covers the body.
     pub payload: PayloadMode,
 }
 
 impl SignatureFacts {
-    /// Returns the milliseconds since a presigned URL or a form was signed. `None` for a signature in a header, which
-    /// is made for one request. Always 0 for version 2, as on AWS.
+    /// Returns the milliseconds since a presigned URL or a form was signed. `None` for a signature in a header. For
+    /// SigV2 URLs and forms the age is always 0, as on AWS.
     pub fn presigned_age_ms(&self, now: UnixMillis) -> Option<u64> {
         let age = self.signed_at.map_or(0, |signed_at| now.0.saturating_sub(signed_at.0));
         self.scheme.is_presigned().then_some(age)

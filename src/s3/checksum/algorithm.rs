@@ -9,7 +9,7 @@ pub enum ChecksumAlgorithm {
     Crc32,
     /// CRC-32C (Castagnoli), as in iSCSI.
     Crc32c,
-    /// CRC-64 with the NVMe polynomial (not the one of XZ).
+    /// CRC-64 with the NVMe polynomial (different from CRC-64/XZ).
     Crc64Nvme,
     Sha1,
     Sha256,
@@ -40,7 +40,7 @@ impl ChecksumAlgorithm {
         Self::XxHash128,
     ];
 
-    /// Returns the name in XML and in `x-amz-checksum-algorithm`.
+    /// Returns the name used in XML and in `x-amz-checksum-algorithm`.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Crc32 => "CRC32",
@@ -100,7 +100,7 @@ impl ChecksumAlgorithm {
         }
     }
 
-    /// Returns whether the checksum of an object can be computed from the checksums of its parts.
+    /// Returns whether this is a CRC. Only CRCs of parts can be combined into the checksum of the object's bytes.
     pub fn is_crc(self) -> bool {
         match self {
             Self::Crc32 | Self::Crc32c | Self::Crc64Nvme => true,

@@ -20,8 +20,8 @@ impl BodyChecksum {
     ///
     /// # Errors
     ///
-    /// `InvalidRequest` for two checksums, a malformed value, a trailer that is not a checksum, or if the algorithm in
-    /// `x-amz-sdk-checksum-algorithm` differs from the one that is sent.
+    /// `InvalidRequest` for two checksums, a malformed value, a trailer that is not a checksum, or an
+    /// `x-amz-sdk-checksum-algorithm` that does not match the checksum sent.
     pub fn from_headers(headers: &HeaderMap) -> Result<Option<Self>, S3Error> {
         let found = Self::sent(headers)?;
         let Some(announced) = single(headers, "x-amz-sdk-checksum-algorithm")? else { return Ok(found) };

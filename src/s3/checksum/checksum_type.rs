@@ -15,7 +15,7 @@ pub enum ChecksumType {
 }
 
 impl ChecksumType {
-    /// Returns the name in XML and in `x-amz-checksum-type`.
+    /// Returns the name used in XML and in `x-amz-checksum-type`.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::FullObject => "FULL_OBJECT",
@@ -36,7 +36,7 @@ impl ChecksumType {
         }
     }
 
-    /// Returns the type of a multipart upload with `algorithm` that names no type.
+    /// Returns the checksum type to use when a multipart upload specifies `algorithm` but no type.
     pub fn default_for(algorithm: ChecksumAlgorithm) -> Self {
         match algorithm {
             ChecksumAlgorithm::Crc64Nvme => Self::FullObject,
@@ -74,7 +74,7 @@ impl UploadChecksum {
     ///
     /// # Errors
     ///
-    /// `InvalidRequest` if the algorithm does not have that type.
+    /// `InvalidRequest` if the algorithm does not support the checksum type.
     pub fn new(algorithm: ChecksumAlgorithm, kind: ChecksumType) -> Result<Self, S3Error> {
         if kind.allows(algorithm) {
             return Ok(Self { algorithm, kind });
@@ -88,7 +88,8 @@ impl UploadChecksum {
     ///
     /// # Errors
     ///
-    /// `InvalidRequest` for a type without an algorithm, a repeated header, an unknown name or a forbidden pair.
+    /// `InvalidRequest` for a type without an algorithm, a repeated header, an unknown name or an unsupported
+    /// combination of algorithm and type.
     pub fn from_headers(headers: &HeaderMap) -> Result<Option<Self>, S3Error> {
         let algorithm = single(headers, "x-amz-checksum-algorithm")?.map(ChecksumAlgorithm::parse_name).transpose()?;
         let kind = single(headers, "x-amz-checksum-type")?.map(ChecksumType::parse).transpose()?;
@@ -117,7 +118,8 @@ impl UploadChecksum {
     ///
     /// # Errors
     ///
-    /// `InvalidRequest` for another algorithm, and for a part without a checksum if the type is composite.
+    /// `InvalidRequest` if the part uses a different algorithm, or if the upload's type is composite and the part has
+    /// no checksum.
     pub fn check_part(&self, sent: Option<ChecksumAlgorithm>) -> Result<(), S3Error> {
         let got = match (sent, self.kind) {
             (Some(sent), _) if sent == self.algorithm => return Ok(()),
@@ -135,7 +137,7 @@ impl UploadChecksum {
     }
 }
 
-/// Returns the text of a header that may come only once.
+/// Returns the text of a header that may appear only once.
 pub(super) fn single<'a>(headers: &'a HeaderMap, name: &'static str) -> Result<Option<&'a str>, S3Error> {
     let mut values = headers.get_all(name).iter();
     let Some(value) = values.next() else { return Ok(None) };

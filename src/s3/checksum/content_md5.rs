@@ -27,7 +27,7 @@ impl ContentMd5 {
 
     /// Reads base64; `None` unless it holds 16 bytes.
     pub fn from_base64(text: &str) -> Option<Self> {
-        // Longer than a digest, so that a longer text becomes an error instead of a shortened value.
+        // The buffer is longer than a digest, so that oversized input is rejected rather than truncated.
         let mut raw = [0; 18];
         let len = STANDARD.decode_slice(text.trim(), &mut raw).ok()?;
         let digest: [u8; 16] = raw.get(..len)?.try_into().ok()?;
@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn another_body_is_a_bad_digest() {
+    fn a_mismatching_body_gets_bad_digest() {
         let sent = ContentMd5::from_headers(&headers(&["1B2M2Y8AsgTpgAmY7PhCfg=="])).expect("good").expect("sent");
         assert_eq!(sent.verify(&Md5Digest::of(b"")), Ok(()));
         assert_eq!(sent.verify(&Md5Digest::of(b"x")).expect_err("differs").code, S3ErrorCode::BadDigest);

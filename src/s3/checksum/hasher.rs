@@ -20,7 +20,7 @@ enum State {
     Sha512(Sha512),
     Md5(md5::Md5),
     XxHash64(Xxh64),
-    /// For 64 and 128 bits. Boxed, because its buffers are as large as all other states together.
+    /// Used for both the 64-bit and the 128-bit variant. Boxed because this state is much larger than the others.
     XxHash3(Box<Xxh3>),
 }
 
@@ -100,7 +100,7 @@ mod tests {
 
     #[test]
     fn values_equal_the_published_check_values() {
-        // The catalogue of parametrised CRC algorithms and FIPS 180 give these for their usual inputs.
+        // Published test vectors, from the catalogue of parametrised CRC algorithms, FIPS 180 and other specifications.
         for (algorithm, input, hex) in [
             (ChecksumAlgorithm::Crc32, "123456789", "cbf43926"),
             (ChecksumAlgorithm::Crc32c, "123456789", "e3069283"),

@@ -1,11 +1,11 @@
-//! MD5, from which the ETag of an object is made; the most expensive digest of a write.
+//! MD5, which is used for ETags. It is the most expensive hash in a write.
 
 use std::fmt;
 
 use md5::{Digest, Md5 as Engine};
 
-/// Computes an MD5 over bytes that arrive in pieces. The payload decoder does not do this: at about 0.8 GB/s, MD5 costs
-/// more than the rest of a write, so the data path can hash several bodies together instead (`cairn-md5`).
+/// Computes an MD5 incrementally. The payload decoder leaves MD5 to the data path, which can hash several bodies in
+/// parallel (`cairn-md5`). This matters because MD5, at about 0.8 GB/s, costs more than all the rest of a write.
 #[derive(Default)]
 pub struct Md5(Engine);
 
@@ -33,7 +33,7 @@ impl Md5Digest {
         Self(Engine::digest(bytes).into())
     }
 
-    /// Returns lower-case hexadecimal digits, which are the ETag of a plain object without its quotes.
+    /// Returns the digest in lower-case hex. For a plain object, this is the ETag without quotes.
     pub fn to_hex(self) -> String {
         hex::encode(self.0)
     }

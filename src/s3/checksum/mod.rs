@@ -3,8 +3,9 @@
 //! # Invariants
 //!
 //! X1: a request whose only checksum has an unknown algorithm is refused, because its body would go unchecked. D6: a
-//! combined checksum equals the checksum of the joined bytes; a composite one is the digest of the parts' digests. A
-//! hasher computes one algorithm and reads each byte once. For two algorithms, use two hashers.
+//! full-object checksum that is combined from parts equals the checksum of the concatenated parts. A composite checksum
+//! is the hash of the parts' checksums. A hasher computes one algorithm and reads each byte once. For two algorithms,
+//! use two hashers.
 //!
 //! # Limits
 //!

@@ -10,7 +10,7 @@ use crate::error::{S3Error, S3ErrorCode};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct PartChecksum {
-    /// Has the upload's algorithm.
+    /// Must use the upload's checksum algorithm.
     pub value: ChecksumValue,
     /// Length of the part in bytes.
     pub len: u64,
@@ -31,7 +31,8 @@ pub enum ObjectChecksum {
 }
 
 impl ObjectChecksum {
-    /// Computes the object's checksum from its parts in order. `None` if a part has another algorithm.
+    /// Computes the object's checksum from its parts in order. `None` if a part uses a different algorithm from the
+    /// upload.
     pub fn from_parts(upload: UploadChecksum, parts: impl IntoIterator<Item = PartChecksum>) -> Option<Self> {
         match upload.kind() {
             ChecksumType::FullObject => combine(upload.algorithm(), parts).map(Self::FullObject),
@@ -188,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_sent_with_complete_is_compared_with_its_count() {
+    fn completing_an_upload_checks_the_part_count_in_the_checksum() {
         let crc = ChecksumAlgorithm::Crc32;
         let object =
             ObjectChecksum::from_parts(upload(crc, ChecksumType::Composite), [part(crc, b"x")]).expect("one algorithm");

@@ -8,19 +8,19 @@ use base64::engine::general_purpose::STANDARD;
 use super::ChecksumAlgorithm;
 use crate::error::{S3Error, S3ErrorCode};
 
-/// Length of the longest value, which is that of SHA-512.
+/// Length of the longest checksum (SHA-512).
 const VALUE_BYTES_MAX: usize = 64;
 
-/// The value of a checksum. Its length is always that of its algorithm.
+/// The value of a checksum. The algorithm determines its length.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct ChecksumValue {
     algorithm: ChecksumAlgorithm,
-    /// Padded with zeros, so that two values are equal if the whole arrays are.
+    /// Padded with zeros, so that values can be compared by comparing the whole arrays.
     bytes: [u8; VALUE_BYTES_MAX],
 }
 
 impl ChecksumValue {
-    /// Takes raw bytes. `None` if their length is not that of the algorithm.
+    /// Creates a value from raw bytes. Returns `None` if the length is wrong for the algorithm.
     pub fn from_bytes(algorithm: ChecksumAlgorithm, raw: &[u8]) -> Option<Self> {
         if raw.len() != algorithm.value_bytes() {
             return None;
@@ -30,9 +30,9 @@ impl ChecksumValue {
         Some(Self { algorithm, bytes })
     }
 
-    /// Reads canonical base64. `None` for other text, or if the length is not that of the algorithm.
+    /// Decodes a value. Returns `None` if the text is not canonical base64 or has the wrong length for the algorithm.
     pub fn from_base64(algorithm: ChecksumAlgorithm, text: &str) -> Option<Self> {
-        // One byte longer than any value, so that a longer text becomes an error instead of a shortened value.
+        // The buffer is one byte longer than any checksum, so that oversized input is rejected rather than truncated.
         let mut raw = [0; VALUE_BYTES_MAX + 1];
         let len = STANDARD.decode_slice(text, &mut raw).ok()?;
         Self::from_bytes(algorithm, raw.get(..len)?)
@@ -42,7 +42,7 @@ impl ChecksumValue {
     ///
     /// # Errors
     ///
-    /// `InvalidRequest` with the message of AWS.
+    /// `InvalidRequest` with the same message as in AWS.
     pub fn parse_header(algorithm: ChecksumAlgorithm, text: &[u8]) -> Result<Self, S3Error> {
         let text = std::str::from_utf8(text).ok();
         text.and_then(|text| Self::from_base64(algorithm, text.trim())).ok_or_else(|| {
@@ -68,7 +68,7 @@ impl ChecksumValue {
     ///
     /// # Errors
     ///
-    /// `BadDigest` with the message of AWS.
+    /// `BadDigest` with the same message as in AWS.
     pub fn expect(&self, sent: &Self) -> Result<(), S3Error> {
         if self == sent {
             return Ok(());

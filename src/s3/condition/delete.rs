@@ -11,7 +11,7 @@ use crate::header::{RequestHeaders, parse_date};
 pub struct DeleteConditions {
     /// `If-Match` of DeleteObject, or `<ETag>` of one key in DeleteObjects.
     pub etag: Option<ETagMatch>,
-    /// `x-amz-if-match-last-modified-time`, or `<LastModifiedTime>`; compares by whole seconds.
+    /// `x-amz-if-match-last-modified-time`, or `<LastModifiedTime>`. Fractions of a second are ignored.
     pub last_modified: Option<UnixMillis>,
     /// `x-amz-if-match-size`, or `<Size>`.
     pub size: Option<u64>,
@@ -55,7 +55,7 @@ impl DeleteConditions {
             && self.size.is_none_or(|bytes| bytes == size)
     }
 
-    /// Makes the error for a delete whose conditions are not met.
+    /// Returns the error for a delete whose conditions are not met.
     pub fn failed() -> S3Error {
         S3Error::new(S3ErrorCode::PreconditionFailed).element("Condition", "If-Match")
     }

@@ -2,8 +2,8 @@
 //!
 //! # Invariants
 //!
-//! Conditions of reads are evaluated here. Conditions of writes are only *parsed* here: they are evaluated where the
-//! write takes effect (C4: one winner per conditional create).
+//! Conditions of reads are evaluated here. Conditions of writes are only *parsed* here: they are evaluated when the
+//! write is committed, so that exactly one of several concurrent conditional creates succeeds (C4).
 
 mod delete;
 mod etag;

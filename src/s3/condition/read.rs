@@ -1,4 +1,4 @@
-//! The `If-*` conditions of reads and of the sources of copies and renames.
+//! The `If-*` conditions on an object that is being read, copied or renamed.
 
 use cairn_types::UnixMillis;
 
@@ -19,7 +19,7 @@ pub struct ReadConditions {
 pub enum UnmetCondition {
     /// The client already has these bytes. A read answers 304.
     NotModified(&'static str),
-    /// The object is not the one that the client expects. The answer is 412.
+    /// The object is not the one that the client expects. The response is 412.
     Failed(&'static str),
 }
 
@@ -35,8 +35,8 @@ impl ReadConditions {
         })
     }
 
-    /// Reads the conditions on the source of a copy. Refuses malformed dates: a write must not go on without its
-    /// condition.
+    /// Reads the conditions on the source of a copy. Refuses malformed dates: ignoring them would make the write
+    /// unconditional.
     pub(crate) fn of_copy_source(headers: &RequestHeaders<'_>) -> Result<Self, S3Error> {
         Self::of_source(
             headers,
@@ -78,8 +78,8 @@ impl ReadConditions {
         })
     }
 
-    /// Evaluates the conditions with the precedence of S3: if there is a condition on the tag, the date of the same
-    /// pair is ignored. Dates are compared by whole seconds, because clients see no fractions.
+    /// Evaluates the conditions with S3's precedence: `If-Match` overrides `If-Unmodified-Since`, and `If-None-Match`
+    /// overrides `If-Modified-Since`. Dates are compared in whole seconds, the resolution of HTTP dates.
     pub fn evaluate(&self, etag: &ETag, last_modified: UnixMillis) -> Result<(), UnmetCondition> {
         let seconds = last_modified.seconds();
         match (&self.if_match, self.if_unmodified_since) {
@@ -96,7 +96,7 @@ impl ReadConditions {
         }
     }
 
-    /// Evaluates the conditions for the source of a copy, where every condition that is not met answers 412.
+    /// Evaluates the conditions for the source of a copy. Any unmet condition results in 412, never 304.
     pub fn evaluate_copy_source(&self, etag: &ETag, last_modified: UnixMillis) -> Result<(), S3Error> {
         self.evaluate(etag, last_modified).map_err(|unmet| {
             let (UnmetCondition::NotModified(condition) | UnmetCondition::Failed(condition)) = unmet;
@@ -177,7 +177,7 @@ mod tests {
             (vec![(m, "\"e\""), (nm, "\"e\"")], Err(UnmetCondition::NotModified("If-None-Match"))),
             (vec![(m, "\"x\""), (nm, "\"e\"")], Err(UnmetCondition::Failed("If-Match"))),
             (vec![(us, BEFORE), (ms, AFTER)], Err(UnmetCondition::Failed("If-Unmodified-Since"))),
-            // A malformed date is no condition in HTTP.
+            // HTTP requires a malformed date to be ignored.
             (vec![(ms, "soon"), (us, "never"), (m, "")], Ok(())),
         ] {
             assert_eq!(read(&pairs), expected, "{pairs:?}");
@@ -212,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn a_copy_does_not_go_on_without_its_condition() {
+    fn a_copy_with_a_malformed_date_condition_is_refused() {
         let headers = map(&[("x-amz-copy-source-if-unmodified-since", "soon")]);
         let headers = RequestHeaders::new(&headers, &Query::default()).expect("small");
         assert_eq!(ReadConditions::of_copy_source(&headers).expect_err("bad").code, S3ErrorCode::InvalidArgument);

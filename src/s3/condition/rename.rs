@@ -6,7 +6,7 @@ use super::WritePrecondition;
 use crate::error::S3Error;
 use crate::header::{RequestHeaders, parse_date};
 
-/// Conditions that the new key must meet.
+/// Conditions that the destination key must meet.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct RenamePreconditions {
     /// `If-Match` or `If-None-Match`.
@@ -16,7 +16,7 @@ pub struct RenamePreconditions {
 }
 
 impl RenamePreconditions {
-    /// Reads the conditions. Refuses malformed dates: a write must not go on without its condition.
+    /// Reads the conditions. Refuses malformed dates: ignoring them would make the write unconditional.
     pub(crate) fn parse(headers: &RequestHeaders<'_>) -> Result<Self, S3Error> {
         let date = |name: &'static str| match headers.nonempty(name)? {
             None => Ok(None),
@@ -50,7 +50,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rename_knows_four_headers() {
+    fn a_rename_supports_etag_and_date_conditions() {
         let date = "Fri, 20 Nov 2026 12:00:00 GMT";
         assert_eq!(parse("if-none-match", "*").expect("good").entity, WritePrecondition::Absent);
         assert!(parse("if-modified-since", date).expect("good").if_modified_since.is_some());

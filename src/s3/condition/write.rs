@@ -20,8 +20,8 @@ pub enum WritePrecondition {
 }
 
 impl WritePrecondition {
-    /// Reads the condition. Answers `NotImplemented` for forms that S3 does not know for writes, instead of ignoring
-    /// them.
+    /// Reads the condition. Conditions that S3 does not support on writes, such as `If-Modified-Since`, are refused
+    /// with `NotImplemented` rather than ignored.
     pub(crate) fn parse(headers: &RequestHeaders<'_>) -> Result<Self, S3Error> {
         for name in ["if-modified-since", "if-unmodified-since"] {
             if headers.has(name) {
@@ -50,7 +50,7 @@ impl WritePrecondition {
         }
     }
 
-    /// Makes the error for a write whose condition is not met.
+    /// Returns the error for a write whose condition is not met.
     pub fn failed(&self) -> S3Error {
         let condition = match self {
             Self::Absent | Self::Differs(_) => "If-None-Match",
@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn writes_know_four_preconditions() {
+    fn writes_support_four_preconditions() {
         let tag = WritePrecondition::Matches(ETag::new("e"));
         for (pairs, expected) in [
             (vec![], Ok(WritePrecondition::None)),

@@ -2,13 +2,14 @@
 //!
 //! # Invariants
 //!
-//! An unknown element is `MalformedXML`. Ignoring it could grant more than the sender intended. If a type writes a
-//! document and reads it again, the value is the same.
+//! An unknown element is `MalformedXML`. Ignoring it could grant more than the sender intended. Writing a value as XML
+//! and parsing it again gives the same value.
 //!
 //! # Not here
 //!
-//! Settings that are more than a document have modules of their own: tags ([`crate::tagging`]), ACLs ([`crate::acl`]),
-//! CORS ([`crate::cors`]), object lock ([`crate::lock`]) and default encryption ([`crate::encryption`]).
+//! Settings that need more logic than parsing a document have modules of their own: tags ([`crate::tagging`]), ACLs
+//! ([`crate::acl`]), CORS ([`crate::cors`]), object lock ([`crate::lock`]) and default encryption
+//! ([`crate::encryption`]).
 
 mod ownership_controls;
 mod policy_text;

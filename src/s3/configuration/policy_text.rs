@@ -9,7 +9,7 @@ use crate::limits::POLICY_BYTES_MAX;
 use crate::response::{Response, ResponseBody};
 use crate::xml::XmlWriter;
 
-/// The JSON of a bucket's policy. It is not interpreted here, and returned byte by byte as it was sent.
+/// The JSON text of a bucket policy. This module does not interpret it. Clients get it back exactly as it was sent.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct BucketPolicyText(String);
 
@@ -44,7 +44,7 @@ impl BucketPolicyText {
         &self.0
     }
 
-    /// Makes the response of `GetBucketPolicy`.
+    /// Builds the response of `GetBucketPolicy`.
     pub fn into_response(self) -> Response {
         let mut response = Response::empty(StatusCode::OK);
         response.head.headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));

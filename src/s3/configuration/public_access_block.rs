@@ -3,8 +3,8 @@
 use crate::error::S3Error;
 use crate::xml::{Document, XmlWriter, malformed};
 
-/// Limits on public access to a bucket, which apply before its policy and ACLs. A limit that the document does not name
-/// is off.
+/// Restrictions on public access to a bucket, which take precedence over its policy and ACLs. Settings missing from the
+/// document default to `false`.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub struct PublicAccessBlock {
     /// Refuse to set public ACLs.
@@ -13,7 +13,7 @@ pub struct PublicAccessBlock {
     pub ignore_public_acls: bool,
     /// Refuse to set public policies.
     pub block_public_policy: bool,
-    /// Let a public policy grant access only to the account of the bucket's owner.
+    /// If the policy is public, let it grant access only to the bucket owner's account.
     pub restrict_public_buckets: bool,
 }
 

@@ -8,7 +8,7 @@ use crate::xml::{Document, XmlWriter, malformed};
 pub enum Payer {
     #[default]
     BucketOwner,
-    /// The caller, who must agree with the header `x-amz-request-payer`.
+    /// The caller, who must accept the charges by sending `x-amz-request-payer`.
     Requester,
 }
 
@@ -18,7 +18,7 @@ pub struct RequestPayment {
 }
 
 impl Payer {
-    /// Returns the name in XML.
+    /// Returns the name used in XML.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::BucketOwner => "BucketOwner",

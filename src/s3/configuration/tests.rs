@@ -95,7 +95,7 @@ fn faulty_public_access_blocks_are_malformed() {
 }
 
 #[test]
-fn policies_are_texts_with_a_limit() {
+fn policies_are_kept_verbatim_and_limited_in_size() {
     let policy = BucketPolicyText::parse(b" {\"Version\":\"2012-10-17\"}").expect("good");
     assert_eq!(policy.as_str(), " {\"Version\":\"2012-10-17\"}");
     let response = policy.into_response();

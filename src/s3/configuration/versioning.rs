@@ -19,7 +19,7 @@ pub struct VersioningConfiguration {
 }
 
 impl VersioningStatus {
-    /// Returns the name in XML.
+    /// Returns the name used in XML.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Enabled => "Enabled",
@@ -38,7 +38,7 @@ impl VersioningConfiguration {
     /// # Errors
     ///
     /// `IllegalVersioningConfigurationException` without a status; `NotImplemented` for MFA delete, because the cluster
-    /// knows no MFA devices; `MalformedXML`; `MissingRequestBodyError`.
+    /// does not support MFA devices; `MalformedXML`; `MissingRequestBodyError`.
     pub fn parse(body: &[u8]) -> Result<VersioningStatus, S3Error> {
         let mut document = Document::open(body, "VersioningConfiguration")?;
         let (mut status, mut mfa_delete) = (None, None);

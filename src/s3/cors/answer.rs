@@ -53,7 +53,7 @@ impl CorsHeaders {
         out.insert(header::VARY, VARY);
     }
 
-    /// Makes the response to a preflight.
+    /// Builds the response to a preflight.
     pub fn into_response(self) -> Response {
         let mut response = Response::empty(StatusCode::OK);
         self.write(&mut response.head.headers);

@@ -8,8 +8,8 @@ use http::{HeaderMap, Method};
 pub struct CrossOriginRequest<'a> {
     /// `Origin`.
     pub origin: &'a str,
-    /// The method that a rule must allow. It is the request's own method, unless `Access-Control-Request-Method` names
-    /// another one; S3 uses that header here too.
+    /// The method that a rule must allow. It is the request's own method, unless `Access-Control-Request-Method`
+    /// specifies a different one. S3 honours that header even outside preflight requests.
     pub method: &'a str,
 }
 

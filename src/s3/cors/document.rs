@@ -13,9 +13,9 @@ impl CorsConfiguration {
     ///
     /// # Errors
     ///
-    /// `MalformedXML`, also without any rule and for a rule without origin or method; `InvalidRequest` for too many
-    /// rules, an unsupported method and a second `*` in a pattern; `InvalidArgument` for a negative age, an id that is
-    /// too long and a header with a line break.
+    /// `MalformedXML` for invalid XML, a document without rules, or a rule that lacks an origin or a method.
+    /// `InvalidRequest` for too many rules, an unsupported method, or a second `*` in a pattern. `InvalidArgument` for
+    /// a negative `MaxAgeSeconds`, an id that is too long, or a header with a line break.
     pub fn parse(body: &[u8]) -> Result<Self, S3Error> {
         let mut document = Document::open(body, "CORSConfiguration")?;
         let mut rules = Vec::new();
@@ -114,8 +114,8 @@ fn parse_method(text: &str) -> Result<CorsMethod, S3Error> {
 
 /// Reads an `ExposeHeader`. Its text becomes part of a header in every response, so it must be a valid header name.
 fn parse_exposed(text: &str) -> Result<String, S3Error> {
-    // White space around the text may come from the document's layout. A line break inside could add headers to our
-    // responses.
+    // Surrounding white space may just be XML indentation, so trim it. Refuse line breaks inside the text: they could
+    // inject headers into our responses.
     let text = text.trim();
     if text.chars().any(char::is_control) {
         return Err(S3Error::invalid_argument("ExposeHeader", text, "ExposeHeader holds control characters"));

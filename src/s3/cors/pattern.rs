@@ -19,7 +19,7 @@ impl Pattern {
         self.0 == "*"
     }
 
-    /// Returns whether the pattern matches. Upper and lower case differ.
+    /// Returns whether the pattern matches `text`. The comparison is case-sensitive.
     pub(super) fn fits(&self, text: &str) -> bool {
         self.fits_by(text, |one, other| one == other)
     }

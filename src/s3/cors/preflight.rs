@@ -21,7 +21,7 @@ impl Preflight {
     ///
     /// # Errors
     ///
-    /// `BadRequest` without an origin, without a method that a rule could allow, and for more than
+    /// `BadRequest` if the origin is missing, the method is missing or unsupported, or the request lists more than
     /// [`CORS_ASKED_HEADERS_MAX`] headers.
     pub(crate) fn of_headers(headers: &RequestHeaders<'_>) -> Result<Self, S3Error> {
         let Some(origin) = headers.nonempty("origin")? else {
@@ -41,12 +41,12 @@ impl Preflight {
         Ok(Self { origin: origin.to_owned(), method, headers: names })
     }
 
-    /// Makes the error for a request that names no bucket.
+    /// Returns the error for a request that names no bucket.
     pub fn without_bucket() -> S3Error {
         forbidden("CORSResponse: Bucket not found")
     }
 
-    /// Makes the error for a bucket without rules.
+    /// Returns the error for a bucket without rules.
     pub fn without_rules() -> S3Error {
         forbidden("CORSResponse: CORS is not enabled for this bucket.")
     }

@@ -45,14 +45,14 @@ impl CorsMethod {
         }
     }
 
-    /// Reads a name in capital letters, as in HTTP.
+    /// Parses an HTTP method name, which must be in upper case.
     pub fn from_name(text: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|known| known.as_str() == text)
     }
 }
 
 impl CorsConfiguration {
-    /// Decides about a preflight.
+    /// Returns the response headers for a preflight request, taken from the first matching rule.
     ///
     /// # Errors
     ///
@@ -67,7 +67,7 @@ impl CorsConfiguration {
         })
     }
 
-    /// Adds the CORS headers to the response of a cross-origin request, also if the response is an error. If no rule
+    /// Adds the CORS headers to the response of a cross-origin request, even if the response is an error. If no rule
     /// matches, the browser hides the response from the page, and only `Vary` is added for caches.
     pub fn write_headers(&self, asked: &CrossOriginRequest<'_>, out: &mut HeaderMap) {
         let method = CorsMethod::from_name(asked.method);

@@ -82,7 +82,7 @@ fn a_preflight_asks_for_a_bounded_number_of_headers() {
 }
 
 #[test]
-fn an_answer_says_all_that_its_rule_allows() {
+fn a_preflight_response_lists_everything_the_rule_allows() {
     let answer = ask("http://a.example", "GET", "X-Amz-Date,x-amz-acl").expect("allowed");
     for (name, value) in [
         ("access-control-allow-origin", "http://a.example"),

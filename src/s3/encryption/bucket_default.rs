@@ -5,12 +5,12 @@ use crate::error::S3Error;
 use crate::limits::KEY_ID_BYTES_MAX;
 use crate::xml::{Document, XmlWriter, malformed};
 
-/// How new objects are encrypted if the request does not say.
+/// How new objects are encrypted if the request specifies no encryption.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum DefaultEncryption {
-    /// `AES256`: with a key of the cluster.
+    /// `AES256`: with a key that the cluster manages.
     Managed,
-    /// With a key of the key service.
+    /// With a key from the key management service (KMS).
     Kms {
         layers: KmsLayers,
         /// `None` for the default key.
@@ -23,26 +23,26 @@ pub enum DefaultEncryption {
 pub enum BlockedEncryption {
     /// `NONE`: everything is allowed.
     Nothing,
-    /// `SSE-C`: keys of customers are refused.
+    /// `SSE-C`: customer-provided keys are refused.
     CustomerKeys,
 }
 
-/// The only rule of the document.
+/// A bucket's encryption settings: the single `<Rule>` of the `?encryption` document.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct BucketEncryption {
     pub default: Option<DefaultEncryption>,
-    /// Whether objects are encrypted under a key of the bucket (an S3 Bucket Key), so that the key service is not asked
+    /// Whether objects are encrypted under a per-bucket key (an S3 Bucket Key), so that the key service is not asked
     /// for each object.
     pub bucket_key: Option<bool>,
     pub blocked: Option<BlockedEncryption>,
 }
 
 impl BucketEncryption {
-    /// Reads the document, which must have exactly one rule that is not empty.
+    /// Reads the document, which must have exactly one rule. The rule must not be empty.
     ///
     /// # Errors
     ///
-    /// `MalformedXML`, also for an unknown algorithm; `InvalidArgument` for a key id with `AES256`;
+    /// `MalformedXML` for invalid XML or an unknown algorithm; `InvalidArgument` for a key id with `AES256`;
     /// `MissingRequestBodyError`.
     pub fn parse(body: &[u8]) -> Result<Self, S3Error> {
         let mut document = Document::open(body, "ServerSideEncryptionConfiguration")?;

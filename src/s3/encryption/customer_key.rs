@@ -41,8 +41,8 @@ impl CustomerKey {
     ///
     /// # Errors
     ///
-    /// `InvalidArgument` for another algorithm than AES256, for one or two of the three headers alone, for a key that
-    /// is not 32 bytes in base64, and for an MD5 that does not belong to the key.
+    /// `InvalidArgument` if the algorithm is not AES256, only some of the three headers are present, the key does not
+    /// decode to 32 bytes, or the MD5 does not match the key.
     pub(crate) fn of_headers(headers: &RequestHeaders<'_>) -> Result<Option<Self>, S3Error> {
         Self::read(headers, &OWN)
     }
@@ -73,7 +73,7 @@ impl CustomerKey {
     }
 
     fn parse(names: &Names, key: &str, md5: &str) -> Result<Self, S3Error> {
-        // Longer than a key, so that a longer text becomes an error instead of a shortened key. The errors never
+        // The buffer is longer than a key, so that oversized input is rejected rather than truncated. The errors never
         // contain the key.
         let mut raw = Zeroizing::new([0u8; 48]);
         let len = STANDARD.decode_slice(key, raw.as_mut_slice()).unwrap_or(0);

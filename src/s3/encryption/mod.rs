@@ -3,12 +3,12 @@
 //! # Invariants
 //!
 //! X5: a customer's key is wiped from memory when dropped and never shown, not even by `Debug`. A request may ask for
-//! only one way to encrypt; headers of two ways, or only some headers of one, are refused.
+//! only one encryption method. It is refused if it mixes the headers of two methods or omits a required header.
 //!
 //! # Not here
 //!
-//! Encryption itself (`cairn-encryption`), and the checks that the connection is private enough for a customer's key
-//! and that a named key exists.
+//! Encryption itself is in `cairn-encryption`. The caller checks that the connection is secure enough to carry a
+//! customer's key, and that a requested KMS key exists.
 
 mod bucket_default;
 mod customer_key;

@@ -13,7 +13,7 @@ const KEY_ID: &str = "x-amz-server-side-encryption-aws-kms-key-id";
 const CONTEXT: &str = "x-amz-server-side-encryption-context";
 const BUCKET_KEY: &str = "x-amz-server-side-encryption-bucket-key-enabled";
 
-/// Number of encryption layers for objects with a key of the key service.
+/// Number of encryption layers for an object that uses a key from the key management service (KMS).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum KmsLayers {
     /// `aws:kms`.
@@ -23,7 +23,7 @@ pub enum KmsLayers {
 }
 
 impl KmsLayers {
-    /// Returns the name in headers and XML.
+    /// Returns the name used in headers and XML.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::One => "aws:kms",
@@ -32,8 +32,8 @@ impl KmsLayers {
     }
 }
 
-/// The encryption context for the key service: a JSON object of texts. It is authenticated together with the data, and
-/// not interpreted here.
+/// The encryption context for the key service: a JSON object with string values. It is authenticated together with the
+/// data, and not interpreted here.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct KeyContext(String);
 
@@ -62,7 +62,7 @@ impl KeyContext {
 #[derive(Clone, PartialEq, Debug)]
 pub enum EncryptionMethod {
     Managed,
-    /// With a key of the key service.
+    /// With a key from the key management service (KMS).
     Kms {
         layers: KmsLayers,
         /// `None` for the default key.
@@ -84,7 +84,7 @@ type KmsSettings = (Option<String>, Option<KeyContext>);
 pub struct RequestedEncryption {
     /// `None` for the bucket's default.
     pub method: Option<EncryptionMethod>,
-    /// Whether to use a key of the bucket (an S3 Bucket Key); `None` for the bucket's default.
+    /// Whether to use a per-bucket key (an S3 Bucket Key); `None` for the bucket's default.
     pub bucket_key: Option<bool>,
 }
 
@@ -98,8 +98,8 @@ impl RequestedEncryption {
 
     /// # Errors
     ///
-    /// `InvalidArgument` for an unknown algorithm, for two ways to encrypt at once, for settings of the key service
-    /// without its algorithm, and for an invalid customer key.
+    /// `InvalidArgument` for an unknown algorithm, for two encryption methods at once, for a KMS key id or context
+    /// without a KMS algorithm, and for an invalid customer key.
     pub(super) fn read(headers: &RequestHeaders<'_>) -> Result<Self, S3Error> {
         let customer = CustomerKey::of_headers(headers)?;
         let algorithm = headers.text(ALGORITHM)?;
@@ -144,7 +144,7 @@ impl RequestedEncryption {
         }
     }
 
-    /// Returns whether the request does not ask for any encryption.
+    /// Returns `true` if the request has no encryption settings.
     pub fn is_none(&self) -> bool {
         *self == Self::default()
     }

@@ -7,12 +7,12 @@ use crate::response::ResponseHead;
 /// headers.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ShownEncryption {
-    /// With a key of the cluster.
+    /// With a key that the cluster manages.
     Managed,
     Kms {
         layers: KmsLayers,
         key_id: String,
-        /// Whether a key of the bucket (an S3 Bucket Key) is used.
+        /// Whether a per-bucket key (an S3 Bucket Key) is used.
         bucket_key: bool,
     },
     /// With the customer's key.

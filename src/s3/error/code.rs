@@ -3,7 +3,8 @@
 use http::StatusCode;
 
 macro_rules! error_codes {
-    // The text of a code is its name here. Codes with a dot, which a Rust name cannot have, give their text after `as`.
+    // By default, `<Code>` contains the variant's name. Rust names cannot contain dots, so a code such as
+    // `KMS.DisabledException` is spelled out after `as`.
     (@text $name:ident) => { stringify!($name) };
     (@text $name:ident $text:literal) => { $text };
     ($($name:ident $(as $text:literal)? $status:literal $message:literal;)+) => {
@@ -30,7 +31,8 @@ macro_rules! error_codes {
                 StatusCode::from_u16(number).expect("the table holds valid HTTP statuses")
             }
 
-            /// Returns AWS's general message for this code. An [`S3Error`](super::S3Error) may have a more exact one.
+            /// Returns AWS's general message for this code. An [`S3Error`](super::S3Error) may have a more specific
+            /// one.
             pub fn message(self) -> &'static str {
                 match self {
                     $(Self::$name => $message,)+
@@ -41,8 +43,8 @@ macro_rules! error_codes {
 }
 
 error_codes! {
-    // AWS's table of errors does not have this one. It is the answer to `If-None-Match` and `If-Modified-Since` for an
-    // unchanged object.
+    // `NotModified` is not in AWS's list of error codes. It is the response to `If-None-Match` and `If-Modified-Since`
+    // for an unchanged object.
     NotModified 304 "Not Modified";
 
     AccessControlListNotSupported 400 "The bucket does not allow ACLs";
@@ -158,7 +160,7 @@ mod tests {
             let status = code.status().as_u16();
             assert!(matches!(status, 304 | 400..=503), "{code:?}");
             assert!(!code.message().is_empty(), "{code:?}");
-            // Names in Rust have no dots.
+            // Rust names cannot contain dots, so the `KMS.` prefix is written as `Kms`.
             assert_eq!(format!("{code:?}"), code.as_str().replace("KMS.KMS", "KMS.").replace("KMS.", "Kms"));
         }
     }

@@ -5,7 +5,8 @@ use cairn_types::{ErrorKind, HasKind};
 use super::{S3Error, S3ErrorCode};
 
 impl From<ErrorKind> for S3ErrorCode {
-    /// Used only if nothing more exact is known. Operations return exact codes wherever they can.
+    /// Returns a generic code for the kind of error. This is a fallback: operations return specific codes where they
+    /// can.
     fn from(kind: ErrorKind) -> Self {
         match kind {
             ErrorKind::Invalid => Self::InvalidRequest,

@@ -1,6 +1,6 @@
-//! The ids by which a client can report a request.
+//! The ids that a client can quote when reporting a problem with a request.
 
-/// The two ids of a request. Every answer has them in its headers, and errors also in the body.
+/// The two ids of a request. Every response has them in its headers. Error responses repeat them in the body.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct RequestIds<'a> {
     /// `x-amz-request-id`: identifies the request.

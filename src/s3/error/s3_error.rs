@@ -8,7 +8,7 @@ use http::header::{ALLOW, HeaderName, HeaderValue};
 use super::{RequestIds, S3ErrorCode};
 use crate::xml::XmlWriter;
 
-/// The content of `<Error>`, and additional headers of the answer.
+/// The content of `<Error>`, and additional headers of the response.
 ///
 /// Rare details are boxed to keep the value small, because nearly every function of this crate returns it in a
 /// `Result`.
@@ -16,7 +16,7 @@ use crate::xml::XmlWriter;
 pub struct S3Error {
     /// Decides the HTTP status.
     pub code: S3ErrorCode,
-    /// For people. Programs read the code.
+    /// A human-readable explanation. Programs should use `code` instead.
     pub message: Cow<'static, str>,
     details: Option<Box<Details>>,
 }
@@ -34,12 +34,12 @@ impl S3Error {
         Self { code, message: Cow::Borrowed(code.message()), details: None }
     }
 
-    /// Creates an error with a more exact message.
+    /// Creates an error with a more specific message.
     pub fn with_message(code: S3ErrorCode, message: impl Into<Cow<'static, str>>) -> Self {
         Self { code, message: message.into(), details: None }
     }
 
-    /// Creates an `InvalidArgument` for a header or parameter. As from AWS, it has `ArgumentName` and `ArgumentValue`.
+    /// Creates an `InvalidArgument` for a header or parameter. As in AWS, it has `ArgumentName` and `ArgumentValue`.
     pub fn invalid_argument(
         name: impl Into<String>,
         value: impl Into<String>,
@@ -50,7 +50,7 @@ impl S3Error {
             .element("ArgumentValue", value)
     }
 
-    /// Creates a `NotImplemented` for a header. As from AWS, it names the header in `Header`.
+    /// Creates a `NotImplemented` for a header. As in AWS, it names the header in `Header`.
     pub fn not_implemented_header(name: &str) -> Self {
         Self::new(S3ErrorCode::NotImplemented).element("Header", name)
     }
@@ -103,7 +103,7 @@ impl S3Error {
         self.details.as_ref().map_or(&[], |details| &details.headers)
     }
 
-    /// Writes the body of the answer.
+    /// Writes the body of the response.
     pub fn to_xml(&self, ids: RequestIds<'_>) -> String {
         let mut xml = XmlWriter::without_namespace("Error");
         xml.text("Code", self.code.as_str()).text("Message", &self.message);

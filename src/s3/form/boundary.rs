@@ -35,8 +35,8 @@ impl FormBoundary {
     }
 }
 
-/// Returns whether a boundary may contain this character: those of RFC 2046, and others that browsers and SDKs use. A
-/// line break is never allowed, because the search for the delimiter relies on that.
+/// Returns whether a boundary may contain this character. This allows more than RFC 2046 does, because browsers and
+/// SDKs use other characters too. Line breaks are never allowed: `FileScanner` assumes that the boundary has none.
 fn is_boundary_character(byte: u8) -> bool {
     matches!(byte, b' '..=b'~') && byte != b'"'
 }

@@ -63,13 +63,13 @@ impl FormDecoder {
         Self { state, delimiter, fields, file_bytes: 0, failed: None }
     }
 
-    /// Takes the next bytes of the body and appends the bytes of the file to `out`. Only file bytes that arrive in one
-    /// piece with the fields are copied, so the limit for fields bounds the copying.
+    /// Takes the next bytes of the body and appends the bytes of the file to `out`. File bytes are copied only if they
+    /// arrive in the same `input` as the fields, so at most about `FORM_FIELDS_BYTES_MAX` bytes are copied.
     ///
     /// # Errors
     ///
     /// `MalformedPOSTRequest`; `MaxPostPreDataLengthExceededError` if all fields together are too long;
-    /// `InvalidArgument` for a field that comes twice or is not text, and for a form without a file.
+    /// `InvalidArgument` for a field that appears twice or is not text, and for a form without a file.
     pub fn push(&mut self, input: Bytes, out: &mut Vec<Bytes>) -> Result<(), S3Error> {
         if let Some(error) = &self.failed {
             return Err(error.clone());
@@ -97,7 +97,7 @@ impl FormDecoder {
     ///
     /// # Errors
     ///
-    /// `MalformedPOSTRequest` for a body that ends before its file does.
+    /// `MalformedPOSTRequest` if the body ends before the boundary that closes the file.
     pub fn finish(self) -> Result<u64, S3Error> {
         match (self.failed, self.state) {
             (Some(error), _) => Err(error),
@@ -111,7 +111,7 @@ impl FormDecoder {
         while let Some(bytes) = input.take() {
             match &mut self.state {
                 State::Fields { pending, .. } => {
-                    // Accept one byte more than the limit, so that too many bytes are noticed.
+                    // Buffer one byte more than the limit, to detect when the limit is exceeded.
                     let room = (FORM_FIELDS_BYTES_MAX + ADDED_LINE_BREAK.len() + 1).saturating_sub(pending.len());
                     let mut bytes = bytes;
                     let rest = bytes.split_off(room.min(bytes.len()));
@@ -154,7 +154,8 @@ impl FormDecoder {
         }
     }
 
-    /// Parses all complete pieces. Returns the bytes after the headers of the file, once these headers are complete.
+    /// Parses as much of `pending` as possible. Once the file part's headers are complete, returns the bytes that
+    /// follow them.
     fn collect(&mut self) -> Result<Option<Bytes>, S3Error> {
         loop {
             let State::Fields { pending, searched, piece, taken } = &mut self.state else { return Ok(None) };

@@ -2,12 +2,12 @@
 
 use bytes::Bytes;
 
-/// Finds the next delimiter, which ends the file, even if the delimiter is cut across several inputs.
+/// Finds the next delimiter, which ends the file, even if the delimiter is split across several inputs.
 ///
-/// If an input ends with the first bytes of the delimiter, these are held back until the next input shows whether they
-/// belong to the file. Only their number is stored: their content is known from the delimiter. The delimiter has only
-/// one carriage return, its first byte. So if the match fails, no delimiter can begin inside the bytes that matched,
-/// and the search goes on after them.
+/// If an input ends with a prefix of the delimiter, these bytes are held back until the next input shows whether they
+/// belong to the file. Storing their count is enough, because the bytes can be taken from the delimiter. After a
+/// partial match, the search needs no backtracking: the delimiter's only carriage return is its first byte, so another
+/// delimiter cannot start inside the bytes that matched.
 pub(super) struct FileScanner {
     delimiter: Bytes,
     /// Number of bytes that match the beginning of the delimiter and are held back.
@@ -23,7 +23,7 @@ impl FileScanner {
     /// Appends the file's bytes in `input` to `out`, in at most two pieces. Returns the bytes after the delimiter once
     /// it is found.
     pub(super) fn push(&mut self, input: Bytes, out: &mut Vec<Bytes>) -> Option<Bytes> {
-        // Number of held bytes that came with earlier inputs and are not part of this one.
+        // Number of held-back bytes that came from earlier calls rather than from `input`.
         let mut earlier = self.held;
         let mut at = 0;
         loop {
@@ -44,8 +44,8 @@ impl FileScanner {
                 }
                 return is_found.then(|| input.slice(at..));
             }
-            // This was not the delimiter, so the held bytes belong to the file. The loop makes progress: if nothing was
-            // held, the first byte was a carriage return and has matched.
+            // This was not the delimiter, so the held bytes belong to the file. The loop cannot get stuck: with `held`
+            // at 0, the next iteration skips to a carriage return and consumes at least that byte.
             if earlier > 0 {
                 out.push(self.delimiter.slice(..earlier));
             }

@@ -6,17 +6,17 @@
 //!
 //! # Invariants
 //!
-//! X2: the result is the same for every way of cutting the body into pieces. Memory is bounded by the limit for fields
-//! and the length of a boundary. The bytes of the file are not copied, except those that arrive in one piece with the
+//! X2: the result is the same however the body is split into buffers. Memory is bounded by the limit for fields and the
+//! length of a boundary. The bytes of the file are not copied, except those that arrive in the same buffer as the
 //! fields. A repeated field is refused, because two readers of the form could pick different values.
 //!
 //! # Limits
 //!
-//! [`crate::limits`]: fields, boundary, conditions.
+//! [`crate::limits`] limits the total size of the fields, the boundary length and the number of policy conditions.
 //!
 //! # Not here
 //!
-//! [`crate::auth::PostPolicyFields`] is for the signature of the policy.
+//! The policy's signature is verified in `auth`; see [`crate::auth::PostPolicyFields`].
 
 mod boundary;
 mod decoder;

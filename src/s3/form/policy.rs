@@ -163,13 +163,13 @@ impl Condition {
     }
 }
 
-/// Reads a number, also in quotes, as some SDKs write it.
+/// Reads a length given as a JSON number or, as some SDKs send it, as a string.
 fn length_of(value: &Value) -> Option<u64> {
     value.as_u64().or_else(|| value.as_str()?.parse().ok())
 }
 
-/// Returns whether a field needs no condition: the file, the fields of the signature, `x-ignore-*`, which pages use for
-/// themselves, and checksums, which can only make an upload fail.
+/// Returns whether a field is allowed even if the policy has no condition for it. This applies to the file, the
+/// signature fields, `x-ignore-*` (for the web page's own use) and checksums (which can at worst make the upload fail).
 fn is_exempt(name: &str) -> bool {
     matches!(name, "policy" | "x-amz-signature" | "signature" | "awsaccesskeyid" | "file")
         || name.starts_with("x-ignore-")

@@ -14,14 +14,14 @@ use crate::tagging::{TagHolder, TagSet};
 /// An upload by form, read from the form's fields.
 #[derive(Clone, PartialEq, Debug)]
 pub struct PostedObject {
-    /// The same operation as a `PUT` with these headers.
+    /// The equivalent `PUT` request.
     pub put: PutObject,
     /// The response that the form asks for.
     pub success: SuccessAction,
     pub expected_bucket_owner: Option<AccountId>,
     /// Whether the sender agrees to pay for the request.
     pub is_requester_paying: bool,
-    /// The fields as headers, from which `put` was read.
+    /// The form fields converted to headers. `put` was parsed from these headers.
     pub headers: HeaderMap,
 }
 
@@ -44,8 +44,8 @@ impl PostedObject {
     ///
     /// # Errors
     ///
-    /// `InvalidArgument` for a missing key and for a value that no header can hold; otherwise the errors of a `PUT`
-    /// with these headers, such as `NotImplemented`.
+    /// `InvalidArgument` for a missing key and for a value that is invalid in an HTTP header; otherwise the errors of a
+    /// `PUT` with these headers, such as `NotImplemented`.
     pub fn parse(bucket: BucketName, fields: &FormFields) -> Result<Self, S3Error> {
         let key = parse_key(fields.key()?.into_bytes())?;
         let headers = headers_of(fields)?;
@@ -88,7 +88,7 @@ fn headers_of(fields: &FormFields) -> Result<HeaderMap, S3Error> {
     Ok(headers)
 }
 
-/// Makes the error for a header that is given by two fields: `acl` and `x-amz-acl` mean the same, and so do `tagging`
+/// Returns the error for a header that is given by two fields: `acl` and `x-amz-acl` mean the same, and so do `tagging`
 /// and `x-amz-tagging`.
 fn repeated_header(header: &str) -> S3Error {
     let message = format!("The form gives {header} twice, under two names");

@@ -33,7 +33,7 @@ pub struct CreatedObject<'a> {
 }
 
 impl SuccessAction {
-    /// Reads the fields. Ignores a redirect to anything but an HTTP URL, and a status that S3 does not know.
+    /// Reads the fields. A redirect is used only if it is an HTTP(S) URL. Any status other than 200 or 201 becomes 204.
     pub(super) fn of_fields(fields: &FormFields) -> Self {
         let redirect = fields.get("success_action_redirect").or_else(|| fields.get("redirect")).map(str::trim);
         if let Some(url) = redirect.filter(|url| is_web_url(url)) {
@@ -46,7 +46,7 @@ impl SuccessAction {
         }
     }
 
-    /// Makes the response.
+    /// Builds the response.
     pub fn into_response(self, posted: &CreatedObject<'_>) -> Response {
         let status = match &self {
             Self::Redirect(_) => StatusCode::SEE_OTHER,
@@ -79,7 +79,7 @@ impl CreatedObject<'_> {
         xml.finish()
     }
 
-    /// Adds bucket, key and ETag to the URL of the next page.
+    /// Adds bucket, key and ETag to the redirect URL as query parameters.
     fn redirect(self, url: &str) -> String {
         let (url, fragment) = url.split_once('#').map_or((url, String::new()), |(url, rest)| (url, format!("#{rest}")));
         let joint = if url.contains('?') { '&' } else { '?' };
@@ -89,7 +89,7 @@ impl CreatedObject<'_> {
     }
 }
 
-/// Returns whether the text is an HTTP URL of printable characters, which a header can hold.
+/// Returns whether the text is an HTTP(S) URL in printable ASCII, and therefore valid in a `Location` header.
 fn is_web_url(url: &str) -> bool {
     let begins = |prefix: &str| url.get(..prefix.len()).is_some_and(|start| start.eq_ignore_ascii_case(prefix));
     (begins("http://") || begins("https://")) && url.bytes().all(|byte| matches!(byte, b'!'..=b'~'))

@@ -1,4 +1,4 @@
-//! Tests of valid and invalid forms, in one piece and in several.
+//! Tests of valid and invalid forms, fed to the decoder all at once or in pieces.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -219,7 +219,7 @@ fn verdict(conditions: &str, pairs: &[(&str, &str)]) -> Result<(), S3ErrorCode> 
 }
 
 #[test]
-fn conditions_decide_about_every_field() {
+fn every_field_must_satisfy_the_policy() {
     const BASE: &str = "{\"bucket\":\"bkt\"},[\"starts-with\",\"$key\",\"user/\"]";
     let key = ("key", "user/a");
     let with = |more: &str| format!("{BASE},{more}");
@@ -406,7 +406,7 @@ fn browsers_are_answered_as_the_form_wants() {
 
 proptest! {
     #[test]
-    fn cuts_change_nothing(
+    fn the_result_is_the_same_however_the_body_is_split(
         content in proptest::collection::vec(proptest::sample::select(&b"\r\n-B7x"[..]), 0..60),
         cuts in proptest::collection::vec(1usize..12, 0..60),
     ) {
@@ -426,7 +426,7 @@ proptest! {
     }
 
     #[test]
-    fn no_bytes_panic(
+    fn parsing_arbitrary_bytes_never_panics(
         bytes in proptest::collection::vec(any::<u8>(), 0..200),
         lines in "(--B7|\r\n|Content-Disposition: form-data|; name=|\"|file|--|a){0,20}",
         json in "[\\[\\]{}\":,$a-z0-9-]{0,60}",

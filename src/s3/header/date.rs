@@ -15,10 +15,10 @@ pub fn format_http_date(time: UnixMillis) -> String {
     httpdate::fmt_http_date(SystemTime::UNIX_EPOCH + Duration::from_secs(seconds))
 }
 
-/// Parses any of HTTP's three date formats. The weekday may be wrong. Dates before 1970 become the beginning of 1970.
+/// Parses any of HTTP's three date formats. A wrong weekday is tolerated in the usual format (RFC 1123).
 pub fn parse_http_date(text: &str) -> Option<UnixMillis> {
     let text = text.trim();
-    // The parser refuses a wrong weekday. The date alone is enough for us, so we try all seven.
+    // `httpdate` refuses a weekday that does not match the date. We only need the date, so we try all seven weekdays.
     let weekdays = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
     let rest = text.get(3..).filter(|rest| rest.starts_with(", ") && weekdays.contains(&&text[..3]));
     let time = httpdate::parse_http_date(text)
@@ -28,7 +28,7 @@ pub fn parse_http_date(text: &str) -> Option<UnixMillis> {
     Some(UnixMillis(u64::try_from(since.as_millis()).unwrap_or(u64::MAX)))
 }
 
-/// Parses a date in a condition of a delete, a copy or a rename. SDKs send HTTP's formats or ISO 8601.
+/// Parses a date from a conditional delete, copy or rename. SDKs send HTTP's formats or ISO 8601.
 pub(crate) fn parse_date(text: &str) -> Option<UnixMillis> {
     parse_http_date(text).or_else(|| parse_iso_date(text))
 }
@@ -39,7 +39,8 @@ const DATE_LEN: usize = 10;
 /// Parses ISO 8601 with a time zone. Dates before 1970 become the beginning of 1970.
 pub fn parse_iso_date(text: &str) -> Option<UnixMillis> {
     let text = text.trim();
-    // ISO 8601 wants a `T` between date and time. The parser also accepts the space that RFC 3339 allows.
+    // ISO 8601 requires a `T` between date and time. Check it here, because the RFC 3339 parser would also accept a
+    // space.
     if text.as_bytes().get(DATE_LEN) != Some(&b'T') {
         return None;
     }

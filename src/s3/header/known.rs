@@ -3,8 +3,8 @@
 //! # Invariants
 //!
 //! X1: an unknown `x-amz-*` header is ignored, as AWS does, because SDKs add headers with every release. Unknown
-//! conditions, locks, encryption headers and copy sources get `501 NotImplemented` instead: ignoring them could cost
-//! the client data.
+//! headers for conditions, object lock, encryption and copy sources get `501 NotImplemented` instead: ignoring them
+//! could lead to data loss.
 
 use super::RequestHeaders;
 use crate::checksum::ChecksumAlgorithm;
@@ -19,25 +19,26 @@ const INTERNAL_PREFIXES: [&str; 6] =
 /// Prefixes of other vendors' extensions.
 const FOREIGN_PREFIXES: [&str; 4] = ["x-oss-", "x-minio-", "x-rgw-", "x-obs-"];
 
-/// Prefixes of headers that protect data. Unknown headers with these prefixes are refused.
+/// Prefixes of headers that are unsafe to ignore. Unknown headers with these prefixes are refused.
 const PROTECTING_PREFIXES: [&str; 3] = ["x-amz-object-lock-", "x-amz-server-side-encryption", "x-amz-copy-source"];
 
-/// Part of the name of every condition, as in `x-amz-copy-source-if-match`.
+/// The substring that identifies a conditional header, as in `x-amz-copy-source-if-match`.
 const CONDITION: &str = "-if-";
 
-/// Refuses headers that ask for something that is not built. Returns the names of the headers that are ignored.
+/// Refuses headers that ask for something that is not implemented. Returns the names of the headers that are ignored.
 ///
 /// # Errors
 ///
 /// - `AccessDenied` for headers that only nodes of a storage system send to each other.
-/// - `NotImplemented` for headers that ask for something that is not built.
+/// - `NotImplemented` for headers that request an unsupported feature.
 /// - `InvalidRequest` if all checksums have unknown algorithms, because then the body would not be checked.
 pub(crate) fn check_header_names(headers: &RequestHeaders<'_>) -> Result<Vec<String>, S3Error> {
     let mut ignored = Vec::new();
     for (name, value) in headers.all() {
         let name = name.as_str();
         if is_read(name) {
-            // An account gets a namespace of its own when an administrator creates the account, not by this header.
+            // Only `global` is supported. An account can get its own namespace only from an administrator, when the
+            // account is created.
             if name == "x-amz-bucket-namespace" && value.as_bytes().trim_ascii() != b"global" {
                 return Err(S3Error::not_implemented_header(name));
             }
@@ -122,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn headers_of_features_that_are_not_built_are_not_implemented() {
+    fn headers_of_unsupported_features_get_not_implemented() {
         for name in HEADERS_NOT_BUILT.iter().chain(&["x-amz-fwd-status", "x-oss-storage-class", "x-minio-force-delete"])
         {
             assert_eq!(check(&[(name, "1")]), Err(S3ErrorCode::NotImplemented), "{name}");

@@ -122,7 +122,7 @@ mod tests {
         let sent = headers(&[("x-amz-acl", "private")]);
         let twice = headers(&[("content-type", "image/png"), ("content-type", "text/html")]);
         let query = Query::parse(Some("content-type=image%2Fpng")).expect("query");
-        assert!(RequestHeaders::new(&twice, &query).is_err(), "a second line says more than the query");
+        assert!(RequestHeaders::new(&twice, &query).is_err(), "the second header contradicts the query");
         for query in ["x-amz-acl=public-read", "x-amz-meta-a=b%0d%0aevil", "x-amz-%20=1"] {
             let query = Query::parse(Some(query)).expect("query");
             assert_eq!(RequestHeaders::new(&sent, &query).expect_err("bad").code, S3ErrorCode::InvalidArgument);

@@ -36,8 +36,8 @@ impl StandardHeaders {
         }
     }
 
-    /// Writes the headers into a response. A value that no header can carry is left out, but no request can have sent
-    /// one.
+    /// Writes the headers into a response. Invalid header values are skipped. This should never happen, because the
+    /// values came from request headers.
     pub(crate) fn write(&self, headers: &mut HeaderMap) {
         headers.insert(CONTENT_TYPE, DEFAULT_CONTENT_TYPE);
         for (name, value) in [
@@ -56,7 +56,7 @@ impl StandardHeaders {
     }
 }
 
-/// Joins the values of a repeated header with commas, which means the same (RFC 9110 §5.3).
+/// Joins the values of a repeated header with commas. HTTP defines the two forms as equivalent (RFC 9110 §5.3).
 fn joined(headers: &HeaderMap, name: &HeaderName) -> Option<Bytes> {
     let mut values = headers.get_all(name).iter().map(HeaderValue::as_bytes).filter(|value| !value.is_empty());
     let first = values.next()?;
@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn headers_come_back_byte_by_byte() {
+    fn headers_are_returned_unchanged() {
         let mut sent = HeaderMap::new();
         for (name, value) in [
             ("content-type", &b"text/plain;  Charset=\xfc"[..]),

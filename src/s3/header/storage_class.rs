@@ -55,8 +55,8 @@ impl StorageClass {
     ///
     /// # Errors
     ///
-    /// `InvalidStorageClass`, also for classes of other kinds of buckets (`EXPRESS_ONEZONE`, `OUTPOSTS`, `SNOW` …), as
-    /// from AWS.
+    /// `InvalidStorageClass` for an unknown name. As in AWS, this includes classes that exist only for other bucket
+    /// types, such as `EXPRESS_ONEZONE`, `OUTPOSTS` and `SNOW`.
     pub fn parse(text: &str) -> Result<Self, S3Error> {
         let known = Self::ALL.into_iter().find(|known| known.as_str() == text);
         known.ok_or_else(|| S3Error::new(S3ErrorCode::InvalidStorageClass).element("StorageClassRequested", text))

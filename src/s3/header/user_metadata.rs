@@ -53,7 +53,7 @@ impl UserMetadata {
                 .element("Size", size.to_string())
                 .element("MaxSizeAllowed", USER_METADATA_BYTES_MAX.to_string()));
         }
-        // The order in a `HeaderMap` depends on its hashes, but equal metadata must be stored equally.
+        // Sort, so that the same metadata is always stored as the same bytes. A `HeaderMap` has no guaranteed order.
         pairs.sort();
         Ok(Self(pairs))
     }
@@ -86,7 +86,8 @@ fn header_value(value: &Bytes) -> Option<HeaderValue> {
     HeaderValue::from_maybe_shared(Bytes::from(encoded_words(text))).ok()
 }
 
-/// Encodes text by RFC 2047. An encoded word may have 75 characters, so a long text becomes several words.
+/// Encodes text as RFC 2047 specifies. An "encoded word" may have at most 75 characters, so a long text becomes several
+/// words.
 fn encoded_words(text: &str) -> String {
     const TEXT_BYTES_MAX: usize = 45;
     let mut words = String::new();

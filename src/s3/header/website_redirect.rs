@@ -6,7 +6,7 @@ use crate::limits::WEBSITE_REDIRECT_BYTES_MAX;
 
 const NAME: &str = "x-amz-website-redirect-location";
 
-/// Where the website of a bucket redirects a reader of an object: to another object in the bucket (`/a`), or to a URL.
+/// The redirect target for website requests to an object: another object in the bucket (`/a`) or a URL.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct WebsiteRedirect(String);
 
@@ -16,7 +16,7 @@ impl WebsiteRedirect {
     /// # Errors
     ///
     /// `InvalidRedirectLocation` if the text is too long, or is neither a path nor an HTTP URL. Control characters are
-    /// refused too: a line break would forge headers in the answer.
+    /// refused too: a line break could inject headers into the response.
     pub fn parse(text: &str) -> Result<Self, S3Error> {
         let begins = |prefix: &str| text.get(..prefix.len()).is_some_and(|start| start.eq_ignore_ascii_case(prefix));
         let message = if text.len() > WEBSITE_REDIRECT_BYTES_MAX {

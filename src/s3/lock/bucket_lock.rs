@@ -13,7 +13,7 @@ const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 /// How long new objects are locked by default.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum RetentionPeriod {
-    /// Of 24 hours each.
+    /// Days of exactly 24 hours.
     Days(u32),
     /// Calendar years.
     Years(u32),
@@ -27,8 +27,8 @@ pub struct DefaultRetention {
 }
 
 impl DefaultRetention {
-    /// Returns the retention of an object that is created now. A period in years ends on the same calendar day; if it
-    /// began on 29 February, it may end on 1 March.
+    /// Returns the retention of an object that is created now. A period in years ends on the same calendar day, except
+    /// that 29 February becomes 1 March if the final year is not a leap year.
     pub fn from(self, now: UnixMillis) -> Retention {
         let until = match self.period {
             RetentionPeriod::Days(days) => now.0.saturating_add(u64::from(days) * DAY_MS),
@@ -56,8 +56,9 @@ impl ObjectLockConfiguration {
     ///
     /// # Errors
     ///
-    /// `MalformedXML`, also for both or neither of days and years; `InvalidRetentionPeriod` for a period that is not
-    /// positive; `InvalidArgument` for a period that is too long; `MissingRequestBodyError`.
+    /// `MalformedXML` for invalid XML, or if a rule does not have exactly one of `Days` and `Years`;
+    /// `InvalidRetentionPeriod` for a period that is not positive; `InvalidArgument` for a period that is too long;
+    /// `MissingRequestBodyError`.
     pub fn parse(body: &[u8]) -> Result<Self, S3Error> {
         let mut document = Document::open(body, "ObjectLockConfiguration")?;
         let (mut enabled, mut rule) = (false, None);
@@ -120,7 +121,7 @@ fn parse_default(document: &mut Document<'_>) -> Result<DefaultRetention, S3Erro
     Ok(DefaultRetention { mode, period })
 }
 
-/// Reads a positive number up to `max`. Text that is not a number makes the document malformed.
+/// Reads a positive number up to `max`. Returns `MalformedXML` if the text is not a number.
 fn parse_count(text: &str, max: u32) -> Result<u32, S3Error> {
     let text = text.trim();
     let digits = text.strip_prefix('-').unwrap_or(text);

@@ -11,7 +11,7 @@ pub enum LegalHold {
 }
 
 impl LegalHold {
-    /// Returns the name in headers and XML.
+    /// Returns the name used in headers and XML.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::On => "ON",
@@ -27,7 +27,7 @@ impl LegalHold {
     ///
     /// # Errors
     ///
-    /// `MalformedXML`, also for an unknown status; `MissingRequestBodyError`.
+    /// `MalformedXML` for invalid XML or an unknown status; `MissingRequestBodyError`.
     pub fn parse(body: &[u8]) -> Result<Self, S3Error> {
         let mut document = Document::open(body, "LegalHold")?;
         let mut status = None;

@@ -2,9 +2,9 @@
 //!
 //! # Invariants
 //!
-//! The mode and the date of a retention always come together. Dates are only parsed here. The caller, who has a clock,
-//! checks that they lie in the future ([`Retention::check_future`]). Whether a retention may be shortened is decided
-//! where the version is stored.
+//! The mode and the date of a retention always come together. Dates are only parsed here. This crate has no clock, so
+//! the caller checks that they lie in the future ([`Retention::check_future`]). The shard that stores the version
+//! decides whether a retention may be shortened.
 
 mod bucket_lock;
 mod legal_hold;

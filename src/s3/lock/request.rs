@@ -17,8 +17,8 @@ pub struct RequestedLock {
     pub legal_hold: Option<LegalHold>,
 }
 
-/// `x-amz-bypass-governance-retention`: asks to ignore a retention in governance mode. This needs both the header and
-/// the permission.
+/// `x-amz-bypass-governance-retention`: asks to ignore a retention in governance mode. The caller also needs the
+/// `s3:BypassGovernanceRetention` permission.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub enum GovernanceBypass {
     #[default]
@@ -48,13 +48,13 @@ impl RequestedLock {
         Ok(Self { retention, legal_hold: legal_hold.transpose()? })
     }
 
-    /// Returns whether the request asks for no lock.
+    /// Returns `true` if the request specifies neither a retention nor a legal hold.
     pub fn is_none(&self) -> bool {
         *self == Self::default()
     }
 
-    /// Makes the error for a body without a checksum if the new object will be locked. The caller checks this, because
-    /// the lock may also come from the bucket's default.
+    /// Returns the error for uploading a locked object without a checksum. The caller must detect this case, because
+    /// the lock may come from the bucket's default retention rather than from the request.
     pub fn unproved_body() -> S3Error {
         S3Error::with_message(
             S3ErrorCode::InvalidRequest,

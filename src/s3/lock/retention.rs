@@ -23,7 +23,7 @@ pub struct Retention {
 }
 
 impl RetentionMode {
-    /// Returns the name in headers and XML.
+    /// Returns the name used in headers and XML.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Governance => "GOVERNANCE",
@@ -41,7 +41,7 @@ impl Retention {
     ///
     /// # Errors
     ///
-    /// `MalformedXML`, also for an unknown mode; `MissingRequestBodyError`.
+    /// `MalformedXML` for invalid XML or an unknown mode; `MissingRequestBodyError`.
     pub fn parse(body: &[u8]) -> Result<Option<Self>, S3Error> {
         let mut document = Document::open(body, "Retention")?;
         let (mut mode, mut until) = (None, None);
@@ -84,7 +84,7 @@ impl Retention {
         xml.finish()
     }
 
-    /// Makes the error for an object without a retention in a bucket with object lock.
+    /// Returns the error for an object without a retention in a bucket with object lock.
     pub fn absent() -> S3Error {
         S3ErrorCode::NoSuchObjectLockConfiguration.into()
     }

@@ -69,13 +69,13 @@ fn the_bypass_header_is_true_or_false() {
 fn a_date_must_not_have_passed() {
     let retention = Retention { mode: RetentionMode::Compliance, until: UnixMillis(1_000) };
     assert_eq!(retention.check_future(UnixMillis(999)), Ok(()));
-    let past = retention.check_future(UnixMillis(1_000)).expect_err("now is past");
+    let past = retention.check_future(UnixMillis(1_000)).expect_err("the date must be later than now");
     assert_eq!(past.code, S3ErrorCode::InvalidArgument);
     assert_eq!(Retention::absent().code, S3ErrorCode::NoSuchObjectLockConfiguration);
 }
 
 #[test]
-fn retentions_are_whole_or_empty() {
+fn a_retention_has_both_mode_and_date_or_neither() {
     let parse = |inner: &str| {
         Retention::parse(format!("<Retention>{inner}</Retention>").as_bytes()).map_err(|error| error.code)
     };

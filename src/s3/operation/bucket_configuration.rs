@@ -1,7 +1,7 @@
-//! Lists the configurations of a bucket, and S3's answer for each one that was never set.
+//! Lists the configurations of a bucket, and S3's response for each one that was never set.
 //!
-//! Terraform and SDKs read all of them after creating a bucket. They fail if the answer for an unset configuration
-//! differs from AWS's: an error for some, an empty document for others.
+//! Terraform and SDKs read all of them after creating a bucket. They fail if the response for an unset configuration
+//! differs from AWS's. AWS returns an error for some configurations and an empty document for others.
 
 use cairn_types::BucketName;
 
@@ -13,11 +13,11 @@ use crate::xml::XmlWriter;
 pub struct GetBucketConfiguration {
     pub bucket: BucketName,
     pub kind: BucketConfiguration,
-    /// Selects one configuration of a kind that a bucket may have several of, such as inventories. `None`: all of them.
+    /// Selects one configuration if a bucket can have several of this kind, as with inventories. `None` lists them all.
     pub id: Option<String>,
 }
 
-/// S3's answer for a configuration that was never set.
+/// S3's response for a configuration that was never set.
 #[derive(Clone, PartialEq, Debug)]
 pub enum UnsetAnswer {
     /// 200 with this document.
@@ -30,7 +30,7 @@ impl GetBucketConfiguration {
         Self { bucket, kind, id: request.query.nonempty("id").map(str::to_owned) }
     }
 
-    /// Returns S3's answer for the case that this configuration was never set.
+    /// Returns the response that S3 gives if this configuration was never set.
     pub fn answer_when_unset(&self) -> UnsetAnswer {
         let error = match self.kind.when_unset() {
             WhenUnset::Error(code) => S3Error::new(code).element("BucketName", self.bucket.as_str()),
@@ -54,12 +54,12 @@ impl GetBucketConfiguration {
 /// How S3 answers if a configuration was never set.
 enum WhenUnset {
     Error(S3ErrorCode),
-    /// 200 with an empty document. The text is the name of its root element.
+    /// 200 with an empty document. The string is the name of its root element.
     EmptyDocument(&'static str),
     /// 200 with the default of `?requestPayment`: the bucket's owner pays.
     BucketOwnerPays,
-    /// For configurations that a bucket may have several of, told apart by ids. 200 with an empty list, or an error if
-    /// the request names an id. The text is the name of the list's root element.
+    /// Used if a bucket can have several configurations of this kind, each with an id. 200 with an empty list, or an
+    /// error if the request names an id. The string is the name of the list's root element.
     EmptyList(&'static str),
 }
 

@@ -25,7 +25,7 @@ pub struct CompleteMultipartUpload {
     pub checksum_type: Option<ChecksumType>,
     /// Expected size of the object in bytes.
     pub object_size: Option<u64>,
-    /// Encryption of the upload, if the request repeats it.
+    /// The upload's encryption settings, if the client sends them again with this request.
     pub encryption: RequestedEncryption,
 }
 
@@ -54,18 +54,18 @@ impl CompleteMultipartUpload {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct CompletedPart {
     pub number: PartNumber,
-    /// Entity tag from the answer to the part's upload.
+    /// The ETag that was returned when the part was uploaded.
     pub etag: ETag,
     pub checksum: Option<ChecksumValue>,
 }
 
 impl CompletedPart {
-    /// Reads the list of parts from the body. Their numbers must rise, and may have gaps.
+    /// Reads the list of parts from the body. Their numbers must be in ascending order, but may have gaps.
     ///
     /// # Errors
     ///
-    /// - `MalformedXML`, also for an empty list and an empty body.
-    /// - `InvalidPartOrder` if the numbers do not rise.
+    /// - `MalformedXML` for invalid XML, an empty list or an empty body.
+    /// - `InvalidPartOrder` if the numbers are not in ascending order.
     /// - `InvalidArgument` for a part number outside 1 to 10,000.
     /// - `InvalidRequest` for a malformed checksum.
     pub fn parse_list(body: &[u8]) -> Result<Vec<Self>, S3Error> {
@@ -113,7 +113,8 @@ impl CompletedPart {
     }
 }
 
-/// Parses a part number. Text without digits gets `MalformedXML`, a number out of range `InvalidArgument`.
+/// Parses a part number. Returns `MalformedXML` if the text is not a number, and `InvalidArgument` if it is out of
+/// range.
 fn parse_number(text: &str) -> Result<PartNumber, S3Error> {
     let digits = text.strip_prefix('-').unwrap_or(text);
     if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {

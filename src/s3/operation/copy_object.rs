@@ -28,14 +28,14 @@ pub struct CopyObject {
     pub settings: ObjectSettings,
     /// The customer's key (SSE-C) that decrypts the source.
     pub source_customer_key: Option<CustomerKey>,
-    /// Checksum to compute for the copy. `None`: the same as the source's.
+    /// Checksum algorithm for the copy. `None`: use the source's algorithm.
     pub checksum_algorithm: Option<ChecksumAlgorithm>,
     /// Conditions on the current version of the key (`If-Match`, `If-None-Match`).
     pub precondition: WritePrecondition,
 }
 
 /// `x-amz-metadata-directive`.
-// Each copy has one value, inside its request. A box would cost an allocation and save nothing.
+// There is only one of these per request, so boxing the large variant would add an allocation for no benefit.
 #[allow(clippy::large_enum_variant)]
 #[derive(Clone, PartialEq, Debug)]
 pub enum CopyMetadata {

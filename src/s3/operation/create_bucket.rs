@@ -77,7 +77,7 @@ fn object_lock(request: RequestParameters<'_>) -> Result<bool, S3Error> {
 /// The body of `CreateBucket`.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct CreateBucketConfiguration {
-    /// `LocationConstraint`. `None` also for an empty one.
+    /// `LocationConstraint`. `None` if the element is absent or empty.
     pub location: Option<String>,
     pub tags: TagSet,
 }
@@ -107,7 +107,7 @@ impl CreateBucketConfiguration {
         Ok(Self { location: location.filter(|text| !text.is_empty()), tags })
     }
 
-    /// Checks that the client asks for this cluster's region, or for none.
+    /// Checks that the requested region, if any, is this cluster's region.
     ///
     /// # Errors
     ///

@@ -10,7 +10,7 @@ use crate::error::S3Error;
 use crate::header::{StandardHeaders, UserMetadata};
 use crate::tagging::TagSet;
 
-/// Begins an upload. This request gives the future object everything except its bytes.
+/// Begins an upload. This request specifies all metadata and settings of the future object; the data follows in parts.
 #[derive(Clone, PartialEq, Debug)]
 pub struct CreateMultipartUpload {
     pub bucket: BucketName,
@@ -26,8 +26,8 @@ pub struct CreateMultipartUpload {
 
 impl CreateMultipartUpload {
     pub(super) fn parse(request: RequestParameters<'_>, bucket: BucketName, key: ObjectKey) -> Result<Self, S3Error> {
-        // Only `CompleteMultipartUpload` checks conditions. One that is sent here would never be checked, so it is
-        // refused.
+        // Only `CompleteMultipartUpload` checks conditions. A condition sent with this request would never be checked,
+        // so it is refused.
         match WritePrecondition::parse(request.headers)? {
             WritePrecondition::None => {}
             WritePrecondition::Absent | WritePrecondition::Differs(_) => {

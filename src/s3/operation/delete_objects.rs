@@ -27,7 +27,7 @@ impl DeleteObjects {
     pub(super) fn parse(request: RequestParameters<'_>, bucket: BucketName) -> Result<Self, S3Error> {
         let content_md5 = ContentMd5::from_headers(request.headers.all())?;
         let checksum = BodyChecksum::from_headers(request.headers.all())?;
-        // A flipped bit in this body could delete the wrong object.
+        // Require a checksum, because a flipped bit in this body could delete the wrong object.
         if content_md5.is_none() && checksum.is_none() {
             let message = "Missing required header for this request: Content-MD5 OR x-amz-checksum-*";
             return Err(S3Error::with_message(S3ErrorCode::InvalidRequest, message));
@@ -39,18 +39,18 @@ impl DeleteObjects {
 /// The body of `DeleteObjects`.
 #[derive(Clone, PartialEq, Debug)]
 pub struct DeleteTargets {
-    /// Whether the answer lists only failures.
+    /// Whether the response lists only failures.
     pub quiet: bool,
     /// In the order sent.
     pub entries: Vec<DeleteEntry>,
 }
 
-/// An object in the list. If it is faulty, the others are deleted all the same.
+/// One object in the list. An invalid entry does not prevent the other objects from being deleted.
 #[derive(Clone, PartialEq, Debug)]
 pub struct DeleteEntry {
-    /// As sent; the answer repeats it.
+    /// Exactly as sent, to be echoed in the response.
     pub key: String,
-    /// As sent; the answer repeats it.
+    /// Exactly as sent, to be echoed in the response.
     pub version_id: Option<String>,
     /// The object to delete, or why it cannot be deleted.
     pub target: Result<DeleteTarget, S3Error>,
@@ -71,7 +71,7 @@ impl DeleteTargets {
     ///
     /// # Errors
     ///
-    /// `MalformedXML`, also for an empty list and for more than 1,000 objects; `MissingRequestBodyError` for an empty
+    /// `MalformedXML` for invalid XML, an empty list or more than 1,000 objects; `MissingRequestBodyError` for an empty
     /// body.
     pub fn parse(body: &[u8]) -> Result<Self, S3Error> {
         let mut document = Document::open(body, "Delete")?;

@@ -1,7 +1,8 @@
 //! Finds out which operation a request asks for.
 //!
-//! Three things decide, in this order: the address (service, bucket or object), the sub-resource (such as `?acl`) and
-//! the method. A write is refused if its query has a parameter that the operation does not read.
+//! The operation is determined by three things, in this order: the address (service, bucket or object), the
+//! sub-resource (such as `?acl`) and the method. A write is refused if its query has a parameter that the operation
+//! does not read.
 
 use cairn_types::{BucketName, ObjectKey};
 use http::Method;
@@ -78,7 +79,7 @@ fn parse_operation(
 ///
 /// - `GET /b/k?v=1`, `GET /b?v=1`: ignored, as AWS does. Caches and web pages add such parameters.
 /// - `GET /b?tomorrow`: refused. A parameter without a value asks a bucket or the service for a sub-resource, and a
-///   listing would be a wrong answer.
+///   listing would be a wrong response.
 /// - `DELETE /b/k?tomorrow`: refused, like every write with an unknown parameter. It must not delete `k`.
 fn sub_resource<'q>(method: &Method, resource: &Resource, query: &'q Query) -> Result<Option<&'q str>, S3Error> {
     let is_read = matches!(*method, Method::GET | Method::HEAD);
@@ -91,8 +92,8 @@ fn sub_resource<'q>(method: &Method, resource: &Resource, query: &'q Query) -> R
                 return Err(S3Error::invalid_argument("ResourceType", first, message));
             }
         } else if name == "x-id" {
-            // SDKs send the name of their operation in `x-id`. If it is not served, no other operation may answer
-            // instead.
+            // SDKs send the name of their operation in `x-id`. Refuse an unsupported name, so that the request is not
+            // mistaken for a different operation.
             if !has(OPERATIONS_SERVED, value) {
                 return Err(S3Error::not_implemented_operation());
             }
@@ -356,8 +357,8 @@ fn control_operation(method: &Method, rest: &str, request: RequestParameters<'_>
     }
 }
 
-/// Parses a preflight request. Faulty headers are refused first, then requests without a bucket: only buckets have CORS
-/// rules.
+/// Parses a preflight request. The headers are validated first. The request must also name a bucket, because only
+/// buckets have CORS rules.
 fn preflight_operation(resource: Resource, request: RequestParameters<'_>) -> Result<Operation, S3Error> {
     let asked = Preflight::of_headers(request.headers)?;
     match resource {

@@ -23,8 +23,8 @@ impl DocumentChecksums {
     ///
     /// # Errors
     ///
-    /// `BadDigest` if it has others. `MalformedTrailerError` if the client announced a checksum in a trailer: trailers
-    /// need a chunked body, and documents are not sent in chunks.
+    /// `BadDigest` if a checksum does not match. `MalformedTrailerError` if the client announced a checksum in a
+    /// trailer: trailers need a chunked body, and documents are not sent in chunks.
     pub fn verify(&self, document: &[u8]) -> Result<(), S3Error> {
         if let Some(content_md5) = self.content_md5 {
             content_md5.verify(&Md5Digest::of(document))?;

@@ -10,7 +10,7 @@ use crate::error::{S3Error, S3ErrorCode};
 use crate::header::parse_http_date;
 use crate::range::{PartNumber, RequestRange};
 
-/// Reads an object. `HEAD` gets the same answer without the bytes.
+/// Reads an object. `HEAD` gets the same response without the bytes.
 #[derive(Clone, PartialEq, Debug)]
 pub struct ObjectRead {
     pub bucket: BucketName,
@@ -20,9 +20,9 @@ pub struct ObjectRead {
     /// Conditions on the object, such as `If-None-Match`.
     pub conditions: ReadConditions,
     pub selection: Selection,
-    /// If the object does not meet this condition, the range is ignored and the answer is the whole object.
+    /// If the object does not meet this condition, the range is ignored and the response is the whole object.
     pub if_range: Option<IfRange>,
-    /// Headers of the answer that replace those of the object.
+    /// Response headers to send instead of the headers stored with the object.
     pub overrides: ResponseOverrides,
     pub checksum_mode: ChecksumMode,
     /// The customer's key (SSE-C) that decrypts the object.
@@ -41,10 +41,10 @@ pub enum Selection {
 /// `x-amz-checksum-mode`.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub enum ChecksumMode {
-    /// The answer has no checksum headers.
+    /// The response has no checksum headers.
     #[default]
     Off,
-    /// The answer has the object's checksum.
+    /// The response has the object's checksum.
     Enabled,
 }
 
@@ -53,7 +53,7 @@ pub enum ChecksumMode {
 pub enum IfRange {
     /// The object must have this entity tag.
     Tag(ETag),
-    /// The object must have been modified last in exactly this second.
+    /// The object's last-modified time must equal this time, to the second.
     Date(UnixMillis),
 }
 
@@ -71,7 +71,7 @@ impl IfRange {
     }
 }
 
-/// Headers of the answer that the request replaces, with parameters such as `response-content-type`.
+/// Response headers that the request overrides with query parameters such as `response-content-type`.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct ResponseOverrides(Vec<(HeaderName, HeaderValue)>);
 
@@ -106,8 +106,8 @@ impl ResponseOverrides {
         &self.0
     }
 
-    /// Refuses replaced headers in an anonymous request. With them, anyone could make a bucket serve a text file as a
-    /// web page.
+    /// Refuses header overrides. Call this for anonymous requests: otherwise anyone could make a bucket serve a text
+    /// file as a web page.
     pub fn refuse_anonymous(&self) -> Result<(), S3Error> {
         if self.is_empty() {
             return Ok(());

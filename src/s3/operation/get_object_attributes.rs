@@ -19,7 +19,7 @@ pub struct GetObjectAttributes {
     pub key: ObjectKey,
     /// `None`: the latest version.
     pub version_id: Option<VersionId>,
-    /// At least one.
+    /// The requested attributes. Never empty.
     pub attributes: BTreeSet<ObjectAttribute>,
     /// Number of the last part that the client has seen; 0 for the first page.
     pub part_number_marker: u32,

@@ -14,7 +14,7 @@ pub struct ListBuckets {
     /// Last bucket that the client has seen.
     pub position: Option<ListPosition>,
     pub max_buckets: u32,
-    /// Whether the client asked for pages. If it did not, the answer has all buckets, as from S3.
+    /// Whether the client asked for pagination. If not, the response lists all buckets, as in S3.
     pub is_paged: bool,
 }
 

@@ -12,11 +12,12 @@ use crate::limits::LIST_ENTRIES_MAX;
 pub struct ListMultipartUploads {
     pub bucket: BucketName,
     pub scope: ListScope,
-    /// Last key or common prefix that the client has seen. Any text; the response repeats it, even if empty.
+    /// Last key or common prefix that the client has seen. It can be any string and is echoed in the response, even if
+    /// empty.
     pub key_marker: String,
     /// `upload-id-marker` as sent; the response repeats it.
     pub upload_id_marker: String,
-    /// Limits the uploads and common prefixes together.
+    /// Maximum number of entries per page, counting both uploads and common prefixes.
     pub max_uploads: u32,
 }
 
@@ -31,7 +32,7 @@ impl ListMultipartUploads {
         })
     }
 
-    /// Returns where the page begins. `None`: with the first key.
+    /// Returns where the page begins. `None` means that it begins with the first key.
     pub fn position(&self) -> Option<ListPosition> {
         ListPosition::from_marker(&self.key_marker, &self.scope)
     }

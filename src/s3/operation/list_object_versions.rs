@@ -12,11 +12,12 @@ use crate::limits::LIST_ENTRIES_MAX;
 pub struct ListObjectVersions {
     pub bucket: BucketName,
     pub scope: ListScope,
-    /// Last key or common prefix that the client has seen. Any text; the response repeats it, even if empty.
+    /// Last key or common prefix that the client has seen. It can be any string and is echoed in the response, even if
+    /// empty.
     pub key_marker: String,
     /// Last version of `key_marker` that the client has seen. `None`: the page begins after all versions of that key.
     pub version_id_marker: Option<VersionId>,
-    /// Limits the versions, delete markers and common prefixes together.
+    /// Maximum number of entries per page, counting versions, delete markers and common prefixes.
     pub max_keys: u32,
 }
 
@@ -28,7 +29,8 @@ impl ListObjectVersions {
             let message = "A version-id marker cannot be specified without a key marker.";
             return Err(S3Error::invalid_argument("version-id-marker", version, message));
         }
-        // `versionId` may hold an id of another store, but a marker must come from one of our own listings.
+        // The `versionId` parameter tolerates ids from other object stores. A marker is parsed strictly, because it
+        // must come from one of our own listings.
         let parse = |text| VersionId::parse(text).map_err(|_| invalid_version_id("version-id-marker", text));
         Ok(Self {
             bucket,
@@ -39,8 +41,8 @@ impl ListObjectVersions {
         })
     }
 
-    /// Returns where the page begins. `None`: with the first key. If there is a version marker, the older versions of
-    /// the marked key come first.
+    /// Returns where the page begins. `None` means that it begins with the first key. If there is a version marker, the
+    /// page starts with the remaining, older versions of `key_marker`.
     pub fn position(&self) -> Option<ListPosition> {
         ListPosition::from_marker(&self.key_marker, &self.scope)
     }

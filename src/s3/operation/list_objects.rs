@@ -12,9 +12,11 @@ use crate::limits::LIST_ENTRIES_MAX;
 pub struct ListObjects {
     pub bucket: BucketName,
     pub scope: ListScope,
-    /// Last key or common prefix that the client has seen. Any text; the response repeats it, even if empty.
+    /// Last key or common prefix that the client has seen. It can be any string and is echoed in the response, even if
+    /// empty.
     pub marker: String,
-    /// Limits the keys and common prefixes together. With 0 the answer is empty and not truncated.
+    /// Maximum number of entries per page, counting both keys and common prefixes. With 0 the response is empty and not
+    /// truncated.
     pub max_keys: u32,
 }
 
@@ -28,7 +30,7 @@ impl ListObjects {
         })
     }
 
-    /// Returns where the page begins. `None`: with the first key.
+    /// Returns where the page begins. `None` means that it begins with the first key.
     pub fn position(&self) -> Option<ListPosition> {
         ListPosition::from_marker(&self.marker, &self.scope)
     }

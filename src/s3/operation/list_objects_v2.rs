@@ -12,15 +12,15 @@ use crate::limits::LIST_ENTRIES_MAX;
 pub struct ListObjectsV2 {
     pub bucket: BucketName,
     pub scope: ListScope,
-    /// Any text; the response repeats it.
+    /// The listing starts after this key. It can be any string and is echoed in the response.
     pub start_after: Option<String>,
     /// `continuation-token` as sent. The response repeats it, even if it is empty and has no effect.
     pub continuation_token: Option<String>,
     /// The position that `continuation_token` stands for.
     token_position: Option<ListPosition>,
-    /// Limits the keys and common prefixes together.
+    /// Maximum number of entries per page, counting both keys and common prefixes.
     pub max_keys: u32,
-    /// Whether the answer shows the owner of each object.
+    /// Whether the response shows the owner of each object.
     pub fetch_owner: bool,
 }
 
@@ -39,7 +39,8 @@ impl ListObjectsV2 {
         })
     }
 
-    /// Returns where the page begins. `None`: with the first key. If the request has a token, `start-after` is ignored.
+    /// Returns where the page begins. `None` means that it begins with the first key. If the request has a token,
+    /// `start-after` is ignored.
     pub fn position(&self) -> Option<ListPosition> {
         let start_after = || ListPosition::from_marker(self.start_after.as_deref()?, &self.scope);
         self.token_position.clone().or_else(start_after)

@@ -7,7 +7,8 @@ use cairn_types::Digest128;
 use super::ListScope;
 use crate::error::S3Error;
 
-/// Seed of the check bytes in a token. Digests for other purposes have other seeds, so they never pass for a token's.
+/// Seed for the hash that provides a token's check bytes. It is used for nothing else, so a digest computed for another
+/// purpose is not valid in a token.
 const CHECK_SEED: u64 = 0x6c69_7374_746f_6b31;
 const VERSION: u8 = 1;
 const CHECK_BYTES: usize = 8;
@@ -58,7 +59,7 @@ impl ListPosition {
     ///
     /// # Errors
     ///
-    /// `InvalidArgument` for garbage, and for the token of another server or another bucket.
+    /// `InvalidArgument` if the token is malformed, comes from another S3 implementation, or belongs to another bucket.
     pub fn from_token(token: &str, context: &str) -> Result<Self, S3Error> {
         decode(token, context).ok_or_else(|| {
             S3Error::invalid_argument("continuation-token", token, "The continuation token provided is incorrect")

@@ -3,10 +3,10 @@
 use super::parameters::RequestParameters;
 use crate::error::S3Error;
 
-/// How keys are written in the XML of an answer.
+/// How keys are written in the XML of a response.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub enum KeyEncoding {
-    /// As they are. XML cannot hold control characters, so clients with such keys ask for `Url`.
+    /// Without percent-encoding. XML cannot hold control characters, so clients with such keys ask for `Url`.
     #[default]
     Plain,
     /// Percent-encoded (`encoding-type=url`).
@@ -16,8 +16,8 @@ pub enum KeyEncoding {
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct ListScope {
     pub prefix: String,
-    /// Keys that are equal up to the first delimiter after the prefix are listed as one entry, their common prefix.
-    /// Never empty.
+    /// Keys that are equal up to the first delimiter after the prefix are listed as one entry, their common prefix. The
+    /// delimiter is never an empty string.
     pub delimiter: Option<String>,
     pub encoding: KeyEncoding,
 }

@@ -7,13 +7,14 @@
 //! # Invariants
 //!
 //! X1: a request with an unknown sub-resource is never served as another operation. A write is refused if its query has
-//! a parameter that the operation does not read. Unknown headers are ignored, except those that protect data
-//! (`crate::header`). `crate::names` lists all known names. Callers can trust the parsed names, numbers and ids without
-//! checking them again.
+//! a parameter that the operation does not read. Unknown headers are ignored, except those that are unsafe to ignore,
+//! such as conditions (`crate::header`). `crate::names` lists all known names. Callers can trust the parsed names,
+//! numbers and ids without checking them again.
 //!
 //! # Not here
 //!
-//! Signatures (`auth`), bodies of objects (`payload`), and every decision that depends on the bucket or the object.
+//! Signatures are checked in `auth`, and object bodies are decoded in `payload`. Decisions that depend on the stored
+//! state of a bucket or object are left to the caller.
 
 mod abort_multipart_upload;
 mod bucket_configuration;
@@ -98,7 +99,7 @@ use crate::names::{OPERATIONS_NOT_BUILT, has};
 #[derive(Clone, PartialEq, Debug)]
 pub struct S3Request {
     pub operation: Operation,
-    /// Namespace of the bucket's name. `None`: the request names no namespace, so the one of its sender applies.
+    /// Namespace of the bucket's name. `None`: the request names no namespace, so the sender's own namespace applies.
     pub namespace: Option<Namespace>,
     /// `x-amz-expected-bucket-owner`: the request gets `AccessDenied` if another account owns the bucket.
     pub expected_bucket_owner: Option<AccountId>,
@@ -109,8 +110,8 @@ pub struct S3Request {
 }
 
 impl S3Request {
-    /// Parses a request. Operations that are known but not built get `NotImplemented`; a faulty request gets the same
-    /// error code as from AWS.
+    /// Parses a request. Operations that are known but not implemented get `NotImplemented`; a faulty request gets the
+    /// same error code as in AWS.
     pub fn parse(head: &RequestHead<'_>, addressing: &Addressing) -> Result<Self, S3Error> {
         let request = Self::parse_any(head, addressing)?;
         if has(OPERATIONS_NOT_BUILT, request.operation.name()) {
@@ -120,7 +121,7 @@ impl S3Request {
         Ok(request)
     }
 
-    /// Parses a request even if its operation is not built.
+    /// Parses a request even if its operation is not implemented.
     pub(crate) fn parse_any(head: &RequestHead<'_>, addressing: &Addressing) -> Result<Self, S3Error> {
         dispatch::parse(head, addressing)
     }
@@ -132,7 +133,7 @@ pub struct BucketTarget {
     pub bucket: BucketName,
 }
 
-/// Target of an operation that needs to know only the object, perhaps in a certain version.
+/// Target of an operation that needs to know only the object and, optionally, a version id.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ObjectTarget {
     pub bucket: BucketName,
@@ -141,7 +142,7 @@ pub struct ObjectTarget {
     pub version_id: Option<VersionId>,
 }
 
-/// An S3 operation with everything that the head of its request says.
+/// An S3 operation with all arguments from the request's path, query and headers.
 // Each request has one `Operation`, on the stack of its handler. Boxing the large variants would cost an allocation and
 // save nothing.
 #[allow(clippy::large_enum_variant)]
@@ -241,8 +242,8 @@ pub enum Operation {
 pub enum RequestBody {
     /// The body is not read.
     None,
-    /// A document, read into memory. A longer one gets `MaxMessageLengthExceeded`. Whether it may be empty is decided
-    /// by its parser.
+    /// A document, read into memory. A body longer than `bytes_max` gets `MaxMessageLengthExceeded`. The document's
+    /// parser decides whether an empty body is allowed.
     Document { bytes_max: usize },
     /// The bytes of an object or a part, streamed.
     Payload,
@@ -440,8 +441,8 @@ impl Operation {
         }
     }
 
-    /// Refuses a `PutObject` that locks its object but sends no checksum. A bit flipped on the way would stay in the
-    /// object for years.
+    /// Refuses a `PutObject` that locks its object but sends no checksum. Otherwise data corrupted in transit could
+    /// stay locked for years.
     fn refuse_lock_without_checksum(&self) -> Result<(), S3Error> {
         match self {
             Self::PutObject(put) if !put.settings.lock.is_none() && !put.has_body_checksum() => {

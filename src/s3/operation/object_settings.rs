@@ -12,7 +12,7 @@ use crate::lock::RequestedLock;
 pub struct ObjectSettings {
     pub acl: RequestedAcl,
     pub storage_class: Option<StorageClass>,
-    /// Where the bucket's website redirects a reader of this object.
+    /// Redirect target for website requests to this object.
     pub website_redirect: Option<WebsiteRedirect>,
     pub encryption: RequestedEncryption,
     /// Retention and legal hold.

@@ -8,8 +8,8 @@ use crate::header::RequestHeaders;
 use crate::query::Query;
 use crate::tagging::TagSet;
 
-/// An id that no upload has. The first bytes of an id are the time at which the upload began, and this time never
-/// comes.
+/// An id that no real upload can have. An id starts with the upload's start time, and all-ones is an unreachably
+/// distant time.
 const NONEXISTENT_UPLOAD: UploadId = UploadId([0xff; 16]);
 
 /// The query and the headers of a request.

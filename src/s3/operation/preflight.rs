@@ -1,5 +1,5 @@
 //! `OPTIONS /b`, `OPTIONS /b/k`: a browser asks which requests a page of another origin may send. Browsers do not sign
-//! these.
+//! these preflight requests.
 
 use cairn_types::BucketName;
 

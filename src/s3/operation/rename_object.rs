@@ -21,9 +21,9 @@ pub struct RenameObject {
     pub source: ObjectKey,
     /// Conditions on the object to rename.
     pub source_conditions: ReadConditions,
-    /// Conditions on the object that has the new key before the rename.
+    /// Conditions on the object that currently exists at the destination key, if any.
     pub destination_conditions: RenamePreconditions,
-    /// Idempotency token. A repeated request with the same token gets the first answer again and changes nothing.
+    /// Idempotency token. A repeated request with the same token gets the first response again and changes nothing.
     pub client_token: Option<String>,
 }
 

@@ -1,6 +1,6 @@
 //! Tags of buckets in the control API: `GET`, `POST`, `DELETE /v20180820/tags/{arn}`
 //!
-//! Terraform reads and writes the tags of every bucket here. The same path could name an object in a bucket
+//! Terraform reads and writes the tags of every bucket through this API. The same path could name an object in a bucket
 //! `v20180820`. The header `x-amz-account-id` tells the two apart, because no operation on objects has it.
 
 use cairn_types::BucketName;
@@ -54,9 +54,9 @@ pub struct ListResourceTags {
 }
 
 impl ListResourceTags {
-    /// Returns the decoded path after `/v20180820/`, and `None` for other paths. The path is decoded before the
-    /// comparison: signatures cover the decoded path, so a proxy can change the encoding of a signed request, and its
-    /// meaning must stay the same.
+    /// Returns the decoded path after `/v20180820/`, and `None` for other paths. The path is decoded first because a
+    /// proxy can change its percent-encoding without breaking the signature. Such a change must not select a different
+    /// operation.
     pub(crate) fn control_path(path: &str) -> Option<String> {
         let decoded = percent_decode(path).ok()?;
         std::str::from_utf8(&decoded).ok()?.strip_prefix("/v20180820/").map(str::to_owned)

@@ -5,7 +5,7 @@ use crate::error::{S3Error, S3ErrorCode};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum StsAction {
-    /// Tells who signed the request. Every signed request is allowed to ask this.
+    /// Returns the identity that signed the request. Needs no permission.
     GetCallerIdentity,
 }
 

@@ -1,4 +1,4 @@
-//! Refuses requests with headers that protect data but are not read by the operation.
+//! Refuses a request if it has a header that is unsafe to ignore and that its operation does not support.
 //!
 //! For example, `If-Match` with `UploadPart`: the client relies on the condition, but nothing evaluates it. The same
 //! holds for copy sources, locks and encryption. All other known headers are ignored where they have no meaning, as AWS
@@ -8,7 +8,7 @@ use super::parameters::RequestParameters;
 use super::{CopyTags, Operation};
 use crate::error::S3Error;
 
-/// A prefix of header names, and a test for the operations that read these headers.
+/// A header name prefix, and a predicate that returns whether an operation reads headers with that prefix.
 type Reader = (&'static str, fn(&Operation) -> bool);
 
 const READERS: &[Reader] = &[
@@ -19,7 +19,7 @@ const READERS: &[Reader] = &[
     ("x-amz-rename-source", |operation| matches!(operation, Operation::RenameObject(_))),
 ];
 
-/// Refuses the request if the operation does not read one of its protecting headers.
+/// Refuses the request if the operation would silently ignore a header that the client relies on, such as a condition.
 ///
 /// # Errors
 ///
@@ -55,7 +55,7 @@ fn refuse_conditions(operation: &Operation, request: RequestParameters<'_>) -> R
             | Operation::DeleteObject(_)
             | Operation::RenameObject(_)
     );
-    // Reads are let through: caches may send conditions with any of them, and a full answer is always correct.
+    // Only writes are refused. Caches may add conditions to any read, and sending the full response is always correct.
     let names = ["if-match", "if-none-match", "if-unmodified-since"];
     let conditions = names.into_iter().filter(|_| operation.is_write() && !reads_conditions);
     match conditions.into_iter().find(|name| request.headers.has(name)) {

@@ -19,7 +19,8 @@ pub struct UploadPart {
     pub content_md5: Option<ContentMd5>,
     /// Expected checksum of the body, sent in a header or in a trailer after the body.
     pub checksum: Option<BodyChecksum>,
-    /// Encryption of the upload, if the request repeats it. A customer's key (SSE-C) must be repeated with every part.
+    /// The upload's encryption settings, if the client sends them again. A customer's key (SSE-C) must be repeated with
+    /// every part.
     pub encryption: RequestedEncryption,
 }
 

@@ -23,7 +23,8 @@ pub struct UploadPartCopy {
     pub source_conditions: ReadConditions,
     /// Account that must own the source's bucket (`x-amz-source-expected-bucket-owner`).
     pub expected_source_owner: Option<AccountId>,
-    /// Encryption of the upload, if the request repeats it. A customer's key (SSE-C) must be repeated with every part.
+    /// The upload's encryption settings, if the client sends them again. A customer's key (SSE-C) must be repeated with
+    /// every part.
     pub encryption: RequestedEncryption,
     /// The customer's key (SSE-C) that decrypts the source.
     pub source_customer_key: Option<CustomerKey>,

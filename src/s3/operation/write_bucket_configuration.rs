@@ -7,15 +7,15 @@ use super::{BucketConfiguration, DocumentChecksums};
 use crate::acl::RequestedAcl;
 use crate::error::S3Error;
 
-/// Sets one configuration. Its document is in the body, and the type of this configuration parses it.
+/// Sets one configuration. The body holds the document, and `kind` determines how it is parsed.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PutBucketConfiguration {
     pub bucket: BucketName,
     pub kind: BucketConfiguration,
-    /// Selects one configuration of a kind that a bucket may have several of, such as inventories.
+    /// Selects one configuration if a bucket can have several of this kind, as with inventories.
     pub id: Option<String>,
     pub checksums: DocumentChecksums,
-    /// `x-amz-confirm-remove-self-bucket-access`: the caller accepts losing access by the new policy.
+    /// `x-amz-confirm-remove-self-bucket-access`: the caller accepts that the new policy may lock them out.
     pub may_lock_out_self: bool,
 }
 
@@ -23,7 +23,7 @@ pub struct PutBucketConfiguration {
 pub struct DeleteBucketConfiguration {
     pub bucket: BucketName,
     pub kind: BucketConfiguration,
-    /// Selects one configuration of a kind that a bucket may have several of, such as inventories.
+    /// Selects one configuration if a bucket can have several of this kind, as with inventories.
     pub id: Option<String>,
 }
 

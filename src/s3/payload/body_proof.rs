@@ -1,11 +1,11 @@
-//! How a body is framed and proved, known once its request is authenticated.
+//! How to decode and verify the body of an authenticated request.
 
 use super::PayloadMode;
 use crate::auth::ChunkChain;
 
-/// How a body is framed and proved: a [`PayloadMode`] together with the hash or the keys that it needs.
+/// How a body is framed and verified: a [`PayloadMode`] together with the hash or the keys that it needs.
 pub enum BodyProof {
-    /// A plain body without proof.
+    /// A plain body that the signature does not cover.
     None,
     /// A plain body with this hash, which the request's signature covers.
     Sha256([u8; 32]),
@@ -18,7 +18,7 @@ pub enum BodyProof {
 }
 
 impl BodyProof {
-    /// Makes the proof for a request that has no key for chunk signatures. `None` if its chunks are signed.
+    /// Builds the proof for a request that has no key for chunk signatures. `None` if its chunks are signed.
     pub(crate) fn without_key(mode: PayloadMode) -> Option<Self> {
         match mode {
             PayloadMode::Unsigned => Some(Self::None),
@@ -28,7 +28,7 @@ impl BodyProof {
         }
     }
 
-    /// Makes the proof for a request that was signed with version 4.
+    /// Builds the proof for a request that was signed with version 4.
     pub(crate) fn with_chain(mode: PayloadMode, chain: ChunkChain) -> Self {
         match mode {
             PayloadMode::Unsigned => Self::None,

@@ -22,7 +22,7 @@ pub(super) struct ChunkedDecoder {
     has_trailer: bool,
     /// The declared length of the payload, which is the sum of all chunks.
     len: u64,
-    /// Size of the last chunk header; `None` before the first.
+    /// The size stated in the most recent chunk header. `None` until the first header is read.
     previous_size: Option<u64>,
     /// Number of chunks that have begun.
     begun: u64,
@@ -125,7 +125,7 @@ impl ChunkedDecoder {
         }
     }
 
-    /// Begins the chunk of a complete header.
+    /// Starts a new chunk once its header has been parsed.
     fn begin(&mut self, header: ChunkHeader, tally: &Tally) -> Result<(), S3Error> {
         if let Some(small) = self.previous_size.filter(|size| header.size > 0 && *size < CHUNK_BYTES_MIN) {
             return Err(S3Error::new(S3ErrorCode::InvalidChunkSizeError)
@@ -186,8 +186,8 @@ impl CrLf {
     }
 }
 
-/// Counts the data, and outputs it only up to the declared length, which is all that the caller may have reserved. If a
-/// signed chunk is longer, the error follows once its signature was checked.
+/// Counts and hashes the data, but outputs no more than the declared length, because the caller may have reserved only
+/// that much space. A signed chunk that exceeds the length is refused later, after its signature is checked.
 fn emit(mut data: Bytes, len: u64, tally: &mut Tally, out: &mut Vec<Bytes>) {
     let room = len.saturating_sub(tally.len);
     tally.update(&data);

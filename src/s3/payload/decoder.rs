@@ -15,8 +15,8 @@ use crate::limits::PUT_BYTES_MAX;
 ///
 /// # Invariants
 ///
-/// The payload is proved only when [`PayloadDecoder::finish`] succeeds. After an error every further call returns the
-/// same error. Never outputs more payload than the declared length.
+/// The payload can be trusted only after [`PayloadDecoder::finish`] succeeds. After an error every further call returns
+/// the same error. Never outputs more payload than the declared length.
 pub struct PayloadDecoder {
     framing: Framing,
     tally: Tally,
@@ -34,7 +34,8 @@ enum Framing {
 pub struct PayloadSummary {
     /// Length of the payload in bytes, without framing.
     pub len: u64,
-    /// The checksum to store: the client's after verification, or the one that the server had to compute instead.
+    /// The checksum to store: the verified checksum from the client or, if the client sent none, one computed by the
+    /// server.
     pub checksum: Option<ChecksumValue>,
 }
 
@@ -79,8 +80,9 @@ impl PayloadDecoder {
     ///
     /// # Errors
     ///
-    /// `IncompleteBody` for a cut body or another length than declared; `XAmzContentSHA256Mismatch`; for trailers
-    /// `MalformedTrailerError`, `SignatureDoesNotMatch` and `InvalidRequest`; `BadDigest` for the checksum.
+    /// `IncompleteBody` if the body is truncated or differs from the declared length. `XAmzContentSHA256Mismatch` for a
+    /// wrong hash and `BadDigest` for a wrong checksum. `MalformedTrailerError`, `SignatureDoesNotMatch` or
+    /// `InvalidRequest` for invalid trailers.
     pub fn finish(self) -> Result<PayloadSummary, S3Error> {
         if let Some(error) = self.failed {
             return Err(error);
@@ -147,8 +149,8 @@ fn finish_chunked(tally: Tally, plan: ChecksumPlan, mut end: ChunkedEnd) -> Resu
             Some(trailers.finish(algorithm, end.chain.as_mut())?)
         }
         (ChecksumPlan::Nothing | ChecksumPlan::Compute(_), None) => None,
-        // The plan has made sure that trailers come only in modes with trailers. Any other combination would leave the
-        // body unchecked.
+        // This should be unreachable: `PayloadPlan::new` checks that a trailer is announced exactly when the mode has
+        // trailers. Fail rather than accept an unverified body.
         (_, _) => return Err(S3Error::new(S3ErrorCode::MalformedTrailerError)),
     };
     if let (Some(sent), Some(computed)) = (sent, &computed) {

@@ -1,10 +1,10 @@
-//! The body of a request: framing, proof and checksums, without I/O.
+//! Decodes request bodies and verifies their signatures and checksums. Does no I/O.
 //!
 //! # Invariants
 //!
-//! X1: every mistake in a body has its exact error. X2: no input makes the decoder panic or hold more than one chunk
-//! header or one set of trailers. The result is the same for every way of cutting a body into pushes. Payload is passed
-//! on without copying, and each algorithm reads each byte once.
+//! X1: each kind of invalid body gets its specific error code. X2: no input makes the decoder panic or hold more than
+//! one chunk header or one set of trailers. The result is the same however the body is split across `push` calls.
+//! Payload is passed on without copying, and each algorithm reads each byte once.
 //!
 //! **The signature of a chunk can be checked only after its last byte, and the hash of a body only at its end. Bytes
 //! that were already passed on may therefore turn out wrong. Nothing made from them may become visible before
@@ -12,12 +12,13 @@
 //!
 //! # Limits
 //!
-//! [`crate::limits`]: body, chunk header, trailers, smallest chunk.
+//! [`crate::limits`] sets the maximum sizes of a body, a chunk header and the trailers, and the minimum size of a
+//! chunk.
 //!
 //! # Not here
 //!
-//! MD5 for ETag and `Content-MD5` ([`crate::checksum::Md5`] and [`crate::checksum::ContentMd5`]). The data path runs
-//! MD5 beside the decoder, because MD5 costs more than everything here together.
+//! MD5 for ETag and `Content-MD5` ([`crate::checksum::Md5`] and [`crate::checksum::ContentMd5`]). The data path
+//! computes MD5 separately, because MD5 costs more than all the work in this module.
 
 mod body_proof;
 mod chunk_header;

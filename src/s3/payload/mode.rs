@@ -1,4 +1,4 @@
-//! The header `x-amz-content-sha256`, which says how a body is proved and framed.
+//! The header `x-amz-content-sha256`, which says how a body is verified and framed.
 
 use http::HeaderMap;
 
@@ -6,12 +6,12 @@ use crate::error::S3Error;
 
 const HEADER: &str = "x-amz-content-sha256";
 
-/// How a body is proved and framed, as the request says.
+/// How a body is verified and framed, as the request says.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum PayloadMode {
     /// A plain body with this SHA-256.
     Signed([u8; 32]),
-    /// A plain body without proof.
+    /// A plain body that the signature does not cover.
     Unsigned,
     /// Signed chunks.
     StreamingSigned,
@@ -53,8 +53,8 @@ impl PayloadMode {
         }
     }
 
-    /// Returns the header's value as received, trimmed as for signatures; empty if there is no header or its value is
-    /// not text.
+    /// Returns the header's value without surrounding white space, which is the form that gets signed. Returns an empty
+    /// string if the header is missing or is not text.
     pub(crate) fn header_text(headers: &HeaderMap) -> &str {
         headers.get(HEADER).and_then(|value| value.to_str().ok()).unwrap_or_default().trim()
     }

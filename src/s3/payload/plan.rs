@@ -7,18 +7,18 @@ use crate::checksum::{BodyChecksum, ChecksumAlgorithm};
 use crate::error::{S3Error, S3ErrorCode};
 use crate::limits::PUT_BYTES_MAX;
 
-/// How a body is proved, its declared length, and the checksum to compute.
+/// How a body is verified, its declared length, and the checksum to compute.
 pub struct PayloadPlan {
     pub(super) proof: BodyProof,
     pub(super) len: Option<u64>,
     pub(super) checksum: ChecksumPlan,
 }
 
-/// The checksum to compute over the body, and where the value to compare with comes from.
+/// Which checksum to compute over the body, and where its expected value comes from.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum ChecksumPlan {
     Nothing,
-    /// The client sends no checksum; this one is computed to be stored.
+    /// The client sends no checksum. The server computes one with this algorithm, to store with the data.
     Compute(ChecksumAlgorithm),
     Sent(BodyChecksum),
 }
@@ -30,7 +30,7 @@ impl PayloadPlan {
     /// # Errors
     ///
     /// `MissingContentLength` for chunks without `x-amz-decoded-content-length`; `InvalidArgument` for a length that is
-    /// no number; `EntityTooLarge`; `MalformedTrailerError` if the mode has trailers but none was announced, or the
+    /// not a number; `EntityTooLarge`; `MalformedTrailerError` if the mode has trailers but none was announced, or the
     /// other way round.
     pub fn new(
         proof: BodyProof,
@@ -87,7 +87,7 @@ fn declared_len(headers: &HeaderMap, name: &'static str) -> Result<Option<u64>, 
     if !is_number || values.next().is_some() {
         return Err(S3Error::invalid_argument(name, text, format!("Invalid value for {name}")));
     }
-    // More digits than a `u64` holds are also too many bytes.
+    // A number that overflows `u64` is treated as `u64::MAX`, so it fails the limit check below.
     let len = text.parse().unwrap_or(u64::MAX);
     if len > PUT_BYTES_MAX { Err(too_large(len)) } else { Ok(Some(len)) }
 }

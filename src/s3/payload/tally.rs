@@ -5,8 +5,8 @@ use sha2::{Digest, Sha256};
 use super::plan::ChecksumPlan;
 use crate::checksum::{ChecksumAlgorithm, ChecksumHasher, ChecksumValue};
 
-/// The length and the digests of the payload so far. If the body's proof and its checksum are both SHA-256, one hasher
-/// serves both.
+/// The length and the digests of the payload so far. If both the signature and the checksum need the body's SHA-256, it
+/// is computed only once.
 pub(super) struct Tally {
     pub(super) len: u64,
     proof: Option<Sha256>,
@@ -21,7 +21,8 @@ pub(super) struct PayloadDigests {
 }
 
 impl Tally {
-    /// Begins with the hashers that a body needs. `whole_sha256` asks for the hash that proves a plain body.
+    /// Creates the hashers that a body needs. Set `whole_sha256` if the request's signature covers the SHA-256 of the
+    /// whole body.
     pub(super) fn new(whole_sha256: bool, plan: ChecksumPlan) -> Self {
         let algorithm = match plan {
             ChecksumPlan::Nothing => None,

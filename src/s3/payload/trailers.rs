@@ -9,8 +9,8 @@ use crate::limits::TRAILER_BYTES_MAX;
 
 const SIGNATURE: &str = "x-amz-trailer-signature";
 
-/// The bytes of the trailers so far. Only the end of the body ends them: some clients put a blank line before the
-/// signature.
+/// The trailer bytes received so far. Trailers extend to the end of the body rather than to the first blank line,
+/// because some clients put a blank line before the signature.
 #[derive(Default)]
 pub(super) struct TrailerText(Vec<u8>);
 
@@ -23,13 +23,13 @@ impl TrailerText {
         Ok(())
     }
 
-    /// Reads the trailers at the end of the body. They must contain exactly the announced checksum and, if there is a
-    /// chain, a signature.
+    /// Reads the trailers at the end of the body. They must contain exactly the announced checksum and, if the chunks
+    /// are signed, a signature.
     ///
     /// # Errors
     ///
-    /// `IncompleteBody` for a cut text, `MalformedTrailerError` for other trailers than announced,
-    /// `SignatureDoesNotMatch`, and `InvalidRequest` for a malformed value.
+    /// `IncompleteBody` if the trailers are truncated; `MalformedTrailerError` if they differ from the announced ones;
+    /// `SignatureDoesNotMatch` for a wrong signature; `InvalidRequest` for a malformed checksum.
     pub(super) fn finish(
         self,
         announced: ChecksumAlgorithm,
@@ -62,7 +62,7 @@ impl<'a> Lines<'a> {
         for line in each.filter(|line| !line.is_empty()) {
             let (name, value) = line.split_once(':').ok_or_else(malformed)?;
             let (name, value) = (name.to_ascii_lowercase(), value.trim());
-            // Nothing may follow the signature, which would not cover it.
+            // The signature must be the last trailer, because anything after it would be unsigned.
             if lines.signature.is_some() {
                 return Err(malformed());
             }

@@ -3,7 +3,7 @@
 use crate::error::{S3Error, S3ErrorCode};
 use http::header::{CONTENT_RANGE, HeaderValue};
 
-/// A range that lies inside its object. Only the range of an empty object is empty.
+/// A byte range within the bounds of an object. `len` is 0 only if the object is empty.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ByteRange {
     pub offset: u64,
@@ -23,7 +23,7 @@ impl ByteRange {
     }
 }
 
-/// Makes the error for a range outside the object.
+/// Returns the error for a range outside the object.
 pub(super) fn unsatisfiable(requested: String, size: u64) -> S3Error {
     let value = HeaderValue::try_from(format!("bytes */{size}")).expect("digits are a header value");
     S3Error::new(S3ErrorCode::InvalidRange)

@@ -13,7 +13,7 @@ pub struct CopyRange {
 }
 
 impl CopyRange {
-    /// Reads `bytes=a-b`, the only form.
+    /// Parses `bytes=a-b`, the only form that this header allows.
     ///
     /// # Errors
     ///
@@ -32,7 +32,8 @@ impl CopyRange {
         }
     }
 
-    /// Returns the range in a source of this size. Unlike a read, a copy is never shortened to the source's end.
+    /// Returns the range in a source of this size. A range that extends past the end is an error here, whereas a read
+    /// would truncate it.
     ///
     /// # Errors
     ///

@@ -1,4 +1,4 @@
-//! Ranges of bytes and numbers of parts in requests.
+//! Byte ranges and part numbers in requests.
 
 mod byte_range;
 mod copy_range;

@@ -1,4 +1,4 @@
-//! The numbers of parts.
+//! Part numbers in multipart uploads.
 
 use crate::error::{S3Error, S3ErrorCode};
 use crate::limits::PART_NUMBER_MAX;
@@ -8,7 +8,7 @@ use crate::limits::PART_NUMBER_MAX;
 pub struct PartNumber(u16);
 
 impl PartNumber {
-    /// Checks a number.
+    /// Returns `None` if `number` is outside 1 to 10,000.
     pub fn new(number: u16) -> Option<Self> {
         (1..=PART_NUMBER_MAX).contains(&number).then_some(Self(number))
     }
@@ -29,7 +29,7 @@ impl PartNumber {
         self.0
     }
 
-    /// Makes the error for reading a part that the object does not have.
+    /// Returns the error for reading a part that the object does not have.
     pub fn not_there(self, parts_count: u32) -> S3Error {
         S3Error::new(S3ErrorCode::InvalidPartNumber)
             .element("PartNumberRequested", self.0.to_string())

@@ -34,7 +34,7 @@ impl RequestRange {
         }
     }
 
-    /// Returns the range in an object of this size, shortened to the object's end.
+    /// Resolves the range for an object of `size` bytes. A range that extends past the end is truncated.
     ///
     /// # Errors
     ///
@@ -63,7 +63,7 @@ impl std::fmt::Display for RequestRange {
     }
 }
 
-/// Reads digits of any length. A number beyond `u64` becomes the largest one, which lies past the end of every object.
+/// Reads digits of any length. A number that overflows becomes `u64::MAX`, which lies past the end of every object.
 pub(super) fn number(text: &str) -> Option<u64> {
     if text.is_empty() || !text.bytes().all(|byte| byte.is_ascii_digit()) {
         return None;

@@ -1,4 +1,4 @@
-//! Answers with the ACL of a bucket or an object.
+//! The response to `GetBucketAcl` and `GetObjectAcl`.
 
 use super::{Owner, Response};
 use crate::acl::{AclGroup, Permission};

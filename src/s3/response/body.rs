@@ -1,4 +1,4 @@
-//! The parts of an answer: status, headers and body.
+//! The parts of a response: status, headers and body.
 
 use bytes::Bytes;
 use http::header::{CONTENT_TYPE, HeaderName, HeaderValue};
@@ -11,7 +11,7 @@ use crate::xml::XmlWriter;
 
 const XML: HeaderValue = HeaderValue::from_static("application/xml");
 
-/// Status and headers. The gateway adds the headers that every answer has: `Date`, `Server` and the request's ids.
+/// Status and headers. The gateway adds the headers that every response has: `Date`, `Server` and the request's ids.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct ResponseHead {
     pub status: StatusCode,
@@ -44,7 +44,7 @@ impl ResponseHead {
         self.text("x-amz-id-2", ids.host_id);
     }
 
-    /// Sets a header. Text that a header cannot carry, such as a line break, is left out.
+    /// Sets a header. Does nothing if `text` is not a valid header value, for example if it contains a line break.
     pub(crate) fn text(&mut self, name: &'static str, text: &str) -> &mut Self {
         if let Ok(value) = HeaderValue::from_str(text) {
             self.headers.insert(HeaderName::from_static(name), value);
@@ -62,24 +62,24 @@ impl ResponseHead {
 }
 
 impl Response {
-    /// Creates an answer without a body.
+    /// Creates a response without a body.
     pub fn empty(status: StatusCode) -> Self {
         Self { head: ResponseHead::new(status), body: ResponseBody::Empty }
     }
 
-    /// Creates an answer with status 200 and an XML document.
+    /// Creates a response with status 200 and an XML document.
     pub fn document(xml: XmlWriter) -> Self {
         Self::xml(StatusCode::OK, xml.finish())
     }
 
-    /// Creates an answer with a finished XML document.
+    /// Creates a response with a finished XML document.
     pub fn xml(status: StatusCode, document: impl Into<Bytes>) -> Self {
         let mut head = ResponseHead::new(status);
         head.headers.insert(CONTENT_TYPE, XML);
         Self { head, body: ResponseBody::Document(document.into()) }
     }
 
-    /// Adds the headers that describe how the object or part is encrypted, if it is.
+    /// Adds the encryption headers if the object or part is encrypted.
     #[must_use]
     pub fn encrypted(mut self, encryption: Option<&ShownEncryption>) -> Self {
         if let Some(encryption) = encryption {

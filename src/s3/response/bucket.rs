@@ -1,4 +1,4 @@
-//! Answers of operations on buckets.
+//! Responses to bucket operations.
 
 use cairn_types::BucketName;
 use http::StatusCode;
@@ -28,7 +28,7 @@ pub struct GetBucketOwnershipControlsOutput {
     pub object_ownership: ObjectOwnership,
 }
 
-/// Returns the answer to a successful delete or abort: status 204 and nothing else.
+/// Returns the response to a successful delete or abort: status 204 and nothing else.
 pub fn no_content() -> Response {
     Response::empty(StatusCode::NO_CONTENT)
 }
@@ -62,7 +62,7 @@ impl GetBucketOwnershipControlsOutput {
 }
 
 impl GetBucketLocationOutput {
-    /// Builds the answer. For `us-east-1`, S3's first region, the name is empty.
+    /// Builds the response. As in S3, `us-east-1` is reported as an empty `LocationConstraint`.
     pub fn into_response(self) -> Response {
         let region = if self.region == "us-east-1" { "" } else { self.region.as_str() };
         let mut xml = XmlWriter::new("LocationConstraint");
@@ -81,7 +81,7 @@ mod tests {
     };
 
     #[test]
-    fn buckets_answer_in_headers() {
+    fn create_and_head_bucket_return_their_results_in_headers() {
         let bucket = BucketName::parse("bkt").expect("name");
         let created = CreateBucketOutput { bucket: bucket.clone() }.into_response();
         assert_eq!(created.head.headers["location"], "/bkt");
@@ -92,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn ownership_is_a_rule() {
+    fn the_ownership_setting_is_wrapped_in_a_rule_element() {
         let output = GetBucketOwnershipControlsOutput { object_ownership: ObjectOwnership::ObjectWriter };
         let rule =
             "<OwnershipControls><Rule><ObjectOwnership>ObjectWriter</ObjectOwnership></Rule></OwnershipControls>";
@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_region_has_no_name() {
+    fn us_east_1_is_reported_as_an_empty_location() {
         let location = |region: &str| GetBucketLocationOutput { region: region.into() }.into_response().bare();
         assert_eq!(location("us-east-1"), "<LocationConstraint></LocationConstraint>");
         assert_eq!(location("eu-1"), "<LocationConstraint>eu-1</LocationConstraint>");

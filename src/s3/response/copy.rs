@@ -61,7 +61,7 @@ mod tests {
     use crate::response::checksum_fields::example;
 
     #[test]
-    fn copies_answer_in_documents() {
+    fn copies_return_their_results_as_xml() {
         let copy = CopyObjectOutput {
             etag: ETag::new("e"),
             last_modified: UnixMillis(0),

@@ -10,7 +10,7 @@ use super::{Response, no_content};
 pub struct DeleteObjectOutput {
     /// The version that was deleted or the delete marker that was created. `None` in a bucket without versioning.
     pub version_id: Option<VersionId>,
-    /// Whether `version_id` is a delete marker, new or deleted.
+    /// Whether `version_id` refers to a delete marker, which this request either created or removed.
     pub delete_marker: bool,
 }
 

@@ -9,7 +9,7 @@ use crate::xml::XmlWriter;
 /// One result for each object in the request, in the same order.
 #[derive(Clone, PartialEq, Debug)]
 pub struct DeleteObjectsOutput {
-    /// Whether the answer lists only failures.
+    /// Whether the response lists only failures.
     pub quiet: bool,
     pub results: Vec<DeleteResult>,
 }
@@ -35,7 +35,7 @@ pub enum DeleteOutcome {
 }
 
 impl DeleteObjectsOutput {
-    /// Builds the answer. Its status is 200 even if deletions failed.
+    /// Builds the response. Its status is 200 even if deletions failed.
     pub fn into_response(self) -> Response {
         let mut xml = XmlWriter::new("DeleteResult");
         for result in &self.results {

@@ -1,4 +1,4 @@
-//! Turns errors into answers.
+//! Turns errors into responses.
 
 use http::{Method, StatusCode};
 
@@ -10,7 +10,7 @@ use crate::head::RequestHead;
 
 impl S3Error {
     /// Adds the elements that tell the client which bucket, key, version or upload the error is about, as AWS does.
-    /// Elements that the error already has are kept: a copy, for example, names its source.
+    /// Elements that the error already has are kept: for example, a failed copy may already name its source key.
     #[must_use]
     pub fn about(self, head: &RequestHead<'_>, addressing: &Addressing) -> Self {
         let resource = || addressing.resolve(head).ok().map(|address| address.resource);
@@ -37,7 +37,7 @@ impl S3Error {
         })
     }
 
-    /// Builds the answer to a failed request. For `HEAD` and for status 304 it has no body.
+    /// Builds the response to a failed request. For `HEAD` and for status 304 it has no body.
     pub fn to_response(&self, method: &Method, ids: RequestIds<'_>) -> Response {
         let status = self.code.status();
         let mut response = if *method == Method::HEAD || status == StatusCode::NOT_MODIFIED {
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn the_body_names_the_request_as_the_header_does() {
+    fn body_and_headers_have_the_same_request_ids() {
         let response = S3Error::new(S3ErrorCode::NoSuchKey).to_response(&Method::GET, IDS);
         assert_eq!(response.head.status.as_u16(), 404);
         assert_eq!(response.head.headers["content-type"], "application/xml");
@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn heads_and_304_have_no_body_but_their_headers() {
+    fn head_and_304_responses_have_headers_but_no_body() {
         let method_error = S3Error::method_not_allowed("HEAD", "OBJECT", "GET");
         let head = method_error.to_response(&Method::HEAD, IDS);
         assert_eq!((&head.body, &head.head.headers["allow"]), (&ResponseBody::Empty, &"GET".parse().expect("value")));

@@ -9,7 +9,7 @@ use crate::header::StorageClass;
 use crate::operation::{KeyEncoding, ListPosition, ListScope};
 use crate::xml::XmlWriter;
 
-/// Rough size of one entry's XML. With it, a page needs a single allocation.
+/// Approximate size of one entry's XML, used to allocate the buffer for a page up front.
 pub(super) const ENTRY_BYTES: usize = 320;
 
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -13,7 +13,7 @@ pub struct ListObjectsOutput {
 }
 
 impl ListObjectsOutput {
-    /// Builds the answer. As from S3, it has a `NextMarker` only if the request has a delimiter. Otherwise the client
+    /// Builds the response. As in S3, it has a `NextMarker` only if the request has a delimiter. Otherwise the client
     /// takes the last key as its next marker.
     pub fn into_response(self, request: &ListObjects) -> Response {
         let (scope, encoding) = (&request.scope, request.scope.encoding);

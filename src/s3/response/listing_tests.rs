@@ -211,7 +211,7 @@ fn buckets_are_paged_by_token() {
 }
 
 #[test]
-fn uploads_begin_and_end_with_documents() {
+fn creating_and_completing_an_upload_return_xml() {
     let headers = [("x-amz-checksum-algorithm", "CRC32")];
     let Operation::CreateMultipartUpload(create) = request(&Method::POST, "/bkt/a%26b?uploads", &headers) else {
         panic!("create")
@@ -309,7 +309,8 @@ fn a_delete_answers_with_a_version_id_only_if_there_is_one() {
 }
 
 proptest! {
-    /// A page with any keys is well-formed XML, and with `encoding-type=url` the exact keys can be read from it.
+    /// Whatever characters the keys contain, the page is well-formed XML. With `encoding-type=url`, the keys can also
+    /// be recovered exactly.
     #[test]
     fn pages_read_back_whatever_the_keys(keys in proptest::collection::vec("[\\x01-\\x7f\\PC]{1,20}", 0..6), url in any::<bool>()) {
         let target = if url { "/bkt?encoding-type=url" } else { "/bkt" };

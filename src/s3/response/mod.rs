@@ -1,12 +1,12 @@
-//! Turns the results of operations into HTTP answers.
+//! Turns the results of operations into HTTP responses.
 //!
 //! Each operation has an output type, for example [`ListObjectsOutput`]. The gateway fills it with its own data, and
 //! `into_response` writes status, headers and XML.
 //!
 //! # Invariants
 //!
-//! XML elements have the same order as from AWS. Entity tags are quoted. Times are ISO 8601 in documents and RFC 1123
-//! in headers. With `encoding-type=url`, every key, prefix, delimiter and marker is encoded.
+//! XML elements have the same order as in AWS. Entity tags are quoted. Times are ISO 8601 in documents and RFC 1123 in
+//! headers. With `encoding-type=url`, every key, prefix, delimiter and marker is encoded.
 
 mod access_control;
 mod body;

@@ -25,7 +25,7 @@ pub struct AttributesPart {
 }
 
 impl GetObjectAttributesOutput {
-    /// Builds the answer. This is the only answer of S3 that has the entity tag without quotes.
+    /// Builds the response. Unlike other S3 responses, it has no quotes around the ETag.
     pub fn into_response(self, request: &GetObjectAttributes) -> Response {
         let mut xml = XmlWriter::new("GetObjectAttributesResponse");
         if request.wants(ObjectAttribute::ETag) {

@@ -1,4 +1,4 @@
-//! Data of an object that its answers need.
+//! The object metadata that is needed to build responses.
 
 use cairn_types::{UnixMillis, VersionId};
 
@@ -8,7 +8,7 @@ use crate::condition::ETag;
 use crate::header::{StandardHeaders, UserMetadata};
 use crate::range::ByteRange;
 
-/// Data of one version of an object.
+/// Metadata of one version of an object.
 #[derive(Clone, PartialEq, Debug)]
 pub struct ObjectFacts {
     /// In bytes.

@@ -10,7 +10,7 @@ use crate::header::format_http_date;
 use crate::operation::{ChecksumMode, ObjectRead, Selection};
 use crate::range::{ByteRange, PartNumber};
 
-/// The answer to a read, for `GET` and for `HEAD`.
+/// The response to a read, for `GET` and for `HEAD`.
 #[derive(Clone, PartialEq, Debug)]
 pub struct ReadAnswer {
     /// Includes `Content-Length`.
@@ -29,7 +29,7 @@ impl ReadAnswer {
     }
 }
 
-/// The bytes to send, after comparing the request with the object.
+/// The bytes to send: the requested range or part, resolved against the actual object.
 struct Selected {
     bytes: ByteRange,
     is_partial: bool,
@@ -37,7 +37,7 @@ struct Selected {
 }
 
 impl ObjectRead {
-    /// Builds the answer to a read of `object`. The conditions are checked first, then the range.
+    /// Builds the response to a read of `object`. The conditions are checked first, then the range.
     ///
     /// `part` looks up a part by its number. It is called only if the object comes from a multipart upload.
     ///
@@ -101,7 +101,7 @@ impl ObjectRead {
         }
     }
 
-    /// Adds the checksum of the whole object or of the selected part. The answer to a range has no checksum.
+    /// Adds the checksum of the whole object or of the selected part. The response to a range has no checksum.
     fn write_checksum(&self, head: &mut ResponseHead, object: &ObjectFacts, selected: &Selected) {
         let is_range = selected.is_partial && matches!(self.selection, Selection::Range(_));
         if self.checksum_mode == ChecksumMode::Off || is_range {

@@ -19,7 +19,7 @@ pub struct PutObjectOutput {
 #[derive(Clone, PartialEq, Debug)]
 pub struct UploadPartOutput {
     pub etag: ETag,
-    /// The checksum that the client sent, or else one with the upload's algorithm.
+    /// The checksum that the client sent or, if it sent none, one computed with the upload's algorithm.
     pub checksum: ChecksumValue,
 }
 
@@ -67,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn a_part_has_a_value_without_a_type() {
+    fn a_part_response_has_a_checksum_but_no_checksum_type() {
         let output = UploadPartOutput { etag: ETag::new("e"), checksum: example().value() };
         let headers = output.into_response().head.headers;
         assert_eq!(headers["x-amz-checksum-crc32"], "AAAAAQ==");

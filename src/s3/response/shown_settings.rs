@@ -7,19 +7,19 @@ use crate::encryption::ShownEncryption;
 use crate::header::{StorageClass, WebsiteRedirect};
 use crate::lock::{LegalHold, Retention};
 
-/// Settings of a version. Those with a default value get no header.
+/// Settings of a version. No header is sent for a setting that has its default value.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct ShownSettings {
     /// `Standard` gets no header.
     pub storage_class: StorageClass,
-    /// Where the bucket's website redirects a reader of this object.
+    /// Redirect target for website requests to this object.
     pub website_redirect: Option<WebsiteRedirect>,
     pub encryption: Option<ShownEncryption>,
-    /// `None` also if the caller must not read it.
+    /// `None` if there is no retention, or if the caller lacks permission to read it.
     pub retention: Option<Retention>,
-    /// `None` also if the caller must not read it.
+    /// `None` if no legal hold was set, or if the caller lacks permission to read it.
     pub legal_hold: Option<LegalHold>,
-    /// Number of tags. 0 also if the caller must not read them. 0 gets no header.
+    /// Number of tags, or 0 if the caller lacks permission to read them. The header is omitted for 0.
     pub tag_count: usize,
 }
 
@@ -60,7 +60,7 @@ impl ResponseHead {
         self.text("x-amz-request-charged", "requester");
     }
 
-    /// Adds the id of the version that the answer is about. `None` in a bucket without versioning.
+    /// Adds the id of the version that the response is about. `None` in a bucket without versioning.
     pub fn show_version(&mut self, version_id: Option<VersionId>) {
         self.optional("x-amz-version-id", version_id.map(|id| id.to_string()));
     }
@@ -75,7 +75,7 @@ mod tests {
     use crate::lock::RetentionMode;
 
     #[test]
-    fn settings_are_shown_where_there_are_any() {
+    fn only_non_default_settings_get_headers() {
         let mut plain = ResponseHead::new(StatusCode::OK);
         ShownSettings::default().write(&mut plain);
         assert!(plain.headers.is_empty());

@@ -1,4 +1,4 @@
-//! Answers of STS, in its own XML namespace.
+//! STS responses, which use a different XML namespace from S3.
 
 use cairn_types::AccountId;
 use http::StatusCode;
@@ -51,7 +51,7 @@ mod tests {
     use crate::error::{S3Error, S3ErrorCode};
 
     #[test]
-    fn sts_answers_in_its_own_forms() {
+    fn sts_responses_use_the_sts_xml_format() {
         let output = GetCallerIdentityOutput {
             arn: "arn:aws:iam::000000000007:root".into(),
             user_id: "000000000007".into(),

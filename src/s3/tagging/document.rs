@@ -51,8 +51,8 @@ impl TagSet {
     }
 }
 
-/// Reads the `<Tag>` elements up to the end of the open element. [`TagSet::new`] checks their number later, with an
-/// error code of its own.
+/// Reads the `<Tag>` elements up to the end of the open element. [`TagSet::new`] later enforces the tag limit per
+/// object or bucket, which has a different error code.
 pub(crate) fn parse_tags(document: &mut Document<'_>) -> Result<Vec<(String, String)>, S3Error> {
     let mut pairs = Vec::new();
     while let Some(name) = document.next_child()? {

@@ -15,7 +15,7 @@ pub enum TagHolder {
 pub struct TagSet(Vec<(String, String)>);
 
 impl TagHolder {
-    /// Makes the error for too many tags.
+    /// Returns the error for too many tags.
     fn too_many(self) -> S3Error {
         let message = match self {
             Self::Object => format!("Object tags cannot be greater than {OBJECT_TAGS_MAX}"),
@@ -33,7 +33,7 @@ impl TagHolder {
 }
 
 impl TagSet {
-    /// Checks tags.
+    /// Validates the tags and creates the set.
     ///
     /// # Errors
     ///
@@ -53,7 +53,7 @@ impl TagSet {
         Ok(Self(pairs))
     }
 
-    /// Takes tags that were checked before they were stored.
+    /// Creates a set from stored tags. Skips validation, because the tags were validated before they were stored.
     pub fn from_stored(pairs: Vec<(String, String)>) -> Self {
         Self(pairs)
     }

@@ -19,7 +19,7 @@ fn tags(count: usize) -> String {
 }
 
 #[test]
-fn headers_are_queries_of_tags() {
+fn the_tagging_header_is_parsed_as_a_query_string() {
     let pair = |key: &str, value: &str| (key.to_owned(), value.to_owned());
     assert_eq!(header("a=1&b+c=%2B%20d&e"), Ok(vec![pair("a", "1"), pair("b c", "+ d"), pair("e", "")]));
     assert_eq!(header("&a=1&"), Ok(vec![pair("a", "1")]));
@@ -58,7 +58,7 @@ fn lengths_count_in_utf16() {
 }
 
 #[test]
-fn each_holder_has_its_number_of_tags() {
+fn objects_allow_10_tags_and_buckets_50() {
     assert_eq!(document(TagHolder::Object, &tags(10)), Ok(10));
     assert_eq!(document(TagHolder::Object, &tags(11)), Err(S3ErrorCode::BadRequest));
     assert_eq!(document(TagHolder::Bucket, &tags(50)), Ok(50));
@@ -86,7 +86,7 @@ fn faulty_documents_have_exact_codes() {
 }
 
 #[test]
-fn tags_of_resources_have_their_own_form() {
+fn the_control_api_has_its_own_xml_format_for_tags() {
     let tags = TagSet::from_stored(vec![("a".to_owned(), "b".to_owned())]);
     let xml = tags.to_resource_xml();
     assert!(xml.ends_with("><Tags><Tag><Key>a</Key><Value>b</Value></Tag></Tags></ListTagsForResourceResult>"));

@@ -1,4 +1,4 @@
-//! Reads the XML of requests and writes the XML of answers.
+//! Reads the XML of requests and writes the XML of responses.
 //!
 //! # Limits
 //!

@@ -23,8 +23,8 @@ impl<'a> Document<'a> {
     ///
     /// # Errors
     ///
-    /// `MissingRequestBodyError` for an empty body. `MalformedXML` for any fault in the document; the other functions
-    /// return this error, too.
+    /// `MissingRequestBodyError` for an empty body. `MalformedXML` for an invalid document. All other methods also
+    /// report invalid XML as `MalformedXML`.
     pub(crate) fn open(body: &'a [u8], root: &str) -> Result<Self, S3Error> {
         if body.is_empty() {
             return Err(S3ErrorCode::MissingRequestBodyError.into());
@@ -67,7 +67,7 @@ impl<'a> Document<'a> {
         }
     }
 
-    /// Returns the text of the current element and closes the element. An element inside it is a fault.
+    /// Returns the text of the current element and closes the element. Fails if the element has child elements.
     pub(crate) fn text(&mut self) -> Result<String, S3Error> {
         let mut text = String::new();
         loop {
@@ -144,7 +144,8 @@ pub(crate) fn malformed() -> S3Error {
     S3ErrorCode::MalformedXML.into()
 }
 
-/// Checks that the attributes are well-formed and few. Their values are ignored.
+/// Checks that the attributes are well-formed and that there are at most `XML_ATTRIBUTES_MAX`. Their values are
+/// ignored.
 fn check_attributes(start: &BytesStart<'_>) -> Result<(), S3Error> {
     let mut count = 0;
     for attribute in start.attributes() {
@@ -241,7 +242,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_bytes_panic(body in proptest::collection::vec(any::<u8>(), 0..200), text in "[<>/ra&;!\\[\\]\"= -]{0,80}") {
+        fn never_panics(body in proptest::collection::vec(any::<u8>(), 0..200), text in "[<>/ra&;!\\[\\]\"= -]{0,80}") {
             let _ = read(&body);
             let _ = read(text.as_bytes());
             let _ = read(format!("<r>{text}</r>").as_bytes());

@@ -1,4 +1,4 @@
-//! Writes the XML documents of answers.
+//! Writes the XML documents of responses.
 
 use std::fmt::{Display, Write};
 

@@ -36,7 +36,7 @@ impl LostFragments for NothingLost {
 }
 
 #[test]
-fn a_segment_that_cannot_be_read_holds_up_no_other() {
+fn an_unreadable_segment_does_not_block_compaction_of_others() {
     SimWorld::run(1, |world| async move {
         world.set_time_limit(2 * crate::limits::COMPACTION_RETRY);
         let (disk, kv) = (SimDisk::new("disk", 7), SimKv::new());
@@ -53,8 +53,8 @@ fn a_segment_that_cannot_be_read_holds_up_no_other() {
         let mut compaction = DiskCompaction::new(context.clone(), DISK, Arc::clone(&store), Arc::default());
         compaction.compact_all().await;
         let left: Vec<FileId> = store.segments().iter().map(|segment| segment.segment).collect();
-        assert!(left.contains(&FileId(1)), "it holds a fragment that counts");
-        assert!(!left.contains(&FileId(2)), "the others are given back: {left:?}");
+        assert!(left.contains(&FileId(1)), "segment 1 still holds a live fragment");
+        assert!(!left.contains(&FileId(2)), "the other segments are freed: {left:?}");
         // The broken segment is skipped for a while, and then tried again.
         assert_eq!(compaction.next(), None);
         context.clock.sleep(crate::limits::COMPACTION_RETRY).await;
@@ -77,7 +77,7 @@ fn a_disk_that_was_emptied_gives_its_space_back_although_nobody_writes() {
         context.clock.sleep(5 * crate::limits::MAINTENANCE_INTERVAL).await;
         let space = disk.mount().space().await.unwrap();
         let taken = space.total_bytes - space.free_bytes;
-        assert!(taken <= 2 * MIB, "{taken} bytes are taken for nothing");
+        assert!(taken <= 2 * MIB, "{taken} bytes are still in use on an empty disk");
     });
 }
 

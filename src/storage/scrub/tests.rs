@@ -18,7 +18,7 @@ use crate::tests::fragment;
 const DISK: DiskId = DiskId(4);
 
 #[test]
-fn a_round_takes_no_longer_than_it_may_on_a_disk_of_any_size() {
+fn the_pauses_of_a_round_fit_its_time_limit_for_any_disk_size() {
     for held in [0, GIB, 16 << 40, 100 << 40] {
         let pauses = u32::try_from(held / SCRUB_BURST_BYTES).unwrap();
         assert!(pause_for(SCRUB_BURST_BYTES, held) * pauses <= SCRUB_ROUND, "{held}");
@@ -30,7 +30,7 @@ fn a_round_is_due_an_interval_after_the_last_one_began() {
     let day = 24 * 3_600_000;
     let progress =
         |began, ended| ScrubProgress { began: UnixMillis(began), ended: UnixMillis(ended), ..ScrubProgress::default() };
-    assert_eq!(until_due(ScrubProgress::default(), UnixMillis(day)), Duration::ZERO, "there was none");
+    assert_eq!(until_due(ScrubProgress::default(), UnixMillis(day)), Duration::ZERO, "no round has run yet");
     assert_eq!(until_due(progress(day, 2 * day), UnixMillis(day)), SCRUB_INTERVAL);
     assert_eq!(until_due(progress(day, 2 * day), UnixMillis(30 * day)), Duration::ZERO);
     assert_eq!(until_due(progress(9 * day, 9 * day), UnixMillis(day)), Duration::ZERO, "the clock was set back");
@@ -95,7 +95,7 @@ fn a_rotten_sector_is_found_and_its_fragment_is_reported_once_a_round() {
 }
 
 #[test]
-fn a_restart_goes_on_with_the_round() {
+fn a_scrub_round_resumes_after_a_restart() {
     SimWorld::run(2, |_| async {
         let (disk, kv) = (SimDisk::new("disk", 7), SimKv::new());
         let store = open(&disk, &kv).await;
@@ -155,7 +155,8 @@ async fn scrub_with_fault(fault: impl FnOnce(&SimDisk)) -> (Vec<BlobId>, Vec<boo
 #[test]
 fn a_fragment_that_cannot_be_read_is_lost_only_if_the_error_lasts() {
     SimWorld::run(3, |_| async {
-        // Five reads fail for a moment: first those of the whole segment, then the one of the first fragment alone.
+        // A transient fault fails five reads: the reads of the whole segment, and then the separate read of the first
+        // fragment.
         assert_eq!(scrub_with_fault(|disk| disk.fail_reads(5)).await, (vec![], vec![true; 3]));
         let broken =
             scrub_with_fault(|disk| disk.break_sector("segments/0000000000000001.journal", 500_000).unwrap()).await;

@@ -1,4 +1,4 @@
-"""Keys, bucket names, copy sources, versions (rows 43 to 49, 64, 65, 67)."""
+"""Bad keys, bucket names, copy sources and version ids (rows 43 to 49, 64, 65, 67; table.py explains rows)."""
 
 from .table import case
 

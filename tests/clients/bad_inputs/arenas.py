@@ -1,6 +1,6 @@
-"""Fills the buckets that bad requests are sent to, before the first request.
+"""Sets up the arenas: buckets with known contents, to which the bad requests are sent.
 
-There are three kinds of arena: for plain requests, for locks, and for policies.
+There are three kinds of arena: for ordinary requests, for object locks, and for policies.
 """
 
 import json

@@ -1,4 +1,4 @@
-"""Signatures in the Authorization header (rows 1 to 18, 20) and the plain refusals (row 0)."""
+"""Bad signatures in the Authorization header (rows 1 to 18, 20), and missing keys and buckets (row 0)."""
 
 from datetime import timedelta
 
@@ -101,7 +101,7 @@ def signature_of_another_path(arena):
 
 
 def without_component(name):
-    """Leaves one component of the header out."""
+    """Returns a function that removes one component from an Authorization header."""
     return lambda value: (
         "AWS4-HMAC-SHA256 " + ", ".join(c for c in value.split(" ", 1)[1].split(", ") if not c.startswith(name))
     )

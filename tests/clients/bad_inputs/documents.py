@@ -16,12 +16,12 @@ def delete(arena, body, md5=True):
 
 
 def complete(arena, body):
-    """Returns a signed CompleteMultipartUpload request with any body."""
+    """Returns a signed CompleteMultipartUpload request with the given body."""
     return arena.signed("POST", "upload", query=[("uploadId", arena.ids["upload"])], body=body)
 
 
 def create_bucket(arena, body):
-    """Returns a signed CreateBucket request with any body."""
+    """Returns a signed CreateBucket request with the given body."""
     return arena.sign(arena.request("PUT", path="/made-by-a-bad-document", body=body))
 
 

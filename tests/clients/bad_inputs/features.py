@@ -1,6 +1,6 @@
-"""Features that this version lacks, and bad options of those that it has (rows 69, 70, 72 to 75, 95, 101, 102, 105).
+"""Unsupported features, and invalid options of supported features (rows 69, 70, 72 to 75, 95, 101, 102, 105).
 
-An unknown sub-resource or header of a write gets 501, and nothing is stored.
+A write with an unknown sub-resource or an unsupported header gets 501 and stores nothing.
 """
 
 from harness.checksums import md5_base64

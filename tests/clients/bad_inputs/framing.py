@@ -1,4 +1,4 @@
-"""HTTP itself: Host, lengths, header sections, line ends in values (rows 50 to 53, 59, 60, 101)."""
+"""Malformed HTTP: Host, lengths, oversized headers, line breaks in values (rows 50 to 53, 59, 60, 101)."""
 
 from .table import Raw, case
 
@@ -32,7 +32,7 @@ def part_without_a_length(arena):
 
 
 def put_with(arena, *headers, body=b"0123456789"):
-    """Returns a signed PUT whose length headers are those given, right or wrong."""
+    """Returns a signed PUT with exactly the given length headers, even if they are wrong."""
     request = arena.sign(arena.put(headers=UNSIGNED, body=b"").without_header("Content-Length"))
     return Raw(request.with_headers(*headers).head_bytes() + body)
 

@@ -151,7 +151,7 @@ def trailer_signed_wrongly(arena):
 
 
 def has_the_message_of_aws(response, arena):
-    """Checks that the message is the one of AWS."""
+    """Checks that the error message is the same as on AWS."""
     message = "Expecting a single x-amz-checksum- header. Multiple checksum Types are not allowed."
     assert response.xml().findtext("Message") == message
 

@@ -17,7 +17,7 @@ def as_foreigner(arena, request):
 
 
 def foreign_copy(arena, source, query=()):
-    """Returns a request of the foreign account to copy an object into its own bucket."""
+    """Returns a request in which the foreign account copies an object into its own bucket."""
     request = arena.request("PUT", path=f"/{arena.bucket}-foreign/copy", query=query)
     return as_foreigner(arena, request.with_headers(("x-amz-copy-source", source)))
 
@@ -102,7 +102,7 @@ def put_policy(arena, text, bucket=None):
 
 
 def policy(arena, **changes):
-    """Returns a policy with one correct statement, except for the changes given."""
+    """Returns a policy with one statement: a valid statement with `changes` applied. None removes an element."""
     statement = {
         "Effect": "Allow",
         "Principal": {"AWS": arena.foreigner.arn},

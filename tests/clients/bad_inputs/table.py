@@ -1,7 +1,7 @@
 """The table of bad requests, and helpers that build them.
 
-A case is a function that takes an `Arena` and returns the request to send. Its row is a number in the project's list of
-bad inputs. Row 0 holds the common errors that every S3 client meets.
+A case is a function that takes an `Arena` and returns the request to send. Each case belongs to a row: a numbered entry
+in the project's list of bad inputs. Row 0 holds the common errors that every S3 client encounters.
 """
 
 from dataclasses import dataclass, field, replace
@@ -48,7 +48,7 @@ NO_CLIENT_TEST = {
 
 @dataclass
 class Arena:
-    """A bucket with known contents. Its methods build correct requests, which a case then makes wrong."""
+    """A bucket with known contents. Its methods build valid requests, which a test case then corrupts."""
 
     store: object
     bucket: str
@@ -98,7 +98,7 @@ class Arena:
 
 @dataclass(frozen=True)
 class Raw:
-    """Bytes to send as they are. With `half_close`, the client closes its sending side after them."""
+    """Bytes to send unchanged. With `half_close`, the client then shuts down the sending side of its socket."""
 
     data: bytes
     method: str = "PUT"
@@ -138,7 +138,8 @@ TABLE = []
 
 
 def case(row, status, code, each=None, head=False, check=None, arena="plain"):
-    """Adds a function to the table: once, or once for each value in `each`. With `head`, also adds it for HEAD."""
+    """Returns a decorator that adds a case to the table, or one case for each value in `each`. With `head`, every case
+    also runs as a HEAD request."""
 
     def enter(build):
         for suffix, bound in bind(build, each):
@@ -152,7 +153,7 @@ def case(row, status, code, each=None, head=False, check=None, arena="plain"):
 
 
 def bind(build, each):
-    """Returns a (suffix of the name, function of the arena) pair for each value."""
+    """Returns a pair for each value in `each`: a suffix for the case's name, and `build` bound to the value."""
     if each is None:
         return [("", build)]
     named = each.items() if isinstance(each, dict) else [(str(value), value) for value in each]

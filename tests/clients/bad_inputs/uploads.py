@@ -146,7 +146,7 @@ CHECKSUM_HEADERS = {
 
 
 def has_the_message_of_aws(response, arena):
-    """Checks that the message is the one of AWS."""
+    """Checks that the error message is the same as on AWS."""
     message = "Value for x-amz-mp-object-size header is invalid: 'size'"
     assert response.xml().findtext("Message") == message
 

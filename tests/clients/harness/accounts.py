@@ -101,14 +101,14 @@ class User(Keys):
 
 
 class AdminCli:
-    """Runs `cairn admin …` against one gateway's admin listener, with the root key pair or another."""
+    """Runs `cairn admin …` against one gateway's admin listener. Uses the root key pair unless `keys` is given."""
 
     def __init__(self, store, keys=None, gateway=0):
         self.url = admin_url(store, gateway)
         self.keys = keys or Keys(store.access_key, store.secret_key)
 
     def run(self, *arguments):
-        """Runs a command; returns the finished process, also if the command failed."""
+        """Runs a command; returns the finished process, even if the command failed."""
         environment = clean_environment(
             CAIRN_ADMIN_ENDPOINT=self.url,
             CAIRN_ADMIN_ACCESS_KEY=self.keys.access_key,
@@ -117,7 +117,7 @@ class AdminCli:
         return run([cairn_binary(), "admin", *arguments], environment=environment, seconds=60, check=False)
 
     def text(self, *arguments):
-        """Returns the output of a command as people see it."""
+        """Returns the human-readable output of a command."""
         done = self.run(*arguments)
         if done.returncode:
             raise Refused(arguments, done)

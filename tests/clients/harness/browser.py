@@ -1,4 +1,4 @@
-"""Runs scripts of a test in a headless Chromium, on a page from another origin than the store."""
+"""Runs test scripts in a headless Chromium, on a page whose origin differs from the store's."""
 
 import json
 import queue
@@ -11,8 +11,9 @@ from .processes import Daemon, clean_environment
 PAGE_HOST = "127.0.0.2"
 RESULT_SECONDS = 120
 
-# The page fetches one script after another and reports the result of each. A script that submits a form leaves the
-# page. Its result is then the query of `/done`, to which the store redirects the browser.
+# The page fetches one script after another and reports the result of each. A script that submits a form navigates away
+# from the page. The store then redirects the browser to `/done`, and the query parameters of that URL are the script's
+# result.
 PAGE = b"""<!doctype html><title>uploads</title><body><script>
 const Script = (async () => {}).constructor;
 async function run(text) {
@@ -96,6 +97,6 @@ def handler_of(browser):
             self.wfile.write(body)
 
         def log_message(self, *arguments):
-            """Logs nothing, to keep the output for failures."""
+            """Suppresses the request log, which would clutter the output of failed tests."""
 
     return Handler

@@ -1,4 +1,4 @@
-"""Computes the checksums of S3 without any code of the server."""
+"""Computes S3 checksums independently of the server's code."""
 
 import base64
 import hashlib
@@ -27,12 +27,12 @@ def raw_checksum(algorithm, data):
 
 
 def checksum(algorithm, data):
-    """Returns a checksum in base64, as headers have it."""
+    """Returns a checksum in base64, the form used in headers."""
     return base64.b64encode(raw_checksum(algorithm, data)).decode()
 
 
 def composite(algorithm, parts):
-    """Returns the checksum over the checksums of the parts, then `-` and the number of parts."""
+    """Returns a composite checksum: the checksum of the parts' checksums, followed by `-` and the part count."""
     joined = b"".join(raw_checksum(algorithm, part) for part in parts)
     return f"{checksum(algorithm, joined)}-{len(parts)}"
 

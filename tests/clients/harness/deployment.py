@@ -33,7 +33,7 @@ SEGMENT_SIZE = "64MiB"  # less than the default, so that tests fill segments and
 
 
 class Deployment:
-    """A running store: endpoints and the root key pair."""
+    """A running store, with its endpoints and its root key pair."""
 
     kind = "?"
     region = "us-east-1"
@@ -50,7 +50,7 @@ class Deployment:
 
     @property
     def host(self):
-        """host:port of the first endpoint, as the Host header has it."""
+        """host:port of the first endpoint, as the Host header spells it."""
         return urlsplit(self.endpoint).netloc
 
     @property
@@ -117,7 +117,7 @@ class Deployment:
 
 
 class External(Deployment):
-    """A store that runs already (CAIRN_TEST_ENDPOINT): to check the tests themselves against another S3."""
+    """An already running store (CAIRN_TEST_ENDPOINT). Used to validate the tests against another S3 server."""
 
     kind = "external"
 
@@ -129,7 +129,7 @@ class External(Deployment):
 
 
 class Admin:
-    """The admin commands against one admin address."""
+    """Runs `cairn admin` commands against one admin address."""
 
     def __init__(self, url):
         self.url = url
@@ -160,7 +160,7 @@ class Admin:
 
 
 class Server(Deployment):
-    """`cairn server` on six directories, or as many as `disk_count` says."""
+    """`cairn server` with `disk_count` data directories, six by default."""
 
     kind = "server"
     disk_count = DISK_COUNT
@@ -214,8 +214,8 @@ class Server(Deployment):
         return self
 
     def start_or_recover(self, seconds=90):
-        """Starts the process. If a majority of its metadata is lost, recovers the metadata and starts the process
-        again. Returns whether a recovery was needed."""
+        """Starts the process. If a majority of the metadata copies is lost, recovers the metadata and starts the
+        process again. Returns whether a recovery was needed."""
         self.launch()
         wait_until(lambda: not self.daemon.running() or self.admin.ready(), "the server is ready or has ended", seconds)
         if self.daemon.running():
@@ -321,12 +321,12 @@ class Cluster(Deployment):
         return next(p for p in self.processes() if p["name"] == name)
 
     def admin_of(self, process):
-        """Returns the admin commands against one process."""
+        """Returns an `Admin` that talks to the given process."""
         return Admin(http_url(process["admin_address"]))
 
     @property
     def admin(self):
-        """The admin commands against the first gateway."""
+        """An `Admin` that talks to the first gateway."""
         return self.admin_of(self.processes("gateway")[0])
 
     def kill_processes(self, processes):
@@ -350,7 +350,7 @@ class Cluster(Deployment):
             wait_until(lambda p=pid: not pid_alive(p), f"process {pid} is dead", 10)
 
     def start_processes(self, processes, seconds=60, ready=True):
-        """Starts named processes again and waits until they are ready, or with `ready=False` only until they answer."""
+        """Restarts the given processes. Unless `ready` is False, also waits until each of them reports ready."""
         names = [process["name"] for process in processes]
         command = [cairn_binary(), "cluster", "start", "--dir", self.state, *names]
         assert Daemon(command, self.directory / "start.log").wait(seconds) == 0, f"cluster start failed:\n{self.logs()}"
@@ -359,7 +359,7 @@ class Cluster(Deployment):
             wait_until(lambda n=name: self.admin_of(self.process(n)).ready(), f"{name} is ready again", seconds)
 
     def leaders(self):
-        """Returns the metadata processes that lead a shard. The one that leads most shards comes first."""
+        """Returns the metadata processes that lead a shard. The process that leads the most shards comes first."""
         status = self.admin.status()
         addresses = {node["node"]: node["address"] for node in status["nodes"]}
         leading = [addresses.get(shard["leader"], shard["leader"]) for shard in status["shards"]]
@@ -376,7 +376,7 @@ class Cluster(Deployment):
         return status
 
     def log_paths(self):
-        """Returns the paths of the supervisor's log and of the logs of all processes, which are named `log`."""
+        """Returns the paths of the supervisor's log and of each process's log."""
         return [*sorted(self.directory.glob("*.log")), *sorted(self.state.glob("*/log"))]
 
     def logs(self):
@@ -417,7 +417,7 @@ START = {"server": Server, "cluster": Cluster}
 
 
 def start_deployment(kind, directory):
-    """Starts a store of the named kind, or takes the external one."""
+    """Starts a store of the given kind. For "external", returns the store that is already running."""
     if kind == "external":
         return External()
     deployment = START[kind](directory)

@@ -1,4 +1,4 @@
-"""Expects errors of boto3."""
+"""Asserts that a boto3 call fails with a given error."""
 
 from contextlib import contextmanager
 
@@ -8,7 +8,8 @@ from botocore.exceptions import ClientError
 
 @contextmanager
 def refused(status, code=None):
-    """Expects that the block fails with this HTTP status and S3 error code. A HEAD answer has no code: leave it out."""
+    """Expects that the block fails with this HTTP status and S3 error code. Omit `code` for HEAD requests, whose
+    responses have no error code."""
     with pytest.raises(ClientError) as caught:
         yield caught
     answer = caught.value.response

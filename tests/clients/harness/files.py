@@ -1,4 +1,4 @@
-"""Real files: a tree to synchronise, big files, and comparison byte by byte."""
+"""Helpers for real files: a directory tree to synchronise, large files, and byte-by-byte comparison."""
 
 import filecmp
 import hashlib
@@ -42,7 +42,7 @@ def collect(count, bytes_max):
 
 
 def regular_files(root):
-    """Yields readable regular files below a directory whose names are valid UTF-8."""
+    """Yields the readable regular files below a directory. Skips paths that are not valid UTF-8."""
     for folder, _, names in os.walk(root):
         for name in names:
             path = Path(folder) / name

@@ -51,7 +51,7 @@ def keys_of(s3, bucket):
 
 
 def object_fingerprint(s3, bucket, key):
-    """Returns the digest of an object's bytes, and those of its headers that do not change from request to request."""
+    """Returns the digest of an object's bytes and its response headers, except for the VOLATILE headers."""
     answer = s3.get_object(Bucket=bucket, Key=key, ChecksumMode="ENABLED")
     headers = answer["ResponseMetadata"]["HTTPHeaders"]
     kept = {name: value for name, value in headers.items() if name not in VOLATILE}

@@ -46,7 +46,7 @@ def encoded(text):
 
 
 def claims(store, signer=None):
-    """Returns the signature fields of version 4 that a policy must cover: algorithm, credential and date."""
+    """Returns the SigV4 form fields that a policy must cover: algorithm, credential and date."""
     signer = signer or store.signer()
     date = signer.date()
     credential = f"{signer.access_key}/{signer.scope(date)}"

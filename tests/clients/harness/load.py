@@ -16,7 +16,7 @@ READERS = 8
 
 
 def body_of(name, size):
-    """Returns the bytes that an object with this name has."""
+    """Returns the body for an object. The same name and size always give the same bytes."""
     return pattern(size, name)
 
 

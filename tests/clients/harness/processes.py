@@ -27,8 +27,7 @@ def cairn_binary():
 
 
 def clean_environment(**extra):
-    """Returns an environment for processes and clients, without proxies and without AWS or Cairn settings of the
-    user."""
+    """Returns the current environment without proxy settings and without the user's AWS or Cairn settings."""
     kept = {
         name: value
         for name, value in os.environ.items()
@@ -73,7 +72,7 @@ def http_url(address):
 
 
 def pid_alive(pid):
-    """Returns whether a process still runs. A zombie does not."""
+    """Returns whether a process still runs. A zombie counts as dead."""
     try:
         return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
     except (FileNotFoundError, ProcessLookupError):

@@ -11,8 +11,8 @@ TIMEOUT_SECONDS = 60
 
 @dataclass
 class Request:
-    """A request as it is sent. `path` is sent as it stands; `query` is encoded, and a value of None gives a bare
-    name."""
+    """A raw request. `path` is sent unchanged. `query` is percent-encoded; a parameter whose value is None is sent
+    without `=`."""
 
     method: str
     path: str

@@ -1,6 +1,6 @@
-"""Makes AWS signatures by hand, so that a test can make any component wrong on purpose.
+"""Computes AWS signatures by hand, so that a test can deliberately corrupt any component.
 
-`test_signing.py` checks the correct signatures against those of botocore.
+`test_signing.py` checks that the uncorrupted signatures match botocore's.
 """
 
 import base64
@@ -73,8 +73,8 @@ class Signer:
         return hmac.new(self.key(date), text.encode(), hashlib.sha256).hexdigest()
 
     def sign(self, request, payload_hash=None, leave_out=(), add_names=(), date_header="x-amz-date", hash_header=True):
-        """Signs in the Authorization header. Headers in `leave_out` are sent but not signed; those in `add_names` are
-        signed but not sent."""
+        """Adds a signature in the Authorization header. Headers in `leave_out` are sent but not signed; those in
+        `add_names` are signed but not sent."""
         if payload_hash is None:
             payload_hash = request.header("x-amz-content-sha256") or sha256_hex(request.body)
         date = request.header("x-amz-date") or self.date()
@@ -91,7 +91,8 @@ class Signer:
         return request.with_headers(("Authorization", value))
 
     def presign(self, request, expires="900", drop=(), signed=("host",), extra=()):
-        """Signs in the query. Leaves out the parameters in `drop`, and adds those in `extra` after signing."""
+        """Adds a signature to the query string. Leaves out the parameters in `drop`, and adds those in `extra` after
+        signing."""
         date = self.date()
         parameters = [
             ("X-Amz-Algorithm", self.algorithm),
@@ -107,7 +108,7 @@ class Signer:
         return request.with_query(*extra)
 
     def presign_v2(self, request, resource, expires_at):
-        """Signs in the query with Signature Version 2. `resource` is the canonical resource with its sub-resources."""
+        """Presigns a request with Signature Version 2. `resource` is the canonical resource with its sub-resources."""
         text = f"{request.method}\n\n\n{expires_at}\n{resource}"
         digest = hmac.new(self.secret_key.encode(), text.encode(), hashlib.sha1).digest()
         return request.with_query(
@@ -196,9 +197,9 @@ def flip_last(text):
 def streaming_put(signer, request, chunks, mode=STREAMING_SIGNED, trailer=None, **wrong):
     """Returns a signed request with an aws-chunked body.
 
-    The options in `wrong` make parts of it wrong on purpose: `tamper` (a function that changes the frames),
-    `decoded_length` (a text, or None to leave the header out), `declare` (the value of x-amz-trailer, or None to leave
-    it out), `forge_seed`, `bad_trailer_signature`, `content_length`.
+    The options in `wrong` deliberately corrupt the request: `tamper` (a function that changes the frames),
+    `decoded_length` (a string, or None to leave the header out), `declare` (the value of x-amz-trailer, or None to
+    leave it out), `forge_seed`, `bad_trailer_signature`, `content_length`.
     """
     decoded = wrong.get("decoded_length", str(sum(map(len, chunks))))
     declare = wrong.get("declare", trailer[0][0] if trailer else None)

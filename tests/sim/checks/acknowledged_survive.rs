@@ -1,6 +1,8 @@
-//! D1, D2: an acknowledged write is still there at the end, unless a later operation may have replaced it.
+//! Checks invariants D1 and D2: an acknowledged write is still there at the end, unless a later operation may have
+//! replaced it.
 //!
-//! Every read of a run compares the bytes (`workload/actor.rs`), so this check compares ETags only.
+//! The simulated clients already verify the bytes on every read (`workload/actor.rs`), so this check compares only
+//! ETags.
 
 use std::time::Duration;
 

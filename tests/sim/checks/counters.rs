@@ -1,4 +1,4 @@
-//! E8: the counters of a bucket, summed over its shards, equal a recount of its objects.
+//! Checks invariant E8: the usage counters of a bucket, summed over its shards, equal a recount of its objects.
 
 use cairn_catalog::query::{Answer, BucketUsage, FindBucket, Query};
 use cairn_catalog::rows::Usage;

@@ -1,5 +1,5 @@
-//! Checks of the healer's summary: the number of blobs in danger is never too low, the summary agrees with the disks
-//! when the cluster is at rest, and absence removes no disk.
+//! Checks the healer's health summary. It must never undercount the blobs in danger, and it must agree with the disks
+//! when the cluster is idle. A disk must never be removed merely because it is missing.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,8 @@ pub(crate) fn is_missing(health: &Health, disk: DiskId) -> bool {
     health.disks.iter().any(|found| found.disk == disk && found.missing_since.is_some())
 }
 
-/// Returns whether no blob is in danger and all places are whole, on disks that are there.
+/// Returns whether healing is complete: no blob is in danger, nothing is left to rebuild, and no placement group uses a
+/// missing disk.
 pub(crate) fn is_healed(health: &Health) -> bool {
     let is_done = |disk: &DiskHealth| disk.places_not_whole == 0 && (disk.missing_since.is_none() || disk.places == 0);
     endangered(health) == Some(0) && health.disks.iter().all(is_done)
@@ -27,7 +28,8 @@ fn endangered(health: &Health) -> Option<u64> {
     }
 }
 
-/// Checks the summary after the loss of a disk that had fragments of `lost` blobs.
+/// Checks that the summary counts at least `lost` blobs as in danger. `lost` is the number of blobs known to have had a
+/// fragment on the missing disk.
 pub(crate) fn blobs_of_missing_disks_count(health: &Health, lost: u64) -> Result<(), String> {
     match endangered(health) {
         Some(counted) if counted < lost => {
@@ -46,7 +48,7 @@ pub(crate) fn only_commands_remove_disks(health: &Health, removed: &BTreeSet<Dis
     }
 }
 
-/// Checks that the disks have every fragment, after the summary has said so.
+/// Checks that the disks really hold every fragment. Call it after the summary has reported full redundancy.
 pub(crate) fn nothing_is_lacking(verified: &VerifiedRedundancy) -> Result<(), String> {
     if verified.unreadable == 0 && verified.can_lose.is_empty() {
         return Ok(());
@@ -61,7 +63,7 @@ mod tests {
 
     use super::*;
 
-    /// Returns a summary of a disk with two places, and `counted` blobs in danger.
+    /// Builds a summary with `counted` blobs in danger and one disk, which belongs to two placement groups.
     fn health(counted: u64, disk: DiskHealth) -> Health {
         let blobs = EndangeredBlobs { by_spare_fragments: [(1, counted)].into(), ..EndangeredBlobs::default() };
         let disks = vec![DiskHealth { disk: DiskId(3), places: 2, ..disk }];
@@ -69,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_is_healed_when_all_places_are_whole_on_disks_that_are_there() {
+    fn a_cluster_is_healed_when_all_data_is_rebuilt_on_available_disks() {
         assert!(is_healed(&health(0, DiskHealth::default())));
         assert!(!is_healed(&health(1, DiskHealth::default())));
         assert!(!is_healed(&health(0, DiskHealth { places_not_whole: 1, ..DiskHealth::default() })));
@@ -78,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn low_numbers_removed_disks_and_lacking_fragments_are_found() {
+    fn undercounts_wrongly_removed_disks_and_missing_fragments_are_detected() {
         let removed = health(4, DiskHealth { state: DiskState::Removed, ..DiskHealth::default() });
         assert!(blobs_of_missing_disks_count(&removed, 4).is_ok());
         assert!(blobs_of_missing_disks_count(&removed, 5).is_err());

@@ -1,5 +1,5 @@
-//! C1: the operations on each key are linearizable. There must be an order of them that agrees with real time and
-//! explains every answer. A page of a listing counts as a read of every key in its range.
+//! Checks invariant C1: the operations on each key are linearizable. Some sequential order of the operations must agree
+//! with real time and explain every answer. A page of a listing counts as a read of every key in its range.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -56,7 +56,7 @@ impl Operation for Entry {
     }
 }
 
-/// Returns the state after an operation, or `None` if its answer contradicts the state before.
+/// Returns the state after an operation, or `None` if its answer contradicts `state`.
 fn step(entry: &Entry, state: Option<&ETag>) -> Option<Option<ETag>> {
     let refused = entry.outcome == Outcome::Refused;
     let same = || state.cloned();
@@ -92,7 +92,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn answers_that_fit_some_order_are_taken() {
+    fn linearizable_histories_are_accepted() {
         let concurrent = [write("one", 1, 5), write("two", 2, 6), read(Some("one"), 7, 8)];
         assert!(keys_are_linearizable(&concurrent, &[]).is_ok());
         let unknown = entry("k", Act::Write("late".into()), Outcome::Unknown, 1, 2);
@@ -101,7 +101,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn answers_that_fit_no_order_are_found() {
+    fn non_linearizable_histories_are_rejected() {
         let stale = [write("one", 1, 2), write("two", 3, 4), read(Some("one"), 5, 6)];
         assert!(keys_are_linearizable(&stale, &[]).is_err());
         let back = [write("one", 1, 9), read(Some("one"), 2, 3), read(None, 4, 5)];

@@ -1,5 +1,6 @@
-//! C2: a listing is in order, without repetitions, and within its range. It shows only bodies that some client sent,
-//! and every key whose write was acknowledged before the listing began, unless a client may have deleted the key.
+//! Checks invariant C2: a listing is sorted, has no duplicates, and stays within the requested range. It shows only
+//! bodies that some client sent. It includes every key whose write was acknowledged before the listing began, unless a
+//! client may have deleted the key.
 
 use crate::workload::{Act, Entry, ListedPage, Outcome};
 

@@ -1,4 +1,5 @@
-//! The checks after a run, one file per promise. Each judges the history of the clients, or looks into the cluster.
+//! The checks that follow a simulated run, one file per invariant. Each check examines either the clients' history or
+//! the cluster's internal state. Ids such as D1 refer to the invariants in `docs/architecture.md`.
 
 mod acknowledged_survive;
 mod counters;
@@ -26,7 +27,7 @@ pub(crate) use self::read_your_writes::clients_read_their_writes;
 pub(crate) use self::readable::every_object_reads;
 pub(crate) use self::run_rows::runs_have_one_holder;
 
-/// Panics if the check of a promise has failed.
+/// Panics if the check has failed. `promise` names the invariant that was checked.
 pub(crate) fn assert_kept(promise: &str, checked: Result<(), String>) {
     if let Err(how) = checked {
         panic!("{promise} is broken: {how}");

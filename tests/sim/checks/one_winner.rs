@@ -1,9 +1,9 @@
-//! C4: when clients race to create a key that nobody deletes, at most one is told that it won. The key must then have
-//! the winner's body.
+//! Checks invariant C4: when clients race to create a key that nobody deletes, at most one is told that it won. The key
+//! must then have the winner's body.
 
 use crate::workload::{Act, ETag, Entry, Outcome};
 
-/// Checks keys that clients only create, against `end`, the ETag that each has after the run.
+/// Checks the keys that clients create but never overwrite or delete. `end` holds the final ETag of each key.
 pub(crate) fn creates_have_one_winner(entries: &[Entry], end: &[(&str, Option<ETag>)]) -> Result<(), String> {
     for (key, found) in end {
         let creates = || entries.iter().filter(|entry| entry.key == *key && matches!(entry.act, Act::Create(_)));
@@ -28,7 +28,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn two_winners_and_a_loser_that_won_are_found() {
+    fn two_winners_or_a_refused_create_that_took_effect_fail_the_check() {
         let create = |etag: &str, outcome| entry("k", Act::Create(etag.into()), outcome, 1, 2);
         let one = [("k", Some("one".to_owned()))];
         let check = |entries: &[Entry]| creates_have_one_winner(entries, &one);

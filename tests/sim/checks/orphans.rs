@@ -1,5 +1,5 @@
-//! D8: after everything was deleted and collected, no disk holds a fragment. Copies that have moved to another disk are
-//! collected as well.
+//! Checks invariant D8: once all objects are deleted and garbage collection has run, no disk holds a fragment. When a
+//! fragment moves to another disk, its old copy is collected as well.
 
 use std::time::Duration;
 
@@ -10,7 +10,8 @@ use crate::client::S3Client;
 use crate::cluster::{SimCluster, deadline};
 use crate::workload::{BUCKET, CONTESTED, KEYS};
 
-/// Largest number of collections. Several are needed, because blobs of open sessions become deletable only with time.
+/// Maximum number of garbage collection rounds. Several are needed, because the blobs of an open session become
+/// deletable only after a delay.
 const ROUNDS_MAX: usize = 12;
 
 /// Deletes all objects and uploads of the run, then checks that collection empties every disk.
@@ -23,17 +24,17 @@ pub(crate) async fn nothing_is_left_when_all_is_deleted(cluster: &SimCluster, s3
     nothing_is_left(cluster).await
 }
 
-/// Collects until no disk holds a fragment.
+/// Runs garbage collection until no disk holds a fragment.
 pub(crate) async fn nothing_is_left(cluster: &SimCluster) -> Result<(), String> {
     collect_until_none_is_left(cluster, fragments).await
 }
 
-/// Collects until every fragment lies on the disk that has its place.
+/// Runs garbage collection until each disk holds only the fragments that the placement map assigns to it.
 pub(crate) async fn moved_copies_are_deleted(cluster: &SimCluster) -> Result<(), String> {
     collect_until_none_is_left(cluster, moved_copies).await
 }
 
-/// Collects until `count` finds no fragment on any storage node; returns an error if some are left after
+/// Runs garbage collection until `count` finds no fragment on any storage node; returns an error if some are left after
 /// [`ROUNDS_MAX`] rounds.
 async fn collect_until_none_is_left(
     cluster: &SimCluster,
@@ -61,7 +62,7 @@ async fn fragments(cluster: &SimCluster) -> Vec<u64> {
     counts
 }
 
-/// Returns the number of fragments on each storage node that belong on other disks.
+/// Counts, for each storage node, the stored fragments that the placement map assigns to another disk.
 async fn moved_copies(cluster: &SimCluster) -> Vec<u64> {
     let mut counts = Vec::new();
     for index in 0..cluster.storage.len() {

@@ -1,5 +1,5 @@
-//! C7: after an acknowledged write, the same client reads its write through any gateway, unless another client may have
-//! changed the key in between.
+//! Checks invariant C7: after an acknowledged write, the same client reads its write through any gateway, unless
+//! another client may have changed the key in between.
 
 use crate::workload::{Act, ETag, Entry, Outcome};
 
@@ -28,7 +28,8 @@ pub(crate) fn clients_read_their_writes(entries: &[Entry]) -> Result<(), String>
     Ok(())
 }
 
-/// Returns the body that a key must have after an operation, `Some(None)` for no body, and `None` after a read.
+/// Returns the expected state of a key: `Some(Some(etag))` after a write, and `Some(None)` after a delete. Returns
+/// `None` for a read.
 #[allow(clippy::option_option, reason = "a key without a body differs from an unknown state")]
 fn state_after(act: &Act) -> Option<Option<&ETag>> {
     match act {
@@ -44,7 +45,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_read_that_misses_the_own_write_is_found() {
+    fn a_client_that_does_not_see_its_own_write_fails_the_check() {
         let put = entry("k", Act::Write("one".into()), Outcome::Done, 1, 2);
         let sees = |found: Option<&str>| entry("k", Act::Read(found.map(str::to_owned)), Outcome::Done, 3, 4);
         assert!(clients_read_their_writes(&[put.clone(), sees(Some("one"))]).is_ok());

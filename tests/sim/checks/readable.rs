@@ -1,4 +1,5 @@
-//! D1, D7: every listed object can be read through every gateway, and has the bytes that some client sent.
+//! Checks invariants D1 and D7: every listed object can be read through every gateway, and has the bytes that some
+//! client sent.
 
 use std::time::Duration;
 
@@ -7,10 +8,10 @@ use cairn_runtime::Context;
 use crate::client::{Answer, NoAnswer, S3Client};
 use crate::workload::Bodies;
 
-/// Longest time until a healthy cluster answers (L1).
+/// A healthy cluster must answer within this time (L1).
 const ANSWERED_WITHIN: Duration = Duration::from_secs(30);
 
-/// Reads all objects of a bucket while nobody writes. Returns their number.
+/// Reads all objects of a bucket while nobody writes. Returns the number of objects.
 pub(crate) async fn every_object_reads(s3: &S3Client, bodies: &Bodies, bucket: &str) -> Result<usize, String> {
     let mut count = 0;
     for gateway in 0..s3.gateways() {
@@ -32,7 +33,7 @@ pub(crate) async fn every_object_reads(s3: &S3Client, bodies: &Bodies, bucket: &
     Ok(count)
 }
 
-/// Sends a request until its answer is clear.
+/// Retries a request until it gets a status below 500, for at most `ANSWERED_WITHIN`.
 async fn answered(send: impl AsyncFn() -> Result<Answer, NoAnswer>) -> Result<Answer, String> {
     let clock = Context::current().clock;
     let end = clock.now() + ANSWERED_WITHIN;

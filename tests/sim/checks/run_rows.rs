@@ -1,5 +1,5 @@
-//! E2: each run has one holder. The version or part that refers to a run must be the holder that the run's row names,
-//! and the other way round.
+//! Checks invariant E2: each run (the blobs of one body) has exactly one holder. If a version or part refers to a run,
+//! the run's row must name that version or part as its holder, and vice versa.
 //!
 //! The rows of a single metadata node suffice, because each command changes them atomically.
 
@@ -65,7 +65,7 @@ fn compare(named: &BTreeMap<Place, Vec<Holder>>, held: &BTreeMap<Place, Vec<Hold
 }
 
 fn parts(raw: &[u8]) -> (BucketId, ObjectKey, ObjectRowKey<'_>) {
-    let parsed = ObjectRowKey::parse(raw).expect("these tables are of objects");
+    let parsed = ObjectRowKey::parse(raw).expect("the key is an object row key");
     (parsed.bucket, ObjectKey::parse(parsed.key.to_vec()).expect("rows have good keys"), parsed)
 }
 
@@ -74,7 +74,7 @@ fn run_of(key: &ObjectRowKey<'_>) -> RunId {
 }
 
 fn decoded<T: Row>(row: Bytes) -> T {
-    T::from_value(row).expect("nodes write what can be read")
+    T::from_value(row).expect("stored rows can be decoded")
 }
 
 #[cfg(test)]

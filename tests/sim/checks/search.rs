@@ -1,9 +1,9 @@
-//! Decides whether a history is linearizable, with the search of Wing and Gong, plus a memory of visited states.
+//! Decides whether a history is linearizable. Uses the Wing and Gong algorithm, with a cache of visited states.
 //!
 //! The search builds an order step by step. The next operation must have begun before any remaining operation ended.
-//! When an answer contradicts the state, the search goes back. An operation with unknown outcome may take effect at any
-//! time after it began, or never. An operation that fits and changes nothing is taken at once: taking it later gains
-//! nothing.
+//! When an answer contradicts the state, the search backtracks. An operation with unknown outcome may take effect at
+//! any time after it began, or never. As a shortcut, if an answered operation is consistent with the state and leaves
+//! it unchanged, the search takes it next and tries no alternatives.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -19,10 +19,10 @@ pub(super) trait Operation {
     /// When the client sent the request.
     fn began(&self) -> Duration;
 
-    /// When the client had the answer.
+    /// When the client received the answer.
     fn ended(&self) -> Duration;
 
-    /// Whether the client does not know if the operation took effect.
+    /// Whether the outcome is unknown: the operation may or may not have taken effect.
     fn is_unknown(&self) -> bool;
 
     /// Returns the possible states after the operation. There are none if the answer contradicts `state`.

@@ -31,7 +31,7 @@ impl Answer {
         self.headers.get(name).and_then(|value| value.to_str().ok())
     }
 
-    /// Returns whether the answer leaves open if the request took effect.
+    /// Returns whether this is a 5xx answer, after which the request may or may not have taken effect.
     pub(crate) fn is_unknown(&self) -> bool {
         self.status >= 500
     }
@@ -40,7 +40,7 @@ impl Answer {
     pub(crate) fn code(&self) -> Option<String> {
         let text = std::str::from_utf8(&self.body).ok()?;
         let root = text.split_once("?>").map_or(text, |(_, rest)| rest).trim_start();
-        // A DeleteObjects result may contain errors of single keys. The answer as a whole is then no error.
+        // Look only at the root element: a successful DeleteObjects result may contain errors for individual keys.
         root.starts_with("<Error>").then(|| self.text("Code")).flatten()
     }
 
@@ -79,7 +79,7 @@ impl Answer {
     }
 }
 
-/// Returns where the first of these elements begins, and its name.
+/// Finds the first element that has one of these names; returns its byte offset and its name.
 fn first_of<'a>(text: &str, names: &[&'a str]) -> Option<(usize, &'a str)> {
     names.iter().filter_map(|name| Some((text.find(&format!("<{name}>"))?, *name))).min()
 }
@@ -88,7 +88,7 @@ fn unescaped(text: &str) -> String {
     text.replace("&quot;", "\"").replace("&lt;", "<").replace("&gt;", ">").replace("&apos;", "'").replace("&amp;", "&")
 }
 
-/// Returns an ETag without its quotes, which may be escaped for XML.
+/// Strips the quotes from an ETag, including XML-escaped quotes.
 pub(crate) fn unquoted(etag: &str) -> String {
     etag.replace("&#34;", "\"").trim_matches('"').to_owned()
 }

@@ -25,7 +25,7 @@ pub(crate) use self::answer::{Answer, unquoted};
 pub(crate) use self::request::{S3Request, encode};
 use crate::cluster::{ACCESS_KEY, REGION, SECRET_KEY};
 
-/// Longest wait for an answer: longer than a gateway retries.
+/// How long to wait for an answer. This exceeds the time that a gateway spends on its own retries.
 pub(crate) const ANSWER_WAIT: Duration = Duration::from_secs(90);
 
 /// Longest wait for a connection.
@@ -78,7 +78,7 @@ impl S3Client {
         let now = self.context.clock.wall();
         self.signer
             .sign_headers(unsigned, &mut all, PayloadMode::Unsigned, now)
-            .expect("the client sends what can be signed");
+            .expect("the test request can be signed");
         let target = query.map_or_else(|| path.clone(), |query| format!("{path}?{query}"));
         let mut request = Request::builder().method(method).uri(target).body(Full::new(body)).expect("a good request");
         *request.headers_mut() = all;

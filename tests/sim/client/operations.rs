@@ -18,7 +18,7 @@ impl S3Client {
         self.send(gateway, S3Request::key(Method::PUT, bucket, key).body(body)).await
     }
 
-    /// Puts an object if a condition holds: `if-none-match` or `if-match`, with its value.
+    /// Puts an object conditionally. `condition` is a header name (`if-none-match` or `if-match`) and its value.
     pub(crate) async fn put_if(
         &self,
         gateway: usize,

@@ -39,7 +39,7 @@ impl S3Request {
     }
 }
 
-/// Percent-encodes all bytes but the unreserved characters and those in `keep`.
+/// Percent-encodes all bytes except the unreserved characters and those in `keep`.
 pub(crate) fn encode(text: &str, keep: &[u8]) -> String {
     let mut encoded = String::with_capacity(text.len());
     for byte in text.bytes() {

@@ -59,7 +59,7 @@ impl S3Client {
         self.send(gateway, with_digest(S3Request::bucket(Method::POST, bucket).query("delete="), document)).await
     }
 
-    /// Enables object lock for a bucket, whose versioning must be on.
+    /// Enables object lock for a bucket. Versioning must already be enabled.
     pub(crate) async fn enable_locks(&self, gateway: usize, bucket: &str) -> Result<Answer, NoAnswer> {
         let document =
             "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>";
@@ -136,7 +136,7 @@ impl S3Client {
     }
 }
 
-/// Adds a body and its `Content-MD5`, which these operations require.
+/// Adds a body and its `Content-MD5` header, which S3 requires for DeleteObjects and for object lock requests.
 fn with_digest(request: S3Request, document: String) -> S3Request {
     request.header("content-md5", STANDARD.encode(Md5::digest(&document))).body(Bytes::from(document))
 }

@@ -1,5 +1,6 @@
-//! Breakpoints for commands: a test can hold a command at its leader, before it is proposed or before its reply leaves.
-//! So it can bring about a race reliably, for example a publish that arrives after its session was fenced.
+//! Breakpoints for metadata commands. A test can pause ("hold") a command at the leader, either before it is proposed
+//! or before its reply is sent. This makes races reproducible, for example a publish that arrives after its session was
+//! fenced.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,7 +18,7 @@ use parking_lot::Mutex;
 /// Deadline of a released command, counted from its release.
 const RELEASED_WAIT: Duration = Duration::from_secs(10);
 
-/// When a command is held.
+/// The point at which a command is held.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Moment {
     /// Before Raft sees the command.
@@ -26,7 +27,8 @@ pub(crate) enum Moment {
     BeforeReply,
 }
 
-/// Selects the commands to hold: those that contain `needle`, for example a key, and are of the right kind.
+/// Selects the commands to hold. A command matches if its encoding contains `needle` (such as an object key) and
+/// `is_of_kind` returns true for it.
 pub(crate) struct CommandFilter {
     needle: Vec<u8>,
     is_of_kind: fn(&CommandBody) -> bool,
@@ -37,13 +39,13 @@ pub(crate) struct CommandFilter {
 enum Release {
     /// The commands wait.
     NotYet,
-    /// The commands go on as they came.
+    /// The commands continue unchanged.
     Unchanged,
-    /// The commands go on under a request number that their session has not used.
+    /// The commands continue with a request number that their session has never used.
     Renumbered,
 }
 
-/// A request number above all that a session reaches in a run.
+/// A request number higher than any that a session uses during a run.
 const UNUSED_NUMBER: RequestNumber = RequestNumber(1 << 40);
 
 /// All breakpoints of a cluster.
@@ -126,21 +128,22 @@ impl Breakpoint {
     pub(crate) async fn reached(&self) -> String {
         let mut reached = self.0.reached.subscribe();
         let node = reached.wait_for(Option::is_some).await.expect("the sender is in `self`");
-        node.clone().expect("it was waited for")
+        node.clone().expect("a command is held")
     }
 
-    /// Lets all held commands go on, and holds no further ones.
+    /// Releases all held commands and disables the breakpoint.
     pub(crate) fn release(&self) {
         self.0.released.send_replace(Release::Unchanged);
     }
 
-    /// As [`Breakpoint::release`], but gives held commands a new request number, above the session's request floor.
+    /// Like [`Breakpoint::release`], but gives the held commands an unused request number, so that the shard does not
+    /// reject them as outdated requests.
     pub(crate) fn release_renumbered(&self) {
         self.0.released.send_replace(Release::Renumbered);
     }
 
-    /// Waits until `count` commands that were held before their proposal have finished, and returns their replies.
-    /// A command that was held at a follower has no reply.
+    /// Waits until `count` of the commands held at `BeforeProposal` have finished, and returns their replies. Commands
+    /// that were held at a follower fail, so they contribute no reply.
     pub(crate) async fn replies(&self, count: usize) -> Vec<Reply> {
         let mut outcomes = self.0.outcomes.subscribe();
         let outcomes = outcomes.wait_for(|outcomes| outcomes.len() >= count).await.expect("the sender is in `self`");
@@ -154,7 +157,7 @@ impl Breakpoint {
     }
 }
 
-/// A metadata service in front of which commands can be held.
+/// Wraps a metadata service and pauses the commands that match a breakpoint.
 pub(super) struct ServiceWithBreakpoints {
     pub(super) service: Arc<dyn Handler>,
     pub(super) node: String,
@@ -168,7 +171,7 @@ impl Handler for ServiceWithBreakpoints {
             return self.service.handle(method, message, deadline).await;
         }
         let (head, mut message, mut until) = (message.head.clone(), message, deadline);
-        let mut call = SubmitCall::decode(head.clone()).expect("nodes send what can be read");
+        let mut call = SubmitCall::decode(head.clone()).expect("the call can be decoded");
         let before = self.breakpoints.find(Moment::BeforeProposal, &head, &call);
         if let Some(breakpoint) = &before {
             if breakpoint.hold(&self.node).await == Release::Renumbered {

@@ -1,4 +1,4 @@
-//! The disks of a cluster: they are destroyed and removed, and their fragments are listed.
+//! Test operations on the disks of a simulated cluster: destroying them, removing them and listing their fragments.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -18,13 +18,13 @@ use cairn_types::DiskId;
 
 use super::{STORAGE_PORT, SimCluster, deadline, storage};
 
-/// Pause between two looks at the healer's summary.
+/// Interval at which the healer's summary is polled.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// A fragment that a storage node has.
 pub(crate) struct StoredFragment {
     pub(crate) fragment: FoundFragment,
-    /// Whether the placement map says that the fragment belongs on its disk. Otherwise it is a copy that has moved.
+    /// Whether the placement map assigns the fragment to this disk. If not, this is an old copy left behind by a move.
     pub(crate) is_in_place: bool,
 }
 
@@ -36,7 +36,7 @@ impl SimCluster {
         self.destroyed.lock()[index] += 1;
     }
 
-    /// Removes a disk by command, as an operator does who has thrown it away.
+    /// Removes a disk from the cluster, as an operator would after discarding it.
     pub(crate) async fn remove_disk(&self, disk: DiskId) {
         let remove = SetDiskState { disk, state: DiskState::Removed, ..SetDiskState::default() };
         let removed = self.catalog.submit(Route::ROOT, CommandBody::SetDiskState(remove), deadline()).await;
@@ -53,7 +53,7 @@ impl SimCluster {
         disks.map(|disk| disk.disk).max().expect("the node has a disk")
     }
 
-    /// Returns a summary that the healer began after this call.
+    /// Waits for a fresh health summary, which the healer started computing after this function was called.
     pub(crate) async fn health(&self) -> Health {
         let clock = Context::current().clock;
         let called = clock.wall();
@@ -66,12 +66,12 @@ impl SimCluster {
         }
     }
 
-    /// Compares all blobs with the disks.
+    /// Checks which fragments of each blob are really on the disks.
     pub(crate) async fn verify_redundancy(&self) -> VerifiedRedundancy {
-        self.collector.verify_redundancy(deadline()).await.expect("a whole cluster can be compared")
+        self.collector.verify_redundancy(deadline()).await.expect("redundancy can be verified")
     }
 
-    /// Returns a client of a storage node, on the test's own node.
+    /// Returns a client that calls a storage node from the simulated node on which the test runs.
     pub(crate) fn storage_service(&self, index: usize) -> RemoteStorage {
         let context = Context::current();
         let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone()));
@@ -90,7 +90,7 @@ impl SimCluster {
     }
 }
 
-/// Returns whether `disk` has the place that the fragment belongs to.
+/// Returns whether the placement map assigns the fragment to `disk`.
 fn is_in_place(map: &ClusterMap, disk: DiskId, fragment: &FoundFragment) -> bool {
     let place = usize::from(fragment.index.get());
     map.group(fragment.group.0).is_some_and(|group| group.disks.get(place) == Some(&disk))

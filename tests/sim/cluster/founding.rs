@@ -1,4 +1,4 @@
-//! Makes the cluster: three metadata nodes, a root account and its key.
+//! Initialises the cluster with its metadata nodes, a root account and the root access key.
 
 use bytes::Bytes;
 use cairn_catalog::command::InitCluster;
@@ -33,7 +33,7 @@ impl Secrets {
     }
 }
 
-/// Makes a cluster out of metadata nodes that run and wait for one.
+/// Forms a new cluster from metadata nodes that are running but not yet initialised.
 pub(super) async fn found(client: &MetadataClient, metadata: &[SimNode], secrets: &Secrets, deadline: Instant) {
     let founder = |(index, host): (usize, &SimNode)| Founder {
         node: metadata_id(index),

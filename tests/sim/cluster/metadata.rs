@@ -30,9 +30,9 @@ pub(super) async fn start(
         kv: host.kv("rows").mount(),
         directory,
     };
-    // Small log files, so that every run fills some and drops them.
+    // Small log files, so that every run exercises log rotation and deletion.
     let settings = NodeSettings { log_file_bytes: MIB, ..NodeSettings::default() };
-    let node = MetadataNode::open(parts, settings).await.expect("the directory is its own");
+    let node = MetadataNode::open(parts, settings).await.expect("the metadata node opens");
     if let Healing::After(rebuild_after) = healing {
         let board = node.health_board();
         let leading_board = Box::new(move || board.is_leading().then(|| Arc::clone(&board)));

@@ -1,4 +1,4 @@
-//! A cluster of simulated processes, put together as `cmd/cairn` puts real ones together.
+//! A cluster of simulated processes, wired together in the same way as the real processes in `cmd/cairn`.
 
 mod calls;
 mod disks;
@@ -33,7 +33,7 @@ const METADATA_PORT: u16 = 9_100;
 const STORAGE_PORT: u16 = 9_200;
 const S3_PORT: u16 = 9_000;
 
-/// Longest wait for anything that a healthy cluster does.
+/// A generous timeout for any operation on a healthy cluster.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(300);
 
 /// Number of nodes of each kind, and whether the cluster heals itself.
@@ -46,19 +46,21 @@ pub(crate) struct Shape {
 }
 
 impl Shape {
-    /// The smallest cluster with every redundancy: 4+2 on nodes of their own, three voters, two gateways.
+    /// The smallest fully redundant cluster: three metadata nodes, two gateways, and one storage node for each fragment
+    /// of 4+2.
     pub(crate) const WHOLE: Self = Self { metadata: 3, storage: 6, gateways: 2, healing: Healing::Off };
 
-    /// A cluster that heals itself. It has one storage node more than 4+2 needs, so it can heal without a lost one.
+    /// A cluster that heals itself. It has one more storage node than 4+2 needs, so it can restore full redundancy
+    /// while a node is gone.
     pub(crate) const HEALING: Self =
         Self { storage: 7, healing: Healing::After(Duration::from_secs(2)), ..Self::WHOLE };
 }
 
-/// Whether a cluster rebuilds lost fragments, and encodes blobs again that do not fit its size.
+/// Whether the cluster rebuilds lost fragments, and re-encodes blobs whose geometry no longer suits the cluster's size.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Healing {
     Off,
-    /// A missing disk is waited for this long, before others take over its places.
+    /// How long to wait for a missing disk before its data is rebuilt on other disks.
     After(Duration),
 }
 
@@ -77,7 +79,7 @@ pub(crate) struct SimCluster {
     pub(crate) gateways: Vec<SimNode>,
     /// A client of the catalog on the test's own node.
     pub(crate) catalog: MetadataClient,
-    /// By index into `metadata`; `None` while the process does not run.
+    /// The running metadata nodes, in the same order as `metadata`. An entry is `None` while its process is down.
     members: Arc<Mutex<Vec<Option<MetadataNode>>>>,
     collector: Collector,
     breakpoints: Breakpoints,
@@ -88,7 +90,7 @@ pub(crate) struct SimCluster {
 }
 
 impl SimCluster {
-    /// Starts a new cluster; it serves when this returns.
+    /// Starts a new cluster, and returns once it is ready to serve requests.
     pub(crate) async fn start(world: &SimWorld, shape: Shape) -> Self {
         let hosts = |kind: &str, count: usize| -> Vec<SimNode> {
             (0..count).map(|index| world.add_node(&format!("{kind}-{index}"))).collect()
@@ -128,14 +130,14 @@ impl SimCluster {
         }
     }
 
-    /// Starts the process of a metadata node, if it does not run.
+    /// Starts the process of a metadata node that is currently down.
     pub(crate) async fn start_metadata(&self, index: usize) {
         let host = self.metadata[index].clone();
         host.restart();
         let (members, metadata, breakpoints) =
             (Arc::clone(&self.members), self.metadata.clone(), self.breakpoints.clone());
         let (starting, healing) = (host.clone(), self.healing);
-        // The task itself stores the node, because the future that waits for the task may be dropped.
+        // Store the node from inside the spawned task, because the caller may be cancelled while it waits.
         let start = async move {
             let node = metadata::start(starting, metadata, breakpoints, healing).await;
             members.lock()[index] = Some(node);
@@ -143,7 +145,7 @@ impl SimCluster {
         host.spawn("start", start).await.expect("a metadata node starts");
     }
 
-    /// Starts the process of a storage node, if it does not run.
+    /// Starts the process of a storage node that is currently down.
     pub(crate) async fn start_storage(&self, index: usize) {
         let host = self.storage[index].clone();
         host.restart();
@@ -152,7 +154,7 @@ impl SimCluster {
         host.spawn("start", start).await.expect("a storage node starts");
     }
 
-    /// Starts the process of a gateway, if it does not run.
+    /// Starts the process of a gateway that is currently down.
     pub(crate) async fn start_gateway(&self, index: usize) {
         let host = self.gateways[index].clone();
         host.restart();
@@ -166,11 +168,11 @@ impl SimCluster {
         self.metadata[index].crash().await;
     }
 
-    /// Deletes, in one pass from the test's own node, the blobs that nothing references.
+    /// Runs one garbage collection pass, which deletes unreferenced blobs. The collector runs on the test's own node.
     pub(crate) async fn collect(&self) {
         let collected = self.collector.collect_once(deadline()).await;
         log(format!("collected: {collected:?}"));
-        assert!(collected.is_complete(), "a whole cluster can be looked at: {collected:?}");
+        assert!(collected.is_complete(), "garbage collection was incomplete: {collected:?}");
     }
 
     /// Returns the ids of the open sessions.
@@ -256,7 +258,7 @@ fn metadata_id(index: usize) -> NodeId {
     NodeId(index as u64 + 1)
 }
 
-/// Returns a directory of all metadata nodes, called from `context`'s node.
+/// Returns a directory through which the node of `context` can call every metadata node.
 fn directory(context: &Context, metadata: &[SimNode]) -> Directory {
     let directory = Directory::new();
     let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone()));

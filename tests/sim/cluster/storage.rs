@@ -20,24 +20,24 @@ use cairn_types::{DiskId, MIB, NodeId};
 
 use super::{Healing, STORAGE_PORT, deadline, directory, registration};
 
-/// Bytes per segment: few, so that every run fills some.
+/// Segment size. It is small, so that every run fills some segments.
 const SEGMENT_BYTES: u64 = 8 * MIB;
 
-/// Bytes that the disk may promise at once to fragments that are still to come.
+/// Maximum number of bytes that the disk may reserve for incoming fragments at any one time.
 const ROOM_BYTES: u64 = 32 * MIB;
 
 /// Names of the simulated disk and of the engine that holds its index.
 const DISK: &str = "fragments";
 const INDEX: &str = "index";
 
-/// Replaces the disk of a node that does not run by an empty one.
+/// Wipes the disk of a stopped node, as if it had been replaced with a new one.
 pub(super) fn replace_disk(host: &SimNode) {
     host.disk(DISK).wipe();
     host.kv(INDEX).wipe();
 }
 
-/// Starts a storage node as `cmd/cairn` does. Must be called in a task of the simulated node `host`. `claim` identifies
-/// its disk: an empty disk has a claim that no disk had before.
+/// Starts a storage node as `cmd/cairn` does. Must be called in a task of the simulated node `host`. `claim` is a
+/// unique string that identifies the disk when it registers. A replacement disk needs a new claim.
 pub(super) async fn start(host: SimNode, metadata: Vec<SimNode>, claim: String, healing: Healing) {
     let context = Context::current();
     let listener = context.net.listen(SocketAddr::new(host.address(), STORAGE_PORT)).await.expect("the port is free");
@@ -58,7 +58,7 @@ pub(super) async fn start(host: SimNode, metadata: Vec<SimNode>, claim: String, 
     context.tasks.spawn("storage service", OnExit::Report, serve_http(context.clone(), listener, router));
 }
 
-/// Has the node report to the healer and rebuild what its disk lacks.
+/// Starts the task that reports to the healer and rebuilds the fragments that are missing from this node's disk.
 fn fill_places(context: &Context, client: MetadataClient, node: NodeId, local: &Arc<dyn FragmentService>) {
     let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone()));
     let services = StorageDirectory::new(context.clone(), transport, BTreeMap::from([(node, Arc::clone(local))]));

@@ -10,14 +10,14 @@ pub(super) struct Budget {
     storage: BTreeSet<usize>,
 }
 
-/// A minority of three voters.
+/// Only one of the three metadata nodes may be down, so that a majority remains.
 const METADATA_MAX: usize = 1;
 
-/// The parity of 4+2. With more disks away, acknowledged objects may be unreadable.
+/// Equals the number of parity fragments in 4+2. With more nodes down, acknowledged objects may be unreadable.
 const STORAGE_MAX: usize = 2;
 
 impl Budget {
-    /// Counts a metadata node as broken and returns true, or returns false if too many are.
+    /// Marks a metadata node as broken. Returns false if the limit is reached or the node is already broken.
     pub(super) fn take_metadata(&mut self, index: usize) -> bool {
         self.metadata.len() < METADATA_MAX && self.metadata.insert(index)
     }
@@ -26,7 +26,7 @@ impl Budget {
         self.metadata.remove(&index);
     }
 
-    /// Counts a storage node as broken and returns true, or returns false if too many are.
+    /// Marks a storage node as broken. Returns false if the limit is reached or the node is already broken.
     pub(super) fn take_storage(&mut self, index: usize) -> bool {
         self.storage.len() < STORAGE_MAX && self.storage.insert(index)
     }

@@ -1,6 +1,6 @@
 //! Destroys disks while clients work, and waits until the cluster has healed itself.
 //!
-//! Only one disk is destroyed at a time. A second storage node may be away for a while: 4+2 survives the loss of two
+//! Only one disk is destroyed at a time. A second storage node may be down for a while: 4+2 survives the loss of two
 //! disks.
 
 use std::collections::BTreeSet;
@@ -16,19 +16,19 @@ use crate::checks::{
 };
 use crate::cluster::{Link, SimCluster};
 
-/// Longest time until the cluster has healed. Most of it is waiting for nodes that are away.
+/// Time limit for healing. Most of this time is spent waiting for nodes that are down.
 const HEALED_WITHIN: Duration = Duration::from_secs(200);
 
-/// Time for which other nodes are away or cut off after the loss was noticed. In this time places move. Shorter than a
-/// lease, so that gateways keep their sessions.
+/// How long other nodes stay down or disconnected after the disk loss is noticed. Meanwhile the healer reassigns the
+/// lost disk's data. This is shorter than a session lease, so that gateways keep their sessions.
 const AWAY_MIN_MS: u64 = 5_000;
 const AWAY_MAX_MS: u64 = 12_000;
 
-/// The disks that a run loses.
+/// Injects disk losses into a run.
 pub(crate) struct Losses<'a> {
     cluster: &'a SimCluster,
     random: Random,
-    /// A bucket that nobody changes. Its blobs must count as soon as they are in danger.
+    /// A bucket whose objects never change. Its blobs give a lower bound on how many blobs a disk loss puts in danger.
     kept: BucketId,
     removed: BTreeSet<DiskId>,
 }
@@ -76,7 +76,8 @@ impl<'a> Losses<'a> {
         cluster.remove_disk(disk).await;
     }
 
-    /// Cuts the power of a storage node until others have taken over its data. The node then returns with its old disk.
+    /// Cuts the power of a storage node until other nodes have taken over its data. The node then returns with its old
+    /// disk.
     pub(crate) async fn return_late(&mut self, index: usize) {
         let disk = self.cluster.disk_of(index).await;
         log(format!("{disk} returns after its data has moved"));
@@ -87,14 +88,14 @@ impl<'a> Losses<'a> {
         self.wait_until("uses the disk again", |health| !is_missing(health, disk)).await;
     }
 
-    /// Waits until the summary says that nothing is in danger, and compares that with the disks. Nobody may write
-    /// meanwhile.
+    /// Waits until the healer reports full redundancy, then verifies that the disks really hold every fragment. Clients
+    /// must not write in the meantime.
     pub(crate) async fn nothing_is_lacking(&self) {
         self.wait_until("heals", is_healed).await;
         assert_kept("D7", nothing_is_lacking(&self.cluster.verify_redundancy().await));
     }
 
-    /// Returns the number of kept blobs that have a fragment on a storage node's disk.
+    /// Counts the blobs of the `kept` bucket that have a fragment on the given storage node.
     async fn kept_blobs_of(&self, index: usize) -> u64 {
         let stored = self.cluster.fragments_of(index).await;
         let kept = stored.iter().filter(|stored| stored.is_in_place && stored.fragment.label.bucket == self.kept);
@@ -107,7 +108,8 @@ impl<'a> Losses<'a> {
         self.wait_until("answers", |_| true).await;
     }
 
-    /// Returns the first summary of the healer for which `is_so` returns true. `what` says what the cluster does then.
+    /// Polls the healer's summary until `is_so` returns true, and returns that summary. `what` describes the awaited
+    /// event for the timeout message, for example "heals".
     async fn wait_until(&self, what: &str, is_so: impl Fn(&Health) -> bool) -> Health {
         let clock = Context::current().clock;
         let end = clock.now() + HEALED_WITHIN;

@@ -1,4 +1,5 @@
-//! Injects one fault after the other, drawn from the seed, while the clients of a run work. Then repairs everything.
+//! Injects random faults one at a time while the clients are working. The seed determines the faults. At the end, all
+//! nodes and links are restored.
 
 use std::time::Duration;
 
@@ -11,11 +12,13 @@ use std::pin::pin;
 use super::budget::Budget;
 use crate::cluster::SimCluster;
 
-/// Typical pause between two faults, and duration of a fault: from a quarter of this time to five quarters.
+/// Nominal pause between two faults, and nominal duration of a fault. The actual times are random, between 25% and 125%
+/// of these values.
 const PAUSE_MS: u64 = 4_000;
 const LENGTH_MS: u64 = 7_000;
 
-/// As [`PAUSE_MS`], before each of the [`FAULTS_OF_EVERY_RUN`]: short, so that they come while clients still work.
+/// Replaces [`PAUSE_MS`] for the first [`FAULTS_OF_EVERY_RUN`] faults. It is short, so that these faults happen before
+/// the clients finish.
 const FIRST_PAUSE_MS: u64 = 1_500;
 
 /// The faults of a run.
@@ -28,20 +31,20 @@ pub(crate) struct Faults<'a> {
     begun: usize,
 }
 
-/// Number of faults that every run has before random ones begin: the crash of a leader, and a partition.
+/// Every run begins with this many fixed faults: a leader crash, then a partition. Random faults follow.
 const FAULTS_OF_EVERY_RUN: usize = 2;
 
 #[derive(Clone, Copy, Debug)]
 enum Fault {
     /// The leader of a shard loses power.
     Leader(ShardId),
-    /// A metadata node is cut from all others.
+    /// A metadata node is cut off from all other nodes.
     Partition(usize),
     /// A storage node loses power.
     Storage(usize),
-    /// A storage node is cut from all others.
+    /// A storage node is cut off from all other nodes.
     StoragePartition(usize),
-    /// One write in 200 resets its stream.
+    /// One in 200 network writes resets its connection.
     Resets,
 }
 
@@ -54,7 +57,7 @@ impl<'a> Faults<'a> {
     /// Runs `work` under faults. Afterwards all nodes run and are connected.
     ///
     /// # Panics
-    /// If `work` ends before the faults that every run has.
+    /// If `work` finishes before the two fixed faults (leader crash and partition) have begun.
     pub(crate) async fn during<T>(mut self, work: impl Future<Output = T>) -> T {
         let cluster = self.cluster;
         let result = {
@@ -146,7 +149,7 @@ impl<'a> Faults<'a> {
         others.iter().for_each(|other| cluster.world.net().heal(host.address(), *other));
     }
 
-    /// Sleeps for a quarter to five quarters of this time.
+    /// Sleeps for a random time between 25% and 125% of `typical_ms`.
     async fn sleep(&mut self, typical_ms: u64) {
         let pause = Duration::from_millis(typical_ms / 4 + self.random.below(typical_ms));
         Context::current().clock.sleep(pause).await;

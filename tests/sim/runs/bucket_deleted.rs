@@ -32,13 +32,13 @@ fn a_put_that_was_under_way_when_its_bucket_was_deleted_is_refused() {
 }
 
 #[test]
-fn a_bucket_is_deleted_or_takes_the_object_never_both() {
+fn a_put_and_a_concurrent_bucket_deletion_never_both_succeed() {
     simulate(142, |fixture| async move {
         let mut outcomes = Vec::new();
         for round in 0..12_u64 {
             let bucket: &'static str = Box::leak(format!("race-{round}").into_boxed_str());
             assert_eq!(status_of(fixture.s3.create_bucket(0, bucket).await), 200);
-            // Early rounds give the put a head start, late ones the deletion.
+            // In early rounds the PUT starts first. In late rounds the bucket deletion starts first.
             let put = fixture.begin(move |s3| async move {
                 pause(20 * round.saturating_sub(6)).await;
                 s3.put(0, bucket, "racing", body(2, SMALL)).await

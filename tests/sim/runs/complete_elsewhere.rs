@@ -5,7 +5,7 @@ use crate::workload::Bodies;
 use super::{BUCKET, LARGE, simulate, sleep, status_of};
 
 #[test]
-fn an_upload_is_completed_by_another_gateway_than_the_one_that_took_its_parts_and_died() {
+fn a_second_gateway_can_complete_an_upload_after_the_first_one_dies() {
     simulate(131, |fixture| async move {
         let bodies = Bodies::default();
         // All parts but the last have at least 5 MiB.

@@ -12,7 +12,7 @@ fn a_publish_that_arrives_after_its_session_was_fenced_is_refused_and_collected(
         let breakpoint = cluster.hold_every(Moment::BeforeProposal, "delayed");
         let put = fixture.begin_put(0, "delayed", body(2, LARGE));
         breakpoint.reached().await;
-        // The command is still on its way when its gateway loses the cluster.
+        // While the command is held, cut its gateway off from the metadata nodes until the session expires.
         let before = cluster.sessions().await;
         cluster.set_gateway_link(0, Link::Cut);
         while cluster.sessions().await.len() >= before.len() {

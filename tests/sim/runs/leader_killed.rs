@@ -30,7 +30,7 @@ fn a_conditional_put_is_told_that_it_won_though_the_leader_died_before_its_reply
 }
 
 #[test]
-fn a_complete_succeeds_once_though_the_leader_died_before_its_reply() {
+fn an_upload_completes_although_the_leader_died_before_its_reply() {
     simulate(163, |fixture| async move {
         let (etag, parts) = Bodies::default().draw_parts(&mut Random::new(163), &[LARGE]);
         let created = fixture.s3.create_upload(0, BUCKET, "assembled").await.unwrap();

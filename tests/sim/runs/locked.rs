@@ -5,7 +5,7 @@ use crate::client::S3Request;
 
 use super::{BUCKET, Fixture, body, simulate, status_of};
 
-/// Length of bodies: too long to lie in a command, so they are stored in fragments.
+/// Body length: too large to be stored inline, so the bodies are stored as fragments.
 const BODY: usize = 20 * KIB as usize;
 
 /// A key with two versions under legal hold: the null version, and one with an id.
@@ -40,7 +40,7 @@ async fn both_stay(fixture: &Fixture, id: &str) {
 }
 
 #[test]
-fn no_delete_takes_a_locked_version() {
+fn no_kind_of_delete_removes_a_locked_version() {
     simulate(161, |fixture| async move {
         let id = hold(&fixture).await;
         for name in ["null", &id] {
@@ -57,7 +57,7 @@ fn no_delete_takes_a_locked_version() {
 }
 
 #[test]
-fn nothing_takes_the_place_of_a_held_version_and_no_rename_moves_it() {
+fn a_version_under_legal_hold_cannot_be_replaced_or_renamed() {
     simulate(162, |fixture| async move {
         let id = hold(&fixture).await;
         // Suspending versioning is refused: later writes would replace the null version.

@@ -1,5 +1,5 @@
-//! Tests that each bring about one particular race, with breakpoints, and check how it ends. Random runs would rarely
-//! meet these moments.
+//! Tests that each use breakpoints to force one particular race, and check the outcome. Random runs would rarely hit
+//! these timings.
 
 mod bucket_deleted;
 mod complete_elsewhere;
@@ -25,7 +25,7 @@ use crate::log_watch::LogWatch;
 /// The bucket of every run here.
 const BUCKET: &str = "named-run";
 
-/// Lengths of a body that is stored in fragments, and of one that lies in its command.
+/// Body lengths. A `LARGE` body is stored as fragments; a `SMALL` body is stored inline in the metadata.
 const LARGE: usize = 300_000;
 const SMALL: usize = 100;
 
@@ -64,7 +64,7 @@ impl Fixture {
         self.begin(|s3| async move { s3.put(gateway, BUCKET, key, body).await })
     }
 
-    /// Reads a key through every running gateway; all must return the same body, or none.
+    /// Reads a key through every running gateway and checks that they all agree. Returns `None` if the key is missing.
     async fn read(&self, key: &str) -> Option<Bytes> {
         let mut found = Vec::new();
         for gateway in self.running_gateways() {
@@ -72,7 +72,7 @@ impl Fixture {
             assert!(matches!(answer.status(), 200 | 404), "{} {:?}", answer.status(), answer.code());
             found.push((answer.status() == 200).then_some(answer.body));
         }
-        assert!(found.windows(2).all(|pair| pair[0] == pair[1]), "the gateways read {key:?} alike");
+        assert!(found.windows(2).all(|pair| pair[0] == pair[1]), "the gateways disagree on {key:?}");
         found.swap_remove(0)
     }
 
@@ -92,7 +92,7 @@ fn status_of(answer: Result<Answer, NoAnswer>) -> u16 {
     answer.expect("there is an answer").status()
 }
 
-/// Makes a body of `len` bytes. Bodies with different marks differ.
+/// Builds a body of `len` bytes. Different values of `mark` give different contents.
 fn body(mark: u8, len: usize) -> Bytes {
     (0..len).map(|i| (i % 241) as u8 ^ mark).collect()
 }

@@ -34,7 +34,7 @@ fn version_id(answer: Result<Answer, NoAnswer>) -> Option<String> {
 }
 
 #[test]
-fn a_write_decided_under_an_old_configuration_is_refused_and_decided_anew() {
+fn a_write_based_on_a_stale_configuration_is_refused_and_retried() {
     simulate(151, |fixture| async move {
         let breakpoint = fixture.cluster.hold_next(Moment::BeforeProposal, "governed");
         let put = fixture.begin_put(0, "governed", body(2, LARGE));
@@ -105,12 +105,12 @@ pub(crate) fn a_policy_governs_where_a_cache_is_old() {
 }
 
 #[test]
-fn a_policy_governs_through_a_gateway_whose_cache_is_old() {
+fn a_gateway_with_a_stale_cache_enforces_the_new_policy() {
     a_policy_governs_where_a_cache_is_old();
 }
 
 #[test]
-fn a_gateway_with_an_old_cache_serves_the_bucket_that_was_made_anew() {
+fn a_gateway_with_a_stale_cache_serves_a_recreated_bucket() {
     simulate(153, |fixture| async move {
         assert_eq!(status_of(fixture.s3.delete(1, BUCKET, "warm").await), 204);
         assert_eq!(status_of(fixture.s3.delete_bucket(1, BUCKET).await), 204);

@@ -5,8 +5,8 @@ use crate::cluster::{Breakpoint, Moment};
 
 use super::{BUCKET, Fixture, LARGE, SMALL, body, simulate, sleep, status_of};
 
-/// Delays a publish until its gateway has given up and has told every shard that the blobs of that body are resolved:
-/// no later command may bring them in.
+/// Holds a publish command until its gateway has given up on it. By then the gateway has told every shard that the
+/// command's blobs are "resolved", which means that they can no longer be added to the metadata.
 async fn delay_until_resolved(fixture: &Fixture) -> Breakpoint {
     let breakpoint = fixture.cluster.hold_every(Moment::BeforeProposal, "delayed");
     let answer = fixture.begin_put(0, "delayed", body(2, LARGE)).await.expect("the client's task ends");
@@ -34,7 +34,8 @@ fn a_publish_that_arrives_after_its_blobs_were_resolved_is_refused() {
         let breakpoint = delay_until_resolved(&fixture).await;
         breakpoint.release();
         let replies = breakpoint.replies(breakpoint.held()).await;
-        // The gateway gave up the request number too, so the shard refuses the command before it looks at the blobs.
+        // The gateway has also retired the request number, so the shard refuses the command before it looks at the
+        // blobs.
         let refused = |reply: &Reply| matches!(reply, Reply::Refused(Refusal::BelowRequestFloor(_)));
         assert!(!replies.is_empty() && replies.iter().all(refused), "{replies:?}");
         leaves_no_trace(&fixture).await;

@@ -1,4 +1,4 @@
-//! One client of a run: sends random operations, one after the other, and notes the answers.
+//! One client of a run: sends random operations, one after the other, and records the answers.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,7 +15,7 @@ use crate::client::{Answer, NoAnswer, S3Client};
 /// The bucket of a run.
 pub(crate) const BUCKET: &str = "simulated";
 
-/// Keys that clients write, in order.
+/// The keys that clients write to, sorted.
 pub(crate) const KEYS: &[&str] = &["a", "a b", "a+b", "a/1", "a/2", "b//c", "d", "z/ä", "z/…"];
 
 /// Keys that clients only create, with `If-None-Match: *`, and never delete.
@@ -24,7 +24,7 @@ pub(crate) const CONTESTED: &[&str] = &["once/1", "once/2", "once/3"];
 /// Longest pause between two operations.
 const PAUSE_MS: u64 = 800;
 
-/// As [`PAUSE_MS`], for runs that last minutes.
+/// Replaces [`PAUSE_MS`] in long runs, which last several minutes.
 const LONG_PAUSE_MS: u64 = 4_000;
 
 pub(crate) struct Actor {
@@ -33,7 +33,7 @@ pub(crate) struct Actor {
     random: Random,
     bodies: Bodies,
     history: History,
-    /// Objects that this client saw: the index in [`KEYS`] and the ETag, latest last.
+    /// The objects that this client has seen, oldest first, as (index in [`KEYS`], ETag).
     seen: Vec<(usize, ETag)>,
 }
 
@@ -50,7 +50,7 @@ impl Actor {
         }
     }
 
-    /// Performs random operations until `is_over`. Returns itself, so that it can go on later.
+    /// Performs random operations until `is_over` is set. Returns the actor, so that the caller can resume it later.
     pub(crate) async fn run_until(mut self, is_over: Arc<AtomicBool>) -> Self {
         while !is_over.load(Ordering::Relaxed) {
             self.step().await;
@@ -110,7 +110,7 @@ impl Actor {
     }
 
     async fn copy(&mut self, gateway: usize, to: usize) {
-        // A copy gets the ETag of a body sent in one piece. So only such bodies keep their ETag when copied.
+        // Skip multipart objects: a copy always gets a single-part ETag, which would differ from the source's.
         let plain = |(_, etag): &&(usize, ETag)| !etag.contains('-');
         let Some((from, etag)) = self.seen.iter().rev().find(plain).cloned() else { return };
         if from == to {
@@ -205,7 +205,7 @@ fn success(answer: &Result<Answer, NoAnswer>) -> Option<&Answer> {
     answer.as_ref().ok().filter(|answer| answer.is_success())
 }
 
-/// Reads a key and notes the result.
+/// Reads a key and records the result in the history.
 ///
 /// # Panics
 /// If the body is not the one that some client sent with this ETag.
@@ -242,7 +242,7 @@ pub(crate) async fn read(
     found
 }
 
-/// Lists the whole bucket page by page and notes each page.
+/// Lists the whole bucket page by page and records each page.
 pub(crate) async fn list_all(s3: &S3Client, history: &History, (client, gateway): (usize, usize), max_keys: usize) {
     let mut after = String::new();
     loop {

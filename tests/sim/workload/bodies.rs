@@ -1,4 +1,4 @@
-//! Remembers every body that clients sent, by the ETag that S3 gives it, so that reads can be compared with them.
+//! Stores every body that clients sent, keyed by its ETag, so that the results of reads can be verified.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -33,8 +33,8 @@ impl Bodies {
         (self.keep(etag, parts.concat().into()), parts)
     }
 
-    /// Makes new bytes to append to the body with the ETag `before`; returns them with the ETag of the longer body: the
-    /// MD5 of the old ETag and the new bytes' digest, then `-` and the number of pieces.
+    /// Generates bytes to append to the body whose ETag is `before`. Returns the ETag expected after the append, and
+    /// the new bytes. That ETag is `MD5(old ETag + MD5(new bytes))`, followed by `-` and the number of pieces.
     pub(crate) fn draw_more(&self, random: &mut Random, before: &str, len: usize) -> (ETag, Bytes) {
         let more = self.draw(random, len).1;
         let body = self.get(before).expect("somebody sent it");

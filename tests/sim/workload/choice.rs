@@ -1,4 +1,4 @@
-//! Draws a client's next operation.
+//! Picks a client's next operation at random.
 
 use cairn_runtime::sim::Random;
 use cairn_types::{KIB, MIB};
@@ -43,8 +43,8 @@ impl Choice {
     }
 }
 
-/// Draws the length of a body. The ranges give bodies that lie in their command, in one cell, in a few stripes and in
-/// several blobs. With at least 16 random bytes, no two bodies are equal.
+/// Picks a random body length. The four ranges cover inline bodies, a single cell, a few stripes, and several blobs.
+/// Every body has at least 16 random bytes, so no two bodies are equal.
 pub(super) fn draw_len(random: &mut Random) -> usize {
     let (low, high) = match random.below(100) {
         0..45 => (16, 4 * KIB),

@@ -11,14 +11,14 @@ use super::ETag;
 /// An operation on one key.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Act {
-    /// Gives the key this body: a PUT, a copy or a CompleteMultipartUpload.
+    /// Writes the body with this ETag, by a PUT, a copy or a CompleteMultipartUpload.
     Write(ETag),
-    /// Gives the key this body if it has none.
+    /// Writes the body only if the key does not exist (`If-None-Match: *`).
     Create(ETag),
-    /// Gives the key the second body if it has the first.
+    /// A write with `If-Match`. The fields are the expected current ETag and the ETag of the new body.
     Replace(ETag, ETag),
     Delete,
-    /// Found this body, or none.
+    /// A read that returned this ETag, or `None` if the key did not exist.
     Read(Option<ETag>),
 }
 
@@ -29,7 +29,7 @@ pub(crate) enum Outcome {
     Done,
     /// The condition did not hold.
     Refused,
-    /// No answer, or one that leaves it open: the operation may have taken effect, or may still do so.
+    /// The client got no answer, or a server error. The operation may have taken effect, or may still do so.
     Unknown,
 }
 
@@ -89,7 +89,7 @@ impl History {
         self.world.elapsed()
     }
 
-    /// Notes an operation that began at `began` and ends now.
+    /// Records an operation that began at `began` and ends now.
     pub(crate) fn note(&self, client: usize, key: &str, act: Act, outcome: Outcome, began: Duration) {
         let entry = Entry { client, key: key.to_owned(), act, outcome, began, ended: self.now() };
         self.seen.lock().entries.push(entry);

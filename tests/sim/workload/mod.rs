@@ -1,4 +1,4 @@
-//! The simulated clients: they send random operations and note every answer in a history, which the checks judge.
+//! The simulated clients. They send random operations and record every answer in a history for the checks to examine.
 
 mod actor;
 mod bodies;

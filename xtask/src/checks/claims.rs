@@ -1,9 +1,9 @@
-//! Checks `docs/s3-compatibility.md`: every line of its tables must name a test that proves the claim, and every
-//! operation of S3 must have a line.
+//! Checks `docs/s3-compatibility.md`: every row of its tables must name a test that proves the claim, and every S3
+//! operation in `OPERATIONS` must have a row.
 //!
-//! The last column contains names in backticks: files of `tests/clients` (`test_x.py`) or of the checkout
-//! (`src/…/x.rs`), and test functions in these files. A line without a file, or with a name that does not exist, is an
-//! error.
+//! The last column lists test files and test functions, each in backticks. A bare file name (`test_x.py`) refers to
+//! `tests/clients`; a path (`src/…/x.rs`) is relative to the checkout. Every row must name at least one file, and every
+//! named file and function must exist.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -126,7 +126,7 @@ fn words(subject: &str) -> impl Iterator<Item = &str> {
     subject.split(|character: char| !character.is_ascii_alphanumeric())
 }
 
-/// A line of a table, without the header.
+/// A data row of a Markdown table, together with the table's header.
 struct Line {
     number: usize,
     header: Vec<String>,
@@ -150,7 +150,7 @@ impl Line {
     }
 }
 
-/// Returns the lines of all tables of the document.
+/// Returns the data rows of all tables in the document.
 fn table_lines(text: &str) -> Vec<Line> {
     let mut lines = Vec::new();
     let mut header: Option<Vec<String>> = None;
@@ -184,7 +184,7 @@ struct Claim {
 }
 
 impl Claim {
-    /// Every second piece of a text that is split at its backticks is a name.
+    /// Extracts the names enclosed in backticks, and separates file names from function names.
     fn parse(cell: &str) -> Self {
         let names = cell.split('`').skip(1).step_by(2).map(str::to_owned);
         let (files, functions) = names.partition(|name| name.ends_with(".py") || name.ends_with(".rs"));
@@ -279,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn a_table_without_the_column_is_a_fault_on_each_line() {
+    fn every_row_fails_if_the_table_has_no_shown_by_column() {
         let text = "| Operation | State |\n|---|---|\n| GetObject | `test_a.py` |\n| PutObject | `test_a.py` |\n";
         assert_eq!(faults_in(text, checkout().path()).len(), 2);
     }

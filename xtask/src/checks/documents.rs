@@ -1,4 +1,4 @@
-//! Checks of the Markdown documents: links lead to files that exist, and lines wrap.
+//! Checks the Markdown documents for broken links and overlong lines.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -71,8 +71,8 @@ fn lines_outside_code(text: &str) -> impl Iterator<Item = (usize, &str)> {
     })
 }
 
-/// Returns the numbers of lines that are too long and could be wrapped. A line without a space, such as a long link,
-/// could not.
+/// Returns the line numbers of overlong prose lines. Skips lines without spaces, such as a long link, because they
+/// cannot be wrapped.
 fn wide_lines(text: &str) -> impl Iterator<Item = usize> {
     let is_table = |line: &str| line.trim_start().starts_with('|');
     let is_wide = move |line: &str| line.chars().count() > WIDTH_MAX && !is_table(line) && line.trim().contains(' ');
@@ -81,7 +81,7 @@ fn wide_lines(text: &str) -> impl Iterator<Item = usize> {
 
 /// Returns the targets of `[text](target)` outside code.
 fn links(text: &str) -> Vec<String> {
-    // Every other piece between backticks is code.
+    // After splitting at backticks, the pieces alternate between prose and inline code. Keep only the prose.
     let prose = lines_outside_code(text).flat_map(|(_, line)| line.split('`').step_by(2));
     prose.flat_map(targets).collect()
 }
@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn prose_wraps_and_tables_and_code_need_not() {
+    fn the_width_limit_applies_to_prose_but_not_to_tables_or_code() {
         let long = "word ".repeat(30);
         let text = format!("short\n{long}\n| {long} |\n```\n{long}\n```\n{}\n", "x".repeat(200));
         assert_eq!(wide_lines(&text).collect::<Vec<_>>(), [2]);

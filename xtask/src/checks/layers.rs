@@ -1,7 +1,7 @@
 //! Checks the layers of docs/architecture.md: a crate may depend only on crates of lower layers.
 //!
-//! Layer 0 is stricter. Of our crates, its crates may use only `cairn-types`, and they may not use libraries for async,
-//! I/O, clocks or randomness. Dependencies of tests and build scripts must obey the layers too.
+//! Layer 0 has stricter rules. Its crates may depend on no workspace crate except `cairn-types`, and on no library for
+//! async, I/O, clocks or randomness. The layer order also applies to dependencies of tests and build scripts.
 
 use anyhow::Result;
 use cargo_metadata::{DependencyKind, MetadataCommand, Package};
@@ -38,7 +38,7 @@ const LAYERS: &[(&str, u8)] = &[
     ("xtask", 7),
 ];
 
-/// Allowed dependencies within one layer. Segments of fragments are files of the journal.
+/// Allowed dependencies within one layer. `cairn-fragments` stores its segments as journal files.
 const SIDEWAYS: &[(&str, &str)] = &[("cairn-fragments", "cairn-journal")];
 
 /// Libraries that layer 0 may not use, because they bring async, I/O, a clock or randomness.
@@ -88,7 +88,7 @@ fn arrows_of(package: &Package) -> impl Iterator<Item = Arrow> {
     })
 }
 
-/// Describes everything that is wrong with a workspace of these crates and dependencies.
+/// Returns one message for each violation of the layer rules.
 fn faults(crates: &[&str], arrows: &[Arrow]) -> Vec<String> {
     let unlisted = crates.iter().filter(|name| layer(name).is_none());
     let unlisted = unlisted.map(|name| format!("{name} is in no layer: list it in xtask/src/checks/layers.rs"));
@@ -147,13 +147,13 @@ mod tests {
     }
 
     #[test]
-    fn only_the_named_arrow_may_stay_in_its_layer_and_not_its_reverse() {
+    fn an_exception_within_a_layer_applies_in_one_direction_only() {
         assert!(faults_of(&[arrow("cairn-fragments", "cairn-journal")]).is_empty());
         assert_eq!(faults_of(&[arrow("cairn-journal", "cairn-fragments")]).len(), 1);
     }
 
     #[test]
-    fn layer_0_may_use_types_and_no_other_of_its_layer() {
+    fn layer_0_may_use_no_workspace_crate_except_types() {
         assert!(faults_of(&[arrow("cairn-catalog", "cairn-types")]).is_empty());
         assert_eq!(faults_of(&[arrow("cairn-catalog", "cairn-placement")]).len(), 1);
         assert_eq!(faults_of(&[arrow("cairn-types", "cairn-types")]).len(), 1);

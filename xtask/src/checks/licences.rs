@@ -1,8 +1,8 @@
 //! Checks the licences and sources of all dependencies, and that no banned crate is among them. The policy is in
 //! deny.toml.
 //!
-//! cargo-deny does the same and more, but takes longer to compile than a whole check may take. deny.toml keeps the
-//! format of cargo-deny, so that both can read it.
+//! cargo-deny does the same and more, but it takes too long to compile for `make check`. deny.toml uses cargo-deny's
+//! format, so both tools can read it.
 
 use std::fs;
 
@@ -74,7 +74,8 @@ impl Policy {
         Some(format!("{name} is banned: {reason}"))
     }
 
-    /// Crates of this repository have no source. All others must come from an allowed registry.
+    /// Returns an error message unless the crate comes from an allowed registry. Workspace crates have no `source` and
+    /// always pass.
     fn source_fault(&self, name: &str, source: Option<&str>) -> Option<String> {
         let source = source?;
         let is_known = source

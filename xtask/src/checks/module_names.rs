@@ -9,7 +9,7 @@ use super::verdict;
 use crate::places::Places;
 
 const BANNED: &[&str] = &["common", "helper", "helpers", "misc", "util", "utils", "v2"];
-/// Files where a banned name is right: version 2 of the signatures.
+/// Files that may use a banned name. Here `v2` stands for AWS Signature Version 2.
 const EXCEPT: &[&str] = &["src/s3/auth/v2.rs"];
 const FOLDERS: &[&str] = &["src", "cmd", "tests", "chaos", "xtask"];
 

@@ -17,18 +17,18 @@ pub(super) struct Responses {
     pub(super) metadata: BTreeMap<NodeId, NodeStatus>,
     /// The disks of each storage node.
     pub(super) storage: BTreeMap<NodeId, Vec<DiskStatus>>,
-    /// Nodes with a registered session. This shows which gateways are up, because gateways answer no questions of other
-    /// nodes. The session of a killed gateway ends with its lease.
+    /// Nodes with a registered session. Other nodes cannot query a gateway, so its session is the only sign that it is
+    /// up. If a gateway is killed, its session ends when the lease expires.
     pub(super) in_session: BTreeSet<NodeId>,
 }
 
 impl Responses {
-    /// Returns whether the node is up. A node with several roles is up if one of them works.
+    /// Returns whether the node is up. A node with several roles is up if any of its roles works.
     fn is_up(&self, node: NodeId) -> bool {
         self.metadata.contains_key(&node) || self.storage.contains_key(&node) || self.in_session.contains(&node)
     }
 
-    /// Returns why a member of a shard takes no part. `None` if it works.
+    /// Returns why a member of a shard has failed, or `None` if the member is healthy.
     fn failure(&self, node: NodeId, shard: ShardId) -> Option<String> {
         let Some(status) = self.metadata.get(&node) else { return Some("its node does not answer".to_owned()) };
         if !status.quarantine.is_empty() {
@@ -90,8 +90,8 @@ pub(super) fn disks(members: &Members, responses: &Responses) -> Vec<DiskLine> {
         .collect()
 }
 
-/// Counts the placement groups, and those with a disk that is down or gone. A removed disk stays in its groups until
-/// another disk takes its place there.
+/// Counts all placement groups, and the groups in which a disk is down or gone. A removed disk stays in its groups
+/// until another disk replaces it.
 pub(super) fn groups(map: &ClusterMap, disks: &[DiskLine]) -> GroupCounts {
     let there: BTreeSet<DiskId> = disks
         .iter()
@@ -102,8 +102,8 @@ pub(super) fn groups(map: &ClusterMap, disks: &[DiskLine]) -> GroupCounts {
     GroupCounts { all: map.groups.len() as u64, impaired: impaired as u64 }
 }
 
-/// Returns a line for every shard, as its leader describes it. Without a leader, a member that knows the other members
-/// describes the shard.
+/// Returns a line for every shard, based on the leader's report. If there is no leader, prefers a report that includes
+/// the list of members.
 pub(super) fn shards(responses: &Responses) -> Vec<ShardLine> {
     let mut views: BTreeMap<ShardId, (NodeId, &ShardStatus)> = BTreeMap::new();
     let weight = |(node, status): (NodeId, &ShardStatus)| (status.leader == Some(node), !status.members.is_empty());
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn members_that_take_no_part_are_shown_with_the_reason() {
+    fn failed_members_are_shown_with_the_reason() {
         let members = [1, 2, 3, 4].map(|node| MemberStatus { node: NodeId(node), ..MemberStatus::default() });
         let led = ShardStatus { leader: Some(NodeId(1)), members: members.into(), ..ShardStatus::default() };
         let stopped = ShardStatus { failure: "a row is broken".to_owned(), ..ShardStatus::default() };
@@ -207,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn a_disk_that_its_node_does_not_have_is_missing() {
+    fn a_disk_is_missing_if_its_node_answers_without_listing_it() {
         let row = rows::DiskRow { node: NodeId(1), directory: "/d3".to_owned(), ..rows::DiskRow::default() };
         let members =
             Members { disks: vec![MemberDisk { disk: DiskId(3), row, ..MemberDisk::default() }], ..Members::default() };

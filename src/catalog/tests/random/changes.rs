@@ -90,7 +90,7 @@ impl World {
         }
     }
 
-    /// Appends to a key. `fault` 0 names a wrong offset, 1 a wrong source version.
+    /// Appends to a key. If `fault` is 0, sends a wrong offset. If it is 1, sends a wrong source version.
     pub(crate) fn append(&mut self, key: usize, staged: bool, fault: u8) {
         let source = self.latest(key).cloned();
         let size = source.as_ref().map_or(0, |version| version.size);
@@ -168,7 +168,8 @@ impl World {
         }
     }
 
-    /// Adds the delete marker that a rename wrote under the old key. Its order is read from the shard.
+    /// Updates the model with the delete marker that a rename wrote under the old key. Its order is read from the
+    /// shard.
     fn left_behind(&mut self, key: usize) {
         let latest = VersionTarget::Latest(Nothing::default());
         let answer = self.shard.ask(lookup(KEYS[key], latest, BodyRange::default()));

@@ -21,7 +21,7 @@ impl World {
         let (raw, run) = runs.get(usize::from(pick) % runs.len().max(1))?;
         let label = recount::label_of(raw);
         let blobs = recount::blobs_of(&self.shard, &label, run);
-        // Prefers the end of a run, which is on a further page if the run is long.
+        // Prefers the end of a run, which is on an overflow page if the run is long.
         let blob = blobs[blobs.len() - 1 - usize::from(pick) % 4 % blobs.len()].clone();
         Some((label, run.holder.clone(), blob))
     }
@@ -33,7 +33,8 @@ impl World {
         assert_eq!(self.shard.internal(body), Reply::done());
     }
 
-    /// Replaces a blob. `fault` 0 names a blob that is in the run already, 1 one of another length.
+    /// Replaces a blob. If `fault` is 0, the replacement is a blob that is already in the run. If it is 1, the
+    /// replacement has the wrong length.
     pub(crate) fn swap(&mut self, pick: u8, missing: u8, fault: u8) {
         let Some((label, holder, old)) = self.picked_blob(pick) else { return };
         let mut new = self.staged(1, old.length).blobs.remove(0);
@@ -224,7 +225,7 @@ impl World {
             }
         }
         self.mode = if self.mode == VersioningMode::Off { self.mode } else { VersioningMode::Enabled };
-        // All retentions end. Legal holds are lifted below.
+        // Advance the clock until all retentions have expired. Legal holds are lifted below.
         self.shard.now += 1_000_000;
         for place in 0..KEYS.len() {
             while let Some(version) = self.pick(place, Some(0)) {

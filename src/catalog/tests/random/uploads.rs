@@ -76,7 +76,7 @@ impl World {
         let made = versions.rev().find(|version| version.upload == Some(id));
         let made = made.map(|version| (version.order, version.etag.clone()));
         match self.send(CommandBody::CompleteUpload(Box::new(command))) {
-            // A repeat gets its answer from the version that the upload made.
+            // A retry gets its answer from the version that the upload made.
             Reply::Completed(done) if upload.done => {
                 assert_eq!(made, Some((done.version.order, done.facts.etag.text)));
             }

@@ -150,7 +150,7 @@ impl World {
         reply
     }
 
-    /// Makes a run of new blobs, in many placement groups.
+    /// Creates a run of new blobs, in many placement groups.
     pub(crate) fn staged(&mut self, count: u64, length: u64) -> StagedRun {
         let first = self.sequence + 1;
         self.sequence += count;
@@ -174,7 +174,7 @@ impl World {
     pub(crate) fn add(&mut self, key: usize, version: Version) {
         let versions = self.keys.entry(key).or_default();
         if let Some(last) = versions.last() {
-            assert!(last.order < version.order, "C3: the latest never goes back");
+            assert!(last.order < version.order, "C3: a new version must have a higher order");
         }
         if version.null {
             versions.retain(|version| !version.null);
@@ -190,7 +190,8 @@ impl World {
         }
     }
 
-    /// Returns a version of a key: the latest if `pick` is absent, otherwise one that depends on `pick`.
+    /// Returns the key's latest version if `pick` is `None`. Otherwise uses `pick` as an index, modulo the number of
+    /// versions.
     pub(crate) fn pick(&self, key: usize, pick: Option<u8>) -> Option<Version> {
         let versions = self.keys.get(&key)?;
         match pick {

@@ -16,7 +16,7 @@ pub(crate) fn command(words: &Words<'_>) -> CommandBody {
 }
 
 /// Arguments: `tags=k:v,…`, `acl=text`, `retain=time [compliance] [bypass]` (`retain=0` removes the retention),
-/// `hold=on|off`, `rewrap=id:key`. `decided=` is the version that the caller was allowed to change.
+/// `hold=on|off`, `rewrap=id:key`. `decided=` is the version for which access was checked.
 fn update(words: &Words<'_>) -> CommandBody {
     let mut changes = Vec::new();
     if let Some(text) = words.text("tags") {
@@ -76,9 +76,9 @@ fn append(words: &Words<'_>) -> CommandBody {
     }))
 }
 
-/// Arguments: `from=` is the old key, `k=` the new one. `from-if=`, `from-unless=`, `from-since=`, `from-until=` are
-/// conditions on the old key, `to-…` those on the new one. `decided=` is the version that the caller was allowed to
-/// rename.
+/// Arguments: `from=` is the old key, `k=` the new key. `from-if=`, `from-unless=`, `from-since=` and `from-until=` are
+/// conditions on the old key; the matching `to-…` arguments are conditions on the new key. `decided=` is the version
+/// for which access was checked.
 fn rename(words: &Words<'_>) -> CommandBody {
     let etag = |name: &str| {
         words.text(name).map(|tag| match tag {

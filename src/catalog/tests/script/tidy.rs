@@ -5,7 +5,7 @@ use cairn_catalog::reply::Reply;
 use cairn_catalog::rows::*;
 use cairn_catalog::state::Write;
 
-/// Values that are left out.
+/// Fields with one of these values are omitted from the output.
 const EMPTY: [&str; 23] = [
     "None",
     "[]",
@@ -32,7 +32,7 @@ const EMPTY: [&str; 23] = [
     "BucketSettings { }",
 ];
 
-/// Texts that are replaced by shorter ones.
+/// Pairs of a string and its shorter replacement.
 const SHORT: [(&str, &str); 12] = [
     ("(Nothing { })", ""),
     ("kind: Md5", ""),
@@ -52,7 +52,7 @@ const SHORT: [(&str, &str); 12] = [
 pub(crate) fn tidy(value: &impl std::fmt::Debug) -> String {
     let mut text = format!("{value:?}");
     text = shorten(text, ", digest: 0", " }", |_| " }".to_owned());
-    // Repeated, because a record whose fields were all removed is empty itself.
+    // Several passes are needed: removing all fields of a nested record leaves an empty value for the next pass.
     for _ in 0..3 {
         text = shorten(text, "BlobId { session: SessionId(w", " }", |inner| {
             inner.replace("), sequence: BlobSequence(", ".").replace(')', "")
@@ -129,7 +129,7 @@ fn describe_key(raw: &[u8]) -> String {
     format!("{table:?} {key} {suffix}").trim_end().to_owned()
 }
 
-/// Prints the raw bytes as numbers of eight or four bytes, and the rest as text.
+/// Formats key bytes: as 8-byte or 4-byte integers where they look like integers, otherwise as text.
 fn pieces(mut raw: &[u8]) -> String {
     let mut words = Vec::new();
     while let Some((number, rest)) = raw.split_at_checked(8).filter(|(number, _)| number[..4] == [0; 4]) {

@@ -73,7 +73,8 @@ impl Shard {
         })
     }
 
-    /// Encodes and decodes a command, and applies it twice, once through an overlay. Both results must be equal.
+    /// Round-trips a command through its encoding and applies it. Also checks that applying it to an overlay of the
+    /// same state gives the same result.
     pub fn run(&mut self, command: Command) -> Reply {
         let command = Command::decode(command.encode()).expect("a command survives its encoding");
         self.index = self.index.next();
@@ -151,7 +152,7 @@ impl RowScan for CountedRows<'_> {
     }
 }
 
-/// State whose rows are all on disk only.
+/// A state with an empty cache: every read fails with `NotCached`.
 pub struct Uncached;
 
 impl CatalogRead for Uncached {
@@ -196,7 +197,7 @@ pub fn blob(session: u64, sequence: u64, length: u64) -> BlobPlace {
     }
 }
 
-/// Makes a run of `count` blobs whose sequences begin at `first`.
+/// Makes a run of `count` blobs whose sequence numbers begin at `first`.
 pub fn run(session: u64, first: u64, count: u64, length: u64) -> StagedRun {
     let blobs = (first..first + count).map(|sequence| blob(session, sequence, length)).collect();
     StagedRun { run: RunId(BlobId::new(SessionId(session), BlobSequence(first))), blobs, ..StagedRun::default() }
@@ -264,7 +265,7 @@ pub fn refusal(reply: Reply) -> Refusal {
 
 pub mod recount;
 
-/// Configures a property test with `few` cases, or with `PROPTEST_CASES` cases for a long run.
+/// Configures a property test to run `few` cases, unless `PROPTEST_CASES` sets another number.
 pub fn cases(few: u32) -> proptest::test_runner::Config {
     let cases = std::env::var("PROPTEST_CASES").ok().and_then(|text| text.parse().ok()).unwrap_or(few);
     proptest::test_runner::Config { cases, failure_persistence: None, ..Default::default() }

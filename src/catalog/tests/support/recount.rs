@@ -41,7 +41,7 @@ pub fn blobs_of(shard: &Shard, label: &Label, run: &RunRow) -> Vec<BlobPlace> {
     blobs
 }
 
-/// E8: the counters of the bucket equal a recount of its rows.
+/// Checks invariant E8: the bucket's usage counters equal a recount of its rows.
 pub fn counters_equal_a_recount(shard: &Shard) {
     let objects = table::<HeadRow>(shard, Table::Head).len() as u64;
     let mut counted = Usage { objects, ..Usage::default() };
@@ -75,8 +75,8 @@ pub fn counters_equal_a_recount(shard: &Shard) {
     assert_eq!(share.usage, counted);
 }
 
-/// E8: the counts per placement group and the degraded rows equal a recount of the blobs in all runs that are not
-/// garbage.
+/// Checks invariant E8: recounts the blobs of all runs except garbage, and compares the result with the per-group
+/// counts and with the `Degraded` table.
 pub fn blob_counts_equal_a_recount(shard: &Shard) {
     let mut counted: BTreeMap<(GroupId, FragmentSet), u64> = BTreeMap::new();
     let mut rows = 0;
@@ -108,8 +108,8 @@ pub fn blob_counts_equal_a_recount(shard: &Shard) {
     assert_eq!(found, counted.into_iter().collect::<Vec<_>>());
 }
 
-/// E2: every run has exactly the holder that its row names, and every run that a version, part or garbage row names has
-/// a row.
+/// Checks invariant E2: every run is referenced by exactly one version, part or garbage row, and the run's row records
+/// that holder. Also checks that every referenced run exists.
 pub fn every_run_has_one_holder(shard: &Shard) {
     let mut holders: BTreeMap<(ObjectKey, RunId), Vec<Holder>> = BTreeMap::new();
     for (raw, version) in table::<VersionRow>(shard, Table::Version) {
@@ -144,8 +144,8 @@ pub fn every_run_has_one_holder(shard: &Shard) {
     assert_eq!(holders, rows);
 }
 
-/// Every part belongs to one open upload or one version, or is garbage. A version's parts exist and have the lengths
-/// that the version names.
+/// Checks that every part belongs to one open upload or one version, or is garbage. Also checks that the parts listed
+/// in a version exist and have the listed lengths.
 pub fn every_part_is_owned(shard: &Shard) {
     let mut owners: BTreeMap<Bytes, usize> = BTreeMap::new();
     let parts: BTreeMap<Bytes, PartRow> = table(shard, Table::Part).into_iter().collect();
@@ -187,8 +187,8 @@ pub fn every_part_is_owned(shard: &Shard) {
     assert_eq!(owned, parts.keys().collect::<Vec<_>>(), "every part has an owner or is garbage");
 }
 
-/// Every key with a version has one head, in the right table, with the right latest version, null version and number of
-/// versions.
+/// Checks that every key with a version has exactly one head row, in the correct table. The head must record the
+/// correct latest version, null version and version count.
 pub fn heads_agree_with_versions(shard: &Shard) {
     let mut versions: BTreeMap<ObjectKey, Vec<VersionRow>> = BTreeMap::new();
     for (raw, version) in table::<VersionRow>(shard, Table::Version) {

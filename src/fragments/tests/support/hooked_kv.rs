@@ -1,4 +1,4 @@
-//! A key-value engine whose writes a test can delay or make panic.
+//! A key-value engine for tests. Its writes can be made to stall or to panic.
 
 use std::io;
 use std::ops::Range;
@@ -19,7 +19,7 @@ pub enum Writes {
     Panic,
 }
 
-/// Passes all calls to `inner`, after applying the present mode to writes.
+/// Forwards calls to `inner`. Writes first stall or panic if `writes` says so.
 pub struct HookedKv {
     pub inner: Arc<dyn Kv>,
     pub writes: watch::Receiver<Writes>,

@@ -28,7 +28,7 @@ pub fn blob(session: u64, sequence: u64) -> BlobId {
     BlobId::new(SessionId(session), BlobSequence(sequence))
 }
 
-/// Builds a fragment with `bytes` payload bytes that depend on the blob.
+/// Builds a fragment with a payload of length `bytes`. The content is derived from the blob id.
 pub fn fragment(blob: BlobId, bytes: u64) -> Fragment {
     let layout = BlobLayout::new(geometry(), bytes).expect("a good length");
     let seed = blob.sequence.0 * 7 + blob.session.0;

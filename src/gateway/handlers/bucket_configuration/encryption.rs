@@ -6,7 +6,7 @@ use cairn_s3::encryption::BucketEncryption;
 
 use super::Change;
 
-/// Stores the rule as we write it, not as the client sent it.
+/// Parses the rule and stores it as normalised XML, rather than as the client's original text.
 pub(super) fn change(document: &[u8]) -> Result<Change, S3Error> {
     Ok(Change::document(Bytes::from(BucketEncryption::parse(document)?.to_xml())))
 }

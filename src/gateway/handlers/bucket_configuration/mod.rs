@@ -34,7 +34,7 @@ pub(crate) use tagging::{list_resource_tags, tag_resource, untag_resource};
 /// A change of a bucket's configuration.
 pub(super) struct Change {
     document: DocumentChange,
-    /// New settings in the bucket's row; `None` leaves them.
+    /// New settings in the bucket's row; `None` leaves them unchanged.
     settings: Option<BucketSettings>,
 }
 
@@ -55,7 +55,7 @@ impl Change {
         Self { document: DocumentChange::Set(document), settings: None }
     }
 
-    /// Changes a document, and the settings that shards read from it.
+    /// Changes a document together with the row settings that are derived from it.
     pub(super) fn with_settings(document: Bytes, settings: BucketSettings) -> Self {
         Self { document: DocumentChange::Set(document), settings: Some(settings) }
     }
@@ -90,7 +90,7 @@ pub(crate) fn get_bucket_configuration(
     }
 }
 
-/// `PUT /b?x`: returns once no shard accepts requests that were authorised under the old configuration.
+/// `PUT /b?x`: returns once every shard rejects requests that were authorised under the old configuration.
 pub(crate) async fn put_bucket_configuration(
     exchange: &Exchange,
     bucket: &mut AuthorisedBucket,
@@ -130,7 +130,7 @@ async fn change(
     })
 }
 
-/// `DELETE /b?x`: succeeds also if nothing was set.
+/// `DELETE /b?x`: succeeds even if nothing was set.
 pub(crate) async fn delete_bucket_configuration(
     exchange: &Exchange,
     bucket: &mut AuthorisedBucket,

@@ -1,5 +1,5 @@
-//! `?object-lock`: whether the bucket allows locks is a setting in its row, since shards read it. The default retention
-//! is a document, since only gateways apply it.
+//! `?object-lock`. The on/off flag is stored in the bucket's row, because shards need it. The default retention is
+//! stored as a document, because only gateways need it.
 
 use bytes::Bytes;
 use cairn_catalog::rows::{BucketSettings, VersioningMode};

@@ -1,5 +1,5 @@
-//! `?ownershipControls`: stored as a setting in the bucket's row, since every write reads it, and as a document, which
-//! tells whether a rule was set.
+//! `?ownershipControls`. The rule is stored twice. Every write reads the setting in the bucket's row. A separate
+//! document records that the rule was set explicitly.
 
 use bytes::Bytes;
 use cairn_catalog::rows::{BucketSettings, Ownership};

@@ -1,4 +1,4 @@
-//! `?policy` and `?policyStatus`: clients get the policy's text back unchanged. Decisions use a compiled form.
+//! `?policy` and `?policyStatus`: clients get the policy's text back unchanged. Access checks use a compiled form.
 
 use std::sync::Arc;
 
@@ -32,8 +32,9 @@ pub(super) fn shown_status(bucket: &Bucket) -> Option<Response> {
 /// Checks a new policy and looks up the users that it names.
 ///
 /// # Errors
-/// `MalformedPolicy` with the reason; `AccessDenied` for a public policy if the bucket blocks those, and for a policy
-/// that forbids the caller to change it again, unless the request confirms that.
+/// `MalformedPolicy` with the reason; `AccessDenied` if the policy is public and the bucket blocks public policies.
+/// Also `AccessDenied` if the policy would lock the caller out of changing it, unless the request sets
+/// `x-amz-confirm-remove-self-bucket-access`.
 pub(super) async fn change(
     exchange: &Exchange,
     authorised: &AuthorisedBucket,
@@ -74,7 +75,8 @@ enum Found {
     User(KeptUser),
     /// An existing account, everybody, or a service.
     Other,
-    /// A principal that does not exist. The policy is refused: a later user of the same name would get the rights.
+    /// A principal that does not exist. The policy is refused, because a user created later with that name would
+    /// otherwise get the rights.
     Nobody(String),
 }
 
@@ -107,7 +109,7 @@ async fn find_user(exchange: &Exchange, account: AccountId, path_and_name: &str)
     let Some((path, name)) = path_and_name.rsplit_once('/') else { return Ok(None) };
     let find = FindUser { account: account.id, name: name.to_owned(), ..FindUser::default() };
     match exchange.gateway.metadata().query(Route::ROOT, Query::FindUser(find), exchange.deadline).await {
-        // A user's row without a path means the path `/`.
+        // An empty path in a user's row means `/`.
         Ok(Answer::User(user)) => Ok((user.path.trim_end_matches('/') == path).then_some(user.user_id)),
         Err(MetadataError::Refused(Refusal::NoSuchEntity(_))) => Ok(None),
         Ok(_) => Err(catalog_failed(&MetadataError::UnexpectedAnswer { shard: ShardId::ROOT })),

@@ -56,7 +56,7 @@ pub(crate) async fn untag_resource(
     edit(exchange, bucket, |pairs| pairs.retain(|(key, _)| !untag.keys.contains(key))).await
 }
 
-/// Changes some tags. If others are changed at the same time, applies the edit again to the new tags.
+/// Edits the bucket's tags with `make`. After a concurrent change, reloads the tags and applies the edit again.
 async fn edit(
     exchange: &Exchange,
     bucket: &mut AuthorisedBucket,

@@ -19,7 +19,8 @@ pub(super) fn shown(bucket: &Bucket) -> Response {
     Response::xml(StatusCode::OK, VersioningConfiguration { status }.to_xml())
 }
 
-/// Enables or suspends versioning. A bucket with object lock must keep it, since locks protect versions.
+/// Enables or suspends versioning. A bucket with object lock must keep versioning enabled, since locks protect
+/// versions.
 pub(super) fn change(bucket: &Bucket, document: &[u8]) -> Result<Change, S3Error> {
     let versioning = match VersioningConfiguration::parse(document)? {
         VersioningStatus::Enabled => VersioningMode::Enabled,

@@ -12,7 +12,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
 use super::{Link, serve_connection};
 use crate::http1::{RequestBody, ResponseBody};
 
-/// Answers with the error of a refused head, or as the path asks.
+/// A test handler. Returns the gate's error if the request head was refused. Otherwise `/refuse` gets 403, `/slow`
+/// waits 5 seconds before reading the body, and any other path reads the body at once.
 async fn handler(context: Context, link: Arc<Link>, request: Request<Incoming>) -> Response<ResponseBody> {
     let number = link.next();
     let path = request.uri().path().to_owned();
@@ -137,7 +138,7 @@ fn an_early_refusal_reaches_a_client_that_sends_its_body_first() {
     sim::run(5, |context| async move {
         let (mut client, _stop) = connect(&context);
         client.write_all(&head("/refuse", "content-length: 1000000\r\n")).await.unwrap();
-        // The pipe holds less, so this call returns only if the server reads on.
+        // The pipe's buffer is smaller than this body, so the write finishes only if the server keeps reading.
         client.write_all(&vec![b'x'; 1_000_000]).await.unwrap();
         client.shutdown().await.unwrap();
         assert!(rest(&mut client).await.ends_with("refused"));
@@ -145,7 +146,7 @@ fn an_early_refusal_reaches_a_client_that_sends_its_body_first() {
 }
 
 #[test]
-fn cut_and_stalled_bodies_have_their_own_errors() {
+fn truncated_and_stalled_bodies_get_different_errors() {
     sim::run(6, |context| async move {
         let cut = [head("/a", "content-length: 10\r\n"), b"abc".to_vec()].concat();
         assert!(exchange(&context, &cut).await.ends_with("IncompleteBody"));

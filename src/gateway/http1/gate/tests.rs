@@ -1,4 +1,4 @@
-//! Tests which bytes of a stream reach hyper, in whatever pieces the stream arrives.
+//! Tests which bytes of a stream reach hyper, no matter how the stream is split into reads.
 
 use std::sync::Arc;
 
@@ -36,7 +36,7 @@ async fn passed(context: &Context, pieces: Vec<Vec<u8>>, link: &Arc<Link>) -> Ve
 }
 
 #[test]
-fn good_requests_pass_however_they_are_cut() {
+fn valid_requests_pass_however_they_are_split_into_reads() {
     sim::run(1, |context| async move {
         for size in [1, 2, 3, 7, 30, 1_000] {
             let pieces = GOOD.chunks(size).map(<[u8]>::to_vec).collect();
@@ -46,7 +46,7 @@ fn good_requests_pass_however_they_are_cut() {
 }
 
 #[test]
-fn a_refused_head_is_replaced_and_nothing_behind_it_passes() {
+fn a_refused_head_is_replaced_and_nothing_after_it_passes() {
     sim::run(2, |context| async move {
         for size in [1, 3, 40, 1_000] {
             let link = Arc::<Link>::default();
@@ -72,7 +72,7 @@ fn a_chunked_request_is_the_last_one() {
 }
 
 #[test]
-fn a_trickled_head_is_refused_in_time() {
+fn a_head_that_arrives_too_slowly_times_out() {
     sim::run(4, |context| async move {
         let link = Arc::<Link>::default();
         let (mut client, server) = duplex(64);

@@ -27,7 +27,7 @@ fn wrapped(context: &Context) -> Bytes {
     key(context).wrap("AK", &SecretKey::new("secret".to_owned()))
 }
 
-/// Answers of a root shard that knows one key.
+/// Returns the query handler for a fake root shard with one access key, `AK`.
 fn knows(row: AccessKeyRow) -> impl FnMut(&Query) -> Result<Answer, ServiceError> + Send + 'static {
     move |query| match query {
         Query::FindAccessKey(find) if find.id == "AK" => {
@@ -57,7 +57,7 @@ async fn in_use(context: &Context) -> (Identities, FakeRoot) {
     (identities, root)
 }
 
-/// Answers of a root shard whose key has a policy.
+/// Returns the query handler for a fake root shard whose access key has `policy` attached.
 fn knows_with(row: AccessKeyRow, policy: &'static str) -> impl FnMut(&Query) -> Result<Answer, ServiceError> {
     move |_| {
         let policies = vec![Bytes::from_static(policy.as_bytes())];
@@ -146,9 +146,9 @@ fn an_unknown_key_is_looked_up_once_in_five_seconds() {
         assert_eq!(root.asked(), 1);
         root.answer(knows(AccessKeyRow { wrapped_secret: wrapped(&context), ..AccessKeyRow::default() }));
         context.clock.sleep(Duration::from_secs(5)).await;
-        assert_eq!(code(&identities).await, None, "an operator chose this id after it was tried");
+        assert_eq!(code(&identities).await, None, "the key is found once the cached miss expires");
         let long = identities.find(&"A".repeat(1_000)).await.err().map(|error| error.code);
-        assert_eq!((long, root.asked()), (Some(S3ErrorCode::InvalidAccessKeyId), 2), "no key is so long");
+        assert_eq!((long, root.asked()), (Some(S3ErrorCode::InvalidAccessKeyId), 2), "an overlong id is not looked up");
     });
 }
 
@@ -164,7 +164,7 @@ fn a_secret_wrapped_with_another_cluster_key_is_an_internal_error() {
 }
 
 #[test]
-fn keys_are_admitted_by_state_and_token() {
+fn inactive_keys_and_bad_session_tokens_are_refused() {
     sim::run(6, |context| async move {
         let plain = AccessKeyRow { wrapped_secret: wrapped(&context), ..AccessKeyRow::default() };
         let inactive = AccessKeyRow { state: AccessKeyState::Inactive, ..plain.clone() };

@@ -1,4 +1,4 @@
-//! Tests of access decisions: the version or bucket that they hold for, and the rights that they need.
+//! Tests which rights a request needs, and which version or bucket an access decision is valid for.
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ use crate::limits::CATALOG_WAIT_MAX;
 
 /// A policy that does not match anybody in these tests.
 const SILENT: &str = r#"{"Statement":{"Effect":"Allow","Principal":{"CanonicalUser":"bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb"},"Action":"s3:GetObject","Resource":"arn:aws:s3:::photos/none"}}"#;
-/// A policy that forbids to replace objects tagged `keep=yes` and to delete their tags.
+/// A policy that forbids replacing objects tagged `keep=yes` or deleting their tags.
 const KEEPS_TAGGED: &str = r#"{"Statement":{"Effect":"Deny","Principal":"*","Action":["s3:PutObject","s3:DeleteObjectTagging"],"Resource":"arn:aws:s3:::photos/*","Condition":{"StringEquals":{"s3:ExistingObjectTag/keep":"yes"}}}}"#;
 
 fn operation(method: &Method, target: &'static str) -> Operation {
@@ -59,7 +59,8 @@ fn exchange(gateway: &Gateway, caller: Caller) -> Exchange {
     }
 }
 
-/// Returns a request of the bucket's owner, or of a user of that account with a policy.
+/// Returns an authenticated request. The caller is the bucket's owner or, if `policy` is given, a user of the owner's
+/// account with that policy.
 async fn known(context: &Context, photos: Photos, policy: Option<&'static str>) -> Exchange {
     let root = photos.root();
     let gateway = root.gateway(context).await;
@@ -79,7 +80,7 @@ async fn known(context: &Context, photos: Photos, policy: Option<&'static str>) 
 
 async fn decide(exchange: &Exchange, method: &Method, target: &'static str) -> Result<AuthorisedBucket, S3Error> {
     let bucket = authorise(exchange, &operation(method, target), None).await?;
-    Ok(bucket.expect("it is about a bucket"))
+    Ok(bucket.expect("the operation has a bucket"))
 }
 
 fn code<T>(result: Result<T, S3Error>) -> Option<S3ErrorCode> {
@@ -115,14 +116,14 @@ fn a_multipart_upload_cannot_replace_an_object_that_a_put_may_not_replace() {
 }
 
 #[test]
-fn a_decision_that_depends_on_a_version_holds_for_no_other() {
+fn a_decision_based_on_a_version_is_valid_only_for_that_version() {
     sim::run(3, |context| async move {
         let key = ObjectKey::parse("k".to_owned()).expect("a key");
         let exchange = known(&context, Photos::under(KEEPS_TAGGED), None).await;
         // The object's own ACL and tags matter for changing its tags, but not for deleting the object.
         let seen = version(("a", "b")).order;
         for (target, decided) in [("/photos/k?tagging", Some(seen)), ("/photos/k", None)] {
-            let bucket = decide(&exchange, &Method::DELETE, target).await.expect("the owner may");
+            let bucket = decide(&exchange, &Method::DELETE, target).await.expect("the owner is allowed");
             assert_eq!(bucket.decided(&key, None), decided, "{target}");
         }
     });

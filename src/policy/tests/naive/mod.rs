@@ -1,5 +1,5 @@
-//! A second, simple evaluator to compare with. It is written from the rules alone: nothing is compiled, and texts are
-//! matched by trying all possibilities.
+//! A simple reference evaluator that the real one is compared with. It is written from the rules alone: nothing is
+//! compiled, and texts are matched by trying all possibilities.
 
 use serde_json::{Value as Json, json};
 
@@ -82,7 +82,7 @@ pub(crate) struct Bucket {
     pub(crate) acls_are_off: bool,
     pub(crate) ignores_public_acls: bool,
     pub(crate) restricts: bool,
-    /// Computed by the engine itself, which has separate tests for this.
+    /// Taken from the real evaluator. `public_access.rs` tests that computation separately.
     pub(crate) is_public: bool,
 }
 
@@ -233,7 +233,8 @@ fn principal_match_level(named: &str, requester: &Requester) -> u8 {
     }
 }
 
-/// Replaces the variables of a pattern. A star in a variable's value becomes `\u{1}`, because it is no wildcard.
+/// Replaces the variables of a pattern. A star in a variable's value becomes `\u{1}`, so that it is not treated as a
+/// wildcard.
 fn filled(pattern: &str, request: &Request, content: &KeyContent) -> Option<String> {
     let mut text = pattern.to_owned();
     while let Some(from) = text.find("${") {

@@ -48,7 +48,7 @@ pub(crate) fn key(text: &str) -> ObjectKey {
     ObjectKey::parse(text.to_owned()).expect("a key")
 }
 
-/// Parses a policy of the bucket. Each user that the policy names gets the same id as from [`user`].
+/// Parses a policy of the bucket. Each user that the policy names gets the id that [`user`] would give it.
 pub(crate) fn parse_bucket_policy(document: &str) -> Result<BucketPolicy, PolicyError> {
     let bucket = BucketRef { namespace: "", name: &bucket_name(BUCKET) };
     let mut policy = BucketPolicy::parse(document.as_bytes(), bucket)?;

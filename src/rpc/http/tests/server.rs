@@ -16,7 +16,7 @@ use super::support::{SLOW, Server, call, message, transport};
 use crate::limits::{HEAD_BYTES_MAX, PAYLOAD_BYTES_MAX};
 use crate::{CallError, Message};
 
-/// Sends a request head as it is and returns the head of the answer.
+/// Sends `head` verbatim as an HTTP request, and returns the status line and headers of the response.
 async fn raw(server: &Server, head: &str) -> String {
     let mut stream = Context::current().net.connect(server.address).await.unwrap();
     stream.write_all(head.as_bytes()).await.unwrap();
@@ -32,7 +32,7 @@ fn shutdown_finishes_calls_under_way_and_takes_no_more() {
     SimWorld::run(20, |world| async move {
         let server = Server::start(&world).await;
         let (transport, address) = (transport(), server.address);
-        // An idle connection and one without any request must not delay the shutdown.
+        // Neither an idle connection nor a connection that never sent a request may delay the shutdown.
         call(&transport, address, "script/echo", Message::default()).await.unwrap();
         let silent = Context::current().net.connect(address).await.unwrap();
         let calling = Arc::clone(&transport);
@@ -43,7 +43,7 @@ fn shutdown_finishes_calls_under_way_and_takes_no_more() {
         clock.sleep(SLOW / 2).await;
         let start = clock.now();
         server.node.context().tasks.shutdown(SLOW * 10).await;
-        assert!(clock.now() - start < SLOW, "nothing but the call was waited for");
+        assert!(clock.now() - start < SLOW, "shutdown waited only for the call in progress");
         assert_eq!(under_way.await.unwrap().unwrap().payload_bytes(), 6);
         let refused = call(&transport, address, "script/echo", Message::default()).await.unwrap_err();
         assert!(matches!(refused, CallError::Unreachable { .. }), "{refused}");
@@ -52,7 +52,7 @@ fn shutdown_finishes_calls_under_way_and_takes_no_more() {
 }
 
 #[test]
-fn a_request_that_announces_too_much_is_refused_unread() {
+fn an_oversized_or_malformed_request_is_refused_before_its_body_is_read() {
     SimWorld::run(21, |world| async move {
         let server = Server::start(&world).await;
         let bytes = HEAD_BYTES_MAX + PAYLOAD_BYTES_MAX + 1;
@@ -74,7 +74,7 @@ fn a_request_that_announces_too_much_is_refused_unread() {
 }
 
 #[test]
-fn a_caller_that_claims_to_wait_for_ever_is_answered() {
+fn a_call_with_the_largest_possible_timeout_is_answered() {
     SimWorld::run(22, |world| async move {
         let server = Server::start(&world).await;
         let head = format!(
@@ -86,7 +86,7 @@ fn a_caller_that_claims_to_wait_for_ever_is_answered() {
 }
 
 #[test]
-fn calls_beyond_the_room_of_the_server_wait_and_are_all_answered() {
+fn calls_that_exceed_the_memory_budget_wait_and_are_all_answered() {
     SimWorld::run(23, |world| async move {
         let server = Server::start(&world).await;
         let context = server.node.context();
@@ -105,7 +105,7 @@ fn calls_beyond_the_room_of_the_server_wait_and_are_all_answered() {
         let held = room.take(64 * 1_024).await;
         let full = call(&transport, narrow, "script/echo", message(1, &[20_000])).await.unwrap_err();
         assert!(matches!(full.kind(), ErrorKind::Busy | ErrorKind::Unknown), "{full}");
-        call(&transport, narrow, "script/echo", message(1, &[])).await.expect("a small call needs no room");
+        call(&transport, narrow, "script/echo", message(1, &[])).await.expect("small calls bypass the budget");
         drop(held);
     });
 }

@@ -1,4 +1,4 @@
-//! A server with a scripted service, and a client beside it.
+//! Test helpers: a server with a scripted service, and a client for it.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ pub(super) const SLOW: Duration = Duration::from_secs(1);
 #[derive(Default)]
 pub(super) struct Scripted {
     running: AtomicUsize,
-    /// Most calls that ran at once.
+    /// Highest number of calls that ran concurrently.
     pub(super) running_max: AtomicUsize,
     /// Calls that ran to their end.
     pub(super) finished: AtomicUsize,
@@ -66,7 +66,7 @@ impl Server {
         server
     }
 
-    /// Serves in the current process of the node.
+    /// Starts the server in the simulated node's current process.
     pub(super) async fn serve(&self) {
         let context = self.node.context();
         let listener = context.net.listen(self.address).await.expect("the port is free");
@@ -78,7 +78,7 @@ impl Server {
     }
 }
 
-/// Makes a transport of the node on which the test runs.
+/// Creates a transport for the node on which the test runs.
 pub(super) fn transport() -> Arc<HttpTransport> {
     Arc::new(HttpTransport::new(Context::current()))
 }
@@ -94,7 +94,7 @@ pub(super) async fn call(
     transport.call(peer, method, message, deadline).await
 }
 
-/// Returns `count` bytes; neighbours differ.
+/// Returns `count` bytes of a pattern in which adjacent bytes differ.
 pub(super) fn bytes(count: usize) -> Bytes {
     (0..count).map(|i| (i % 251) as u8).collect()
 }

@@ -89,7 +89,7 @@ fn a_caller_that_gives_up_loses_only_the_answer() {
 }
 
 #[test]
-fn a_call_that_never_left_is_unreachable() {
+fn a_call_that_was_never_sent_fails_as_unreachable() {
     SimWorld::run(5, |world| async move {
         let server = Server::start(&world).await;
         let transport = transport();
@@ -124,12 +124,12 @@ fn a_connection_that_breaks_before_the_answer_leaves_the_outcome_unknown() {
         assert!(matches!(lost, CallError::Lost { .. }), "{lost}");
         assert_eq!(lost.kind(), ErrorKind::Unknown);
         Context::current().clock.sleep(SLOW).await;
-        assert_eq!(server.script.finished.load(Ordering::SeqCst), 1, "it happened all the same");
+        assert_eq!(server.script.finished.load(Ordering::SeqCst), 1, "the server still completed the call");
     });
 }
 
 #[test]
-fn calls_one_after_the_other_share_a_connection_until_it_is_idle_for_long() {
+fn sequential_calls_reuse_a_connection_until_its_idle_timeout() {
     SimWorld::run(7, |world| async move {
         let server = Server::start(&world).await;
         let connects = Arc::default();
@@ -149,7 +149,7 @@ fn calls_one_after_the_other_share_a_connection_until_it_is_idle_for_long() {
 }
 
 #[test]
-fn a_call_on_a_connection_that_broke_while_idle_goes_on_a_new_one() {
+fn a_call_reconnects_if_the_pooled_connection_broke_while_idle() {
     SimWorld::run(8, |world| async move {
         let server = Server::start(&world).await;
         let (here, transport) = (world.node("test").unwrap().address(), transport());

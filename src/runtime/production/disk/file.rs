@@ -30,7 +30,7 @@ impl RealFile {
         if len > 0
             && let Err(error) = allocate(&file.0.direct, len)
         {
-            // Remove the file again: a full disk must not keep an empty file of this name.
+            // Remove the new file, so that a failed creation leaves nothing behind.
             std::fs::remove_file(path)?;
             return Err(error);
         }
@@ -57,7 +57,7 @@ impl RealFile {
         self.0.disk.threads.run(move || work(&handles)).await
     }
 
-    /// Like [`RealFile::run`], but on the writer thread, where no read is in the way.
+    /// Like [`RealFile::run`], but on the writer thread, so that the work does not queue behind reads.
     async fn run_write(&self, work: impl FnOnce(&Handles) -> io::Result<()> + Send + 'static) -> io::Result<()> {
         let handles = Arc::clone(&self.0);
         self.0.disk.writers.run(move || work(&handles)).await
@@ -67,7 +67,7 @@ impl RealFile {
 /// Allocates disk space, so that a later write cannot fail on a full disk.
 fn allocate(file: &OwnedFd, len: u64) -> io::Result<()> {
     match rustix::fs::fallocate(file, FallocateFlags::empty(), 0, len) {
-        // The file system cannot allocate space. Set at least the length.
+        // The file system does not support preallocation. Just set the length.
         Err(Errno::OPNOTSUPP) => Ok(rustix::fs::ftruncate(file, len)?),
         result => Ok(result?),
     }
@@ -122,7 +122,7 @@ impl Handles {
     }
 
     fn read_direct(&self, offset: u64, len: usize) -> io::Result<Bytes> {
-        // Check the length before taking the buffer, so that a wrong length does not allocate huge memory.
+        // Check the length before taking the buffer, so that a wrong length does not allocate a huge buffer.
         self.check_end(offset, len)?;
         let start = offset - offset % SECTOR_BYTES;
         let before = (offset - start) as usize;
@@ -167,7 +167,7 @@ impl File for RealFile {
         let mut buffer = vec![0; len];
         let slices = &mut [IoSliceMut::new(&mut buffer)];
         match rustix::io::preadv2(&self.0.cached, slices, offset, ReadWriteFlags::NOWAIT) {
-            // Either only a part is in memory or the file ends here. A blocking read will tell.
+            // Either only part of the range is cached, or the file ends within it. A blocking read will find out which.
             Ok(count) if count < len => Ok(None),
             Ok(_) => {
                 self.0.disk.counters.read_bytes.increment(len as u64);

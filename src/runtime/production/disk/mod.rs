@@ -33,7 +33,7 @@ use crate::disk::{Disk, File, Space, check_name};
 use crate::limits::{DISK_POOL_BYTES, DISK_QUEUE_MAX, DISK_THREADS, DISK_WRITE_THREADS};
 use crate::threads::ThreadPool;
 
-/// Files that this module creates in the directory. They are not listed.
+/// Files that this module creates in the directory. `list` hides them.
 const LOCK_NAME: &str = ".lock";
 const PROBE_NAME: &str = ".probe";
 
@@ -59,7 +59,7 @@ struct Inner {
 /// The folders that were changed.
 #[derive(Default)]
 struct Folders {
-    /// Open descriptors, so that a sync of names cannot fail for lack of descriptors.
+    /// The folders are kept open, so that `sync_names` cannot fail because the process has run out of file descriptors.
     open: BTreeMap<PathBuf, OwnedFd>,
     /// Folders with changes that were not synced yet.
     changed: BTreeSet<PathBuf>,

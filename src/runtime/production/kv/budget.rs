@@ -11,7 +11,7 @@ pub struct KvBudget {
 
 impl KvBudget {
     /// Creates a budget with `cache_bytes` for blocks and blobs and `write_buffer_bytes` for memtables. If the
-    /// memtables exceed their limit, the engine that writes flushes its own; no writer is delayed.
+    /// memtables exceed their limit, the engine that is being written to flushes its memtables. No writer is delayed.
     pub fn new(cache_bytes: usize, write_buffer_bytes: usize) -> Self {
         Self {
             // With 0 the cache estimates the size of its entries itself.

@@ -1,4 +1,4 @@
-//! The key-value engine of production: RocksDB with one column family and without a write-ahead log.
+//! The key-value engine used in production: RocksDB with one column family and without a write-ahead log.
 //!
 //! # Invariants
 //! Each batch lies in one memtable, and memtables are flushed in order. So the data on disk always equals the state
@@ -7,7 +7,7 @@
 //!
 //! # Crash
 //! See [`crate::kv`]. Opening an engine removes the files of unfinished replacements. If an engine with derived data
-//! ([`KvProfile::Index`]) is damaged or was condemned, opening it also deletes all its data.
+//! ([`KvProfile::Index`]) is damaged or was marked as damaged by `condemn`, opening it also deletes all its data.
 //!
 //! If the device is full, the engine stops writing until there is space again. It checks this every five seconds.
 //!
@@ -58,7 +58,8 @@ pub(super) struct Inner {
     options: Options,
     readers: ThreadPool,
     writers: ThreadPool,
-    /// Writers lock this for reading. The last step of a replacement locks it for writing, which keeps writers out.
+    /// Ordinary writes take this lock in shared mode. The last step of a replacement takes it exclusively, which blocks
+    /// those writes.
     gate: RwLock<()>,
     cached: ReadOptions,
     no_wait: WriteOptions,
@@ -89,7 +90,7 @@ impl RocksKv {
         })))
     }
 
-    /// Deletes the folder `path` of a closed engine with all data.
+    /// Deletes the folder `path` and all data in it. The engine must be closed.
     pub fn destroy(path: &Path) -> io::Result<()> {
         remove_folder(path)
     }
@@ -108,7 +109,7 @@ fn open_db(options: &Options, path: &Path) -> Result<DB, OpenKvError> {
     DB::open(options, path).map_err(|source| OpenKvError::Engine { path: path.to_owned(), source })
 }
 
-/// Opens an engine with derived data. If it is damaged, deletes it and opens an empty one.
+/// Opens an engine whose data can be rebuilt. If the engine is damaged, deletes it and opens an empty one.
 fn open_or_recreate(options: &Options, path: &Path) -> Result<DB, OpenKvError> {
     if !path.join(CONDEMNED_NAME).exists() {
         match open_db(options, path) {
@@ -155,7 +156,7 @@ pub(super) fn cached_only() -> ReadOptions {
     options
 }
 
-/// Converts the result of a read with [`cached_only`]. Relies on all tables being open (see `options`): if a table is
+/// Converts the result of a read with [`cached_only`]. Relies on all SST files being open (see `options`): if a file is
 /// closed, RocksDB answers such a read with an empty value instead of `Incomplete`.
 pub(super) fn cached_read(read: Result<Option<DBPinnableSlice<'_>>, rocksdb::Error>) -> io::Result<CachedRead> {
     match read {

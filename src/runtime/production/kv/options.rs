@@ -12,8 +12,8 @@ const MIB: usize = 1024 * 1024;
 pub enum KvProfile {
     /// The state of metadata shards. Has larger memtables, for bursts of writes and for the bytes of small objects.
     Metadata,
-    /// The index of one disk. Has small rows, and a process may open many of them. The data is derived, so a damaged
-    /// index is emptied when it is opened.
+    /// The index of one disk. Its rows are small, and a process may open many such engines. The data can be rebuilt, so
+    /// a damaged index is emptied when it is opened.
     Index,
 }
 
@@ -41,10 +41,10 @@ pub(super) fn options(profile: KvProfile, budget: &KvBudget) -> Options {
     options.set_write_buffer_manager(&budget.write_buffers);
     options.set_compression_type(DBCompressionType::Lz4);
     options.set_max_background_jobs(2);
-    // Keep every table open: reads that must not block rely on this.
+    // Keep every SST file open: reads that must not block rely on this.
     options.set_max_open_files(-1);
     options.set_avoid_unnecessary_blocking_io(true);
-    // Compact tables with many deleted rows early. Otherwise scans would read these rows again and again.
+    // Compact SST files with many deleted rows early. Otherwise scans would read these rows again and again.
     options.add_compact_on_deletion_collector_factory(4_096, 2_048, 0.5);
     options.set_block_based_table_factory(&tables(budget));
     set_blobs(&mut options, budget);
@@ -64,8 +64,8 @@ fn tables(budget: &KvBudget) -> BlockBasedOptions {
     tables
 }
 
-/// Stores large values in blob files, so that compaction does not rewrite them. These values, the bytes of small
-/// objects, seldom compress.
+/// Stores large values in blob files, so that compaction does not rewrite them. Compression is off, because these
+/// values are the bodies of small objects, which rarely compress well.
 fn set_blobs(options: &mut Options, budget: &KvBudget) {
     options.set_enable_blob_files(true);
     options.set_min_blob_size(KV_BLOB_BYTES_MIN);

@@ -1,14 +1,14 @@
-//! Replaces ranges of rows: writes files that delete the old rows and contain the new ones, then adds all files in one
-//! step.
+//! Replaces ranges of rows: writes SST files that delete the old rows and contain the new ones, then has RocksDB ingest
+//! all the files in one step.
 //!
 //! # Invariants
 //! The files do not overlap. Each begins after the last key of the one before and deletes exactly its own part of the
 //! ranges. RocksDB gives all entries of an added file the same sequence number, and a deletion only affects older
-//! entries. So a file never deletes its own rows. All files are added by a single, synced change of the manifest.
+//! entries. So a file never deletes its own rows. All files are added by a single, synced change of RocksDB's manifest.
 //!
 //! # Crash
-//! A crash before the change of the manifest has no effect on the rows. The next opening of the engine removes the
-//! files.
+//! A crash before the change of the manifest has no effect on the rows. The leftover files are removed the next time
+//! the engine is opened.
 
 use std::fs;
 use std::io;
@@ -39,9 +39,9 @@ pub(super) struct RocksReplace {
 /// The files written so far. Dropping this value deletes their folder.
 struct Files {
     folder: PathBuf,
-    /// Sorted, not empty and without overlap.
+    /// The ranges to replace. They are sorted, non-empty and disjoint.
     ranges: Vec<Range<Bytes>>,
-    /// Start of the next file's part; `None` for the start of the first range.
+    /// The first key that the next file covers. `None` means the start of the first range.
     from: Option<Bytes>,
     paths: Vec<PathBuf>,
 }
@@ -103,7 +103,7 @@ impl Files {
         Ok(())
     }
 
-    /// Returns the part of `range` that belongs to the file from `self.from` to `to`.
+    /// Returns the part of `range` that lies within the next file, which covers the keys from `self.from` to `to`.
     fn cut(&self, range: &Range<Bytes>, to: Option<&Bytes>) -> Option<Range<Bytes>> {
         let start = self.from.as_ref().unwrap_or(&range.start).max(&range.start);
         let end = to.unwrap_or(&range.end).min(&range.end);

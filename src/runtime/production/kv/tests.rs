@@ -113,7 +113,7 @@ async fn a_dropped_replacement_changes_nothing_and_leaves_no_files() {
 }
 
 #[tokio::test]
-async fn a_replacement_of_many_files_replaces_several_ranges_as_one() {
+async fn a_replacement_can_span_several_files_and_ranges() {
     let folder = tempfile::tempdir().unwrap();
     let kv = open(folder.path());
     let row = |prefix: char, i: u32, byte: u8| -> KvRow {

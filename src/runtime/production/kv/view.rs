@@ -20,9 +20,9 @@ pub(super) struct View {
 
 impl View {
     pub(super) fn new(db: Arc<DB>) -> Self {
-        // SAFETY: the reference is used by `snapshot` alone. The engine lies in the heap block of `_db`, which does not
-        // move with this value, and is freed only after `snapshot` is gone. No method hands out anything that borrows
-        // for longer than `&self`.
+        // SAFETY: the reference is used by `snapshot` alone. The engine lives in the heap allocation of `_db`, which
+        // does not move with this value, and is freed only after `snapshot` is gone. No method hands out anything that
+        // borrows for longer than `&self`.
         let borrowed: &'static DB = unsafe { &*Arc::as_ptr(&db) };
         Self { snapshot: borrowed.snapshot(), _db: db }
     }
@@ -63,7 +63,7 @@ impl KvRead for View {
     }
 }
 
-/// Iterates over rows from the present position of `iterator`. An error is the last item.
+/// Iterates over rows from the present position of `iterator`. Iteration ends after the first error.
 struct Rows<'a> {
     iterator: DBRawIterator<'a>,
     is_back: bool,

@@ -29,7 +29,7 @@ pub enum Unsynced {
 }
 
 impl Unsynced {
-    /// Returns the number of unsynced versions. [`SurvivingVersion::New`] expects a smaller number.
+    /// Returns the number of unsynced versions. Valid indexes for [`SurvivingVersion::New`] are below this number.
     pub fn versions(&self) -> usize {
         match self {
             Self::Sector { versions, .. } => *versions,
@@ -44,7 +44,7 @@ impl Unsynced {
 pub enum SurvivingVersion {
     /// The last durable version.
     Old,
-    /// An unsynced version, counted from the oldest. Too large a number selects the newest.
+    /// The unsynced version with this index, where 0 is the oldest. An index past the end selects the newest.
     New(usize),
     /// A mix of the newest and the durable version of a sector. Each set bit selects the newest version for one piece
     /// of 512 bytes. For items other than sectors this equals [`SurvivingVersion::Old`].
@@ -57,7 +57,8 @@ pub enum CrashPolicy<'a> {
     LoseUnsynced,
     /// Everything survives.
     KeepUnsynced,
-    /// A random selection, drawn from this seed: everything, nothing, or each item independently, with torn sectors.
+    /// A random outcome, determined by this seed. Either everything survives, or nothing does, or each item is decided
+    /// separately. In the last case sectors may also be torn.
     Random(u64),
     /// The test decides for each item, in the order of [`super::SimDisk::unsynced`].
     Choose(&'a mut dyn FnMut(&Unsynced) -> SurvivingVersion),

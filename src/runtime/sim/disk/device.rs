@@ -59,14 +59,14 @@ impl Device {
         if self.has_power && self.incarnation == incarnation { Ok(()) } else { Err(faults::no_power()) }
     }
 
-    /// Counts a step. Returns `true` if the power must fail in the middle of it.
+    /// Counts a step (a call that changes the device). Returns `true` if a power cut is scheduled for this step.
     pub(super) fn step(&mut self) -> bool {
         self.steps += 1;
         self.stamp += 1;
         self.cut_at == Some(self.steps)
     }
 
-    /// Ends a step. With `cut` the power fails, and so does the step.
+    /// Ends a step. If `cut` is set, turns the power off and returns an error.
     pub(super) fn end_step(&mut self, cut: bool) -> io::Result<()> {
         if !cut {
             return Ok(());
@@ -185,8 +185,8 @@ impl Device {
         self.inodes.get_mut(&id).expect("a file with an open handle is kept")
     }
 
-    /// Returns the space of the device. A removed file takes no space once it is closed, although a crash may restore
-    /// its name.
+    /// Returns the total and free space of the device. A removed file takes no space once it is closed, although a
+    /// crash may restore its name.
     pub(super) fn space(&self) -> Space {
         let named: BTreeSet<InodeId> = self.names.present.values().copied().collect();
         let held = self.inodes.iter().filter(|(id, inode)| inode.handles > 0 || named.contains(id));
@@ -194,7 +194,7 @@ impl Device {
         Space { total_bytes: self.capacity_bytes, free_bytes: self.capacity_bytes.saturating_sub(taken) }
     }
 
-    /// Deletes files without any name or open handle.
+    /// Deletes the files that have neither a name nor an open handle.
     pub(super) fn collect(&mut self) {
         let names = &self.names;
         self.inodes.retain(|id, inode| inode.handles > 0 || names.refer_to(*id));

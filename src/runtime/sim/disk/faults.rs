@@ -4,7 +4,7 @@ use std::io;
 
 use rustix::io::Errno;
 
-/// The faults to come. Each count is the number of calls that will still fail.
+/// Pending injected faults. Each count is the number of calls that will still fail.
 #[derive(Clone, Default)]
 pub(super) struct Faults {
     pub(super) creations: u32,
@@ -19,14 +19,14 @@ pub(super) struct Faults {
 }
 
 impl Faults {
-    /// Returns whether this read without blocking must miss the cache.
+    /// Returns whether this non-blocking read must miss the cache.
     pub(super) fn misses_cache(&mut self) -> bool {
         self.cached_reads = self.cached_reads.wrapping_add(1);
         self.miss_cache_every != 0 && self.cached_reads.is_multiple_of(self.miss_cache_every)
     }
 }
 
-/// Decrements `count` and returns `true`, unless it is 0.
+/// Decrements `count` if it is above 0, and returns whether it was.
 pub(in crate::sim) fn take(count: &mut u32) -> bool {
     let due = *count > 0;
     *count = count.saturating_sub(1);

@@ -10,7 +10,8 @@ use crate::disk::SECTOR_BYTES;
 
 const ZEROES: [u8; SECTOR_BYTES as usize] = [0; SECTOR_BYTES as usize];
 
-/// A value that was written but is not durable yet. Stamps grow with every change of the device.
+/// A value that was written but is not durable yet. `stamp` is a logical time, which grows with every change of the
+/// device.
 #[derive(Clone)]
 pub(super) struct Version<T> {
     pub(super) stamp: u64,

@@ -5,15 +5,16 @@
 //!
 //! # Invariants
 //! Only synced data is durable. For every sector, file length and name the device stores the durable state and all
-//! later versions. A power cut selects one of them for each, independently ([`CrashPolicy`]). Syncing a file makes its
-//! bytes and its length durable; only [`crate::disk::Disk::sync_names`] makes its name durable. A sync covers writes
-//! that ended before the sync was called, not those during the sync. After a failed sync the affected data is lost for
-//! good, even if a later sync succeeds, as on Linux.
+//! later versions. A power cut decides separately for each item which version survives ([`CrashPolicy`]). Syncing a
+//! file makes its bytes and its length durable; only [`crate::disk::Disk::sync_names`] makes its name durable. A sync
+//! covers writes that ended before the sync was called, but not writes made during the sync. After a failed sync the
+//! affected data is lost for good, even if a later sync succeeds, as on Linux.
 //!
 //! # Crash
-//! [`SimDisk::cut_power_at_step`] cuts the power in the middle of a step. The effects of this step are unsynced, and it
-//! fails like all later calls, until [`SimDisk::crash`] decides what survives. [`SimDisk::fork`] copies the device, so
-//! that a test can crash one run in every possible way.
+//! [`SimDisk::cut_power_at_step`] cuts the power in the middle of a step, that is, a call that writes, syncs or changes
+//! a name. The effects of this call stay unsynced. The call fails, and so do all later calls until [`SimDisk::crash`]
+//! decides which data survives. [`SimDisk::fork`] copies the device, so that a test can try every possible outcome of
+//! the same crash.
 
 mod crash;
 mod device;
@@ -35,7 +36,7 @@ pub(in crate::sim) use self::faults::{input_output_error, no_space, take};
 use self::mount::Mount;
 use crate::disk::Disk;
 
-/// A simulated device. Clones are the same device.
+/// A simulated device. Clones refer to the same device.
 #[derive(Clone)]
 pub struct SimDisk(Arc<Mutex<Device>>);
 
@@ -86,7 +87,8 @@ impl SimDisk {
         self.0.lock().crash(&mut policy);
     }
 
-    /// Simulates the death of the process alone. Mounts become invalid, but no data is lost and none becomes durable.
+    /// Simulates a process crash without a power cut. Mounts become invalid, but no data is lost and none becomes
+    /// durable.
     pub fn unmount(&self) {
         self.0.lock().unmount();
     }
@@ -116,7 +118,7 @@ impl SimDisk {
         self.0.lock().faults.syncs = count;
     }
 
-    /// Makes the next `count` syncs of names fail.
+    /// Makes the next `count` calls of `sync_names` fail.
     pub fn fail_name_syncs(&self, count: u32) {
         self.0.lock().faults.name_syncs = count;
     }
@@ -141,7 +143,7 @@ impl SimDisk {
         self.0.lock().faults.misdirected_write = Some(sectors);
     }
 
-    /// Makes every `n`-th read without blocking miss the cache; 0 turns this off.
+    /// Makes every `n`-th non-blocking read miss the cache; 0 turns this off.
     pub fn miss_cache_every(&self, n: u32) {
         self.0.lock().faults.miss_cache_every = n;
     }

@@ -1,4 +1,4 @@
-//! File names: the durable ones, the present ones and the changes between them.
+//! Tracks the durable file names, the current file names, and the unsynced changes between the two.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -16,8 +16,8 @@ pub(super) enum NameChange {
 }
 
 impl NameChange {
-    /// Applies the change. A crash may have lost earlier changes that this one builds on; then only the remaining part
-    /// is done.
+    /// Applies the change. A crash may have lost earlier changes that this one depends on. For example, if the old name
+    /// of a rename was lost, only the new name is added.
     pub(super) fn apply(&self, names: &mut BTreeMap<String, InodeId>) {
         match self {
             Self::Create { name, inode } => {

@@ -1,8 +1,8 @@
 //! A key-value engine in memory. A crash loses writes that were not flushed.
 //!
 //! # Invariants
-//! As required by [`crate::kv`], the state after a crash equals the state after some batch, at or after the last flush.
-//! [`KvCrash`] selects the batch.
+//! As required by [`crate::kv`], a crash keeps all flushed batches and a prefix of the unflushed batches. [`KvCrash`]
+//! selects the length of that prefix.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -16,7 +16,8 @@ use parking_lot::Mutex;
 use super::Random;
 use crate::kv::{CachedRead, Kv, KvRead, KvRow, KvScan, KvWrite, ReadWork, Replace};
 
-/// Most unflushed batches. Beyond this number the engine flushes by itself, as RocksDB does with a full memtable.
+/// Maximum number of unflushed batches. Beyond this number the engine flushes by itself, as RocksDB does with a full
+/// memtable.
 const UNFLUSHED_BATCHES_MAX: usize = 16_384;
 
 type Rows = BTreeMap<Bytes, Bytes>;
@@ -34,7 +35,7 @@ pub enum KvCrash {
     Random(u64),
 }
 
-/// A simulated engine. Clones are the same engine.
+/// A simulated engine. Clones refer to the same engine.
 #[derive(Clone, Default)]
 pub struct SimKv(Arc<Mutex<Engine>>);
 
@@ -59,7 +60,7 @@ impl SimKv {
         Self::default()
     }
 
-    /// Opens the engine for one process. The returned value fails after the engine was crashed or wiped.
+    /// Opens the engine for one process. Calls on the returned handle fail after the engine was crashed or wiped.
     pub fn mount(&self) -> Arc<dyn Kv> {
         let incarnation = self.0.lock().incarnation;
         Arc::new(Mount { engine: Arc::clone(&self.0), incarnation })

@@ -1,4 +1,4 @@
-//! A simulated stream with the bytes that are on their way in both directions.
+//! A simulated stream with the bytes that are in flight in both directions.
 
 use std::collections::VecDeque;
 use std::io;
@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use super::PIPE_BYTES_MAX;
 
-/// Both directions of a stream. Side 0 connected, side 1 accepted.
+/// Both directions of a stream. Side 0 is the client, and side 1 is the server.
 pub(super) struct Connection {
     pub(super) ends: [SocketAddr; 2],
     /// Indexed by the side that writes.
@@ -36,13 +36,13 @@ pub(super) enum Received {
     End,
     /// The next bytes arrive at this time.
     NotBefore(Instant),
-    /// Nothing is on its way. The reader will be woken.
+    /// No bytes are available. The reader is woken when that changes.
     Nothing,
 }
 
 impl Pipe {
-    /// Returns as many of `bytes` as fit into the pipe. Returns `None` if the pipe is full; `waker` is then woken when
-    /// there is space.
+    /// Returns the longest prefix of `bytes` that fits into the pipe. Returns `None` if the pipe is full; `waker` is
+    /// then woken when there is space.
     pub(super) fn admit(&mut self, bytes: Bytes, waker: &Waker) -> Option<Bytes> {
         let len = bytes.len().min(PIPE_BYTES_MAX.saturating_sub(self.bytes));
         if len == 0 {
@@ -90,8 +90,8 @@ impl Connection {
         Self { ends: [from, to], pipes: Default::default(), open: [true; 2], is_reset: false }
     }
 
-    /// Fails if `side` may not write. With `is_peer_silent` a closed peer goes unnoticed, because a host without power
-    /// sends no reset.
+    /// Fails if `side` may not write. If `is_peer_silent` is set, writing to a closed peer succeeds, because a host
+    /// without power sends no reset.
     pub(super) fn check_open_to_write(&self, side: usize, is_peer_silent: bool) -> io::Result<()> {
         if self.is_reset || !(self.open[1 - side] || is_peer_silent) {
             return Err(io::ErrorKind::ConnectionReset.into());

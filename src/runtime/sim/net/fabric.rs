@@ -28,7 +28,7 @@ pub(super) type Incoming = (SimStream, SocketAddr);
 
 pub(in crate::sim) struct Fabric {
     pub(super) state: Mutex<State>,
-    /// Counts the changes after which a waiting connect may succeed.
+    /// Incremented whenever the network changes, so that blocked `connect` calls try again.
     changed: watch::Sender<u64>,
     pub(super) log: Arc<EventLog>,
 }
@@ -124,7 +124,8 @@ impl Fabric {
         Ok(Connecting::Done(SimStream::new(Arc::clone(self), id, 0)))
     }
 
-    /// Sends as many of `bytes` as fit. `Ok(0)` means that the pipe is full; the writer is woken when there is space.
+    /// Sends the longest prefix of `bytes` that fits into the pipe. `Ok(0)` means that the pipe is full; the writer is
+    /// woken when there is space.
     pub(super) fn write(&self, id: u64, side: usize, bytes: Bytes, waker: &Waker) -> io::Result<usize> {
         let mut state = self.state.lock();
         let State { random, latency, link_latency, reset_one_in, silent, streams, .. } = &mut *state;
@@ -180,7 +181,7 @@ impl Fabric {
             state.streams.remove(&id);
             return;
         }
-        // A host without power sends neither an end nor a reset.
+        // A host without power sends neither a FIN nor a reset.
         let from = connection.ends[side].ip();
         if state.silent.contains(&from) {
             return;
@@ -221,7 +222,7 @@ impl Fabric {
         state.streams.iter_mut().filter(|(id, _)| streams.contains(id)).for_each(|(_, connection)| connection.reset());
     }
 
-    /// Restores the power of `host`. It resets all old streams, because it does not know them.
+    /// Restores the power of `host`. Its old streams are reset, because the rebooted host no longer knows them.
     pub(in crate::sim) fn revive(&self, host: IpAddr) {
         let mut state = self.state.lock();
         if state.silent.remove(&host) {

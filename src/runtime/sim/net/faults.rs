@@ -12,8 +12,7 @@ use super::fabric::Fabric;
 pub struct SimNet(pub(in crate::sim) Arc<Fabric>);
 
 impl SimNet {
-    /// Sets the latency of all links without one of their own. Each piece of up to 64 KiB gets a new random value from
-    /// `range`.
+    /// Sets the default latency of links. Each piece of up to 64 KiB gets a new random value from `range`.
     pub fn set_latency(&self, range: Range<Duration>) {
         self.0.state.lock().latency = range;
     }
@@ -23,7 +22,7 @@ impl SimNet {
         self.0.state.lock().link_latency.insert((from, to), range);
     }
 
-    /// Cuts the link in one direction. Bytes are held back, and connects wait.
+    /// Cuts the link in one direction. Bytes are held back, and connection attempts hang.
     pub fn cut_one_way(&self, from: IpAddr, to: IpAddr) {
         self.0.state.lock().cut.insert((from, to));
         self.0.log.fold(format_args!("cut {from} {to}"));

@@ -1,4 +1,4 @@
-//! A simulated listener.
+//! The listening socket of the simulated network.
 
 use std::io;
 use std::net::SocketAddr;

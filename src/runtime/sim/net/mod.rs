@@ -21,11 +21,11 @@ pub(super) use self::fabric::Fabric;
 pub use self::faults::SimNet;
 pub(super) use self::network::NodeNetwork;
 
-/// Most bytes on their way in one direction of a stream. Further writes wait.
+/// Maximum number of bytes in flight in one direction of a stream. Further writes wait.
 const PIPE_BYTES_MAX: usize = 256 * 1024;
-/// Largest piece that is sent with a single latency.
+/// Writes are split into chunks of at most this size. Each chunk gets its own random latency.
 const CHUNK_BYTES_MAX: usize = 64 * 1024;
-/// Most connections that wait at one listener.
+/// Maximum number of connections that wait to be accepted by one listener.
 const BACKLOG_MAX: usize = 1_024;
-/// Time after which peers of a host without power give up their streams.
+/// When a host loses power, its peers reset their streams to it after this time.
 const KEEPALIVE: Duration = Duration::from_secs(60);

@@ -1,4 +1,5 @@
-//! The event log of a run, in simulated time. Tests compare two runs of a seed by their logs.
+//! The event log of a run, in simulated time. Tests compare the logs of two runs with the same seed to check that the
+//! runs are identical.
 
 use std::cell::RefCell;
 use std::fmt;
@@ -24,7 +25,7 @@ pub struct Event {
     pub at: Duration,
     pub node: String,
     pub text: String,
-    /// Digest of everything logged so far, so that the first difference between two runs shows.
+    /// Digest of everything logged so far. It helps to find the point at which two runs diverge.
     pub digest: u64,
 }
 
@@ -71,7 +72,8 @@ impl EventLog {
         state.events.push(Event { at, node: node.to_owned(), text, digest });
     }
 
-    /// Adds something to the digest without an event, because it happens too often.
+    /// Adds `what` to the digest without storing an event. Used for things that are too frequent to log, such as
+    /// network writes.
     pub(in crate::sim) fn fold(&self, what: fmt::Arguments<'_>) {
         let line = format!("{} {what}\n", self.elapsed().as_nanos());
         self.state.lock().digest.write(line.as_bytes());

@@ -1,4 +1,4 @@
-//! Reports the ends of tasks to the simulated world.
+//! Tells the simulated world when a task starts, panics or ends early.
 
 use std::sync::{Arc, Weak};
 

@@ -1,8 +1,8 @@
 //! A world of simulated nodes that run in one thread.
 //!
 //! # Invariants
-//! One seed gives one run: the event logs of two runs are equal, byte by byte. A panic in any task fails the run and
-//! reports the seed. A run that is stuck or takes too long fails instead of hanging.
+//! The same seed always gives the same run, with a byte-for-byte identical event log. A panic in any task fails the run
+//! and reports the seed. A run that is stuck or takes too long fails instead of hanging.
 //!
 //! # See also
 //! `docs/decisions/300-simulation-on-tokios-paused-clock.md` explains why runs are deterministic.
@@ -53,7 +53,8 @@ pub struct Outcome<T> {
     pub value: T,
     /// All events, in order.
     pub events: Vec<Event>,
-    /// Digest of everything that happened, including each message and each task, which have no events.
+    /// Digest of everything that happened. It also covers network messages and task spawns, which are not listed in
+    /// `events`.
     pub digest: u64,
 }
 
@@ -141,7 +142,7 @@ impl SimWorld {
         self.0.log.events()
     }
 
-    /// Makes the run fail if it is still running when `limit` has passed from now.
+    /// Sets the time limit of the run to `limit` from now. The run fails if it takes longer.
     pub fn set_time_limit(&self, limit: Duration) {
         *self.0.deadline.lock() = Instant::now() + limit;
         self.0.deadline_moved.notify_one();
@@ -166,7 +167,7 @@ impl SimWorld {
 
     async fn stop(&self) {
         let nodes: Vec<SimNode> = self.0.nodes.lock().values().cloned().collect();
-        // End the test's own node last, because the end of the others may still need it.
+        // Stop the test's own node last, because stopping the other nodes may still need it.
         let (test, others): (Vec<_>, Vec<_>) = nodes.into_iter().partition(|node| node.name() == TEST_NODE);
         for node in others.into_iter().chain(test) {
             node.end().await;

@@ -1,4 +1,4 @@
-//! A simulated node: a process that can be started, killed or lose power, and disks that survive this.
+//! A simulated node. Its process can be killed, lose power and restart. Its disks outlive the process.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -82,7 +82,7 @@ impl SimNode {
     /// Returns the context of the node's present process.
     ///
     /// # Panics
-    /// Panics if the node does not run.
+    /// Panics if the node is not running.
     pub fn context(&self) -> Context {
         self.owner().context()
     }
@@ -90,7 +90,7 @@ impl SimNode {
     /// Runs `future` as a task of the node's present process.
     ///
     /// # Panics
-    /// Panics if the node does not run.
+    /// Panics if the node is not running.
     pub fn spawn<T: Send + 'static>(
         &self,
         name: &'static str,
@@ -99,14 +99,14 @@ impl SimNode {
         self.context().tasks.spawn(name, OnExit::Ignore, future)
     }
 
-    /// Returns the disk with this name and creates it at the first call. Disks survive the process.
+    /// Returns the disk with this name, creating it on first use. Disks survive the process.
     pub fn disk(&self, name: &str) -> SimDisk {
         let mut disks = self.0.disks.lock();
         let label = format!("{}/{name}", self.0.name);
         disks.entry(name.to_owned()).or_insert_with(|| self.world().new_disk(label)).clone()
     }
 
-    /// Returns the key-value engine with this name and creates it at the first call. Engines survive the process.
+    /// Returns the key-value engine with this name, creating it on first use. Engines survive the process.
     pub fn kv(&self, name: &str) -> SimKv {
         self.0.engines.lock().entry(name.to_owned()).or_default().clone()
     }
@@ -116,9 +116,9 @@ impl SimNode {
         self.0.skew_ms.store(skew_ms, Ordering::Relaxed);
     }
 
-    /// Cuts the power of the node, if it runs. All tasks vanish, peers get no more answers, and disks and engines keep
-    /// a random part of their unsynced data. Must not be called by a task of this node, because the task would vanish
-    /// during the call.
+    /// Cuts the power of the node, if it is running. All tasks vanish, peers get no more answers, and disks and engines
+    /// keep a random part of their unsynced data. Must not be called by a task of this node, because the task would
+    /// vanish during the call.
     pub async fn crash(&self) {
         let world = self.world();
         if self.stop(SimNodeState::PoweredOff, "loses power").await {
@@ -126,8 +126,8 @@ impl SimNode {
         }
     }
 
-    /// Kills the process of the node, if it runs. All tasks vanish, streams are reset, disks lose nothing, and engines
-    /// lose a random part of their unflushed data. Must not be called by a task of this node.
+    /// Kills the process of the node, if it is running. All tasks vanish, streams are reset, disks lose nothing, and
+    /// engines lose a random part of their unflushed data. Must not be called by a task of this node.
     pub async fn kill(&self) {
         self.stop(SimNodeState::Dead, "is killed").await;
     }

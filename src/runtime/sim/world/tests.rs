@@ -127,7 +127,7 @@ fn a_panic_in_any_task_fails_the_run_with_its_seed() {
 }
 
 #[test]
-fn a_run_that_waits_for_nothing_fails_instead_of_hanging() {
+fn a_stuck_run_fails_at_its_time_limit() {
     let message = message_of_panic(|| {
         SimWorld::run(5, |world| async move {
             world.set_time_limit(seconds(10));
@@ -229,7 +229,7 @@ fn a_killed_process_resets_its_streams_and_its_tasks_are_gone() {
 }
 
 #[test]
-fn the_end_of_a_task_that_a_process_needs_ends_the_process() {
+fn the_process_stops_when_an_essential_task_ends() {
     SimWorld::run(8, |world| async move {
         let node = world.add_node("n");
         node.context().tasks.spawn("log writer", OnExit::Abort, async {});
@@ -258,7 +258,7 @@ fn disks_and_engines_of_a_node_outlive_its_process() {
 }
 
 #[test]
-fn a_clock_skew_moves_the_wall_clock_alone() {
+fn clock_skew_affects_only_the_wall_clock() {
     SimWorld::run(10, |world| async move {
         let node = world.add_node("n");
         let (here, there) = (Context::current().clock, node.context().clock);

@@ -10,7 +10,7 @@ use crate::{Context, OnExit};
 
 const GRACE: Duration = Duration::from_secs(10);
 
-/// Records all calls.
+/// An exit hook that records each call as a line of text.
 #[derive(Default)]
 struct Notes(Mutex<Vec<String>>);
 
@@ -24,7 +24,7 @@ impl ExitHook for Notes {
     }
 }
 
-/// Returns an owner within the running simulation, and the hook that records its calls.
+/// Creates a task owner in the running simulation. Also returns its exit hook, which records panics and early exits.
 fn owner() -> (Arc<Owner>, Arc<Notes>) {
     let Context { clock, entropy, net, .. } = Context::current();
     let notes = Arc::new(Notes::default());
@@ -45,7 +45,7 @@ fn a_panic_is_reported_whatever_the_policy_and_ends_no_other_task() {
 }
 
 #[test]
-fn an_early_end_is_reported_where_the_policy_asks_for_it() {
+fn an_early_exit_is_reported_unless_the_policy_is_ignore() {
     sim::run(2, |_| async {
         let (owner, notes) = owner();
         let tasks = owner.context().tasks;

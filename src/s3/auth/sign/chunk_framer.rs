@@ -5,7 +5,7 @@ use sha2::{Digest, Sha256};
 
 use crate::auth::ChunkChain;
 
-/// Puts a body into chunks, which are signed if there is a chain.
+/// Encodes a body in the `aws-chunked` format. The chunks are signed if a `ChunkChain` is given.
 pub struct ChunkFramer {
     chain: Option<ChunkChain>,
 }

@@ -35,7 +35,7 @@ pub struct UnsignedRequest<'a> {
     pub query: Option<&'a str>,
 }
 
-/// The fields that a signed form needs beside its policy.
+/// The fields that a signed form needs in addition to its policy.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct SignedPolicy {
     /// `x-amz-credential`.
@@ -47,9 +47,9 @@ pub struct SignedPolicy {
 }
 
 impl Signer {
-    /// Makes a signer for S3.
+    /// Creates a signer for S3.
     pub fn new(access_key: String, secret: SecretKey, region: String) -> Self {
-        // Today's key, and around midnight yesterday's.
+        // Two entries: today's signing key and, around midnight, yesterday's.
         let keys = SigningKeyCache::new(2);
         Self { access_key, secret, session_token: None, region, service: "s3", keys }
     }
@@ -69,12 +69,13 @@ impl Signer {
     }
 
     /// Adds date, payload mode, session token and `Authorization` to the headers, and signs all of them. `headers` must
-    /// already hold `host` and everything else that will be sent. The returned chain signs the chunks of a streaming
-    /// mode.
+    /// already hold `host` and everything else that will be sent. For a streaming payload mode, use the returned chain
+    /// to sign the chunks.
     ///
     /// # Errors
     ///
-    /// `InvalidURI` for a path or query with broken escapes; `InvalidArgument` for credentials that no header can hold.
+    /// `InvalidURI` for a path or query with malformed percent escapes; `InvalidArgument` for credentials with
+    /// characters that are invalid in a header.
     pub fn sign_headers(
         &self,
         request: UnsignedRequest<'_>,
@@ -102,7 +103,7 @@ impl Signer {
         Ok(chain)
     }
 
-    /// Makes the query of a presigned URL. `headers` are those that the URL's user must send, `host` among them.
+    /// Builds the query of a presigned URL. Anyone who uses the URL must send `headers`, which must include `host`.
     ///
     /// # Errors
     ///
@@ -133,11 +134,11 @@ impl Signer {
         Ok(format!("{query}&X-Amz-Signature={}", chain.last_signature()))
     }
 
-    /// Makes the query of a presigned URL of version 2, as boto3 does.
+    /// Builds the query of a SigV2 presigned URL, as boto3 does.
     ///
     /// # Errors
     ///
-    /// `InvalidURI` for broken escapes; `InvalidArgument` for a parameter that version 2 cannot sign.
+    /// `InvalidURI` for malformed percent escapes; `InvalidArgument` for a parameter that version 2 cannot sign.
     pub fn presign_v2(
         &self,
         request: UnsignedRequest<'_>,

@@ -1,4 +1,4 @@
-//! Requests without credentials, and requests with only traces of them.
+//! Requests without credentials, and requests with incomplete credentials.
 
 use http::Method;
 
@@ -26,7 +26,7 @@ fn an_anonymous_body_may_have_unsigned_chunks_but_no_signed_ones() {
 }
 
 #[test]
-fn traces_of_credentials_are_not_anonymous() {
+fn a_request_with_partial_credentials_is_refused() {
     for (request, code) in [
         (Request::get().with("authorization", ""), S3ErrorCode::AccessDenied),
         (Request::get().with("x-amz-security-token", "t"), S3ErrorCode::AccessDenied),

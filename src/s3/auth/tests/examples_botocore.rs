@@ -1,4 +1,5 @@
-//! Requests signed by an independent signer, botocore 1.43, with the key and the time of AWS's documentation.
+//! Requests signed by an independent signer, botocore 1.43, using the example key and timestamp from AWS's
+//! documentation.
 
 use http::Method;
 use sha2::{Digest, Sha256};

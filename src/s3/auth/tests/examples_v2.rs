@@ -1,4 +1,4 @@
-//! The examples of AWS's documentation of version 2.
+//! The Signature Version 2 examples from the AWS documentation.
 
 use cairn_types::{BucketName, UnixMillis};
 use http::Method;

@@ -1,5 +1,5 @@
-//! The examples of AWS's documentation of version 4: our signer must make the same signatures, and the verifier must
-//! accept them.
+//! The Signature Version 4 examples from the AWS documentation: our signer must make the same signatures, and the
+//! verifier must accept them.
 
 use bytes::Bytes;
 use http::Method;

@@ -1,4 +1,4 @@
-//! Signatures of version 4 in the `Authorization` header, good and malformed.
+//! SigV4 signatures in the `Authorization` header, good and malformed.
 
 use http::Method;
 
@@ -11,7 +11,7 @@ use crate::auth::{AuthScheme, Claim, ClaimContext, SecretKey, Service, SigningKe
 use crate::error::S3ErrorCode;
 use crate::payload::PayloadMode;
 
-/// A signed request whose `Authorization` was edited on the way.
+/// Signs a request, then replaces `from` with `to` in its `Authorization` header.
 fn edited(from: &str, to: &str) -> Request {
     let request = Request::get().signed();
     let text = request.authorization();
@@ -62,7 +62,7 @@ fn a_wrong_signature_or_secret_does_not_match() {
 }
 
 #[test]
-fn missing_or_malformed_components_are_malformed() {
+fn missing_or_malformed_components_are_refused() {
     for (from, to) in [
         ("Credential=", "Credentials="),
         ("Credential=", ""),
@@ -102,7 +102,8 @@ fn a_request_without_a_readable_date_is_denied() {
 #[test]
 fn the_date_header_stands_in_for_x_amz_date() {
     let request = Request::get().with("date", "Fri, 24 May 2013 00:00:00 GMT").signed().without("x-amz-date");
-    // The signature covered x-amz-date, so the signature is wrong, but the request does have a date.
+    // Removing the signed `x-amz-date` header breaks the signature. Getting this error instead of "no valid date" shows
+    // that the `date` header was accepted.
     assert_eq!(request.code(), S3ErrorCode::SignatureDoesNotMatch);
 }
 
@@ -133,7 +134,7 @@ fn host_and_amz_headers_must_be_signed() {
 fn a_signed_header_that_is_absent_does_not_match() {
     let removed = Request::get().with("range", "bytes=0-9").signed().without("range");
     assert_eq!(removed.code(), S3ErrorCode::SignatureDoesNotMatch);
-    // The same holds for a header that was only added to the list.
+    // The signature also fails if `SignedHeaders` is edited to list a header that was never sent.
     assert_eq!(edited("host;", "expect;host;").code(), S3ErrorCode::SignatureDoesNotMatch);
 }
 

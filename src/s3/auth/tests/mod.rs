@@ -1,4 +1,4 @@
-//! Tests of claims and signatures as a whole.
+//! Tests that parse and verify complete requests.
 
 mod anonymous;
 mod examples_botocore;

@@ -1,4 +1,4 @@
-//! Presigned URLs of version 4.
+//! SigV4 presigned URLs.
 
 use http::Method;
 
@@ -58,7 +58,7 @@ fn missing_repeated_and_malformed_parameters_are_refused() {
 }
 
 #[test]
-fn a_url_is_good_for_its_method_and_query_alone() {
+fn a_url_is_valid_only_for_the_signed_method_and_query() {
     for method in [Method::PUT, Method::DELETE, Method::HEAD] {
         let mut request = Request::get().presigned(60);
         request.method = method;
@@ -92,7 +92,7 @@ fn a_session_token_is_part_of_the_query() {
 }
 
 #[test]
-fn a_url_may_say_how_its_body_is_proved() {
+fn a_url_may_specify_the_payload_mode() {
     let put = |query| Request::new(Method::PUT, "/b/k", query);
     let is_hashed = |request: &Request| matches!(request.verify().expect("signed").into_body(), BodyProof::Sha256(_));
     assert!(!is_hashed(&put(None).presigned(60)));
@@ -101,7 +101,7 @@ fn a_url_may_say_how_its_body_is_proved() {
     assert_eq!(unknown.code(), S3ErrorCode::InvalidArgument);
     let twice = put(Some("X-Amz-Content-Sha256=a&X-Amz-Content-Sha256=b")).presigned(60);
     assert_eq!(twice.code(), S3ErrorCode::AuthorizationQueryParametersError);
-    // `presigned` signs the URL for any body, so a hash in the query does not match the signature.
+    // `presigned` always signs with `UNSIGNED-PAYLOAD`, so a hash in the query does not match the signature.
     let hash = format!("X-Amz-Content-Sha256={}", "0".repeat(64));
     assert_eq!(put(Some(&hash)).presigned(60).code(), S3ErrorCode::SignatureDoesNotMatch);
 }

@@ -1,5 +1,6 @@
-//! A signature serves only the request that was signed. These tests change a signed request in every way that might
-//! keep the signature valid. Afterwards either the signature must fail, or the request must still mean the same.
+//! A signature must be valid only for the request that was signed. These tests change a signed request in every way
+//! that might keep the signature valid. Afterwards either the signature must fail, or the request must still have the
+//! same meaning.
 
 use http::{HeaderName, HeaderValue, Method};
 use proptest::prelude::{ProptestConfig, Strategy, any, prop, prop_assert_eq, prop_oneof, proptest};
@@ -71,7 +72,7 @@ enum Change {
     SwapSpace(prop::sample::Index),
     AddParameter(&'static str),
     RepeatParameter(prop::sample::Index),
-    /// Adds a line to a header that the request has, or a new header.
+    /// Appends a header, even if the request already has one with this name.
     AddHeader(&'static str, &'static str),
     /// Changes the white space in `Authorization`.
     Respace(&'static str),
@@ -196,7 +197,7 @@ fn check_meaning(
     (request, scheme, changes): (Request, Scheme, Vec<Change>),
     verifies: impl Fn(&Request) -> bool,
 ) -> Result<(), TestCaseError> {
-    // Unless the signer named a content type, version 4 lets the sender choose one.
+    // If `Content-Type` was not signed, SigV4 lets the sender add it, so that change is skipped.
     let is_v4 = matches!(scheme, Scheme::HeaderV4 | Scheme::QueryV4);
     let is_type_free = is_v4 && !request.headers.contains_key("content-type");
     let is_free = |change: &Change| matches!(change, Change::AddHeader("content-type", _)) && is_type_free;

@@ -1,4 +1,4 @@
-//! Signatures of version 2.
+//! SigV2 signatures.
 
 use cairn_types::UnixMillis;
 use http::Method;
@@ -27,7 +27,7 @@ fn a_url_is_good_until_it_expires() {
 }
 
 #[test]
-fn a_url_is_good_for_its_method_and_query_alone() {
+fn a_url_is_valid_only_for_the_signed_method_and_query() {
     let mut request = presigned(Method::GET, None);
     request.method = Method::DELETE;
     assert_eq!(request.code(), S3ErrorCode::SignatureDoesNotMatch);
@@ -42,7 +42,7 @@ fn a_url_is_good_for_its_method_and_query_alone() {
 }
 
 #[test]
-fn a_second_line_of_a_signed_header_is_refused() {
+fn repeating_a_signed_header_breaks_the_signature() {
     let typed = Request::new(Method::PUT, "/b/k", None).with("content-type", "image/png");
     let query = signer().presign_v2(typed.unsigned(), &typed.headers, None, later(60)).expect("signable");
     let signed = Request { query: Some(query), ..typed };
@@ -58,7 +58,7 @@ fn a_hash_in_the_query_proves_the_body() {
 }
 
 #[test]
-fn a_bucket_may_be_signed_with_a_slash_behind_it() {
+fn a_bucket_path_may_be_signed_with_a_trailing_slash() {
     for signed in ["/b", "/b/"] {
         let mut request = Request::new(Method::GET, signed, Some("list-type=2"));
         let query = signer().presign_v2(request.unsigned(), &request.headers, None, later(60)).expect("signable");

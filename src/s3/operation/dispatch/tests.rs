@@ -1,4 +1,4 @@
-//! Tables of requests, with the operation or the error that each must become.
+//! Table-driven tests: each request must parse to the expected operation or fail with the expected error.
 
 use http::header::{HeaderName, HeaderValue};
 use http::{HeaderMap, Method};
@@ -92,7 +92,7 @@ fn each_operation_is_found() {
 }
 
 #[test]
-fn presigned_parameters_are_no_sub_resources() {
+fn presigned_parameters_are_not_sub_resources() {
     let signature = "X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential=a&X-Amz-Date=b&X-Amz-Expires=1\
                      &X-Amz-SignedHeaders=host&X-Amz-Signature=c&X-Amz-Security-Token=d";
     assert_eq!(operation("GET", &format!("/bkt/k?{signature}"), NONE).name(), "GetObject");
@@ -106,7 +106,7 @@ fn presigned_parameters_are_no_sub_resources() {
 }
 
 #[test]
-fn no_unknown_sub_resource_is_another_operation() {
+fn an_unknown_sub_resource_gets_not_implemented() {
     for method in ["GET", "HEAD", "PUT", "POST", "DELETE"] {
         for target in ["/?frob", "/?frob=", "/bkt?frob", "/bkt?frob=&prefix=a", "/bkt?ACL", "/bkt?select&frob"] {
             assert_eq!(code(method, target, MD5), S3ErrorCode::NotImplemented, "{method} {target}");
@@ -183,7 +183,7 @@ fn ids_of_other_stores_name_nothing_that_exists() {
 }
 
 #[test]
-fn operations_that_are_not_built_are_not_implemented() {
+fn unsupported_operations_get_not_implemented() {
     for (method, target) in [
         ("PUT", "/bkt?lifecycle"),
         ("HEAD", "/bkt?acl"),
@@ -210,7 +210,7 @@ fn operations_that_are_not_built_are_not_implemented() {
     }
 }
 
-/// Parses a request even if its operation is not built.
+/// Parses a request even if its operation is not implemented.
 fn parse_any_operation(method: &str, target: &str, pairs: Headers<'_>) -> Operation {
     let mut headers = HeaderMap::new();
     headers.insert("host", HeaderValue::from_static("127.0.0.1:9000"));
@@ -354,7 +354,7 @@ fn forms_are_understood() {
     let Operation::PostObject(post) = parse("POST", "/bkt", &[form]).expect("a form").operation else { panic!() };
     assert_eq!(post.bucket.as_str(), "bkt");
     assert!(Operation::PostObject(post).is_write());
-    // These checksums would cover the whole form, and nothing checks them.
+    // Checksum headers are refused: they would cover the whole form, and we do not verify such checksums.
     for checksums in [MD5[0], ("x-amz-checksum-crc32", "AAAAAA==")] {
         assert_eq!(code("POST", "/bkt", &[form, checksums]), S3ErrorCode::NotImplemented, "{checksums:?}");
     }
@@ -662,7 +662,7 @@ fn operations_name_their_bucket_and_object() {
 
 proptest! {
     #[test]
-    fn no_head_panics(
+    fn parsing_an_arbitrary_request_head_never_panics(
         method in "GET|HEAD|PUT|POST|DELETE|OPTIONS|PATCH",
         path in "/([a-z]{3,5})?(/[a-z/.%0-9A-F]{0,12})?",
         query in "([a-zA-Z%0-9=+-]{0,12}&?){0,4}",

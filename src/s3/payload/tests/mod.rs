@@ -1,4 +1,4 @@
-//! Tests of bodies as a whole.
+//! Tests that decode complete bodies.
 
 mod mutations;
 mod plain_bodies;

@@ -1,4 +1,5 @@
-//! Changed copies of valid bodies: they never decode to another payload, and never cause a panic.
+//! Mutates valid bodies at random. The decoder must either refuse the result or return the original payload, and must
+//! never panic.
 
 use proptest::prelude::{Strategy, any, prop, prop_assert, prop_assert_eq, prop_oneof, proptest};
 

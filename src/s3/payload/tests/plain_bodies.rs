@@ -39,7 +39,7 @@ fn a_body_is_handed_on_without_a_copy() {
 }
 
 #[test]
-fn a_body_of_another_hash_is_a_mismatch() {
+fn a_body_with_the_wrong_hash_is_refused() {
     assert_eq!(code(sha256(b"hello"), &[], b"hallo"), S3ErrorCode::XAmzContentSHA256Mismatch);
     assert!(decode(decoder(sha256(b""), &[]), []).is_ok());
 }

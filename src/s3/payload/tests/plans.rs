@@ -1,4 +1,4 @@
-//! Valid and invalid announcements of a body in the request head.
+//! Tests of the headers that declare a body's length and trailers.
 
 use super::support::{chain, headers, plan_of};
 use crate::error::{S3Error, S3ErrorCode};

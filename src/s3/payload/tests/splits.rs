@@ -1,4 +1,4 @@
-//! The result is the same for every way of cutting a body into pushes.
+//! Checks that the result is the same however a body is split across `push` calls.
 
 use bytes::Bytes;
 use proptest::prelude::{Just, Strategy, any, prop, prop_assert, prop_assert_eq, prop_oneof, proptest};
@@ -11,7 +11,7 @@ pub(super) fn framings() -> impl Strategy<Value = ChunkFraming> {
     prop_oneof![Just(CHUNK_FRAMINGS[0]), Just(CHUNK_FRAMINGS[1]), Just(CHUNK_FRAMINGS[2])]
 }
 
-/// Generates chunks. All but the last have at least the smallest allowed size.
+/// Generates chunks. Every chunk except the last has at least 8 KiB, the minimum chunk size.
 pub(super) fn chunks() -> impl Strategy<Value = Vec<Vec<u8>>> {
     let full = prop::collection::vec((8_192_usize..9_000, any::<u8>()), 0..3);
     (full, prop::collection::vec(any::<u8>(), 0..200)).prop_map(|(full, last)| {
@@ -23,7 +23,7 @@ pub(super) fn chunks() -> impl Strategy<Value = Vec<Vec<u8>>> {
     })
 }
 
-/// Pushes `body` in pieces, cut at `cuts`. Returns the payload also if decoding fails.
+/// Pushes `body` in pieces, split at the offsets in `cuts`. Returns the payload decoded so far even if decoding fails.
 pub(super) fn decode_cut(
     mut decoder: PayloadDecoder,
     body: &[u8],
@@ -42,7 +42,7 @@ pub(super) fn decode_cut(
 
 proptest! {
     #[test]
-    fn cuts_change_nothing(framing in framings(), chunks in chunks(), cuts in prop::collection::vec(any::<usize>(), 0..40)) {
+    fn any_split_decodes(framing in framings(), chunks in chunks(), cuts in prop::collection::vec(any::<usize>(), 0..40)) {
         let (body, whole) = (framing.frame(&chunks).concat(), chunks.concat());
         let (out, summary) = decode_cut(framing.decoder(whole.len()), &body, &cuts);
         prop_assert_eq!(&out, &whole);
@@ -50,7 +50,7 @@ proptest! {
     }
 
     #[test]
-    fn cuts_change_no_error(framing in framings(), chunks in chunks(), place in any::<usize>(), byte in any::<u8>(), cuts in prop::collection::vec(any::<usize>(), 0..20)) {
+    fn splits_keep_errors(framing in framings(), chunks in chunks(), place in any::<usize>(), byte in any::<u8>(), cuts in prop::collection::vec(any::<usize>(), 0..20)) {
         let mut body = framing.frame(&chunks).concat();
         let place = place % body.len();
         body[place] = byte;

@@ -11,7 +11,7 @@ use crate::payload::{BodyProof, PayloadDecoder, PayloadMode, PayloadPlan, Payloa
 
 pub(super) const CHECKSUM: ChecksumAlgorithm = ChecksumAlgorithm::Crc32c;
 
-/// Returns the chain of a signed request, the same at every call.
+/// Returns the chunk signature chain of a fixed example request. Every call returns an identical chain.
 pub(super) fn chain() -> ChunkChain {
     let signer = Signer::new("AK".to_owned(), SecretKey::new("secret".to_owned()), "us-east-1".to_owned());
     let mut headers = headers(&[("host", "h")]);
@@ -28,7 +28,7 @@ pub(super) fn headers(pairs: &[(&'static str, &str)]) -> HeaderMap {
     headers
 }
 
-/// Makes the plan of a body as an operation does.
+/// Builds a `PayloadPlan` from headers, in the same way as for a real request.
 pub(super) fn plan_of(
     proof: BodyProof,
     headers: &HeaderMap,
@@ -65,7 +65,7 @@ impl ChunkFraming {
         }
     }
 
-    /// Makes the decoder for a body of `len` bytes.
+    /// Builds the decoder for a body of `len` bytes.
     pub(super) fn decoder(self, len: usize) -> PayloadDecoder {
         let len = len.to_string();
         let mut pairs = vec![("x-amz-decoded-content-length", len.as_str())];
@@ -110,7 +110,7 @@ pub(super) fn decode<'a>(
     Ok((out.concat(), summary))
 }
 
-/// Returns two chunks. The first has the smallest size that is allowed before another chunk.
+/// Returns two chunks. The first has 8 KiB, the minimum size for any chunk but the last.
 pub(super) fn two_chunks() -> [Vec<u8>; 2] {
     [vec![b'a'; 8_192], vec![b'b'; 100]]
 }

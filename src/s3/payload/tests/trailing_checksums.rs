@@ -1,4 +1,4 @@
-//! Trailers.
+//! Tests of checksums that are sent in a trailer after the last chunk.
 
 use super::support::{CHECKSUM, ChunkFraming, chain, decode, headers, plan_of, two_chunks};
 use crate::checksum::ChecksumHasher;
@@ -22,7 +22,7 @@ fn edited(framing: ChunkFraming, from: &str, to: &str) -> S3ErrorCode {
     framing.code(LEN, body.replace(from, to).as_bytes())
 }
 
-/// Signs any trailer line as a client does.
+/// Builds a correctly signed body whose trailer is `line`, even if `line` is invalid.
 fn signed_trailer(line: &str) -> Vec<u8> {
     use sha2::{Digest, Sha256};
     let (mut chain, mut body) = (chain(), Vec::new());
@@ -98,7 +98,8 @@ fn endless_trailers_are_refused_early() {
 
 #[test]
 fn the_line_ends_of_other_clients_are_understood() {
-    // minio-go ends the line with a line feed and puts a blank line before the signature, and one more at the end.
+    // minio-go ends the checksum line with a bare line feed. It adds a blank line before the signature and another at
+    // the end.
     let line = format!("{}:{}", CHECKSUM.header_name(), value());
     let unsigned =
         good(ChunkFraming::UnsignedTrailer).replace(&format!("{line}\r\n\r\n"), &format!("{line}\n\r\n\r\n"));

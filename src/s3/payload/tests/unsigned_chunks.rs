@@ -43,6 +43,6 @@ fn only_the_last_chunk_may_be_small() {
 }
 
 #[test]
-fn a_chunk_larger_than_the_rest_is_refused_before_its_data() {
+fn a_chunk_that_exceeds_the_declared_length_is_refused_at_its_header() {
     assert_eq!(FRAMING.code(10, b"b\r\n"), S3ErrorCode::IncompleteBody);
 }

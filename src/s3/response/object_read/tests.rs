@@ -1,4 +1,4 @@
-//! Tables of reads and their answers.
+//! Tables of reads and their responses.
 
 use bytes::Bytes;
 use cairn_types::{UnixMillis, VersionId};
@@ -40,7 +40,7 @@ fn read(query: &str, pairs: &[(&'static str, &'static str)], object: &ObjectFact
     let Operation::GetObject(read) = S3Request::parse(&head, &Addressing::default())?.operation else {
         panic!("not a read");
     };
-    // Two parts of 6 and 4 bytes, numbers 1 and 3.
+    // The object has two parts: part 1 with 6 bytes and part 3 with 4 bytes.
     read.answer(object, |number: PartNumber| match number.get() {
         1 => Some(PartFacts { bytes: ByteRange { offset: 0, len: 6 }, checksum: None }),
         3 => Some(PartFacts { bytes: ByteRange { offset: 6, len: 4 }, checksum: Some(example().value()) }),
@@ -69,7 +69,7 @@ fn a_whole_object_has_all_its_headers() {
 }
 
 #[test]
-fn ranges_are_partial_cut_or_refused() {
+fn ranges_are_served_truncated_ignored_or_refused() {
     for (range, status, content_range, len) in [
         ("bytes=2-4", 206, Some("bytes 2-4/10"), 3),
         ("bytes=8-99", 206, Some("bytes 8-9/10"), 2),

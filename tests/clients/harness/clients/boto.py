@@ -19,7 +19,8 @@ def failing(method):
 
 
 class Boto(Face):
-    """boto3. Uses the client, its transfer manager for files, and the resource API where that has its own calls."""
+    """Adapter for boto3. Uses the low-level client for most calls, the transfer manager for files, and the resource API
+    for multipart uploads and for enabling versioning."""
 
     name = "boto3"
 

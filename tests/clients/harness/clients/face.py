@@ -34,7 +34,7 @@ class Face:
 
     name = "?"
 
-    # Keys that the client itself changes or refuses, by their name in `harness.keys`, each with the reason.
+    # Object keys that the client itself alters or rejects. Maps the key's name in `harness.keys` to the reason.
     cannot_name = {}
 
     # Features that the client lacks, each with the reason.
@@ -68,7 +68,7 @@ class CommandFace(Face):
         return self.store.environment(HOME=str(self.directory))
 
     def options(self):
-        """Returns the options that stand before the sub-command."""
+        """Returns the options that come before the sub-command."""
         return []
 
     def run(self, *arguments, seconds=600, stdin=None):

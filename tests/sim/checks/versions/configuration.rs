@@ -1,11 +1,11 @@
-//! E5: an acknowledged change of versioning governs every later write. While versioning is on, a new version gets its
-//! own id. While versioning is suspended, the new version is the null version.
+//! Checks invariant E5: an acknowledged change of versioning applies to every later write. While versioning is on, a
+//! new version gets its own id. While versioning is suspended, the new version is the null version.
 
 use crate::workload::versions::{FAMILIES, Switch, VersionEntry, VersionName, VersionOutcome, Versioning};
 
 use super::created_version;
 
-/// Checks every version that was made in the bucket whose versioning changes.
+/// Checks every version created in the bucket whose versioning is toggled during the run.
 pub(super) fn the_acknowledged_configuration_governs(
     entries: &[VersionEntry],
     switches: &[Switch],
@@ -22,7 +22,7 @@ pub(super) fn the_acknowledged_configuration_governs(
     Ok(())
 }
 
-/// Returns whether versioning may have been on (or off) at some moment of an operation.
+/// Returns whether versioning may have been in the state `is_on` at some moment during the operation.
 fn may_be(switches: &[Switch], entry: &VersionEntry, is_on: bool) -> bool {
     let may_govern = |switch: &&Switch| {
         switch.outcome != VersionOutcome::Refused
@@ -57,7 +57,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_without_an_answer_may_come_late() {
+    fn an_unanswered_versioning_change_may_take_effect_later() {
         let switches = [switch(true, VersionOutcome::Done, 1), switch(false, VersionOutcome::Unknown, 3)];
         for name in ["1", "null"] {
             let wrote = [write(SWITCHED, ("one", name), 9)];

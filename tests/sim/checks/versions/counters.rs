@@ -1,4 +1,4 @@
-//! E8, with versions: the counters of a bucket equal the sums over a listing of all its versions.
+//! Checks invariant E8 for versioned buckets: the usage counters match the totals from a listing of all versions.
 
 use crate::cluster::SimCluster;
 use crate::workload::Bodies;

@@ -1,4 +1,4 @@
-//! C3: no two versions of a key get the same id, and an id always shows the same body.
+//! Checks invariant C3: no two versions of a key get the same id, and an id always shows the same body.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use crate::workload::versions::{Seen, VersionAct, VersionEntry, VersionName};
 
 use super::created_version;
 
-/// Index of a family, index of a key in it, and a version id of that key.
+/// Identifies a version: (index of the key family, index of the key in that family, version id).
 type Id<'a> = (usize, usize, &'a VersionName);
 
 /// Checks the ids of all versions that clients made or saw.
@@ -49,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_id_given_twice_and_an_id_of_two_bodies_are_found() {
+    fn a_reused_id_or_an_id_with_two_bodies_fails_the_check() {
         let one = write(VERSIONED, ("one", "1"), 1);
         assert!(ids_are_unique(&[one.clone(), write(VERSIONED, ("two", "2"), 2)]).is_ok());
         assert!(ids_are_unique(&[one, write(VERSIONED, ("two", "1"), 2)]).is_err());

@@ -1,9 +1,9 @@
-//! C1, with versions: the operations on each family of keys are linearizable. There must be an order of them that
-//! agrees with real time and explains every answer.
+//! Checks invariant C1 for versioned buckets: the operations on each key family (the keys that a rename can connect)
+//! are linearizable. Some sequential order of the operations must agree with real time and explain every answer.
 //!
-//! Several rules follow. The latest version never goes back to an older one. Conditions are judged by the current
-//! state. A delete marker stays until it is deleted. A renamed object is at exactly one of its keys. Listings show
-//! versions in the order in which they were made.
+//! Linearizability implies several rules. The latest version never goes back to an older one. Conditions are evaluated
+//! against the current state. A delete marker stays until it is deleted. A renamed object exists under either the old
+//! key or the new key, never both. Listings show versions in the order in which they were made.
 
 use crate::workload::versions::{FAMILIES, VersionAct, VersionEntry, VersionOutcome};
 
@@ -24,7 +24,8 @@ pub(super) fn families_are_linearizable(entries: &[VersionEntry]) -> Result<(), 
     Ok(())
 }
 
-/// Returns whether the check needs an operation. A read without an answer neither changed nor showed anything.
+/// Returns whether the check needs an operation. Unanswered reads are irrelevant: they have no effect and reveal
+/// nothing.
 fn is_relevant(entry: &VersionEntry) -> bool {
     let reads = matches!(entry.act, VersionAct::ReadLatest(_) | VersionAct::ReadVersion(..) | VersionAct::List(_));
     entry.outcome != VersionOutcome::Unknown || !reads
@@ -64,7 +65,7 @@ mod tests {
     }
 
     #[test]
-    fn a_suspended_write_replaces_the_null_version_alone() {
+    fn with_versioning_suspended_a_write_replaces_only_the_null_version() {
         let wrote = [write(SWITCHED, ("one", "1"), 1), write(SWITCHED, ("two", "null"), 2)];
         let again = [wrote.as_slice(), &[write(SWITCHED, ("three", "null"), 3)]].concat();
         let listed = |versions: Vec<Seen>| fits(&[again.as_slice(), &[list(SWITCHED, vec![versions], 4)]].concat());
@@ -82,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn a_condition_that_held_is_not_refused() {
+    fn a_delete_may_be_refused_only_if_its_condition_is_false() {
         let condition = Condition::Matches("one".to_owned());
         let refused = |body: &str| {
             let act_of = VersionAct::Delete { condition: condition.clone(), marker: None };
@@ -92,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn a_delete_without_an_answer_leaves_a_marker_of_any_name_or_none() {
+    fn an_unanswered_delete_adds_at_most_one_marker() {
         let unknown = VersionAct::Delete { condition: Condition::Unconditional, marker: None };
         let history = [write(VERSIONED, ("one", "1"), 1), act(VERSIONED, unknown, VersionOutcome::Unknown, 2)];
         let then = |entries: &[VersionEntry]| fits(&[history.as_slice(), entries].concat());
@@ -101,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn a_locked_version_is_not_deleted_and_an_unlocked_one_is() {
+    fn only_unlocked_versions_can_be_deleted() {
         let kept = [write(VERSIONED, ("one", "1"), 1), lock("1", LockChange::Hold, 2)];
         let deleted = |outcome| fits(&[kept.as_slice(), &[delete_version(VERSIONED, "1", outcome, 3)]].concat());
         assert!(deleted(VersionOutcome::Locked) && !deleted(VersionOutcome::Done));
@@ -111,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn a_renamed_object_is_at_one_of_its_names() {
+    fn a_renamed_object_exists_under_exactly_one_key() {
         let renamed = [write(UNVERSIONED, ("one", "null"), 1), rename(UNVERSIONED, "null", 2)];
         let listed = |lists| fits(&[renamed.as_slice(), &[list(UNVERSIONED, lists, 3)]].concat());
         let one = || object("one", "null");

@@ -1,4 +1,5 @@
-//! A version under retention or legal hold stays: every delete of it fails, and every read and listing shows it.
+//! Checks that a version under retention or legal hold survives: every attempt to delete it fails, and every read and
+//! listing shows it.
 
 use std::time::Duration;
 
@@ -6,7 +7,7 @@ use crate::workload::versions::{FAMILIES, LockChange, Seen, VersionAct, VersionE
 
 use super::{may_have_happened, place_of};
 
-/// A version, and a time during which it was certainly locked.
+/// A version, and an interval during which it is known to have been locked.
 struct Locked<'a> {
     family: usize,
     key: usize,
@@ -15,7 +16,7 @@ struct Locked<'a> {
     until: Duration,
 }
 
-/// Checks every operation that ran while a version was certainly locked.
+/// Checks every operation that ran while a version was known to be locked.
 pub(super) fn locked_versions_stay(entries: &[VersionEntry]) -> Result<(), String> {
     for locked in entries.iter().filter_map(|entry| certain_lock(entries, entry)) {
         let during = |entry: &&VersionEntry| {
@@ -29,7 +30,7 @@ pub(super) fn locked_versions_stay(entries: &[VersionEntry]) -> Result<(), Strin
     Ok(())
 }
 
-/// If `entry` certainly locked a version, returns the time during which the lock certainly lasted.
+/// If `entry` is an acknowledged lock operation, returns the interval during which the lock must have been in force.
 fn certain_lock<'a>(entries: &[VersionEntry], entry: &'a VersionEntry) -> Option<Locked<'a>> {
     let VersionAct::Lock(name, change) = &entry.act else { return None };
     let release = VersionAct::Lock(name.clone(), LockChange::Release);
@@ -66,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_locked_version_that_goes_is_found() {
+    fn the_loss_of_a_locked_version_is_detected() {
         for change in [LockChange::Hold, LockChange::Retain] {
             let locked = lock("1", change, 1);
             let then = |entry| locked_versions_stay(&[locked.clone(), entry]);
@@ -78,7 +79,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hold_that_may_be_released_permits_deletes_and_retention_does_not() {
+    fn a_release_lifts_a_legal_hold_but_not_a_retention() {
         let released = lock("1", LockChange::Release, 2);
         let deleted = delete_version(VERSIONED, "1", VersionOutcome::Done, 3);
         let with = |change| locked_versions_stay(&[lock("1", change, 1), released.clone(), deleted.clone()]);

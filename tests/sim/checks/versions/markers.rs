@@ -1,13 +1,13 @@
-//! C3: an acknowledged delete marker is in every later listing, until a client deletes it by its id.
+//! Checks invariant C3: an acknowledged delete marker is in every later listing, until a client deletes it by its id.
 //!
-//! This check skips markers named `null`, because the next null version replaces them. The linearizability check covers
-//! them.
+//! This check skips markers with the version id `null`, because the next null version replaces them. Such markers are
+//! covered by the linearizability check.
 
 use crate::workload::versions::{FAMILIES, VersionAct, VersionEntry, VersionName};
 
 use super::{created_version, listings, may_have_happened, place_of};
 
-/// Checks every marker whose id a client was told.
+/// Checks every delete marker whose id was returned to a client.
 pub(super) fn markers_are_not_lost(entries: &[VersionEntry]) -> Result<(), String> {
     for marked in entries.iter().filter(|entry| matches!(entry.act, VersionAct::Delete { .. })) {
         let Some((key, name)) = created_version(marked).filter(|(_, name)| **name != VersionName::Null) else {
@@ -36,7 +36,7 @@ mod tests {
     use crate::workload::versions::{Seen, VersionOutcome};
 
     #[test]
-    fn a_marker_that_is_gone_and_that_nobody_deleted_is_found() {
+    fn a_lost_delete_marker_is_detected() {
         let marked = delete(VERSIONED, "m", 1);
         let listed = |versions| list(VERSIONED, vec![versions, Vec::new()], 5);
         assert!(markers_are_not_lost(&[marked.clone(), listed(vec![Seen::Marker(id("m"))])]).is_ok());

@@ -1,4 +1,4 @@
-//! The checks after a run with versions, one file per promise.
+//! The checks that follow a simulated run with versioning, one file per invariant.
 
 mod configuration;
 mod counters;
@@ -18,7 +18,7 @@ use crate::workload::versions::{
 pub(crate) use self::counters::counters_equal_the_versions;
 pub(crate) use self::retained::retained_versions_are_left_when_all_is_deleted;
 
-/// Runs all checks that need only the history; returns the broken promises, each with an explanation.
+/// Runs all checks that need only the history; returns the violated invariants, each with an explanation.
 pub(crate) fn broken(entries: &[VersionEntry], switches: &[Switch]) -> Vec<(&'static str, String)> {
     let results = [
         ("C3 ids", ids::ids_are_unique(entries)),
@@ -37,7 +37,7 @@ fn may_have_happened(entry: &VersionEntry) -> bool {
     matches!(entry.outcome, VersionOutcome::Done | VersionOutcome::Unknown)
 }
 
-/// Returns the version that an operation certainly made: the index of its key in the family, and its name.
+/// Returns the version that an acknowledged operation created, as (index of the key in its family, version id).
 fn created_version(entry: &VersionEntry) -> Option<(usize, &VersionName)> {
     let versioning = FAMILIES[entry.family].versioning;
     match &entry.act {

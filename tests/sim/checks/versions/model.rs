@@ -32,8 +32,8 @@ impl Version {
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(in crate::checks) struct Versions(Vec<Vec<Version>>);
 
-/// Returns the names that a new version may have: the one that the answer showed, or every name that the bucket's
-/// versioning allows.
+/// Returns the ids that a new version may have. If the answer showed an id, that id is the only candidate. Otherwise
+/// the candidates depend on the bucket's versioning.
 fn possible_names(versioning: Versioning, shown: Option<&VersionName>) -> Vec<VersionName> {
     match (shown, versioning) {
         (Some(name), _) => vec![name.clone()],
@@ -97,7 +97,7 @@ impl Versions {
         self.with(key, Version::new(name, Some(body.clone())))
     }
 
-    /// Deletes a key. With versioning that adds a delete marker.
+    /// Deletes a key. In a versioned bucket, this adds a delete marker.
     fn delete(&self, key: usize, versioning: Versioning, marker: VersionName) -> Option<Self> {
         match (versioning, self.0[key].is_empty()) {
             (Versioning::Off, true) => Some(self.clone()),
@@ -110,8 +110,8 @@ impl Versions {
         let version = self.latest(from).filter(|version| !version.is_locked())?;
         let body = version.body.clone()?;
         let taken = self.without(from, 0);
-        // The moved version and the marker left behind are either both null versions or both not: one configuration
-        // governs the whole rename.
+        // The whole rename uses one versioning state. So the delete marker at the old key is a null version exactly
+        // when the moved version is.
         let marker = if name == VersionName::Null { VersionName::Null } else { VersionName::UnknownId };
         let left = match versioning {
             Versioning::Off => taken,
@@ -139,7 +139,8 @@ impl Versions {
         if version.name == *name {
             return Some(self.clone());
         }
-        // A version whose id is still unknown can get this one, unless another version of the key has it.
+        // If the version's id is still unknown, adopt the id that the client saw, unless another version of the key
+        // already has that id.
         let can_get_id =
             version.name == VersionName::UnknownId && *name != VersionName::Null && self.find(key, name).is_none();
         can_get_id.then(|| {

@@ -1,5 +1,5 @@
-//! E2, as clients see it: the body of one write belongs to one version. No listing may show the body twice, for example
-//! under both keys after a rename.
+//! Checks invariant E2 from the clients' point of view: the body of one write belongs to one version. No listing may
+//! show the body twice, for example under both keys after a rename.
 
 use std::collections::BTreeMap;
 

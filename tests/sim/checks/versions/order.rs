@@ -1,5 +1,6 @@
-//! C3: listings show the versions of a key in the order of their writes, newest first, even when clocks differ. If one
-//! write was acknowledged before another began, its version must stand below the other's.
+//! Checks invariant C3: listings show the versions of a key in the order of their writes, newest first, even when
+//! clocks differ. If one write was acknowledged before another began, the earlier version must be listed after the
+//! later one.
 
 use crate::workload::versions::{FAMILIES, Seen, VersionEntry, VersionName};
 
@@ -39,7 +40,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_version_below_one_that_was_acknowledged_before_is_found() {
+    fn listing_an_older_version_first_fails_the_check() {
         let (one, two) = (|| object("one", "1"), || object("two", "2"));
         let listed = |versions| {
             let history = [

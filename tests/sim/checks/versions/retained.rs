@@ -14,7 +14,7 @@ use crate::workload::versions::{
 /// Versions, by key and name.
 type Names = BTreeSet<(String, VersionName)>;
 
-/// Lifts all legal holds, deletes every version, and compares the versions that are left with those under retention.
+/// Lifts all legal holds and tries to delete every version. Checks that exactly the retained versions remain.
 pub(crate) async fn retained_versions_are_left_when_all_is_deleted(
     s3: &S3Client,
     shared: &Shared,
@@ -32,7 +32,7 @@ pub(crate) async fn retained_versions_are_left_when_all_is_deleted(
     )
 }
 
-/// Deletes every version of a bucket; returns those whose delete was refused because of a lock.
+/// Tries to delete every version in a bucket; returns the versions that a lock protected.
 async fn delete_all(s3: &S3Client, shared: &Shared, bucket: &str) -> Names {
     let mut left = Names::new();
     let listed = list_bucket(s3, &shared.history, (0, 0), bucket).await.expect("a whole cluster answers");
@@ -54,7 +54,8 @@ async fn delete_all(s3: &S3Client, shared: &Shared, bucket: &str) -> Names {
     left
 }
 
-/// Returns the versions that were put under retention with an outcome that `is_counted`.
+/// Returns the versions that clients tried to put under retention. Includes only the attempts for whose outcome
+/// `is_counted` returns true.
 fn retained(entries: &[VersionEntry], is_counted: fn(VersionOutcome) -> bool) -> Names {
     let acts = entries.iter().filter(|entry| is_counted(entry.outcome));
     let names = acts.filter_map(|entry| match &entry.act {
@@ -66,7 +67,8 @@ fn retained(entries: &[VersionEntry], is_counted: fn(VersionOutcome) -> bool) ->
     names.collect()
 }
 
-/// Checks that every certainly retained version is left, and that every version left is possibly retained.
+/// Checks that `left` includes all versions known to be retained (`certain`), and only versions that may be retained
+/// (`possible`).
 fn agree(left: &Names, certain: &Names, possible: &Names) -> Result<(), String> {
     if let Some(gone) = certain.difference(left).next() {
         return Err(format!("{gone:?} was under retention and was deleted"));
@@ -82,7 +84,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_retained_version_that_goes_and_a_free_one_that_stays_are_found() {
+    fn the_check_fails_unless_exactly_the_retained_versions_remain() {
         let names =
             |texts: &[&str]| -> Names { texts.iter().map(|text| ("key".to_owned(), VersionName::of(text))).collect() };
         let check = |left: &[&str]| agree(&names(left), &names(&["1"]), &names(&["1", "2"]));

@@ -1,4 +1,4 @@
-//! One client of a run with versions: sends random operations, one after the other, and notes the answers.
+//! One client of a run with versioning: sends random operations, one after the other, and records the answers.
 
 use std::time::Duration;
 
@@ -41,7 +41,7 @@ pub(crate) struct VersionActor {
     s3: S3Client,
     random: Random,
     shared: Shared,
-    /// Versions that this client saw, latest last.
+    /// The versions that this client has seen, oldest first.
     seen: Vec<(Place, Seen)>,
 }
 
@@ -176,7 +176,7 @@ impl VersionActor {
         self.note(place, VersionAct::DeleteVersion { name, was_marker }, &answer, began);
     }
 
-    /// Deletes a key and one version of the same family in one request. Each has its own result.
+    /// Deletes a key and one version of the same family in one request. Each of the two deletes has its own result.
     async fn delete_many(&mut self, gateway: usize, place: Place) {
         let Some((other, seen)) = self.draw_seen(place.0) else { return };
         let (family, key) = family_and_key(place);
@@ -213,7 +213,7 @@ impl VersionActor {
         for entry in listed.unwrap_or_default() {
             let places = FAMILIES.iter().enumerate().filter(|(_, family)| family.bucket == bucket);
             let place = places.filter_map(|(at, family)| Some((at, family.place(&entry.key)?))).next();
-            self.seen.push((place.expect("runs have few keys"), entry.seen));
+            self.seen.push((place.expect("the key is known"), entry.seen));
         }
     }
 
@@ -241,7 +241,7 @@ impl VersionActor {
             LockChange::Release => self.s3.hold(gateway, bucket, version, false).await,
         };
         self.note(place, VersionAct::Lock(name.clone(), change), &answer, began);
-        // As the version seen last, it is likely to be the target of a delete soon.
+        // Record the version as recently seen, so that this client is likely to try deleting it soon.
         self.seen.push((place, seen));
     }
 
@@ -263,7 +263,7 @@ impl VersionActor {
     /// Draws one of the versions that this client recently saw in a family.
     fn draw_seen(&mut self, family: usize) -> Option<(Place, Seen)> {
         let of_family: Vec<_> = self.seen.iter().filter(|((at, _), _)| *at == family).collect();
-        // Older ones have probably been deleted.
+        // Use only the last 12 versions: older ones have probably been deleted.
         let recent = &of_family[of_family.len().saturating_sub(12)..];
         let drawn = (!recent.is_empty()).then(|| self.random.index(recent.len()))?;
         Some(recent[drawn].clone())
@@ -316,7 +316,7 @@ fn outcome_of_result(result: Option<&(&str, Answer)>) -> VersionOutcome {
     }
 }
 
-/// Returns the version id that an answer shows. Without versioning there is none, and the version is the null version.
+/// Returns the version id in an answer, or the null version if the answer has no id.
 fn version_name(answer: &Answer) -> VersionName {
     answer.header("x-amz-version-id").map_or(VersionName::Null, VersionName::of)
 }
@@ -325,7 +325,7 @@ fn is_marker(answer: &Answer) -> bool {
     answer.header("x-amz-delete-marker") == Some("true")
 }
 
-/// Reads a key and notes its latest version.
+/// Reads a key and records its latest version.
 pub(crate) async fn read_latest(
     s3: &S3Client,
     shared: &Shared,
@@ -341,7 +341,7 @@ pub(crate) async fn read_latest(
     Some(seen)
 }
 
-/// Reads a version by its id and notes the result.
+/// Reads a version by its id and records the result.
 pub(crate) async fn read_version(
     s3: &S3Client,
     shared: &Shared,

@@ -1,4 +1,4 @@
-//! Draws the next operation of a client that works with versions.
+//! Picks a client's next operation at random, in a run with versioning.
 
 use cairn_runtime::sim::Random;
 
@@ -49,7 +49,7 @@ impl Choice {
             Self::Lock => family.versioning == Versioning::On,
             Self::Rename => family.renames(),
             Self::Append => family.versioning == Versioning::Off,
-            // Without versioning a key has one version without an id.
+            // These operations need version ids, which an unversioned bucket does not have.
             Self::DeleteVersion | Self::DeleteMany | Self::GetVersion => family.versioning != Versioning::Off,
             _ => true,
         };

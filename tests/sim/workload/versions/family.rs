@@ -1,5 +1,6 @@
-//! The buckets of a run with versions, and their keys in families. An operation touches keys of one family only: a
-//! rename goes from one key of a family to another. So the checks can judge the history of each family by itself.
+//! The buckets and keys of a run with versioning. Keys are grouped into families, and each write stays within one
+//! family: for example, a rename moves an object between two keys of the same family. The checks can therefore examine
+//! each family's history separately.
 
 /// The versioning of a bucket during a run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -8,7 +9,7 @@ pub(crate) enum Versioning {
     Off,
     /// Versioning is always on, and versions may be locked.
     On,
-    /// Versioning is switched on and suspended during the run.
+    /// Versioning alternates between enabled and suspended during the run.
     Switched,
 }
 

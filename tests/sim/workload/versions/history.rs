@@ -11,20 +11,20 @@ use super::super::ETag;
 /// The version id by which clients know a version.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum VersionName {
-    /// The null version. Without versioning there is no other.
+    /// The null version, which is the only version of a key in an unversioned bucket.
     Null,
     Id(String),
-    /// A real id that no answer has shown yet.
+    /// The version has an id other than `null`, but no client has seen that id yet.
     UnknownId,
 }
 
 impl VersionName {
-    /// Reads the name as answers spell it.
+    /// Parses a version id from a response.
     pub(crate) fn of(text: &str) -> Self {
         if text == "null" { Self::Null } else { Self::Id(text.to_owned()) }
     }
 
-    /// Returns the name as requests spell it.
+    /// Returns the version id as it is written in requests.
     pub(crate) fn text(&self) -> &str {
         match self {
             Self::Null => "null",
@@ -60,7 +60,7 @@ impl Seen {
     }
 }
 
-/// Condition of a write on the latest version. A delete marker counts as no version.
+/// A write's precondition, evaluated against the latest version. A delete marker counts as a missing object.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Condition {
     Unconditional,
@@ -73,7 +73,7 @@ pub(crate) enum Condition {
 /// A change to the lock of a version.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum LockChange {
-    /// Sets retention beyond the end of the run, which nobody can lift.
+    /// Sets a retention that cannot be lifted and lasts beyond the end of the run.
     Retain,
     /// Sets a legal hold.
     Hold,
@@ -84,14 +84,14 @@ pub(crate) enum LockChange {
 /// An operation on a key.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum VersionAct {
-    /// Makes a new latest version: a PUT, an append or a CompleteMultipartUpload. `name` is `None` if the answer showed
-    /// none.
+    /// Makes a new latest version: a PUT, an append or a CompleteMultipartUpload. `name` is the new version id, or
+    /// `None` if the client did not learn it.
     Write {
         body: ETag,
         condition: Condition,
         name: Option<VersionName>,
     },
-    /// Deletes the key. With versioning that adds a delete marker.
+    /// Deletes the key. In a versioned bucket, this adds a delete marker.
     Delete {
         condition: Condition,
         marker: Option<VersionName>,
@@ -103,8 +103,8 @@ pub(crate) enum VersionAct {
     ReadLatest(Seen),
     ReadVersion(VersionName, Seen),
     Lock(VersionName, LockChange),
-    /// Moves the latest version to the key with index `to`. `name` is its new name, or `None` if the answer showed
-    /// none.
+    /// Moves the latest version to the key with index `to`. `name` is the new version id, or `None` if the client did
+    /// not learn it.
     Rename {
         to: usize,
         name: Option<VersionName>,
@@ -122,7 +122,7 @@ pub(crate) enum VersionOutcome {
     Refused,
     /// Refused because of a lock.
     Locked,
-    /// No answer, or one that leaves it open: the operation may have taken effect, or may still do so.
+    /// The client got no answer, or a server error. The operation may have taken effect, or may still do so.
     Unknown,
 }
 
@@ -165,7 +165,7 @@ impl VersionHistory {
         self.world.elapsed()
     }
 
-    /// Notes an operation that began at `began` and ends now.
+    /// Records an operation that began at `began` and ends now.
     pub(crate) fn note(
         &self,
         client: usize,
@@ -178,7 +178,7 @@ impl VersionHistory {
         self.seen.lock().0.push(entry);
     }
 
-    /// Notes a change of versioning that began at `began` and ends now.
+    /// Records a change of versioning that began at `began` and ends now.
     pub(crate) fn note_switch(&self, is_on: bool, outcome: VersionOutcome, began: Duration) {
         let ended = self.now();
         self.seen.lock().1.push(Switch { is_on, outcome, began, ended });

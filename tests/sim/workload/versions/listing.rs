@@ -14,10 +14,10 @@ pub(crate) struct ListedVersion {
     pub(crate) is_latest: bool,
 }
 
-/// Page size that holds all versions of a bucket. A single page shows the state at one moment; several pages do not.
+/// A page size large enough for all versions of a bucket. Only a single page is a consistent snapshot.
 const PAGE_MAX: usize = 1_000;
 
-/// Lists all versions of a bucket in one page, and notes the result for each family of the bucket.
+/// Lists all versions of a bucket in one page, and records the result for each key family in the bucket.
 ///
 /// # Panics
 /// If the page is out of order, or marks a version as latest that is not the first of its key.
@@ -62,7 +62,7 @@ pub(crate) async fn list_by_pages(
             break;
         }
         let marker = answer.text("NextKeyMarker").zip(answer.text("NextVersionIdMarker"));
-        after = Some(marker.expect("a page that is cut says where to go on"));
+        after = Some(marker.expect("a truncated page has next-page markers"));
     }
     assert!(all.is_sorted_by(|one, next| one.key <= next.key), "pages of versions are in the order of keys (C2)");
     Some(all)

@@ -1,4 +1,4 @@
-//! The simulated clients of `versioned_seed`: they also delete, lock and rename versions.
+//! The simulated clients of `versioned_seed`. Besides reading and writing, they delete, lock and rename versions.
 
 mod actor;
 mod choice;

@@ -8,10 +8,10 @@ use cairn_runtime::sim::{Random, log};
 use super::{SWITCHED, VersionHistory, VersionOutcome};
 use crate::client::S3Client;
 
-/// Longest pause between two changes.
+/// Nominal pause between two changes. The actual pause is random, between 25% and 125% of this value.
 const PAUSE_MS: u64 = 5_000;
 
-/// Tries `times` times to change the versioning of [`SWITCHED`] to the other state.
+/// Toggles the versioning of [`SWITCHED`] between enabled and suspended. `times` is the number of attempts.
 pub(crate) async fn switch(s3: &S3Client, mut random: Random, history: &VersionHistory, times: usize) {
     let mut is_on = true;
     for _ in 0..times {
@@ -24,7 +24,7 @@ pub(crate) async fn switch(s3: &S3Client, mut random: Random, history: &VersionH
     }
 }
 
-/// Enables or suspends the versioning of [`SWITCHED`] and notes the result.
+/// Enables or suspends the versioning of [`SWITCHED`] and records the result.
 pub(crate) async fn set_versioning(
     s3: &S3Client,
     history: &VersionHistory,
