@@ -25,8 +25,15 @@ pub(crate) const RANDOM_TRIES: u64 = 8;
 /// compaction.
 pub const FILLED_MAX: f64 = 0.95;
 
-/// The planner ignores differences in fill level below this threshold (0.01 is one percent of the capacity). Its
-/// estimates are not precise enough for smaller differences, so it would never stop moving data.
+/// Two disks are evened out if their levels differ by more than this. 0.01 is one percent of the capacity. Estimates
+/// are less exact than that on a full disk, and moving data for them would never end.
 pub const UNEVEN_MIN: f64 = 0.01;
+
+/// Nearly empty disks are evened out earlier: when they differ by this part of the fuller disk's data. So a new disk
+/// also gets its share of a cluster that is less than one percent full.
+pub const UNEVEN_SHARE_MIN: f64 = 0.1;
+
+/// Nearly empty disks must also differ by this many bytes. Smaller differences arise from a few blobs by chance.
+pub const UNEVEN_BYTES_MIN: u64 = 64 * cairn_types::MIB;
 
 const _: () = assert!(SMALLER_GROUPS_MIN <= GROUPS_PER_GEOMETRY_MAX);

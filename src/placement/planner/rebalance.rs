@@ -8,14 +8,13 @@ use super::DiskLoad;
 use super::cover::cover_domains;
 use super::disks::{Disks, PlannedDisk};
 use crate::cluster_map::{ClusterMap, PlacementGroup};
-use crate::limits::UNEVEN_MIN;
+use crate::limits::{UNEVEN_BYTES_MIN, UNEVEN_MIN, UNEVEN_SHARE_MIN};
 use crate::places::PlaceMove;
 
 /// Moves places from fuller disks to emptier ones, and returns at most `most` moves.
 ///
-/// A place moves only if that evens out the disks by more than [`UNEVEN_MIN`], which guarantees that rebalancing
-/// terminates. Spreading over zones has priority: a group that has too many fragments in one zone is spread again, even
-/// onto fuller disks.
+/// A place moves only if that clearly evens out the disks ([`UNEVEN_MIN`]), so that the moves end. Zones come first:
+/// a group that has too many fragments in one zone is spread again, even onto fuller disks.
 ///
 /// Nearly empty groups of smaller geometries move for a different reason: as many combinations of failure domains as
 /// possible should have such a group.
@@ -145,5 +144,6 @@ fn evens_out(from: &PlannedDisk, to: &PlannedDisk, bytes: f64) -> bool {
 /// Returns how much the fill levels of two disks must differ to justify moving `bytes`. With a smaller difference, the
 /// move would only swap which disk is fuller.
 fn gap_min(from: &PlannedDisk, to: &PlannedDisk, bytes: f64) -> f64 {
-    UNEVEN_MIN + (bytes / from.capacity + bytes / to.capacity) / 2.0
+    let nearly_empty = (from.level() * UNEVEN_SHARE_MIN).max(UNEVEN_BYTES_MIN as f64 / from.capacity);
+    UNEVEN_MIN.min(nearly_empty) + (bytes / from.capacity + bytes / to.capacity) / 2.0
 }

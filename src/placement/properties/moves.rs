@@ -11,6 +11,7 @@ use super::groups::{clusters, domain_of};
 use super::{TIB, add_disk, add_node, bare, cases, choice, cluster, geometry, grown, masks, table};
 use crate::cluster_map::{ClusterMap, DiskState, FailureDomain, PlacementGroup};
 use crate::group_builder::mix;
+use crate::limits::GROUPS_PER_GEOMETRY_MAX;
 use crate::places::PlaceMove;
 use crate::planner::{DiskLoad, Evacuation, StuckReason, evacuate, rebalance};
 
@@ -155,7 +156,37 @@ fn a_new_disk_gets_its_share_with_little_extra_data_movement() {
 }
 
 #[test]
-fn with_six_nodes_a_new_disk_takes_data_only_from_its_own_node() {
+fn a_new_disk_gets_its_share_of_a_nearly_empty_cluster() {
+    let mut map = cluster(&[6]);
+    let mut cluster = Cluster::new(map.clone(), 50);
+    let node = map.nodes[0].id;
+    let new = add_disk(&mut map, node, TIB);
+    map.disks.iter_mut().for_each(|disk| disk.capacity_bytes *= 100);
+    cluster.map = map;
+    assert_eq!(cluster.settle(), []);
+    assert!(cluster.level(new) > 0.85 * cluster.level(DiskId(1)), "{:?}", cluster.bytes());
+}
+
+#[test]
+fn a_new_disk_gets_groups_in_a_cluster_of_more_than_3000_disks() {
+    const DISKS: u64 = 3_072;
+    // The cluster has all the groups that it may have. Building them with `growth` would take too long for a test.
+    let mut map = ClusterMap { target: cluster(&[1; 12]).target, ..bare(&[1; DISKS as usize], &[""]) };
+    let (geometry, domain) = (map.target.geometry, map.target.domain);
+    for number in 0..GROUPS_PER_GEOMETRY_MAX {
+        let disks = (0..12).map(|index| DiskId((number * 12 + index) % DISKS + 1)).collect();
+        let id = GroupId(number as u32 + 1);
+        map.put_group(PlacementGroup { id, epoch: Epoch(1), geometry, disks, domain, ..PlacementGroup::default() });
+    }
+    let mut cluster = Cluster::new(map, 50);
+    let node = add_node(&mut cluster.map, "");
+    let new = add_disk(&mut cluster.map, node, TIB);
+    cluster.apply(&cluster.rebalancing(usize::MAX));
+    assert!(cluster.level(new) > 45.0, "{}", cluster.level(new));
+}
+
+#[test]
+fn a_second_disk_in_one_of_six_nodes_relieves_only_the_first() {
     let mut cluster = Cluster::new(cluster(&[1; 6]), 80);
     let node = cluster.map.nodes[2].id;
     let new = add_disk(&mut cluster.map, node, TIB);
