@@ -1,4 +1,4 @@
-//! Compaction: copies the live records out of a mostly dead segment, then deletes the segment.
+//! Compaction: copies the records that still count out of a segment, then deletes the segment.
 //!
 //! # Crash
 //! The copies are synced first, then indexed, then the index is flushed, and only then is the segment deleted. So at
@@ -19,6 +19,7 @@ use crate::keys::FragmentKey;
 use crate::lead::kind;
 use crate::limits::{
     BATCH_CHANGES_MAX, COMPACTION_BYTES_IN_FLIGHT, COMPACTION_FAILED_READS_MAX, COMPACTION_LIVE_PERCENT,
+    COMPACTION_LIVE_PERCENT_WHEN_SHORT,
 };
 use crate::pipeline::{Completion, PendingChange};
 use crate::recovery::change_of;
@@ -51,11 +52,19 @@ struct Compaction<'a> {
 }
 
 impl FragmentStore {
-    /// Returns the segments worth compacting, lowest fraction of live bytes first. A segment whose live records are all
-    /// damaged is skipped until those fragments are deleted or rewritten.
-    pub fn compaction_candidates(&self) -> Vec<FileId> {
+    /// Returns the percentage of live bytes up to which a segment is worth compacting now. The percentage is higher
+    /// while the disk has space for less than one more segment of new fragments.
+    pub async fn compaction_live_percent(&self) -> u64 {
+        let is_short = self.journal.is_nearly_full().await.unwrap_or(false);
+        if is_short { COMPACTION_LIVE_PERCENT_WHEN_SHORT } else { COMPACTION_LIVE_PERCENT }
+    }
+
+    /// Returns the segments worth compacting, beginning with the smallest live share. Leaves out a segment in which
+    /// every record that still counts is damaged, until these fragments are deleted or written again.
+    pub async fn compaction_candidates(&self) -> Vec<FileId> {
+        let percent = self.compaction_live_percent().await;
         let worth = |segment: &SegmentUsage| {
-            segment.is_settled && segment.is_mostly_dead() && (!segment.is_all_damaged || segment.live_bytes == 0)
+            segment.is_settled && segment.is_live_up_to(percent) && (!segment.is_all_damaged || segment.live_bytes == 0)
         };
         let share = |segment: &SegmentUsage| segment.live_bytes.saturating_mul(1_000) / segment.record_bytes.max(1);
         let mut segments: Vec<SegmentUsage> = self.segments().into_iter().filter(worth).collect();
@@ -255,4 +264,5 @@ impl Compaction<'_> {
     }
 }
 
-const _: () = assert!(COMPACTION_LIVE_PERCENT < 100);
+const _: () =
+    assert!(COMPACTION_LIVE_PERCENT < COMPACTION_LIVE_PERCENT_WHEN_SHORT && COMPACTION_LIVE_PERCENT_WHEN_SHORT < 100);

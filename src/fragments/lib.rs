@@ -41,11 +41,13 @@ mod usage;
 mod verify;
 
 pub use bounds::SweptFloor;
+pub use cairn_journal::OnFence;
 pub use compact::Compacted;
 pub use error::{CompactError, FragmentError, GetError, IdentityError, OpenError, PutError, WriteError};
 pub use fragment::Fragment;
 pub use identity::DiskIdentity;
 pub use list::ListedFragment;
+pub use pipeline::Appends;
 pub use read::Cells;
 pub use scrub::{Scrub, ScrubProgress, ScrubStep};
 pub use store::{FragmentStore, StoreOptions, StoreRecovered};

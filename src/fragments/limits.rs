@@ -35,6 +35,9 @@ pub const COMPACTION_FAILED_READS_MAX: u32 = 16;
 /// Compaction considers a segment when at most this percentage of its record bytes is live.
 pub const COMPACTION_LIVE_PERCENT: u64 = 50;
 
+/// The same percentage while the disk is short of space. Compaction then copies up to nine bytes to free one.
+pub const COMPACTION_LIVE_PERCENT_WHEN_SHORT: u64 = 90;
+
 /// Number of index rows that a scrub scans in one read, when it looks for the fragments in a damaged range.
 pub const SCRUB_ROWS_PER_READ: usize = 4_096;
 

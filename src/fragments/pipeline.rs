@@ -6,6 +6,7 @@
 //! was accepted under the old bounds is indexed.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use cairn_journal::{Journal, Payload, Place, Record as JournalRecord, Reserve};
@@ -59,16 +60,31 @@ impl Order {
     }
 }
 
+/// Numbers of appends since the disk was opened. They show whether the device still writes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Appends {
+    pub begun: u64,
+    /// Appends that are durable or have failed.
+    pub ended: u64,
+}
+
 /// Numbers records and appends them in that order.
 pub(crate) struct Pipeline {
     journal: Arc<Journal>,
     applier: Arc<ApplierQueue>,
     order: Mutex<Order>,
+    begun: AtomicU64,
+    ended: Arc<AtomicU64>,
 }
 
 impl Pipeline {
     pub(crate) fn new(journal: Arc<Journal>, applier: Arc<ApplierQueue>, sequence: u64, bounds: Bounds) -> Self {
-        Self { journal, applier, order: Mutex::new(Order { sequence, bounds }) }
+        let order = Mutex::new(Order { sequence, bounds });
+        Self { journal, applier, order, begun: AtomicU64::default(), ended: Arc::default() }
+    }
+
+    pub(crate) fn appends(&self) -> Appends {
+        Appends { begun: self.begun.load(Ordering::Relaxed), ended: self.ended.load(Ordering::Relaxed) }
     }
 
     /// Appends a fragment, unless its blob number or epoch is below the disk's bounds.
@@ -143,7 +159,12 @@ impl Pipeline {
                 let _ = waiter.send(Err(WriteError::from(error)));
             }
         };
-        self.journal.append_with(records, reserve, done)?;
+        let ended = Arc::clone(&self.ended);
+        self.journal.append_with(records, reserve, move |outcome| {
+            ended.fetch_add(1, Ordering::Relaxed);
+            done(outcome);
+        })?;
+        self.begun.fetch_add(1, Ordering::Relaxed);
         Ok(completion)
     }
 }

@@ -20,7 +20,7 @@ use crate::lead_cache::LeadCache;
 use crate::limits::{
     DELETES_PER_APPEND, INDEX_RESERVE_BYTES, LEAD_CACHE_BYTES_DEFAULT, SEGMENT_BYTES_DEFAULT, SEGMENT_BYTES_MIN,
 };
-use crate::pipeline::Pipeline;
+use crate::pipeline::{Appends, Pipeline};
 use crate::recovery::catch_up;
 use crate::rows::content_digest;
 
@@ -194,6 +194,11 @@ impl FragmentStore {
     /// `free_bytes` is the free space of the device.
     pub fn missing_bytes(&self, free_bytes: u64) -> u64 {
         self.journal.missing_bytes(free_bytes)
+    }
+
+    /// Returns how many appends have begun and ended.
+    pub fn appends(&self) -> Appends {
+        self.pipeline.appends()
     }
 
     /// Returns the error that made the disk refuse writes.

@@ -4,7 +4,6 @@
 use cairn_journal::FileId;
 use cairn_types::{Digest128, GroupId};
 
-use crate::limits::COMPACTION_LIVE_PERCENT;
 use crate::rows::SegmentRow;
 use crate::store::FragmentStore;
 
@@ -39,9 +38,9 @@ pub struct SegmentUsage {
 }
 
 impl SegmentUsage {
-    /// Returns whether the segment has few enough live bytes to be worth compacting.
-    pub fn is_mostly_dead(&self) -> bool {
-        self.live_bytes * 100 <= self.record_bytes * COMPACTION_LIVE_PERCENT
+    /// Returns whether at most `percent` of the segment's record bytes still count.
+    pub fn is_live_up_to(&self, percent: u64) -> bool {
+        self.live_bytes * 100 <= self.record_bytes * percent
     }
 }
 

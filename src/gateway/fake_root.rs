@@ -85,6 +85,10 @@ impl FragmentServices for NoDisks {
         false
     }
 
+    fn filled_percent(&self, _: DiskId) -> u8 {
+        0
+    }
+
     fn note(&self, _: DiskId, _: bool) {}
 
     fn follow(&self, _: &ClusterMap) {}

@@ -183,7 +183,12 @@ impl Journal {
         wanted.saturating_sub(free_bytes + self.folder.files.spare_bytes())
     }
 
-    /// Returns the maximum size of a file.
+    /// Returns whether less than one whole file fits beside the reserve.
+    pub async fn is_nearly_full(&self) -> io::Result<bool> {
+        Ok(self.free_bytes().await? < self.folder.options.reserve_bytes + self.file_bytes())
+    }
+
+    /// Returns the largest size of a file.
     pub fn file_bytes(&self) -> u64 {
         self.folder.options.file_bytes
     }

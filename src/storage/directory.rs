@@ -36,8 +36,9 @@ struct Route {
     service: Arc<dyn FragmentService>,
     /// Whether the cluster map allows writes to the disk.
     is_active: bool,
-    /// Whether the disk's last status said that it is full or fenced.
+    /// Whether the disk's last status said that it is full, stalled or fenced.
     refuses_writes: bool,
+    filled_percent: u8,
     /// The disk counts as down until this time; afterwards calls try it again.
     down_until: Option<Instant>,
 }
@@ -78,7 +79,8 @@ impl StorageDirectory {
             let status = found.iter().find(|status| status.disk == *disk);
             let is_up = status.is_some_and(|status| status.is_readable);
             route.down_until = if is_up { None } else { down_until };
-            route.refuses_writes = status.is_some_and(|status| !status.writable || status.missing_bytes > 0);
+            route.refuses_writes = status.is_some_and(|status| !status.takes_writes());
+            route.filled_percent = status.map_or(0, DiskStatus::filled_percent);
         }
     }
 
@@ -144,6 +146,10 @@ impl FragmentServices for StorageDirectory {
         route.is_active && !route.refuses_writes && route.is_up(self.context.clock.now())
     }
 
+    fn filled_percent(&self, disk: DiskId) -> u8 {
+        self.routes.read().disks.get(&disk).map_or(0, |route| route.filled_percent)
+    }
+
     fn note(&self, disk: DiskId, worked: bool) {
         // The common case changes nothing and takes only the shared lock.
         let known_up = self.routes.read().disks.get(&disk).is_none_or(|route| route.down_until.is_none());
@@ -171,6 +177,7 @@ impl FragmentServices for StorageDirectory {
                 service,
                 is_active: map.takes_writes(disk.id),
                 refuses_writes: known.is_some_and(|route| route.refuses_writes),
+                filled_percent: known.map_or(0, |route| route.filled_percent),
                 down_until: known.and_then(|route| route.down_until),
             };
             disks.insert(disk.id, route);

@@ -104,6 +104,7 @@ impl StorageHandler {
             group: (call.group, call.epoch),
             blob_bytes: call.blob_bytes,
             payload: message.payload,
+            traffic: call.traffic,
             digests: split_digests(&call.digests).ok_or_else(|| invalid("the digests are not 16 bytes each"))?,
         };
         // Verify the digests, because this fragment crossed the network. Local callers skip this check: they have just
@@ -128,7 +129,7 @@ impl StorageHandler {
         let call: ReadCall = decode(head)?;
         let index = any_index(call.index).ok_or_else(|| to_failure(&StorageError::NoSuchFragment))?;
         let (blob, first_stripe, stripes) = (call.blob, call.first_stripe, call.stripes);
-        let cells = ReadCells { blob, index, first_stripe, stripes };
+        let cells = ReadCells { blob, index, first_stripe, stripes, traffic: call.traffic };
         let cells = self.service.read_cells(call.disk, cells, deadline).await.map_err(|error| to_failure(&error))?;
         let head = ReadAnswer { digests: join_digests(&cells.digests), ..ReadAnswer::default() }.encode();
         Ok(Message { head, payload: vec![cells.payload] })
@@ -195,6 +196,7 @@ impl StorageHandler {
             disk: disk.disk,
             is_readable: disk.is_readable,
             writable: disk.writable,
+            is_stalled: disk.is_stalled,
             missing_bytes: disk.missing_bytes,
             free_bytes: disk.free_bytes,
             capacity_bytes: disk.capacity_bytes,

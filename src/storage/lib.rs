@@ -15,6 +15,7 @@
 //! Segments and their index are in `cairn-fragments`. `cairn-placement` and `cairn-objects` choose the disks of a blob.
 
 mod ballast;
+mod bandwidth;
 mod directory;
 mod error;
 mod handler;
@@ -27,6 +28,7 @@ mod received;
 mod remote;
 mod scrub;
 mod service;
+mod stall;
 #[cfg(test)]
 mod tests;
 mod watch;
@@ -42,5 +44,5 @@ pub use node::{MountedDisk, StorageNode};
 pub use remote::RemoteStorage;
 pub use service::{
     Cells, DiskStatus, FoundFragment, FragmentService, FragmentServices, ListRange, PutFragment, ReadCells,
-    Reservation, RoomGuard,
+    Reservation, RoomGuard, Traffic,
 };

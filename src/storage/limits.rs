@@ -99,7 +99,26 @@ pub const READ_ERRORS_MAX: Duration = Duration::from_secs(4);
 /// a healthy device can stall under heavy load.
 pub const READ_STALL_MAX: Duration = Duration::from_secs(30);
 
-/// Longest wait for the device in a status call. On timeout, the last known free space is reported.
+/// A disk counts as stalled when writes have waited for this long and none has ended. Gateways give up a late fragment
+/// after the same time.
+pub const WRITE_STALL_MAX: Duration = Duration::from_secs(5);
+
+/// Bytes that clients move on a busy disk for each byte of rebuilding. So rebuilding keeps a tenth.
+pub const CLIENT_BYTES_PER_REBUILD_BYTE: u64 = 9;
+
+/// Shorter reads and writes count as this many bytes, because their cost hardly depends on their length.
+pub const TRANSFER_BYTES_MIN: u64 = 64 * KIB;
+
+/// Bytes of its share that rebuilding can save up for later: one fragment of a default blob in 4 + 2.
+pub const REBUILD_CREDIT_BYTES_MAX: u64 = 4 * MIB;
+
+/// Rebuilding has a disk for itself when clients have not used the disk for this long.
+pub const CLIENTS_QUIET_AFTER: Duration = Duration::from_millis(200);
+
+/// Longest wait of a rebuilding read or write for its turn. The rest of its deadline is left for the device.
+pub const REBUILD_WAIT_MAX: Duration = Duration::from_secs(4);
+
+/// Longest wait for the device in a status call. After it, the last known free space is reported.
 pub const SPACE_WAIT_MAX: Duration = Duration::from_millis(200);
 
 const _: () = assert!(SPACE_WAIT_MAX.as_millis() < PING_WAIT_MAX.as_millis());

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use cairn_fragments::{CompactError, FragmentStore, SegmentUsage};
 use cairn_journal::FileId;
 use cairn_runtime::select::select;
-use cairn_runtime::{Context, Instant, OnExit};
+use cairn_runtime::{Context, Instant, OnExit, Tasks};
 use cairn_types::DiskId;
 use parking_lot::Mutex;
 
@@ -32,25 +32,28 @@ pub struct Maintenance {
     context: Context,
     /// Records the lost fragments that the scrub detects.
     lost: Arc<dyn LostFragments>,
-    /// The lock of each device.
-    turns: Mutex<BTreeMap<u64, Turn>>,
+    devices: Mutex<BTreeMap<u64, DeviceLocks>>,
+}
+
+#[derive(Clone, Default)]
+struct DeviceLocks {
+    compaction: Turn,
+    /// Held by the disk that keeps the ballast of the device.
+    ballast: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl Maintenance {
     pub fn new(context: Context, lost: Arc<dyn LostFragments>) -> Self {
-        Self { context, lost, turns: Mutex::default() }
+        Self { context, lost, devices: Mutex::default() }
     }
 
-    /// Starts the background tasks for a disk.
-    pub fn start(&self, disk: &MountedDisk) {
-        let context = &self.context;
-        let mut turns = self.turns.lock();
-        let turn = turns.entry(disk.directory.device()).or_insert_with(|| {
-            let ballast = Ballast::new(Arc::clone(&disk.directory));
-            context.tasks.spawn("ballast", OnExit::Report, ballast.keep(context.clone()));
-            Turn::default()
-        });
-        let turn = Arc::clone(turn);
+    /// Starts the work on a disk. Shutting down the returned tasks ends it.
+    pub fn start(&self, disk: &MountedDisk) -> Tasks {
+        let context = Context { tasks: self.context.tasks.child(), ..self.context.clone() };
+        let locks = self.devices.lock().entry(disk.directory.device()).or_default().clone();
+        let ballast = Ballast::new(Arc::clone(&disk.directory));
+        context.tasks.spawn("ballast", OnExit::Report, ballast.keep(context.clone(), locks.ballast));
+        let turn = locks.compaction;
         let scrub = DiskScrub::new(context.clone(), disk.id, Arc::clone(&disk.store), Arc::clone(&self.lost));
         context.tasks.spawn("scrub", OnExit::Report, scrub.run());
         let mut compaction = DiskCompaction::new(context.clone(), disk.id, Arc::clone(&disk.store), turn);
@@ -59,6 +62,7 @@ impl Maintenance {
             // Compaction is cancel-safe, so shutdown can interrupt it at any point.
             select(tasks.shutdown_requested(), compaction.run()).await;
         });
+        context.tasks
     }
 }
 
@@ -89,14 +93,15 @@ impl DiskCompaction {
         }
     }
 
-    /// Closes the newest segment if it holds mostly deleted data and the disk is idle. Only closed segments can be
-    /// compacted, so without this step the space would stay in use until new writes fill the segment.
+    /// Ends the newest segment if it is worth compacting and the disk is idle. Only an ended segment can be compacted:
+    /// otherwise an emptied disk would keep the space until somebody writes more.
     async fn end_idle_segment(&mut self) {
         let newest = self.store.segments().last().copied();
         let is_idle = newest == std::mem::replace(&mut self.newest, newest);
+        let percent = self.store.compaction_live_percent().await;
         let is_worth_it = |segment: SegmentUsage| {
             !segment.is_settled
-                && segment.is_mostly_dead()
+                && segment.is_live_up_to(percent)
                 && segment.record_bytes - segment.live_bytes >= IDLE_SEGMENT_DEAD_BYTES_MIN
         };
         if is_idle
@@ -109,7 +114,7 @@ impl DiskCompaction {
 
     /// Compacts segments until there are no candidates left.
     pub(crate) async fn compact_all(&mut self) {
-        while let Some(segment) = self.next() {
+        while let Some(segment) = self.next().await {
             let _turn = Arc::clone(&self.turn).lock_owned().await;
             match self.store.compact(segment, &self.context.clock).await {
                 Ok(compacted) => tracing::info!(disk = %self.disk, %segment, ?compacted, "segment compacted"),
@@ -122,10 +127,10 @@ impl DiskCompaction {
         }
     }
 
-    fn next(&mut self) -> Option<FileId> {
+    async fn next(&mut self) -> Option<FileId> {
         let now = self.context.clock.now();
         self.set_aside.retain(|_, again| *again > now);
-        self.store.compaction_candidates().into_iter().find(|segment| !self.set_aside.contains_key(segment))
+        self.store.compaction_candidates().await.into_iter().find(|segment| !self.set_aside.contains_key(segment))
     }
 
     fn set_aside(&mut self, segment: FileId, error: &CompactError) {

@@ -6,6 +6,8 @@ use bytes::Bytes;
 use cairn_types::record::record;
 use cairn_types::{BlobId, Digest128, DiskId, Epoch, Geometry, GroupId, Label, SessionId};
 
+use crate::service::Traffic;
+
 pub(crate) const RESERVE: &str = "storage/reserve";
 pub(crate) const RELEASE: &str = "storage/release";
 pub(crate) const PUT: &str = "storage/put";
@@ -64,6 +66,7 @@ record! {
         9 => pub blob_bytes: u64,
         /// Digests of the cells, 16 bytes each.
         10 => pub digests: Bytes,
+        11 => pub traffic: Traffic,
     }
 }
 
@@ -76,6 +79,7 @@ record! {
         4 => pub first_stripe: u32,
         /// Number of stripes.
         5 => pub stripes: u32,
+        6 => pub traffic: Traffic,
     }
 }
 
@@ -183,6 +187,8 @@ record! {
         8 => pub free_bytes: u64,
         /// Whether the device answers reads.
         9 => pub is_readable: bool,
+        /// Whether writes have been waiting for the device for seconds, and none has ended.
+        10 => pub is_stalled: bool,
     }
 }
 

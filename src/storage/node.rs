@@ -16,6 +16,7 @@ use std::sync::{Arc, OnceLock};
 
 use async_trait::async_trait;
 use cairn_erasure::StripeNumber;
+use cairn_erasure::limits::CELL_BYTES;
 use cairn_fragments::{DiskIdentity, Fragment, FragmentStore, GetError, PutError, SweptFloor, WriteError};
 use cairn_runtime::disk::{Disk, File, ReadMode, Space};
 use cairn_runtime::permits::{ByteBudget, BytePermit};
@@ -25,11 +26,13 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, Shared, join};
 use parking_lot::{Mutex, RwLock};
 
+use crate::bandwidth::Bandwidth;
 use crate::error::StorageError;
 use crate::limits::{READ_ERRORS_MAX, READ_STALL_MAX, SPACE_WAIT_MAX};
 use crate::service::{
     Cells, DiskStatus, FoundFragment, FragmentService, ListRange, PutFragment, ReadCells, Reservation, RoomGuard,
 };
+use crate::stall::StallWatch;
 
 /// An open disk that a [`StorageNode`] takes over.
 pub struct MountedDisk {
@@ -39,7 +42,7 @@ pub struct MountedDisk {
     pub directory: Arc<dyn Disk>,
 }
 
-/// Serves the fragments on the disks of this process. Disks may be added while it runs.
+/// Serves the fragments on the disks of this process. Disks may be added and removed while it runs.
 pub struct StorageNode {
     clock: Clock,
     /// Memory budget of each disk for the fragments that it is receiving.
@@ -51,7 +54,9 @@ struct Mounted {
     store: Arc<FragmentStore>,
     directory: Arc<dyn Disk>,
     room: ByteBudget,
-    /// Last known total and free space of the device.
+    bandwidth: Bandwidth,
+    stall: Mutex<StallWatch>,
+    /// Last known space of the device.
     space: Mutex<Space>,
     probe: Mutex<Probe>,
     /// Whether the disk was last logged as full. Used to log only changes.
@@ -94,9 +99,11 @@ impl Probe {
     /// Records the outcome of the probe read; `result` is `None` if the read is still running. Returns whether the
     /// device counts as readable.
     fn note(&mut self, result: Option<bool>, now: Instant) -> bool {
-        if result.is_some() {
-            let began = self.reading.take().map(|(began, _)| began);
-            self.errors_since = began.filter(|_| result == Some(false)).map(|began| self.errors_since.unwrap_or(began));
+        // Several callers may share one read. Only the first one records its result.
+        if let Some(has_worked) = result
+            && let Some((began, _)) = self.reading.take()
+        {
+            self.errors_since = (!has_worked).then(|| self.errors_since.unwrap_or(began));
         }
         self.reading.as_ref().is_none_or(|(began, _)| now < *began + READ_STALL_MAX)
             && self.errors_since.is_none_or(|since| now < since + READ_ERRORS_MAX)
@@ -165,11 +172,18 @@ impl StorageNode {
             store,
             directory,
             room,
+            bandwidth: Bandwidth::new(self.clock.clone()),
+            stall: Mutex::default(),
             space: Mutex::default(),
             probe: Mutex::default(),
             is_full: AtomicBool::default(),
         };
         self.disks.write().insert(id, Arc::new(mounted));
+    }
+
+    /// Stops serving a disk, and returns its store. Calls that have begun go on.
+    pub fn remove(&self, disk: DiskId) -> Option<Arc<FragmentStore>> {
+        self.disks.write().remove(&disk).map(|disk| Arc::clone(&disk.store))
     }
 
     /// Returns the fragment stores of all disks.
@@ -190,6 +204,7 @@ impl StorageNode {
             disk: id,
             is_readable,
             writable: disk.store.is_writable(),
+            is_stalled: disk.stall.lock().note(disk.store.appends(), self.clock.now()),
             missing_bytes,
             free_bytes: if missing_bytes > 0 { 0 } else { space.free_bytes },
             capacity_bytes: space.total_bytes,
@@ -266,8 +281,11 @@ impl FragmentService for StorageNode {
         if bytes as u64 > room.bytes {
             return Err(StorageError::Invalid("the fragment is longer than its room".to_owned()));
         }
-        let put = mounted.store.put(fragment_of(fragment));
-        // On timeout the fragment may still become durable, so report `Lost` (outcome unknown).
+        let put = async {
+            let _transfer = mounted.bandwidth.begin(fragment.traffic, bytes as u64).await;
+            mounted.store.put(fragment_of(fragment)).await
+        };
+        // After the deadline the fragment may still become durable, just as after a lost answer.
         let put = self.clock.until(deadline, put).await.map_err(|_| StorageError::Lost)?;
         drop(room);
         put.map_err(|error| put_error(&error))
@@ -276,7 +294,10 @@ impl FragmentService for StorageNode {
     async fn read_cells(&self, disk: DiskId, cells: ReadCells, deadline: Instant) -> Result<Cells, StorageError> {
         let mounted = self.disk(disk)?;
         let first = StripeNumber(cells.first_stripe);
-        let read = mounted.store.get_cells(cells.blob, cells.index, first, cells.stripes);
+        let read = async {
+            let _transfer = mounted.bandwidth.begin(cells.traffic, u64::from(cells.stripes) * CELL_BYTES as u64).await;
+            mounted.store.get_cells(cells.blob, cells.index, first, cells.stripes).await
+        };
         let read = self.clock.until(deadline, read).await.map_err(|_| StorageError::Busy)?;
         let read = read.map_err(|error| get_error(&error))?;
         Ok(Cells { payload: read.payload, digests: read.digests })

@@ -114,6 +114,7 @@ impl RemoteStorage {
             epoch,
             blob_bytes: fragment.blob_bytes,
             digests: join_digests(&fragment.digests),
+            traffic: fragment.traffic,
             ..PutCall::default()
         };
         let message = Message { head: head.encode(), payload: fragment.payload };
@@ -225,6 +226,7 @@ impl FragmentService for RemoteStorage {
             index: cells.index.get(),
             first_stripe: cells.first_stripe,
             stripes: cells.stripes,
+            traffic: cells.traffic,
             ..ReadCall::default()
         };
         let message = Message::of(head.encode());
@@ -300,6 +302,7 @@ impl FragmentService for RemoteStorage {
             disk: disk.disk,
             is_readable: disk.is_readable,
             writable: disk.writable,
+            is_stalled: disk.is_stalled,
             missing_bytes: disk.missing_bytes,
             free_bytes: disk.free_bytes,
             capacity_bytes: disk.capacity_bytes,

@@ -16,9 +16,19 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use cairn_placement::ClusterMap;
 use cairn_runtime::Instant;
+use cairn_types::record::record_enum;
 use cairn_types::{BlobId, Digest128, DiskId, Epoch, FragmentIndex, Geometry, GroupId, Label, SessionId};
 
 use crate::error::StorageError;
+
+record_enum! {
+    /// The purpose of a read or write. On a busy disk, clients come first.
+    pub enum Traffic {
+        1 => Client,
+        /// Filling a place.
+        2 => Rebuild,
+    }
+}
 
 /// A fragment on its way to a disk.
 #[derive(Clone, Debug)]
@@ -37,6 +47,7 @@ pub struct PutFragment {
     pub payload: Vec<Bytes>,
     /// Digest of each cell, in order.
     pub digests: Vec<Digest128>,
+    pub traffic: Traffic,
 }
 
 /// Selects cells of one fragment.
@@ -47,6 +58,7 @@ pub struct ReadCells {
     pub first_stripe: u32,
     /// Number of stripes.
     pub stripes: u32,
+    pub traffic: Traffic,
 }
 
 /// Cells of one fragment with their stored digests. The caller must verify them.
@@ -114,6 +126,8 @@ pub struct DiskStatus {
     pub is_readable: bool,
     /// Whether the disk takes writes; a fenced disk still serves reads.
     pub writable: bool,
+    /// Whether writes have been waiting for the device for seconds, and none has ended.
+    pub is_stalled: bool,
     /// Bytes that must become free before the disk takes new fragments again; 0 while it takes them. Deletes always
     /// work.
     pub missing_bytes: u64,
@@ -127,6 +141,19 @@ pub struct DiskStatus {
     pub live_bytes: u64,
     /// Number of live fragments.
     pub fragments: u64,
+}
+
+impl DiskStatus {
+    /// Returns whether the disk takes new fragments now. A fenced, stalled or full disk does not.
+    pub fn takes_writes(&self) -> bool {
+        self.writable && !self.is_stalled && self.missing_bytes == 0
+    }
+
+    /// Returns how full the device is, in percent.
+    pub(crate) fn filled_percent(&self) -> u8 {
+        let free = (u128::from(self.free_bytes) * 100).checked_div(u128::from(self.capacity_bytes));
+        100 - free.unwrap_or(100).min(100) as u8
+    }
 }
 
 /// Stores, reads and deletes fragments on the disks of one node.
@@ -207,9 +234,12 @@ pub trait FragmentServices: Send + Sync + 'static {
     /// correctness.
     fn is_up(&self, disk: DiskId) -> bool;
 
-    /// Returns whether the disk seems to be up and takes new fragments. Full, fenced and draining disks only serve
-    /// reads.
+    /// Returns whether the disk seems to be up and takes new fragments. Full, stalled, fenced and draining disks
+    /// only serve reads.
     fn takes_writes(&self, disk: DiskId) -> bool;
+
+    /// Returns how full the disk was at its last status, in percent; 0 while this is unknown.
+    fn filled_percent(&self, disk: DiskId) -> u8;
 
     /// Notes whether a call to the disk worked, so that later choices use or avoid the disk.
     fn note(&self, disk: DiskId, worked: bool);

@@ -19,11 +19,11 @@ use cairn_types::{
 };
 use parking_lot::Mutex;
 
-use crate::limits::{ROOM_SHORT_FOR, ROOM_WITH_DATA_BYTES_MAX};
+use crate::limits::{ROOM_SHORT_FOR, ROOM_WITH_DATA_BYTES_MAX, WRITE_STALL_MAX};
 use crate::messages::{PUT, RESERVE};
 use crate::{
     FragmentService, FragmentServices, ListRange, MountedDisk, PutFragment, ReadCells, RemoteStorage, StorageDirectory,
-    StorageError, StorageHandler, StorageNode,
+    StorageError, StorageHandler, StorageNode, Traffic,
 };
 
 const DISK: DiskId = DiskId(4);
@@ -56,6 +56,7 @@ pub(crate) fn fragment(sequence: u64, index: u8, len: u64) -> PutFragment {
         blob_bytes: len,
         payload: vec![payload.slice(..payload.len() / 3), payload.slice(payload.len() / 3..)],
         digests: encoded.fragments[index].digests.clone(),
+        traffic: Traffic::Client,
     }
 }
 
@@ -104,7 +105,8 @@ async fn stores_reads_and_deletes(service: &Arc<dyn FragmentService>) {
     let names = vec![(first.blob, first.index), (first.blob, second.index), (second.blob, second.index)];
     assert_eq!(service.contains(DISK, names, after(1_000)).await.unwrap(), [true, false, true]);
 
-    let wanted = ReadCells { blob: first.blob, index: first.index, first_stripe: 1, stripes: 2 };
+    let wanted =
+        ReadCells { blob: first.blob, index: first.index, first_stripe: 1, stripes: 2, traffic: Traffic::Client };
     let cells = service.read_cells(DISK, wanted, after(1_000)).await.unwrap();
     assert_eq!(cells.payload[..], first.payload.concat()[65_536..3 * 65_536]);
     let digest = cell_digest(first.blob, StripeNumber(1), first.index, &cells.payload[..65_536]);
@@ -405,5 +407,49 @@ fn a_disk_that_failed_a_call_is_tried_again_after_a_while() {
         directory.note(DISK, false);
         directory.ping(&mut BTreeSet::new()).await;
         assert!(directory.is_up(DISK));
+    });
+}
+
+#[test]
+fn a_stalled_disk_gets_no_writes_until_it_has_recovered_and_does_not_delay_its_node() {
+    SimWorld::run(10, |world| async move {
+        let (host, _, client) = remote(&world).await;
+        let context = Context::current();
+        let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone()));
+        let directory = Arc::new(StorageDirectory::new(context.clone(), transport, BTreeMap::new()));
+        directory.follow(&map(SocketAddr::new(host.address(), PORT)));
+        directory.watch();
+        let device = host.disk("fragments");
+        device.set_latency(4 * WRITE_STALL_MAX..5 * WRITE_STALL_MAX);
+        put(&client, fragment(1, 0, 1_000)).await.unwrap_err();
+        context.clock.sleep(WRITE_STALL_MAX).await;
+        assert_eq!((directory.is_up(DISK), directory.takes_writes(DISK)), (true, false));
+        device.set_latency(Duration::ZERO..Duration::from_millis(1));
+        context.clock.sleep(5 * WRITE_STALL_MAX).await;
+        assert!(directory.takes_writes(DISK));
+    });
+}
+
+#[test]
+fn a_read_for_rebuilding_from_another_node_waits_for_a_client() {
+    SimWorld::run(11, |world| async move {
+        let (host, node, client) = remote(&world).await;
+        let clock = Context::current().clock;
+        let slow = Duration::from_secs(1);
+        host.disk("fragments").set_latency(slow..2 * slow);
+        // The disk lacks this fragment, so a read needs no time of the device.
+        let absent = fragment(2, 0, 1);
+        let time_of = async |traffic| {
+            let began = clock.now();
+            let cells = ReadCells { blob: absent.blob, index: absent.index, first_stripe: 0, stripes: 16, traffic };
+            client.read_cells(DISK, cells, after(10_000)).await.unwrap_err();
+            clock.now() - began
+        };
+        let reads = async {
+            assert!(time_of(Traffic::Rebuild).await < slow, "the first read is within the share of rebuilding");
+            assert!(time_of(Traffic::Client).await < slow);
+            assert!(time_of(Traffic::Rebuild).await > slow);
+        };
+        let (_stored, ()) = futures::future::join(put(&node, fragment(1, 0, 1_000)), reads).await;
     });
 }

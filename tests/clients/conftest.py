@@ -3,6 +3,7 @@
 import os
 import random
 import shutil
+import subprocess
 import tempfile
 import tomllib
 from pathlib import Path
@@ -15,6 +16,7 @@ from harness.files import real_tree
 HERE = Path(__file__).parent
 KINDS = ["external"] if os.environ.get("CAIRN_TEST_ENDPOINT") else ["server", "cluster"]
 STAGES = ("fast", "heavy", "faults")
+DEVICE_BYTES = 1536 * 1024 * 1024
 
 
 def pytest_addoption(parser):
@@ -221,3 +223,17 @@ def remove_bucket(s3, name):
 def tree(work_directory):
     """A directory tree of at least 5,000 real files."""
     return real_tree(work_directory / "tree")
+
+
+@pytest.fixture
+def small_device(tmp_path):
+    """A small file system of its own, which a test can fill."""
+    image, mounted = tmp_path / "device", tmp_path / "mounted"
+    mounted.mkdir()
+    with image.open("wb") as file:
+        file.truncate(DEVICE_BYTES)
+    subprocess.run(["mkfs.ext4", "-q", "-m", "0", image], check=True)
+    if subprocess.run(["mount", "-o", "loop", image, mounted], check=False).returncode != 0:
+        pytest.skip("this machine does not allow mounting a file as a device")
+    yield mounted
+    subprocess.run(["umount", mounted], check=True)

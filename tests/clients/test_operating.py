@@ -2,7 +2,6 @@
 
 import os
 import shutil
-import subprocess
 import urllib.request
 
 import pytest
@@ -13,8 +12,7 @@ from harness.waiting import wait_until
 pytestmark = pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="starts its own processes")
 
 MIB = 1024 * 1024
-DEVICE_BYTES = 1536 * MIB
-FULL_DISK = "disk6"  # holds only fragments: the metadata is on the first three disks
+FULL_DISK = "disk6"  # holds only fragments: the metadata lies on the first three disks
 
 
 def metrics(deployment):
@@ -54,20 +52,6 @@ def test_the_status_check_fails_while_a_node_is_down(own_cluster):
         60,
     )
     assert len(down) == 1 and victim["name"] in down[0]
-
-
-@pytest.fixture
-def small_device(tmp_path):
-    """A small, separate file system that a test can fill up."""
-    image, mounted = tmp_path / "device", tmp_path / "mounted"
-    mounted.mkdir()
-    with image.open("wb") as file:
-        file.truncate(DEVICE_BYTES)
-    subprocess.run(["mkfs.ext4", "-q", "-m", "0", image], check=True)
-    if subprocess.run(["mount", "-o", "loop", image, mounted], check=False).returncode != 0:
-        pytest.skip("this machine does not allow mounting a file as a device")
-    yield mounted
-    subprocess.run(["umount", mounted], check=True)
 
 
 @pytest.mark.skipif(

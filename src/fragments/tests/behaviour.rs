@@ -227,7 +227,7 @@ fn a_full_disk_takes_no_puts_and_still_deletes_and_compacts() {
         assert!(stored.len() >= 6);
         let dead: Vec<_> = stored[..4].iter().map(|sequence| (blob(1, *sequence), index())).collect();
         store.delete(&dead).await.expect("a full disk deletes");
-        while let Some(segment) = store.compaction_candidates().first().copied() {
+        while let Some(segment) = store.compaction_candidates().await.first().copied() {
             store.compact(segment, &clock()).await.expect("a full disk compacts");
         }
         store.put(fragment(blob(1, 1_000), 80_000)).await.expect("there is room again");
@@ -355,11 +355,11 @@ fn compaction_moves_good_fragments_away_from_a_damaged_one() {
             matches!(&scrub(&store).await[..], [ScrubStep::BadFragment { blob: found, .. }] if *found == blob(1, 1))
         );
         store.delete(&[(blob(1, 3), index()), (blob(1, 4), index()), (blob(1, 5), index())]).await.expect("durable");
-        assert_eq!(store.compaction_candidates(), [FileId(1)]);
+        assert_eq!(store.compaction_candidates().await, [FileId(1)]);
         let kept = store.compact(FileId(1), &clock()).await;
         assert!(matches!(&kept, Err(CompactError::Damaged(_))), "{kept:?}");
         assert!(store.segments()[0].live_bytes < 32_000, "only the damaged one is left");
-        assert_eq!(store.compaction_candidates(), [], "the segment is not tried twice");
+        assert_eq!(store.compaction_candidates().await, [], "the segment is not tried twice");
         store.put(fragment(blob(1, 1), 30_000)).await.expect("rebuilt");
         store.compact(FileId(1), &clock()).await.expect("no live record is left");
         assert_reads(&store, &fragment(blob(1, 2), 30_000)).await;
@@ -424,7 +424,7 @@ fn scrub_names_a_rotten_fragment_and_compaction_keeps_it() {
             matches!(&kept, Err(CompactError::Damaged(damage)) if matches!(damage[..], [Damage::Payload(_)])),
             "{kept:?}"
         );
-        assert!(store.segments()[0].is_damaged && store.compaction_candidates().is_empty());
+        assert!(store.segments()[0].is_damaged && store.compaction_candidates().await.is_empty());
         let names = [(blob(1, 2), index()), (blob(1, 3), index()), (blob(1, 1), index())];
         assert_eq!(store.verify(&names).await.expect("reads"), [false, true, false]);
         assert_eq!(
@@ -436,7 +436,7 @@ fn scrub_names_a_rotten_fragment_and_compaction_keeps_it() {
         assert!(cells.payload != fragment(blob(1, 2), 70_000).payload.concat());
         // After the damaged fragment is deleted, the segment can be freed.
         store.delete(&[(blob(1, 2), index())]).await.expect("durable");
-        let candidate = store.compaction_candidates().first().copied().expect("all of it is dead");
+        let candidate = store.compaction_candidates().await.first().copied().expect("all of it is dead");
         store.compact(candidate, &clock()).await.expect("gone");
         assert!(!store.segments().iter().any(|segment| segment.segment == candidate));
         store.put(fragment(blob(1, 2), 70_000)).await.expect("rebuilt");
@@ -567,7 +567,7 @@ fn reads_go_on_while_segments_are_compacted_and_their_space_is_used_again() {
             let passing = fragment(blob(1, sequence), 66_000);
             store.put(passing.clone()).await.expect("stored");
             store.delete(&[(passing.blob, index())]).await.expect("durable");
-            while let Some(segment) = store.compaction_candidates().first().copied() {
+            while let Some(segment) = store.compaction_candidates().await.first().copied() {
                 store.compact(segment, &clock()).await.expect("compacts");
                 compactions += 1;
             }

@@ -41,7 +41,7 @@ fn a_segment_is_not_freed_before_the_index_has_all_of_it() {
         let compacting = {
             let store = Arc::clone(&store);
             Context::current().tasks.spawn("compact", OnExit::Ignore, async move {
-                let seen = store.compaction_candidates();
+                let seen = store.compaction_candidates().await;
                 (seen, store.compact(FileId(1), &clock()).await)
             })
         };
@@ -117,8 +117,8 @@ fn compaction_moves_the_readable_records_of_a_segment_with_a_broken_sector() {
         }
         // After the unreadable fragment is deleted, the segment can be freed.
         store.delete(&[(blob(1, 1), index())]).await.expect("durable");
-        assert_eq!(store.compaction_candidates().first(), Some(&FileId(1)));
-        store.compact(FileId(1), &clock()).await.expect("no live record is left");
+        assert_eq!(store.compaction_candidates().await.first(), Some(&FileId(1)));
+        store.compact(FileId(1), &clock()).await.expect("nothing in it counts");
         assert!(store.segments().iter().all(|segment| segment.segment != FileId(1)));
     });
 }

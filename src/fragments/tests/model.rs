@@ -229,7 +229,7 @@ async fn recover(disk: &SimDisk, kv: &SimKv, model: &Model, random: &mut Random)
     assert_eq!(show(&store).await, shown, "recovery is idempotent");
     let last = fragment(id(1_000), 5_000);
     store.put(last.clone()).await.expect("goes on");
-    while let Some(candidate) = store.compaction_candidates().first().copied() {
+    while let Some(candidate) = store.compaction_candidates().await.first().copied() {
         store.compact(candidate, &clock()).await.expect("compacts");
     }
     check_after_compaction(&store, &shown).await;

@@ -49,7 +49,7 @@ fn fragments_survive_restarts_and_compaction_on_a_real_disk() {
             let dead: Vec<_> =
                 (round * 40 + 1..=round * 40 + 30).map(|sequence| (blob(1, sequence), index())).collect();
             store.delete(&dead).await.expect("durable");
-            while let Some(segment) = store.compaction_candidates().first().copied() {
+            while let Some(segment) = store.compaction_candidates().await.first().copied() {
                 store.compact(segment, &clock()).await.expect("compacts");
             }
             for sequence in (1..=(round + 1) * 40).filter(|sequence| (sequence - 1) % 40 >= 30) {

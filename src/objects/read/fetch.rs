@@ -10,7 +10,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cairn_placement::PlacementGroup;
 use cairn_runtime::select::{Either, select};
-use cairn_storage::{Cells, FragmentService, ReadCells, StorageError};
+use cairn_storage::{Cells, FragmentService, ReadCells, StorageError, Traffic};
 use cairn_types::{DiskId, FragmentIndex, Label};
 use futures::StreamExt;
 use futures::future::BoxFuture;
@@ -295,8 +295,13 @@ impl<'a> Fetch<'a> {
         let Choice { read, service, .. } = choice;
         let FragmentRead { index, disk, stripes } = read;
         let clock = self.core.context.clock.clone();
-        let cells =
-            ReadCells { blob: self.window.place.blob, index, first_stripe: stripes.first, stripes: stripes.count };
+        let cells = ReadCells {
+            blob: self.window.place.blob,
+            index,
+            first_stripe: stripes.first,
+            stripes: stripes.count,
+            traffic: Traffic::Client,
+        };
         self.asked.insert(read);
         self.trusted.insert(read);
         self.reads.push(Box::pin(async move {

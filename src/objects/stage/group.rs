@@ -67,7 +67,8 @@ impl Core {
 
     fn choose_from(&self, table: &cairn_placement::PlacementTable, tried: &[GroupId]) -> Option<Group> {
         let takes_writes = |disk| self.services.takes_writes(disk);
-        let choice = table.choose(&takes_writes, &|_| 0, self.context.entropy.u64(), tried)?;
+        let filled = |disk| self.services.filled_percent(disk);
+        let choice = table.choose(&takes_writes, &filled, self.context.entropy.u64(), tried)?;
         Some(Group {
             id: choice.group.id,
             epoch: choice.group.epoch,

@@ -33,8 +33,8 @@ pub(super) struct PutEnd {
     pub(super) index: FragmentIndex,
     pub(super) took: Duration,
     pub(super) result: Result<(), StorageError>,
-    /// Whether the disk refused a fragment that was sent without a reservation. Nothing was stored, so this is
-    /// equivalent to a refused reservation.
+    /// Whether the disk is full, or refused a fragment that had no reserved room. Nothing was stored then, as when a
+    /// reservation is refused.
     pub(super) is_refused: bool,
 }
 
@@ -83,13 +83,15 @@ async fn put_one(core: Arc<Core>, room: Room, fragment: PutFragment) -> PutEnd {
         };
         core.context.tasks.spawn("placement map", OnExit::Ignore, renewal);
     }
-    let is_refused = !was_promised && matches!(&result, Err(error) if has_no_room(error));
+    // Promised room is memory. The device may be full all the same.
+    let is_full = matches!(result, Err(StorageError::Full));
+    let is_refused = is_full || (!was_promised && matches!(&result, Err(error) if has_no_room(error)));
     PutEnd { index, took: clock.now() - began, result, is_refused }
 }
 
 /// Returns whether the error means that the disk takes no fragments and has not stored this one.
 fn has_no_room(error: &StorageError) -> bool {
-    matches!(error, StorageError::Unreachable | StorageError::Full | StorageError::Fenced | StorageError::NoSuchDisk(_))
+    matches!(error, StorageError::Unreachable | StorageError::Fenced | StorageError::NoSuchDisk(_))
 }
 
 /// Reports the result of a call to a disk, so that later calls avoid a failing disk. An answer such as `Busy` or

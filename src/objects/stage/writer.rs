@@ -17,7 +17,7 @@ use cairn_catalog::rows::{BlobPlace, FragmentSet};
 use cairn_metadata::BlobTicket;
 use cairn_runtime::Instant;
 use cairn_runtime::watch;
-use cairn_storage::{PutFragment, StorageError};
+use cairn_storage::{PutFragment, StorageError, Traffic};
 use cairn_types::{FragmentIndex, GroupId, Label};
 use tokio::sync::oneshot;
 
@@ -187,6 +187,7 @@ impl Writer {
             blob_bytes: self.filled.layout.blob_len(),
             payload,
             digests,
+            traffic: Traffic::Client,
         }
     }
 
@@ -201,7 +202,7 @@ impl Writer {
                     durable.insert(end.index);
                     times.push(end.took);
                 }
-                // Short fragments are cheap to send again, so prefer another group that can hold all of them.
+                // This fragment will never arrive, so prefer another group that can hold all of them.
                 Err(_) if end.is_refused && group.is_whole() => {
                     return Err(below_floor(FailureCause::Puts, durable.count()));
                 }

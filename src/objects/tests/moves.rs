@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cairn_catalog::query::{Answer, BlobCheck, BlobState, CheckBlobs, Query};
 use cairn_placement::PlacementGroup;
-use cairn_storage::{FragmentService, PutFragment, ReadCells};
+use cairn_storage::{FragmentService, PutFragment, ReadCells, Traffic};
 use cairn_types::{BlobId, DiskId, Epoch, FragmentIndex, Geometry};
 use futures::StreamExt;
 use futures::future::join_all;
@@ -91,9 +91,10 @@ impl OneGroup {
         let found = self.fragments().await.into_iter().find(|(disk, found)| *disk == from && found.blob == blob);
         let (_, found) = found.expect("the former disk has the fragment");
         let stripes = u32::try_from(found.bytes.div_ceil(64 * 1024)).unwrap();
-        let cells = ReadCells { blob, index: found.index, first_stripe: 0, stripes };
+        let cells = ReadCells { blob, index: found.index, first_stripe: 0, stripes, traffic: Traffic::Rebuild };
         let cells = self.node(from).read_cells(from, cells, self.deadline()).await.unwrap();
         let fragment = PutFragment {
+            traffic: Traffic::Rebuild,
             label: found.label,
             blob,
             index: found.index,

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use cairn_catalog::query::BodyRange;
 use cairn_storage::FragmentServices;
-use cairn_types::{DiskId, Geometry};
+use cairn_types::{DiskId, GIB, Geometry, MIB};
 
-use super::support::{BLOB, Cluster, Plan, body, on_cluster, on_cluster_with, put};
+use super::support::{BLOB, Cluster, INLINE, Plan, body, on_cluster, on_cluster_with, put};
 use crate::{BlobError, StageError};
 
 async fn geometry_of(cluster: &Cluster, name: &str) -> Geometry {
@@ -158,5 +158,29 @@ fn a_cluster_of_one_disk_stores_and_reads() {
         let staged = cluster.stage("other", &body).await.unwrap();
         cluster.objects.put(&cluster.bucket, put("other"), &staged).await.unwrap();
         assert!(cluster.get("other").await.unwrap() == body);
+    });
+}
+
+#[test]
+fn a_disk_that_turns_out_to_be_full_sends_the_blob_elsewhere() {
+    on_cluster(6, |cluster| async move {
+        cluster.devices[2].set_capacity(4 * MIB);
+        cluster.put("a", &body(8 * BLOB, 1)).await;
+        assert_eq!(degraded(&cluster).await, 0);
+    });
+}
+
+#[test]
+fn writes_prefer_disks_with_free_space() {
+    on_cluster(11, |cluster| async move {
+        cluster.devices.iter().for_each(|device| device.set_capacity(GIB));
+        cluster.devices[0].mount().create("other data", GIB / 2).await.unwrap();
+        cluster.objects.refresh_placement().await.unwrap();
+        cluster.directory.watch();
+        for number in 0..200 {
+            cluster.put(&number.to_string(), &body(INLINE + 1, 1)).await;
+        }
+        let puts: Vec<u64> = cluster.nodes.iter().map(|node| node.calls.lock().puts).collect();
+        assert!(puts[1..].iter().all(|others| 4 * puts[0] < 3 * others), "{puts:?}");
     });
 }

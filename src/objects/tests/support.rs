@@ -43,6 +43,8 @@ pub(super) struct Cluster {
     pub(super) objects: Objects,
     pub(super) bucket: BucketView,
     pub(super) nodes: Vec<Arc<Faulty>>,
+    /// The device of each node.
+    pub(super) devices: Vec<SimDisk>,
     pub(super) directory: Arc<StorageDirectory>,
 }
 
@@ -85,9 +87,11 @@ impl Cluster {
         let context = Context::current();
         let deadline = context.clock.now() + Duration::from_secs(60);
         let client = metadata(&context, deadline).await;
-        let mut nodes = Vec::new();
+        let (mut nodes, mut devices) = (Vec::new(), Vec::new());
         for number in 1..=plan.nodes {
-            nodes.push(storage(&context, DiskId(number), plan.room_bytes).await);
+            let device = SimDisk::new(format!("disk {number}"), number);
+            nodes.push(storage(&context, DiskId(number), &device, plan.room_bytes).await);
+            devices.push(device);
         }
         set_groups(&client, Epoch(0), cluster_map(plan.nodes), deadline).await;
         let owner = SessionOwner { node: NodeId(100), purpose: "test".into() };
@@ -106,7 +110,7 @@ impl Cluster {
             versioning: VersioningMode::Off,
             object_lock: false,
         };
-        Self { context, objects, bucket, nodes, directory }
+        Self { context, objects, bucket, nodes, devices, directory }
     }
 
     pub(super) fn target(&self, name: &str, length: Option<usize>) -> StageTarget {
@@ -230,8 +234,8 @@ async fn metadata(context: &Context, deadline: Instant) -> MetadataClient {
     client
 }
 
-async fn storage(context: &Context, disk: DiskId, room_bytes: u64) -> Arc<Faulty> {
-    let directory = SimDisk::new(format!("disk {disk}"), disk.0).mount();
+async fn storage(context: &Context, disk: DiskId, device: &SimDisk, room_bytes: u64) -> Arc<Faulty> {
+    let directory = device.mount();
     let options = StoreOptions { segment_bytes: 8 * MIB, index_reserve_bytes: MIB, ..StoreOptions::new(disk) };
     let kv = SimKv::new().mount();
     let opened =

@@ -56,9 +56,9 @@ fn an_unreadable_segment_does_not_block_compaction_of_others() {
         assert!(left.contains(&FileId(1)), "segment 1 still holds a live fragment");
         assert!(!left.contains(&FileId(2)), "the other segments are freed: {left:?}");
         // The broken segment is skipped for a while, and then tried again.
-        assert_eq!(compaction.next(), None);
+        assert_eq!(compaction.next().await, None);
         context.clock.sleep(crate::limits::COMPACTION_RETRY).await;
-        assert_eq!(compaction.next(), Some(FileId(1)));
+        assert_eq!(compaction.next().await, Some(FileId(1)));
     });
 }
 
@@ -100,5 +100,29 @@ fn a_disk_waits_while_another_one_on_its_device_compacts() {
         drop(other);
         compacting.await.unwrap();
         assert!(store.segments().len() < segments);
+    });
+}
+
+#[test]
+fn mostly_live_segments_are_compacted_only_when_space_is_short() {
+    SimWorld::run(1, |_| async {
+        let (disk, kv) = (SimDisk::new("disk", 7), SimKv::new());
+        let store = open(&disk, &kv, 2 * MIB).await;
+        for sequence in 1..=100 {
+            store.put(fragment_of(fragment(sequence, 0, 200_000))).await.unwrap();
+        }
+        let every_third: Vec<_> = names(1..=100).into_iter().step_by(3).collect();
+        store.delete(&every_third).await.unwrap();
+        let mut compaction = DiskCompaction::new(Context::current(), DISK, Arc::clone(&store), Arc::default());
+        assert_eq!(compaction.next().await, None);
+
+        let space = async || disk.mount().space().await.unwrap();
+        let taken = space().await.total_bytes - space().await.free_bytes;
+        // Only the reserve is free: two segments, and 1 MiB for the index.
+        disk.set_capacity(taken + 5 * MIB);
+        assert!(store.missing_bytes(space().await.free_bytes) > 0);
+        compaction.compact_all().await;
+        assert_eq!(store.missing_bytes(space().await.free_bytes), 0);
+        assert_eq!(store.usage().fragments, 66);
     });
 }

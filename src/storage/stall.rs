@@ -1,0 +1,24 @@
+//! Notices that a device has stopped writing without reporting an error.
+
+use cairn_fragments::Appends;
+use cairn_runtime::Instant;
+
+use crate::limits::WRITE_STALL_MAX;
+
+/// Compares the appends of a disk from one status call to the next.
+#[derive(Default)]
+pub(crate) struct StallWatch {
+    /// Appends that had ended at the last call.
+    ended: u64,
+    /// Time since which appends are waiting and none has ended.
+    waiting_since: Option<Instant>,
+}
+
+impl StallWatch {
+    /// Takes note of the appends, and returns whether the disk is stalled.
+    pub(crate) fn note(&mut self, appends: Appends, now: Instant) -> bool {
+        let since = self.waiting_since.filter(|_| appends.ended == self.ended).unwrap_or(now);
+        *self = Self { ended: appends.ended, waiting_since: (appends.begun > appends.ended).then_some(since) };
+        self.waiting_since.is_some_and(|since| now >= since + WRITE_STALL_MAX)
+    }
+}
