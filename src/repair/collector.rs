@@ -34,9 +34,9 @@ pub(crate) struct Core {
 }
 
 impl Collector {
-    /// Creates a collector. It reaches shards through `client` and disks through `services`, and keeps `services`
-    /// informed of new placement maps. The collector is idle until [`Collector::run`] or [`Collector::collect_once`] is
-    /// called.
+    /// Creates a collector. It asks shards through `client` and disks through `services`, to which it passes newer
+    /// placement maps. It starts to work with [`Collector::run`], [`Collector::sweep_own_disks`] or
+    /// [`Collector::collect_once`].
     pub fn new(
         context: Context,
         client: MetadataClient,

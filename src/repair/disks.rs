@@ -57,14 +57,10 @@ impl<'a> Disks<'a> {
         Ok(())
     }
 
-    /// Returns a page of the disk's fragments. An empty page marks the end of the list.
-    pub(crate) async fn list(
-        &self,
-        disk: DiskId,
-        after: Option<FragmentName>,
-    ) -> Result<Vec<FoundFragment>, DiskFailure> {
+    /// Returns a page of the disk's fragments; empty at the end.
+    pub(crate) async fn list(&self, disk: DiskId, range: ListRange) -> Result<Vec<FoundFragment>, DiskFailure> {
         let call = |service: Arc<dyn FragmentService>, until| async move {
-            service.list(disk, ListRange { after, ..ListRange::default() }, FRAGMENTS_PER_CALL, until).await
+            service.list(disk, range, FRAGMENTS_PER_CALL, until).await
         };
         self.call(disk, DiskStep::List, call).await
     }

@@ -54,7 +54,7 @@ pub const FRAGMENTS_PER_CALL: usize = 1_000;
 /// [`DISK_CALL_MAX`].
 pub const FRAGMENTS_PER_VERIFY: usize = 8;
 
-/// Disks that are swept at the same time.
+/// Disks that one process sweeps at the same time when it is told to sweep the whole cluster.
 pub const SWEEPS_AT_ONCE: usize = 4;
 
 /// Degraded runs per query.
@@ -72,8 +72,19 @@ pub const SWEEP_TURN_MAX: Duration = Duration::from_secs(24 * 3_600);
 /// Places that a node fills at the same time. Each reads from other disks of its group.
 pub const FILLS_AT_ONCE: usize = 4;
 
-/// Number of fragments of one place that are restored concurrently. Each restore holds the whole new fragment in
-/// memory, plus one window of each source fragment.
+/// Places that are tried again at the same time while others wait for their first attempt. So places with blobs that
+/// cannot be rebuilt never take all tasks.
+pub const RETRIES_AT_ONCE: usize = FILLS_AT_ONCE / 2;
+
+/// Time for which a node works on a place before it gives way to more endangered places. Each new attempt reads the
+/// lists from their beginning.
+pub const FILL_TURN_MIN: Duration = Duration::from_secs(60);
+
+/// Newest versions of a key that are searched for the one with a blob that cannot be rebuilt.
+pub const VERSIONS_SEARCHED_MAX: u32 = 100;
+
+/// Fragments that are written again at the same time in one place. Each keeps its whole fragment in memory, and a
+/// window of the others.
 pub const RESTORES_AT_ONCE: usize = 2;
 
 /// Stripes that are read from the other disks at once: 1 MiB of each fragment.

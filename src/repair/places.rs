@@ -1,12 +1,13 @@
 //! Finds the disks that have the fragments of a blob.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use cairn_catalog::rows::BlobPlace;
 use cairn_placement::{ClusterMap, DiskState, NodeState};
 use cairn_runtime::Instant;
 use cairn_storage::FoundFragment;
-use cairn_types::{DiskId, Epoch, FragmentIndex, Geometry, GroupId};
+use cairn_types::{DiskId, Epoch, FragmentIndex, Geometry, GroupId, NodeId};
 use parking_lot::RwLock;
 
 use crate::collector::Core;
@@ -75,6 +76,14 @@ impl Places {
         all.filter(|(disk, _)| is_not_gone(&map, *disk)).collect()
     }
 
+    /// Returns the disks of the places that are not being filled. Each of them should have its fragment of the blob.
+    pub(crate) fn whole_places(&self, blob: BlobGroup) -> Vec<(DiskId, FragmentIndex)> {
+        let mut holders = self.holders(blob);
+        let map = self.map.read();
+        holders.retain(|(_, index)| map.group(blob.group).is_some_and(|group| group.filling_of(*index).is_none()));
+        holders
+    }
+
     /// Returns whether new blobs are stored more safely than those of this group.
     pub(crate) fn could_be_safer(&self, blob_group: BlobGroup) -> bool {
         let map = self.map.read();
@@ -103,6 +112,20 @@ impl Places {
         let map = self.map.read();
         let disks = map.disks.iter().filter(|disk| disk.state != DiskState::Fenced && is_not_gone(&map, disk.id));
         disks.map(|disk| disk.id).collect()
+    }
+
+    /// Returns whether the disk belongs to `node`.
+    pub(crate) fn is_on_node(&self, disk: DiskId, node: NodeId) -> bool {
+        self.map.read().disk(disk).is_some_and(|disk| disk.node == node)
+    }
+
+    /// Returns the groups whose fragments the disk must keep: the disk has a place there, or is a former disk of one.
+    pub(crate) fn groups_on(&self, disk: DiskId) -> BTreeSet<GroupId> {
+        let map = self.map.read();
+        let groups = map.groups.iter().filter(|group| {
+            group.disks.contains(&disk) || group.filling.iter().any(|filling| filling.former.contains(&disk))
+        });
+        groups.map(|group| group.id).collect()
     }
 
     fn knows(&self, blob_group: BlobGroup) -> bool {

@@ -1,8 +1,7 @@
 //! Garbage collection in the background.
 //!
-//! Two loops run side by side. The first runs often and checks the garbage tables and the degraded blobs. The second
-//! runs rarely and sweeps the disks. Before each turn, a loop checks whether this process is the one that has to do the
-//! work.
+//! There are two loops. One checks the garbage tables and the degraded blobs; one gateway does this for the whole
+//! cluster. The other runs on every storage node and sweeps the disks of that node.
 //!
 //! # Cancel safety
 //! Shutdown cancels a turn at any point.
@@ -11,7 +10,7 @@ use std::time::Duration;
 
 use cairn_metadata::WriterSession;
 use cairn_runtime::select::{Either, select};
-use futures::future::join;
+use cairn_types::NodeId;
 
 use crate::collected::CollectionReport;
 use crate::collector::Collector;
@@ -20,19 +19,15 @@ use crate::garbage::{self, GarbageSnapshot};
 use crate::limits::{DEGRADED_PAGES_PER_TURN, GARBAGE_TURN_MAX, SHARD_CALL_MAX, SWEEP_TURN_MAX};
 use crate::pace::Pace;
 use crate::round::Round;
-use crate::sweep;
+use crate::sweep::OwnDisks;
 
 impl Collector {
     /// Collects garbage until shutdown. Of all sessions that were opened with the same `purpose`, only the oldest does
     /// the work. Every process that opens such a session should call this function, so that it can take over.
     pub async fn run(self, session: WriterSession) {
-        join(self.garbage_turns(&session), self.sweep_turns(&session)).await;
-    }
-
-    async fn garbage_turns(&self, session: &WriterSession) {
         let mut snapshot = None;
         while self.pause(self.0.settings.interval).await {
-            if !self.is_chosen(session).await {
+            if !self.is_chosen(&session).await {
                 snapshot = None;
                 continue;
             }
@@ -43,18 +38,11 @@ impl Collector {
         }
     }
 
-    async fn sweep_turns(&self, session: &WriterSession) {
-        // Run the first sweep soon, because orphans may have piled up while this process was down.
-        let mut pause = self.0.settings.interval;
-        while self.pause(pause).await {
-            pause = self.0.settings.sweep_interval;
-            if !self.is_chosen(session).await {
-                // Another process is collecting, but it may stop at any time. Check again soon, in case this process
-                // has to take over.
-                pause = self.0.settings.interval;
-                continue;
-            }
-            match select(self.0.context.tasks.shutdown_requested(), self.sweep_turn()).await {
+    /// Sweeps the disks of `node` until shutdown. Every storage node should call this.
+    pub async fn sweep_own_disks(self, node: NodeId) {
+        let mut disks = OwnDisks::new(node);
+        while self.pause(self.0.settings.interval).await {
+            match select(self.0.context.tasks.shutdown_requested(), self.sweep_turn(&mut disks)).await {
                 Either::Left(()) => return,
                 Either::Right(collected) => report("sweep", &collected),
             }
@@ -83,9 +71,9 @@ impl Collector {
         collected
     }
 
-    async fn sweep_turn(&self) -> CollectionReport {
+    async fn sweep_turn(&self, disks: &mut OwnDisks) -> CollectionReport {
         match self.begin(SWEEP_TURN_MAX).await {
-            Ok(round) => sweep::sweep(&round).await,
+            Ok(round) => disks.sweep(&round).await,
             Err(collected) => collected,
         }
     }

@@ -9,9 +9,9 @@ use crate::limits::{
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct CollectorSettings {
-    /// Mean pause between checks of the garbage tables.
+    /// Mean pause between checks of the garbage tables, and between checks for sweeps that are due.
     pub interval: Duration,
-    /// Mean pause between sweeps of the disks.
+    /// Pause between two complete sweeps of a disk.
     pub sweep_interval: Duration,
     /// Fragments that the background task checks or deletes per second and disk.
     /// [`Collector::collect_once`](crate::Collector::collect_once) has no such limit.

@@ -25,9 +25,9 @@ record! {
         4 => pub is_fenced: bool,
         /// Size of the device.
         5 => pub capacity_bytes: u64,
-        /// Bytes available for new fragments.
+        /// Bytes that new fragments can still take, including those that compaction can free.
         6 => pub free_bytes: u64,
-        /// Bytes used by fragments.
+        /// Payload bytes of fragments not deleted.
         7 => pub used_bytes: u64,
         /// Number of fragments that are not deleted.
         8 => pub fragments: u64,
@@ -68,6 +68,10 @@ record! {
         2 => pub blob: BlobId,
         /// Human-readable explanation.
         3 => pub reason: String,
+        /// Name of the bucket.
+        4 => pub bucket: String,
+        /// Version id as clients see it. `None` for a part of an open upload, and if the version was not found.
+        5 => pub version: Option<String>,
     }
 }
 

@@ -13,6 +13,7 @@ mod group_lists;
 mod peers;
 mod place;
 mod restore;
+mod stuck;
 mod work;
 
 use std::sync::Arc;
@@ -118,7 +119,7 @@ impl Filler {
         let index = group.geometry.index(name.index).expect("the map has the place");
         let (peers, client, work) = (&self.peers, &self.client, &self.work);
         let filled =
-            Place { peers, client, work, map: &map, group, index, name, is_full: AtomicBool::default() }.fill().await?;
+            Place { peers, client, work, map: &map, group, index, name, refuses_writes: AtomicBool::default() }.fill().await?;
         if filled == Filled::NotYet {
             // The disks may know a newer epoch of the group. Drop the cached map, so that the next attempt fetches a
             // new one.
@@ -146,11 +147,12 @@ fn disk_report(status: &DiskStatus) -> DiskReport {
     DiskReport {
         disk: status.disk,
         is_readable: status.is_readable,
-        takes_writes: status.writable && status.missing_bytes == 0,
+        takes_writes: status.takes_writes(),
         is_fenced: !status.writable,
         capacity_bytes: status.capacity_bytes,
-        free_bytes: status.free_bytes,
-        used_bytes: status.used_bytes,
+        // Compaction frees the space of deleted fragments as soon as the disk needs it.
+        free_bytes: status.free_bytes + status.used_bytes.saturating_sub(status.live_bytes),
+        used_bytes: status.live_bytes,
         fragments: status.fragments,
         ..DiskReport::default()
     }

@@ -20,13 +20,14 @@ use cairn_storage::StorageError;
 use cairn_types::planted::Bug;
 use cairn_types::{DiskId, Epoch, FragmentIndex, Geometry, GroupId, ShardId};
 use futures::future::join_all;
-use futures::{FutureExt, StreamExt};
+use futures::{FutureExt, StreamExt, TryStreamExt};
 
 use super::group_lists::{GroupBlob, GroupLists};
 use super::peers::Peers;
 use super::restore::{Restore, RestoreError};
+use super::stuck::Names;
 use super::work::{Filled, Left, Work};
-use crate::limits::{FRAGMENTS_PER_CALL, RESTORES_AT_ONCE, SHARD_CALL_MAX};
+use crate::limits::{FILL_TURN_MIN, FRAGMENTS_PER_CALL, FRAGMENTS_PER_VERIFY, RESTORES_AT_ONCE, SHARD_CALL_MAX};
 
 /// A place that is assigned to one of this node's disks.
 pub(super) struct Place<'a> {
@@ -37,8 +38,8 @@ pub(super) struct Place<'a> {
     pub(super) group: &'a PlacementGroup,
     pub(super) index: FragmentIndex,
     pub(super) name: PlaceName,
-    /// Whether the disk has refused a fragment because it is full.
-    pub(super) is_full: AtomicBool,
+    /// Whether the disk has refused a fragment because it is full or fenced.
+    pub(super) refuses_writes: AtomicBool,
 }
 
 /// A blob whose fragment the disk lacks.
@@ -53,8 +54,12 @@ struct Lacking {
 struct Pass {
     /// Number of missing fragments, counting only blobs that were written before the disk got the place.
     lacking: u64,
-    /// Whether a fragment could not be written.
-    has_failed: bool,
+    /// Fragments that could not be written.
+    failed: u64,
+    /// Blobs with too few fragments left, as many as a report has room for.
+    stuck: Vec<StuckBlob>,
+    /// Whether the comparison ended early, because more endangered places wait.
+    is_interrupted: bool,
     /// Disks that did not list their fragments.
     silent: BTreeSet<DiskId>,
 }
@@ -63,15 +68,24 @@ impl Place<'_> {
     /// Fills the place, as far as the disks of the group allow.
     pub(super) async fn fill(&self) -> Result<Filled, MetadataError> {
         let mut disks = self.refuse_older_epochs().await;
-        self.measure(&disks).await;
+        // An earlier attempt may have ended between writing a fragment and reading it back.
+        let mut has_unread = self.measure(&disks).await > 0 && self.group.filling_of(self.index).is_some();
         loop {
             let pass = self.compare(&disks).await?;
+            if pass.is_interrupted {
+                return Ok(Filled::Interrupted);
+            }
+            self.report_stuck(pass.stuck).await;
             // A dead disk refuses writes and does not list its fragments. The other disks may still be enough.
             disks.retain(|disk| !pass.silent.contains(disk));
-            if pass.has_failed || !disks.contains(&self.disk()) {
+            if pass.failed > 0 || !disks.contains(&self.disk()) {
                 return Ok(Filled::NotYet);
             }
-            if pass.lacking == 0 {
+            if pass.lacking == 0 && self.are_enough(&disks) && std::mem::take(&mut has_unread) {
+                if !self.read_all_back().await {
+                    return Ok(Filled::NotYet);
+                }
+            } else if pass.lacking == 0 {
                 let is_whole = self.are_enough(&disks) || Bug::WholeTooEarly.is_planted();
                 return Ok(if is_whole { Filled::Whole } else { Filled::NotYet });
             }
@@ -128,18 +142,38 @@ impl Place<'_> {
     }
 
     /// Counts the fragments that the disk lacks, so that the remaining time can be estimated. Blobs that nothing
-    /// references count too.
-    async fn measure(&self, disks: &BTreeSet<DiskId>) {
+    /// references count too. Returns the number of older blobs whose fragments the disk has already.
+    async fn measure(&self, disks: &BTreeSet<DiskId>) -> usize {
         let mut lists = GroupLists::new(self.peers.clone(), self.group.id, disks.iter().copied());
-        let mut left = Left::default();
+        let (mut left, mut present) = (Left::default(), 0);
         loop {
             let blobs = lists.next(FRAGMENTS_PER_CALL).await;
             if blobs.is_empty() {
                 break;
             }
             blobs.iter().filter(|blob| !blob.is_on(self.disk(), self.index)).for_each(|blob| left.add(blob));
+            present += blobs.iter().filter(|blob| blob.is_on(self.disk(), self.index) && self.is_older(blob)).count();
         }
         self.work.measured(self.name, left);
+        present
+    }
+
+    /// Has the disk read back its fragments of this place. The disk marks damaged ones, so that the next comparison
+    /// finds them missing. Returns `false` if the device fails to read.
+    async fn read_all_back(&self) -> bool {
+        let disk = self.disk();
+        let mut list = GroupLists::new(self.peers.clone(), self.group.id, [disk]);
+        loop {
+            let names: Vec<_> = list.next(FRAGMENTS_PER_VERIFY).await.iter().map(|blob| (blob.blob, self.index)).collect();
+            if names.is_empty() {
+                return list.silent.is_empty();
+            }
+            let read = self.peers.call(disk, |service, until| async move { service.verify(disk, names, until).await });
+            if let Err(error) = read.await {
+                tracing::warn!(%disk, %error, "the disk cannot read rebuilt fragments back: replace it if this goes on");
+                return false;
+            }
+        }
     }
 
     /// Compares the fragment lists of `disks` with the list of the place's own disk, and writes the fragments that this
@@ -147,18 +181,49 @@ impl Place<'_> {
     async fn compare(&self, disks: &BTreeSet<DiskId>) -> Result<Pass, MetadataError> {
         let mut lists = GroupLists::new(self.peers.clone(), self.group.id, disks.iter().copied());
         let mut pass = Pass::default();
-        loop {
+        let turn_end = self.peers.clock.now() + FILL_TURN_MIN;
+        while !pass.is_interrupted {
             let blobs = lists.next(FRAGMENTS_PER_CALL).await;
             if blobs.is_empty() {
                 break;
             }
             let absent = blobs.into_iter().filter(|blob| !blob.is_on(self.disk(), self.index)).collect();
-            let lacking = self.wanted(self.still_absent(absent).await).await?;
+            let mut lacking = self.wanted(self.still_absent(absent).await).await?;
+            if lists.silent.is_empty() && self.no_disk_can_return(disks) {
+                lacking = self.without_lost_blobs(lacking, &mut pass).await?;
+            }
             pass.lacking += lacking.iter().filter(|lacking| self.is_older(&lacking.blob)).count() as u64;
-            pass.has_failed |= !self.restore_all(lacking).await?;
+            let restored = self.restore_all(lacking, &mut pass).await?;
+            pass.is_interrupted =
+                restored > 0 && self.peers.clock.now() >= turn_end && self.work.must_give_way(self.name);
         }
         pass.silent = lists.silent;
         Ok(pass)
+    }
+
+    /// Returns whether the place's former disks were removed, and `listed` contains every remaining disk of the group.
+    /// In a broken group the answer is `false`: its blobs can only be saved by admitting a removed disk again.
+    fn no_disk_can_return(&self, listed: &BTreeSet<DiskId>) -> bool {
+        let is_gone = |disk: &DiskId| self.map.is_gone(*disk);
+        let mut holders = self.group.geometry.indexes().flat_map(|index| self.older_holders(index));
+        self.group.filling_of(self.index).is_some_and(|filling| filling.former.iter().all(is_gone))
+            && holders.all(|disk| listed.contains(&disk) || is_gone(&disk))
+            && !self.map.is_broken(self.group)
+    }
+
+    /// Takes out the blobs that have too few fragments left, and records their loss in the catalog. Otherwise one such
+    /// blob would keep the place from becoming whole, and the group could not replace further disks.
+    async fn without_lost_blobs(&self, lacking: Vec<Lacking>, pass: &mut Pass) -> Result<Vec<Lacking>, MetadataError> {
+        let needed = self.group.geometry.data();
+        let is_lost = |one: &Lacking| self.is_older(&one.blob) && one.blob.copies.len() < usize::from(needed);
+        let (lost, rest): (Vec<_>, Vec<_>) = lacking.into_iter().partition(is_lost);
+        for Lacking { blob, is_noted } in &lost {
+            if !is_noted {
+                self.tell_catalog(blob, CommandBody::MarkDegraded).await?;
+            }
+            self.note_stuck(blob, &RestoreError::TooFew { readable: blob.copies.len() as u8, needed }, pass);
+        }
+        Ok(rest)
     }
 
     /// Returns whether a blob was written before the disk got the place. Writers of newer blobs send their fragments
@@ -218,53 +283,73 @@ impl Place<'_> {
         Ok(lacking.collect())
     }
 
-    /// Restores the missing fragments, several at once. Returns whether all were written.
-    async fn restore_all(&self, lacking: Vec<Lacking>) -> Result<bool, MetadataError> {
-        let restores: Vec<_> = lacking.iter().map(|lacking| self.restore(lacking).boxed()).collect();
+    /// Writes fragments again, several at once. Blobs with the fewest fragments come first. Returns the number of
+    /// fragments written.
+    async fn restore_all(&self, mut lacking: Vec<Lacking>, pass: &mut Pass) -> Result<u64, MetadataError> {
+        lacking.sort_by_key(|lacking| lacking.blob.copies.len());
+        let restores: Vec<_> =
+            lacking.iter().map(|lacking| async move { (lacking, self.restore(&lacking.blob).await) }.boxed()).collect();
         let results: Vec<_> = futures::stream::iter(restores).buffer_unordered(RESTORES_AT_ONCE).collect().await;
-        results.into_iter().try_fold(true, |all, result| Ok(all & result?))
-    }
-
-    async fn restore(&self, lacking: &Lacking) -> Result<bool, MetadataError> {
-        if self.is_full.load(Ordering::Relaxed) {
-            // The write would fail, so do not waste reads on the other disks.
-            return Ok(false);
-        }
-        let Lacking { blob, is_noted } = lacking;
-        let group = (self.group.id, self.group.epoch);
-        let restore = Restore { peers: self.peers, blob, index: self.index, disk: self.disk(), group };
-        let clock = &self.peers.clock;
-        let began = clock.now();
-        let restored = restore.run().await;
-        // Pause for as long as the restore took, to leave at least half of the disk's time to clients.
-        clock.sleep(clock.now() - began).await;
-        match restored {
-            Ok(bytes) => {
-                self.work.restored(self.name, blob.blob, bytes);
-                if *is_noted {
-                    self.note_restored(blob).await?;
+        let (mut restored, mut notes) = (0, Vec::new());
+        for (Lacking { blob, is_noted }, result) in results {
+            match result {
+                Ok(()) => {
+                    restored += 1;
+                    notes.extend(is_noted.then(|| self.tell_catalog(blob, CommandBody::ClearDegraded).boxed()));
                 }
-                Ok(true)
-            }
-            Err(error) => {
-                if matches!(&error, RestoreError::Disk { source: StorageError::Full, .. }) {
-                    self.is_full.store(true, Ordering::Relaxed);
-                }
-                tracing::warn!(blob = %blob.blob, group = %self.group.id, index = %self.index, %error, "a lost fragment could not be rebuilt yet");
-                if matches!(error, RestoreError::TooFew { .. }) {
-                    let (label, reason) = (blob.label.clone(), error.to_string());
-                    self.work.stuck(StuckBlob { label, blob: blob.blob, reason, ..StuckBlob::default() });
-                }
-                Ok(false)
+                Err(error) => self.note_failure(blob, &error, pass),
             }
         }
+        futures::stream::iter(notes).buffer_unordered(RESTORES_AT_ONCE).try_collect::<()>().await?;
+        Ok(restored)
     }
 
-    /// Tells the catalog that a fragment is no longer missing.
-    async fn note_restored(&self, blob: &GroupBlob) -> Result<(), MetadataError> {
+    /// Writes one fragment again. The disks decide how fast: they let clients go first.
+    async fn restore(&self, blob: &GroupBlob) -> Result<(), RestoreError> {
+        let (disk, group) = (self.disk(), (self.group.id, self.group.epoch));
+        if self.refuses_writes.load(Ordering::Relaxed) {
+            // Do not read from the other disks for nothing.
+            return Err(RestoreError::Disk { disk, source: StorageError::Full });
+        }
+        let restored = Restore { peers: self.peers, blob, index: self.index, disk, group }.run().await;
+        if matches!(&restored, Err(RestoreError::Disk { source: StorageError::Full | StorageError::Fenced, .. })) {
+            self.refuses_writes.store(true, Ordering::Relaxed);
+        }
+        let bytes = restored?;
+        self.work.restored(self.name, bytes);
+        metrics::counter!("cairn_rebuilt_bytes_total", "disk" => disk.0.to_string()).increment(bytes);
+        Ok(())
+    }
+
+    /// Counts a failure. Only the first one of a pass is logged: a place may have a million blobs.
+    fn note_failure(&self, blob: &GroupBlob, error: &RestoreError, pass: &mut Pass) {
+        if pass.failed == 0 {
+            tracing::warn!(blob = %blob.blob, group = %self.group.id, index = %self.index, %error, "a lost fragment could not be rebuilt yet");
+        }
+        pass.failed += 1;
+        if matches!(error, RestoreError::TooFew { .. }) {
+            self.note_stuck(blob, error, pass);
+        }
+    }
+
+    fn note_stuck(&self, blob: &GroupBlob, error: &RestoreError, pass: &mut Pass) {
+        if pass.stuck.len() < self.work.room_for_stuck(self.name) {
+            let (label, reason) = (blob.label.clone(), error.to_string());
+            pass.stuck.push(StuckBlob { label, blob: blob.blob, reason, ..StuckBlob::default() });
+        }
+    }
+
+    async fn report_stuck(&self, stuck: Vec<StuckBlob>) {
+        let names = Names { client: self.client, deadline: self.deadline() };
+        let named = join_all(stuck.into_iter().map(|stuck| names.add_to(stuck).boxed())).await;
+        self.work.set_stuck(self.name, named.into_iter().flatten().collect());
+    }
+
+    /// Tells the catalog that a fragment is missing, or that it is back.
+    async fn tell_catalog(&self, blob: &GroupBlob, command: fn(FragmentNote) -> CommandBody) -> Result<(), MetadataError> {
         let (label, index) = (blob.label.clone(), self.index.get());
         let note = FragmentNote { label: label.clone(), blob: blob.blob, index, ..FragmentNote::default() };
-        self.client.submit(Route::of_label(&label), CommandBody::ClearDegraded(note), self.deadline()).await.map(drop)
+        self.client.submit(Route::of_label(&label), command(note), self.deadline()).await.map(drop)
     }
 
     fn deadline(&self) -> cairn_runtime::Instant {

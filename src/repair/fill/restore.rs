@@ -10,7 +10,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use cairn_erasure::{BlobLayout, StripeNumber, cell_digest, codec};
-use cairn_storage::{PutFragment, ReadCells, StorageError};
+use cairn_storage::{PutFragment, ReadCells, StorageError, Traffic};
 use cairn_types::planted::Bug;
 use cairn_types::{Digest128, DiskId, Epoch, FragmentIndex, GroupId};
 use futures::FutureExt;
@@ -145,6 +145,7 @@ impl Restore<'_> {
             index: copy.index,
             first_stripe: stripes.start,
             stripes: stripes.end - stripes.start,
+            traffic: Traffic::Rebuild,
         };
         let disk = copy.disk;
         let read = self.peers.call(disk, |service, until| async move { service.read_cells(disk, wanted, until).await });
@@ -179,6 +180,7 @@ impl Restore<'_> {
             blob_bytes: self.blob.blob_bytes,
             payload: built.payload,
             digests: built.digests,
+            traffic: Traffic::Rebuild,
         };
         let put = |service: std::sync::Arc<dyn cairn_storage::FragmentService>, until| async move {
             let room = service.reserve(disk, bytes, until).await?;

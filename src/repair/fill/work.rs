@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use cairn_erasure::BlobLayout;
+use cairn_metadata::limits::STUCK_BLOBS_MAX;
 use cairn_metadata::{FillReport, PlaceName, ReportCall, StuckBlob};
 use cairn_runtime::Instant;
-use cairn_types::BlobId;
 use parking_lot::Mutex;
 
 use super::group_lists::GroupBlob;
-use crate::limits::FILL_RETRY;
+use crate::limits::{FILL_RETRY, FILLS_AT_ONCE, RETRIES_AT_ONCE};
 
 /// Fragments that a disk still lacks in one place.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -35,6 +35,8 @@ pub(super) enum Filled {
     /// Fragments may still be missing, because disks did not answer, or blobs cannot be rebuilt. The place is tried
     /// again.
     NotYet,
+    /// More endangered places come first. The place waits for its turn again.
+    Interrupted,
 }
 
 /// State of a place that the root's leader has told this node to fill.
@@ -43,7 +45,9 @@ enum State {
     Waiting,
     /// A task works on the place.
     Active,
-    /// The last attempt left the place incomplete. The next attempt may begin at this time.
+    /// A task works on the place, after an earlier attempt has ended.
+    Retrying,
+    /// The last attempt did not end well. The next one begins at this time.
     Paused(Instant),
     /// The last attempt found no missing fragment. If the leader still lists the place at this time, the place is
     /// checked again, because it may have lost another fragment.
@@ -62,7 +66,19 @@ struct Content {
     left: BTreeMap<PlaceName, Left>,
     /// Bytes rebuilt since the process started.
     rebuilt_bytes: u64,
-    stuck: BTreeMap<BlobId, StuckBlob>,
+    /// Blobs that the last attempt at each place could not rebuild: at most [`STUCK_BLOBS_MAX`] in all.
+    stuck: BTreeMap<PlaceName, Vec<StuckBlob>>,
+}
+
+impl Content {
+    fn count(&self, wanted: State) -> usize {
+        self.states.values().filter(|state| **state == wanted).count()
+    }
+
+    fn room_for_stuck(&self, place: PlaceName) -> usize {
+        let others = self.stuck.iter().filter(|(other, _)| **other != place);
+        STUCK_BLOBS_MAX - others.map(|(_, blobs)| blobs.len()).sum::<usize>()
+    }
 }
 
 impl Work {
@@ -73,43 +89,57 @@ impl Work {
         let known = std::mem::take(&mut content.states);
         content.states = places.iter().map(|place| (*place, *known.get(place).unwrap_or(&State::Waiting))).collect();
         content.left.retain(|place, _| places.contains(place));
-        if places.is_empty() {
-            content.stuck.clear();
-        }
+        content.stuck.retain(|place, _| places.contains(place));
         content.order = places;
     }
 
     /// Returns the most urgent place that nobody works on, and marks it as taken.
     pub(super) fn take(&self, now: Instant) -> Option<PlaceName> {
         let mut content = self.0.lock();
+        let may_retry = content.count(State::Retrying) < RETRIES_AT_ONCE || content.count(State::Waiting) == 0;
         let is_due = |place: &&PlaceName| match content.states.get(place) {
             Some(State::Waiting) => true,
-            Some(State::Paused(until) | State::Whole(until)) => *until <= now,
-            Some(State::Active) | None => false,
+            Some(State::Paused(until) | State::Whole(until)) => may_retry && *until <= now,
+            Some(State::Active | State::Retrying) | None => false,
         };
         let place = content.order.iter().find(is_due).copied()?;
-        content.states.insert(place, State::Active);
+        let state = if content.states[&place] == State::Waiting { State::Active } else { State::Retrying };
+        content.states.insert(place, state);
         Some(place)
     }
 
-    /// Records how many fragments and bytes a place still lacks.
+    /// Returns whether the task of `place` is needed for a more endangered place, or the place got another disk.
+    pub(super) fn must_give_way(&self, place: PlaceName) -> bool {
+        let content = self.0.lock();
+        let has_work =
+            |other: &&PlaceName| matches!(content.states[*other], State::Waiting | State::Active | State::Retrying);
+        !content.order.iter().filter(has_work).take(FILLS_AT_ONCE).any(|other| *other == place)
+    }
+
+    /// Notes how much a place lacks.
     pub(super) fn measured(&self, place: PlaceName, left: Left) {
         self.0.lock().left.insert(place, left);
     }
 
     /// Notes that a fragment was written and read back.
-    pub(super) fn restored(&self, place: PlaceName, blob: BlobId, bytes: u64) {
+    pub(super) fn restored(&self, place: PlaceName, bytes: u64) {
         let mut content = self.0.lock();
         content.rebuilt_bytes += bytes;
-        content.stuck.remove(&blob);
         if let Some(left) = content.left.get_mut(&place) {
             *left = Left { blobs: left.blobs.saturating_sub(1), bytes: left.bytes.saturating_sub(bytes) };
         }
     }
 
-    /// Notes that a blob cannot be rebuilt now.
-    pub(super) fn stuck(&self, blob: StuckBlob) {
-        self.0.lock().stuck.insert(blob.blob, blob);
+    /// Returns how many blobs of `place` a report can name as stuck.
+    pub(super) fn room_for_stuck(&self, place: PlaceName) -> usize {
+        self.0.lock().room_for_stuck(place)
+    }
+
+    /// Replaces the blobs of `place` that cannot be rebuilt.
+    pub(super) fn set_stuck(&self, place: PlaceName, mut blobs: Vec<StuckBlob>) {
+        let mut content = self.0.lock();
+        blobs.truncate(content.room_for_stuck(place));
+        content.stuck.insert(place, blobs);
     }
 
     /// Ends the work on a place.
@@ -118,6 +148,7 @@ impl Work {
         let Some(state) = content.states.get_mut(&place) else { return };
         *state = match filled {
             Filled::Whole => State::Whole(now + FILL_RETRY),
+            Filled::Interrupted => State::Waiting,
             Filled::NotYet => State::Paused(now + FILL_RETRY),
         };
         if filled == Filled::Whole {
@@ -138,7 +169,7 @@ impl Work {
         report.whole =
             content.order.iter().copied().filter(|place| matches!(content.states[place], State::Whole(_))).collect();
         report.rebuilt_bytes = content.rebuilt_bytes;
-        report.stuck = content.stuck.values().cloned().collect();
+        report.stuck = content.stuck.values().flatten().cloned().collect();
     }
 }
 
@@ -149,7 +180,7 @@ mod tests {
     use cairn_runtime::Instant;
     use cairn_types::{Epoch, GroupId};
 
-    use super::{FILL_RETRY, Filled, Work};
+    use super::{FILL_RETRY, Filled, STUCK_BLOBS_MAX, StuckBlob, Work};
 
     fn place(group: u32) -> PlaceName {
         PlaceName { group: GroupId(group), index: 2, since: Epoch(5) }
@@ -174,7 +205,38 @@ mod tests {
     }
 
     #[test]
-    fn a_whole_place_is_checked_again_if_the_leader_still_lists_it() {
+    fn places_that_fail_again_and_again_leave_tasks_for_the_others() {
+        let (work, now) = (Work::default(), Instant::now());
+        work.set_places((1..=6).map(place).collect());
+        (1..=4).for_each(|group| work.end(place(group), Filled::NotYet, now));
+        let taken: Vec<_> = std::iter::from_fn(|| work.take(now + FILL_RETRY)).collect();
+        assert_eq!(taken, [1, 2, 5, 6, 3, 4].map(place));
+    }
+
+    #[test]
+    fn the_least_endangered_place_gives_way_to_a_more_endangered_one() {
+        let (work, now) = (Work::default(), Instant::now());
+        work.set_places((1..=4).map(place).collect());
+        while work.take(now).is_some() {}
+        work.set_places([9, 1, 2, 3, 4].map(place).into());
+        assert_eq!([1, 2, 3, 4].map(|group| work.must_give_way(place(group))), [false, false, false, true]);
+        work.end(place(4), Filled::Interrupted, now);
+        assert_eq!([work.take(now), work.take(now)], [Some(place(9)), Some(place(4))]);
+    }
+
+    #[test]
+    fn stuck_blobs_are_bounded_and_forgotten_with_their_place() {
+        let (work, mut report) = (Work::default(), ReportCall::default());
+        (1..=3).for_each(|group| work.set_stuck(place(group), vec![StuckBlob::default(); STUCK_BLOBS_MAX - 1]));
+        work.write_to(&mut report);
+        assert_eq!(report.stuck.len(), STUCK_BLOBS_MAX);
+        work.set_places(vec![place(2)]);
+        work.write_to(&mut report);
+        assert_eq!(report.stuck.len(), 1);
+    }
+
+    #[test]
+    fn a_whole_place_that_is_named_again_is_checked_again() {
         let (work, now) = (Work::default(), Instant::now());
         work.set_places(vec![place(1)]);
         assert_eq!(work.take(now), Some(place(1)));

@@ -13,7 +13,6 @@ use cairn_runtime::Instant;
 use cairn_types::{DiskId, GroupId, ShardId, UnixMillis};
 
 use super::disks::Disks;
-use crate::limits::RATE_WINDOW;
 
 /// The inputs of the health summary.
 pub(super) struct Summary<'a> {
@@ -26,6 +25,8 @@ pub(super) struct Summary<'a> {
     pub(super) silent: &'a [ShardId],
     pub(super) stuck: &'a [StuckPlace],
     pub(super) shards: u64,
+    /// Bytes that each place still lacks.
+    pub(super) left: &'a BTreeMap<PlaceName, u64>,
     /// Groups that have blobs or may get some.
     pub(super) live_groups: &'a BTreeSet<GroupId>,
     /// Shards with fewer than three live voters; `None` while they are unknown.
@@ -62,8 +63,6 @@ impl Summary<'_> {
     fn disk(&self, disk: &MemberDisk) -> DiskHealth {
         let places = self.places_of(disk.disk);
         let report = self.disks.report(disk.disk);
-        let not_whole: BTreeSet<PlaceName> =
-            places.iter().filter(|(_, is_whole)| !is_whole).map(|(name, _)| *name).collect();
         DiskHealth {
             disk: disk.disk,
             node: disk.row.node,
@@ -74,8 +73,8 @@ impl Summary<'_> {
             capacity_bytes: report.map_or(disk.row.capacity, |report| report.capacity_bytes),
             used_bytes: report.map_or(0, |report| report.used_bytes),
             places: places.len() as u64,
-            places_not_whole: not_whole.len() as u64,
-            left_bytes: self.left_bytes(|place| not_whole.contains(place)),
+            places_not_whole: places.iter().filter(|(_, is_whole)| !is_whole).count() as u64,
+            left_bytes: places.iter().filter_map(|(name, _)| self.left.get(name)).sum(),
             successors: self.successors(disk.disk),
             ..DiskHealth::default()
         }
@@ -117,12 +116,6 @@ impl Summary<'_> {
         UnixMillis(self.wall.0.saturating_sub(u64::try_from(ago).unwrap_or(u64::MAX)))
     }
 
-    /// Returns the bytes that disks still lack in the places for which `counts` returns true.
-    pub(super) fn left_bytes(&self, counts: impl Fn(&PlaceName) -> bool) -> u64 {
-        let filling = self.reports.nodes.values().flat_map(|received| &received.report.filling);
-        filling.filter(|filling| counts(&filling.place)).map(|filling| filling.left_bytes).sum()
-    }
-
     fn notices(&self) -> Vec<Notice> {
         let too_many = self.disks.too_many_missing().map(|(missing, disks)| {
             Notice::TooManyMissing(TooManyMissing { missing, disks, ..TooManyMissing::default() })
@@ -149,8 +142,13 @@ impl Summary<'_> {
     }
 
     fn domain_needed(&self, group: &PlacementGroup) -> Notice {
-        let usable: BTreeSet<String> =
-            self.disks.loads().keys().map(|disk| self.domain_of(*disk, group.domain)).collect();
+        let usable: BTreeSet<String> = self
+            .disks
+            .loads()
+            .keys()
+            .filter(|disk| self.map.takes_writes(**disk) && self.disks.out_since(**disk).is_none())
+            .map(|disk| self.domain_of(*disk, group.domain))
+            .collect();
         Notice::DomainNeeded(DomainNeeded {
             geometry: group.geometry,
             domain: group.domain,
@@ -196,52 +194,6 @@ fn voter_needed(lack: &VoterLack) -> Option<Notice> {
         is_coming: lack.has_free_node,
         ..VoterNeeded::default()
     }))
-}
-
-/// Measures how fast the cluster rebuilds.
-#[derive(Default)]
-pub(super) struct Rate {
-    /// Bytes rebuilt since this healer first saw the current rebuild.
-    done: u64,
-    /// Bytes that each node had rebuilt at its last report.
-    known: BTreeMap<cairn_types::NodeId, u64>,
-    /// Past values of `done`, the newest last.
-    samples: std::collections::VecDeque<(Instant, u64)>,
-}
-
-impl Rate {
-    /// Updates the rate from the latest reports. Returns the progress, or `None` if nothing is left to rebuild.
-    pub(super) fn progress(&mut self, reports: &Reports, left_bytes: u64, now: Instant) -> Option<RebuildProgress> {
-        for (node, received) in &reports.nodes {
-            let rebuilt = received.report.rebuilt_bytes;
-            let before = self.known.insert(*node, rebuilt).unwrap_or(rebuilt);
-            // A node that was restarted counts from 0 again.
-            self.done += rebuilt.checked_sub(before).unwrap_or(rebuilt);
-        }
-        if left_bytes == 0 {
-            *self = Self { known: std::mem::take(&mut self.known), ..Self::default() };
-            return None;
-        }
-        self.samples.push_back((now, self.done));
-        while self.samples.len() > 2 && self.samples[1].0 + RATE_WINDOW < now {
-            self.samples.pop_front();
-        }
-        let bytes_per_second = self.bytes_per_second();
-        let left_seconds = left_bytes.checked_div(bytes_per_second);
-        Some(RebuildProgress {
-            done_bytes: self.done,
-            left_bytes,
-            bytes_per_second,
-            left_seconds,
-            ..RebuildProgress::default()
-        })
-    }
-
-    fn bytes_per_second(&self) -> u64 {
-        let (Some((begun, before)), Some((now, done))) = (self.samples.front(), self.samples.back()) else { return 0 };
-        let millis = u64::try_from(now.duration_since(*begun).as_millis()).unwrap_or(u64::MAX);
-        (done - before).saturating_mul(1_000).checked_div(millis).unwrap_or(0)
-    }
 }
 
 #[cfg(test)]

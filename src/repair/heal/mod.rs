@@ -10,6 +10,7 @@
 mod disks;
 mod health;
 mod plan;
+mod progress;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,8 +24,9 @@ use cairn_types::{GroupCount, ShardId};
 use futures::future::join_all;
 
 use self::disks::Disks;
-use self::health::{Rate, Summary};
+use self::health::Summary;
 use self::plan::{plan, work};
+use self::progress::{Rate, left_bytes};
 use crate::limits::{COUNTS_WAIT_MAX, HEAL_INTERVAL, HEAL_TURN_MAX, REBUILD_AFTER_DEFAULT};
 use crate::map::{MapUpdate, current_map, members, take_members};
 
@@ -123,6 +125,7 @@ impl Healer {
         let plan = plan(map, &disks, &reports, counts.complete(), self.settings);
         let lacking_voters = board.lacking_voters();
         let live_groups = plan.map.live_groups(&counts.counts);
+        let left = left_bytes(&plan, &reports, &counts.counts);
         let summary = Summary {
             wall,
             map: &plan.map,
@@ -133,10 +136,11 @@ impl Healer {
             silent: &counts.silent,
             stuck: &plan.stuck,
             shards: counts.shards,
+            left: &left,
             live_groups: &live_groups,
             lacking_voters: lacking_voters.as_deref(),
         };
-        let progress = rate.progress(&reports, summary.left_bytes(|_| true), now);
+        let progress = rate.progress(&reports, left.values().sum(), now);
         board.set_health(reports.term, summary.health(progress));
         if plan.map != before {
             let update = MapUpdate { expected: epoch, map: &plan.map };

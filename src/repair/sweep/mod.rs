@@ -17,25 +17,28 @@
 //! sweep finds late fragments anyway.
 
 mod orphan_finder;
+mod own_disks;
 
 use std::collections::BTreeMap;
 
-use cairn_storage::FoundFragment;
-use cairn_types::DiskId;
+use cairn_storage::{FoundFragment, ListRange};
 use cairn_types::planted::Bug;
+use cairn_types::{DiskId, GroupId};
 use futures::future::join_all;
 
 use self::orphan_finder::OrphanFinder;
+pub(crate) use self::own_disks::OwnDisks;
 use crate::collected::CollectionReport;
 use crate::disks::{DiskFailure, Disks, FragmentName};
 use crate::limits::SWEEPS_AT_ONCE;
 use crate::round::Round;
 
+/// Sweeps all disks of the cluster.
 pub(crate) async fn sweep(round: &Round) -> CollectionReport {
     let mut collected = CollectionReport::default();
     let disks = round.disks();
     for some in round.places.disks_to_sweep().chunks(SWEEPS_AT_ONCE) {
-        let sweeps = some.iter().map(|disk| Sweep::new(round, &disks, *disk).run());
+        let sweeps = some.iter().map(|disk| Sweep::new(round, &disks, *disk).run(None));
         join_all(sweeps).await.into_iter().for_each(|swept| collected.add(swept));
     }
     collected.disks_down.extend(disks.down());
@@ -56,8 +59,9 @@ impl<'a> Sweep<'a> {
         Self { round, disks, disk, orphan_finder: OrphanFinder::new(round), collected: CollectionReport::default() }
     }
 
-    async fn run(mut self) -> CollectionReport {
-        match self.pages().await {
+    /// Sweeps the fragments of `group`, or of all groups.
+    async fn run(mut self, group: Option<GroupId>) -> CollectionReport {
+        match self.pages(group).await {
             Ok(()) | Err(DiskFailure::Down) => {}
             Err(DiskFailure::Later(error)) => self.collected.fail(error),
         }
@@ -65,10 +69,10 @@ impl<'a> Sweep<'a> {
         self.collected
     }
 
-    async fn pages(&mut self) -> Result<(), DiskFailure> {
+    async fn pages(&mut self, group: Option<GroupId>) -> Result<(), DiskFailure> {
         let mut after = None;
         loop {
-            let found = self.disks.list(self.disk, after).await?;
+            let found = self.disks.list(self.disk, ListRange { group, after }).await?;
             let Some(last) = found.last() else { return Ok(()) };
             after = Some(name(last));
             self.page(found).await?;

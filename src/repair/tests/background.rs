@@ -1,8 +1,14 @@
 //! Collection in the background.
 
-use cairn_runtime::OnExit;
+use std::sync::Arc;
+use std::time::Duration;
 
-use super::support::on_cluster;
+use cairn_runtime::OnExit;
+use cairn_storage::FragmentServices;
+use cairn_types::{Epoch, NodeId};
+
+use super::support::{cluster_map, on_cluster};
+use crate::{Collector, CollectorSettings};
 
 #[test]
 fn only_the_oldest_session_collects_and_the_next_one_takes_over() {
@@ -17,5 +23,25 @@ fn only_the_oldest_session_collects_and_the_next_one_takes_over() {
         cluster.session.close(cluster.deadline(10)).await.unwrap();
         cluster.sleep(600).await;
         assert_eq!(cluster.fragments().await, 0);
+    });
+}
+
+#[test]
+fn a_node_sweeps_all_of_its_disks_in_every_round_and_no_others() {
+    on_cluster(23, |cluster| async move {
+        let mut map = cluster_map();
+        map.disks[1].node = NodeId(1);
+        cluster.set_map(Epoch(1), map).await;
+        let settings = CollectorSettings { sweep_interval: Duration::from_secs(60), ..CollectorSettings::default() };
+        let services = Arc::clone(&cluster.disks) as Arc<dyn FragmentServices>;
+        let collector = Collector::new(cluster.context.clone(), cluster.client.clone(), services, settings);
+        cluster.context.tasks.spawn("sweep", OnExit::Report, collector.sweep_own_disks(NodeId(1)));
+        for round in 1..=2 {
+            let writer = cluster.another_session().await;
+            drop(cluster.stage(&writer, "never published", 1).await);
+            writer.close(cluster.deadline(10)).await.unwrap();
+            cluster.sleep(120).await;
+            assert_eq!((cluster.fragments().await, cluster.blobs_on(3).await.len()), (round, round));
+        }
     });
 }

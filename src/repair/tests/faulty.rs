@@ -1,10 +1,11 @@
 //! A storage node into which tests can inject faults.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use cairn_runtime::Instant;
+use cairn_runtime::{Context, Instant};
 use cairn_storage::{
     Cells, DiskStatus, FoundFragment, FragmentService, ListRange, PutFragment, ReadCells, Reservation, StorageError,
 };
@@ -28,6 +29,12 @@ pub(super) enum Behavior {
     DamagesWrites,
     /// The node sends damaged cells.
     DamagesReads,
+    /// The disk reports that a sync has failed.
+    Fenced,
+    /// The disk needs a second for each fragment that it writes.
+    Slow,
+    /// The device fails when it reads a fragment back.
+    FailsReadBack,
 }
 
 pub(super) struct Faulty {
@@ -66,6 +73,9 @@ impl FragmentService for Faulty {
         if self.up()? == Behavior::DamagesWrites {
             fragment.payload = fragment.payload.iter().map(damaged).collect();
         }
+        if self.up()? == Behavior::Slow {
+            Context::current().clock.sleep(Duration::from_secs(1)).await;
+        }
         self.inner.put(room, fragment, deadline).await
     }
 
@@ -94,7 +104,9 @@ impl FragmentService for Faulty {
         fragments: Vec<(BlobId, FragmentIndex)>,
         deadline: Instant,
     ) -> Result<Vec<bool>, StorageError> {
-        self.up()?;
+        if self.up()? == Behavior::FailsReadBack {
+            return Err(StorageError::Io("input/output error".to_owned()));
+        }
         if !*self.reads_back.lock() {
             return Ok(vec![false; fragments.len()]);
         }
@@ -148,7 +160,7 @@ impl FragmentService for Faulty {
     }
 
     async fn status(&self, deadline: Instant) -> Result<Vec<DiskStatus>, StorageError> {
-        self.up()?;
-        self.inner.status(deadline).await
+        let writable = self.up()? != Behavior::Fenced;
+        Ok(self.inner.status(deadline).await?.into_iter().map(|disk| DiskStatus { writable, ..disk }).collect())
     }
 }

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cairn_catalog::command::{CommandBody, RegisterDisk, RegisterNode};
-use cairn_catalog::rows::NodeProfile;
-use cairn_metadata::{EndangeredBlobs, Health, Redundancy, Route};
+use cairn_catalog::command::{CommandBody, RegisterDisk, RegisterNode, SetDiskState};
+use cairn_catalog::rows::{DiskState, NodeProfile};
+use cairn_metadata::{EndangeredBlobs, Health, Notice, Redundancy, Route};
 use cairn_placement::PlacementGroup;
 use cairn_storage::{FragmentService, FragmentServices};
 use cairn_types::{ClusterId, DiskId, GroupId, NodeId};
@@ -17,7 +17,7 @@ use crate::{Filler, Healer, HealerSettings};
 pub(super) const MINUTE: u64 = 60;
 
 /// Id of the storage node with the disk `number`. The metadata node is node 1.
-fn node_of(number: u64) -> NodeId {
+pub(super) fn node_of(number: u64) -> NodeId {
     NodeId(10 + number)
 }
 
@@ -53,7 +53,7 @@ impl Cluster {
         self.client.submit(Route::ROOT, CommandBody::RegisterDisk(Box::new(disk)), self.deadline(10)).await.unwrap();
     }
 
-    async fn health(&self) -> Health {
+    pub(super) async fn health(&self) -> Health {
         self.client.health(self.deadline(10)).await.unwrap()
     }
 
@@ -126,5 +126,61 @@ fn only_copies_that_another_disk_took_over_are_deleted() {
         for disk in [1, 3, 4] {
             assert_eq!(cluster.blobs_on(disk).await.len(), 10);
         }
+    });
+}
+
+#[test]
+fn a_removed_disk_is_rebuilt_at_once() {
+    on_cluster(4, |cluster| async move {
+        cluster.put("a", 3).await;
+        cluster.heal().await;
+        cluster.set_behavior(2, Behavior::Down);
+        let remove = SetDiskState { disk: DiskId(2), state: DiskState::Removed, ..SetDiskState::default() };
+        cluster.client.submit(Route::ROOT, CommandBody::SetDiskState(remove), cluster.deadline(10)).await.unwrap();
+        cluster.sleep(20).await;
+        assert_eq!(cluster.blobs_on(4).await.len(), 3);
+    });
+}
+
+#[test]
+fn a_missing_disk_is_not_waited_for_if_a_blob_can_lose_no_more() {
+    on_cluster(5, |cluster| async move {
+        let staged = cluster.stage_but(&cluster.session, "a", 3, Some(3)).await;
+        cluster.publish("a", &staged.run).await;
+        cluster.set_behavior(2, Behavior::Down);
+        cluster.heal().await;
+        cluster.sleep(30).await;
+        assert_eq!(cluster.blobs_on(4).await.len(), 3);
+    });
+}
+
+#[test]
+fn nothing_moves_while_more_than_a_third_of_the_disks_are_missing() {
+    on_cluster(6, |cluster| async move {
+        cluster.put("a", 3).await;
+        cluster.set_behavior(2, Behavior::Down);
+        cluster.set_behavior(3, Behavior::Down);
+        cluster.heal().await;
+        cluster.sleep(MINUTE).await;
+        assert_eq!(cluster.endangered().await.by_spare_fragments, [(0, 3)].into());
+        assert_eq!(cluster.group().await.disks, [1, 2, 3].map(DiskId));
+        let notices = cluster.health().await.notices;
+        assert!(matches!(&notices[..], [Notice::TooManyMissing(notice)] if notice.missing == 2), "{notices:?}");
+    });
+}
+
+#[test]
+fn a_fenced_disk_is_emptied_unless_it_takes_writes_again_in_time() {
+    on_cluster(7, |cluster| async move {
+        cluster.put("a", 3).await;
+        cluster.heal().await;
+        for (behavior, minutes) in [(Behavior::Fenced, 2), (Behavior::Fine, 1), (Behavior::Fenced, 14)] {
+            cluster.set_behavior(2, behavior);
+            cluster.sleep(minutes * MINUTE).await;
+            assert_eq!(cluster.group().await.disks, [1, 2, 3].map(DiskId));
+        }
+        assert_eq!(cluster.endangered().await, EndangeredBlobs::default(), "a fenced disk serves reads");
+        cluster.sleep(2 * MINUTE).await;
+        assert_eq!(cluster.blobs_on(4).await.len(), 3);
     });
 }

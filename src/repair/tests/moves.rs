@@ -7,11 +7,12 @@ use std::collections::BTreeMap;
 use cairn_catalog::command::{CommandBody, SetDiskState};
 use cairn_catalog::rows::{DiskState, FragmentSet, StagedRun};
 use cairn_metadata::{EndangeredBlobs, Route};
-use cairn_storage::{FragmentService, ReadCells, StorageError};
+use cairn_runtime::OnExit;
+use cairn_storage::{FragmentService, ReadCells, StorageError, Traffic};
 use cairn_types::{BlobId, DiskId, FragmentIndex, RunId};
 
 use super::faulty::Behavior;
-use super::healing::MINUTE;
+use super::healing::{MINUTE, node_of};
 use super::support::{Cluster, blob_place, body_of, on_cluster, three_copies};
 
 /// The place that moves from disk 2 to disk 4.
@@ -56,6 +57,12 @@ impl Cluster {
         let verified = self.collector.verify_redundancy(self.deadline(60)).await.unwrap();
         assert_eq!((verified.unreadable, verified.can_lose), (0, BTreeMap::new()), "no blob lacks a fragment");
         assert_eq!(self.endangered().await, EndangeredBlobs::default());
+    }
+
+    async fn remove_disk(&self, disk: u64) {
+        self.set_behavior(disk, Behavior::Down);
+        let remove = SetDiskState { disk: DiskId(disk), state: DiskState::Removed, ..SetDiskState::default() };
+        self.client.submit(Route::ROOT, CommandBody::SetDiskState(remove), self.deadline(10)).await.unwrap();
     }
 
     async fn delete_from(&self, disk: u64, blobs: &[BlobId]) {
@@ -125,7 +132,7 @@ pub(super) fn a_damaged_cell_is_not_copied() {
         cluster.sleep(MINUTE).await;
         assert!(cluster.is_whole().await);
         for blob in cluster.blobs_on(4).await {
-            let cells = ReadCells { blob, index: place(), first_stripe: 0, stripes: 1 };
+            let cells = ReadCells { blob, index: place(), first_stripe: 0, stripes: 1, traffic: Traffic::Client };
             let read = cluster.disks.0[&DiskId(4)].read_cells(DiskId(4), cells, cluster.deadline(10)).await.unwrap();
             assert_eq!(read.payload, body_of(blob), "the rebuilt fragment has the bytes of its blob");
         }
@@ -144,5 +151,127 @@ pub(super) fn a_moved_copy_stays_if_the_new_disk_lacks_the_fragment() {
         cluster.delete_from(4, &lost).await;
         cluster.collect().await;
         assert_eq!(cluster.blobs_on(2).await, lost, "disk 2 keeps the copies that disk 4 lacks");
+    });
+}
+
+#[test]
+fn a_node_deletes_its_moved_copies_soon_after_the_place_is_whole() {
+    on_cluster(36, |cluster| async move {
+        cluster.put("a", 5).await;
+        cluster.heal().await;
+        cluster.context.tasks.spawn("sweep", OnExit::Report, cluster.collector.clone().sweep_own_disks(node_of(2)));
+        cluster.sleep(MINUTE).await;
+        cluster.empty_disk_2().await;
+        cluster.sleep(MINUTE).await;
+        assert_eq!((cluster.blobs_on(2).await.len(), cluster.blobs_on(4).await.len()), (0, 5));
+    });
+}
+
+#[test]
+fn a_blob_that_cannot_be_rebuilt_is_named_and_holds_up_no_other() {
+    on_cluster(37, |cluster| async move {
+        (1..=3).for_each(|disk| cluster.set_behavior(disk, Behavior::DamagesWrites));
+        cluster.put("rotten", 1).await;
+        (1..=3).for_each(|disk| cluster.set_behavior(disk, Behavior::Fine));
+        cluster.put("good", 5).await;
+        cluster.heal().await;
+        cluster.empty_disk_2().await;
+        cluster.sleep(MINUTE).await;
+        assert_eq!(cluster.blobs_on(4).await.len(), 5);
+        let stuck = cluster.health().await.stuck;
+        let names: Vec<_> =
+            stuck.iter().map(|blob| (&blob.bucket[..], blob.label.key.as_bytes(), blob.version.as_deref())).collect();
+        assert_eq!(names, [("bucket", &b"rotten"[..], Some("null"))]);
+        cluster.delete("rotten").await;
+        cluster.sleep(MINUTE).await;
+        assert_eq!(cluster.health().await.stuck, []);
+        assert!(cluster.is_whole().await);
+    });
+}
+
+#[test]
+fn bytes_left_are_known_from_the_start_and_the_time_left_after_the_first_tenth() {
+    on_cluster(38, |cluster| async move {
+        cluster.put("a", 200).await;
+        cluster.heal().await;
+        cluster.sleep(10).await;
+        cluster.set_behavior(4, Behavior::Slow);
+        cluster.empty_disk_2().await;
+        while cluster.group().await.filling.is_empty() {
+            cluster.sleep(1).await;
+        }
+        // One entry for each second.
+        let mut shown = Vec::new();
+        while let Some(progress) = cluster.health().await.rebuild {
+            shown.push(progress);
+            cluster.sleep(1).await;
+        }
+        assert_eq!((shown[0].done_bytes, shown[0].left_bytes), (0, 20_000), "no node has begun the place yet");
+        // In the last seconds, the interval of the reports is more than a quarter of the time left.
+        for (seconds, progress) in (1..).zip(shown.iter().rev()).skip(20).filter(|(_, shown)| shown.done_bytes > 2_000)
+        {
+            assert!(4 * progress.left_seconds.unwrap().abs_diff(seconds) <= seconds, "{seconds} s: {progress:?}");
+        }
+    });
+}
+
+#[test]
+fn copies_that_an_earlier_attempt_could_not_read_back_do_not_count() {
+    on_cluster(41, |cluster| async move {
+        cluster.put("a", 5).await;
+        cluster.heal().await;
+        cluster.set_behavior(4, Behavior::FailsReadBack);
+        cluster.empty_disk_2().await;
+        cluster.sleep(MINUTE).await;
+        assert_eq!((cluster.blobs_on(4).await.len(), cluster.is_whole().await), (5, false));
+        cluster.set_behavior(4, Behavior::Fine);
+        cluster.sleep(MINUTE).await;
+        assert!(cluster.is_whole().await);
+    });
+}
+
+#[test]
+fn fragments_that_vanished_without_a_trace_are_rebuilt_after_a_verification() {
+    on_cluster(42, |cluster| async move {
+        cluster.put("a", 5).await;
+        cluster.heal().await;
+        cluster.delete_from(2, &cluster.blobs_on(2).await).await;
+        let verified = cluster.collector.verify_redundancy(cluster.deadline(60)).await.unwrap();
+        assert_eq!(verified.can_lose, [(1, 5)].into());
+        cluster.sleep(MINUTE).await;
+        cluster.nothing_is_lacking().await;
+    });
+}
+
+#[test]
+fn a_blob_that_is_lost_for_good_is_counted_and_lets_its_place_become_whole() {
+    on_cluster(43, |cluster| async move {
+        (1..=3).for_each(|disk| cluster.set_behavior(disk, Behavior::DamagesWrites));
+        cluster.put("rotten", 1).await;
+        let rotten = cluster.blobs_on(1).await[0];
+        for (disk, index) in (1..).zip(three_copies().indexes()) {
+            cluster.set_behavior(disk, Behavior::Fine);
+            let service = &cluster.disks.0[&DiskId(disk)];
+            service.verify(DiskId(disk), vec![(rotten, index)], cluster.deadline(10)).await.unwrap();
+        }
+        cluster.put("good", 5).await;
+        cluster.heal().await;
+        cluster.remove_disk(2).await;
+        cluster.sleep(MINUTE).await;
+        assert!(cluster.is_whole().await);
+        assert_eq!((cluster.degraded().await, cluster.health().await.stuck.len()), (1, 1));
+    });
+}
+
+#[test]
+fn blobs_stay_unreadable_in_the_count_after_all_their_disks_were_removed() {
+    on_cluster(44, |cluster| async move {
+        cluster.put("a", 5).await;
+        cluster.heal().await;
+        for disk in 1..=3 {
+            cluster.remove_disk(disk).await;
+        }
+        cluster.sleep(MINUTE).await;
+        assert_eq!(cluster.endangered().await.unreadable, 5);
     });
 }

@@ -26,7 +26,7 @@ use cairn_placement::{ClusterMap, Disk, DiskState, FailureDomain, Node, NodeStat
 use cairn_runtime::sim::{SimDisk, SimKv, SimWorld};
 use cairn_runtime::{Context, Instant};
 use cairn_storage::{
-    FragmentService, FragmentServices, ListRange, MountedDisk, PutFragment, StorageError, StorageNode,
+    FragmentService, FragmentServices, ListRange, MountedDisk, PutFragment, StorageError, StorageNode, Traffic,
 };
 use cairn_types::record::Record;
 use cairn_types::{
@@ -63,6 +63,10 @@ impl FragmentServices for Disks {
 
     fn takes_writes(&self, _: DiskId) -> bool {
         true
+    }
+
+    fn filled_percent(&self, _: DiskId) -> u8 {
+        0
     }
 
     fn note(&self, _: DiskId, _: bool) {}
@@ -191,6 +195,7 @@ impl Cluster {
             blob_bytes: BLOB_BYTES,
             digests: vec![cell_digest(blob, StripeNumber(0), index, &payload)],
             payload: vec![payload],
+            traffic: Traffic::Client,
         };
         let (disk, service) = (DiskId(disk), &self.disks.0[&DiskId(disk)]);
         let room = service.reserve(disk, BLOB_BYTES, self.deadline(10)).await.unwrap();

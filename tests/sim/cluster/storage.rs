@@ -8,13 +8,14 @@ use bytes::Bytes;
 use cairn_catalog::command::RegisterDisk;
 use cairn_fragments::{DiskIdentity, FragmentStore, StoreOptions};
 use cairn_metadata::MetadataClient;
-use cairn_repair::{DegradedMarks, Filler};
+use cairn_repair::{Collector, CollectorSettings, DegradedMarks, Filler};
 use cairn_rpc::{HttpTransport, Router, Transport, serve_http};
 use cairn_runtime::disk::Disk;
 use cairn_runtime::sim::SimNode;
 use cairn_runtime::{Context, OnExit};
 use cairn_storage::{
-    FragmentService, LostFragments, Maintenance, MountedDisk, StorageDirectory, StorageHandler, StorageNode,
+    FragmentService, FragmentServices, LostFragments, Maintenance, MountedDisk, StorageDirectory, StorageHandler,
+    StorageNode,
 };
 use cairn_types::{DiskId, MIB, NodeId};
 
@@ -51,18 +52,22 @@ pub(super) async fn start(host: SimNode, metadata: Vec<SimNode>, claim: String, 
     Maintenance::new(context.clone(), lost).start(&disk);
     let service = StorageNode::new(context.clock.clone(), vec![disk], ROOM_BYTES);
     let service: Arc<dyn FragmentService> = Arc::new(service);
-    if healing != Healing::Off {
-        fill_places(&context, client, node, &service);
-    }
+    repair(&context, client, node, &service, healing);
     let router = Router::default().with("storage", Arc::new(StorageHandler::new(service, context.clock.clone())));
     context.tasks.spawn("storage service", OnExit::Report, serve_http(context.clone(), listener, router));
 }
 
-/// Starts the task that reports to the healer and rebuilds the fragments that are missing from this node's disk.
-fn fill_places(context: &Context, client: MetadataClient, node: NodeId, local: &Arc<dyn FragmentService>) {
+/// Has the node sweep its disk. With healing, the node also reports to the healer and rebuilds what its disk lacks.
+fn repair(context: &Context, client: MetadataClient, node: NodeId, local: &Arc<dyn FragmentService>, healing: Healing) {
     let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone()));
     let services = StorageDirectory::new(context.clone(), transport, BTreeMap::from([(node, Arc::clone(local))]));
-    Filler::new(context.clone(), client, Arc::new(services), node, Arc::clone(local)).start();
+    let services: Arc<dyn FragmentServices> = Arc::new(services);
+    let collector =
+        Collector::new(context.clone(), client.clone(), Arc::clone(&services), CollectorSettings::default());
+    context.tasks.spawn("sweep", OnExit::Report, collector.sweep_own_disks(node));
+    if healing != Healing::Off {
+        Filler::new(context.clone(), client, services, node, Arc::clone(local)).start();
+    }
 }
 
 /// Registers and opens the node's disk. `register` names the cluster, the node and the claim; the rest is read from the

@@ -1,0 +1,77 @@
+//! Finds the bucket and the version of a blob that cannot be rebuilt, so that an operator can restore the object.
+
+use bytes::Bytes;
+use cairn_catalog::command::{BucketScope, KeyScope};
+use cairn_catalog::query::{
+    Answer, FindBucket, ListVersions, LookupVersion, PagedList, Query, RunBlobs, VersionTarget,
+};
+use cairn_catalog::rows::{Holder, VersionRow};
+use cairn_metadata::{MetadataClient, Route, StuckBlob};
+use cairn_runtime::Instant;
+use cairn_types::{Label, UploadId, VersionOrder};
+
+use crate::limits::VERSIONS_SEARCHED_MAX;
+
+/// Asks the catalog for the names that clients know.
+pub(super) struct Names<'a> {
+    pub(super) client: &'a MetadataClient,
+    pub(super) deadline: Instant,
+}
+
+impl Names<'_> {
+    /// Adds bucket and version to `stuck`. Returns `None` if the object is gone or a shard is silent. The next attempt
+    /// at the place asks again.
+    pub(super) async fn add_to(&self, stuck: StuckBlob) -> Option<StuckBlob> {
+        let label = &stuck.label;
+        let find = Query::FindBucket(FindBucket { bucket: label.bucket, ..FindBucket::default() });
+        let Answer::Bucket(bucket) = self.ask(Route::ROOT, find).await? else { return None };
+        let scope =
+            KeyScope { bucket: label.bucket, key: label.key.clone(), config_version: bucket.row.config_version };
+        let version = match self.holder(label).await? {
+            Holder::Version(order) => self.version(&scope, order).await,
+            Holder::Part(part) => self.version_of_upload(&scope, part.upload).await,
+            Holder::Garbage(_) => return None,
+        };
+        let version = version.map(|version| version.id().to_string());
+        Some(StuckBlob { bucket: bucket.row.name.to_string(), version, ..stuck })
+    }
+
+    async fn holder(&self, label: &Label) -> Option<Holder> {
+        let query = Query::RunBlobs(RunBlobs { label: label.clone(), ..RunBlobs::default() });
+        let Answer::RunPage(page) = self.ask(Route::of_label(label), query).await? else { return None };
+        Some(page.run.holder)
+    }
+
+    async fn version(&self, scope: &KeyScope, order: VersionOrder) -> Option<VersionRow> {
+        let query =
+            LookupVersion { scope: scope.clone(), target: VersionTarget::Exact(order), ..LookupVersion::default() };
+        let Answer::Version(found) = self.ask(route(scope), Query::LookupVersion(query)).await? else { return None };
+        Some(found.version)
+    }
+
+    async fn version_of_upload(&self, scope: &KeyScope, upload: UploadId) -> Option<VersionRow> {
+        let list = PagedList {
+            scope: BucketScope { bucket: scope.bucket, config_version: scope.config_version },
+            prefix: Bytes::copy_from_slice(scope.key.as_bytes()),
+            max: VERSIONS_SEARCHED_MAX,
+            ..PagedList::default()
+        };
+        let query = Query::ListVersions(ListVersions { list, ..ListVersions::default() });
+        let Answer::Versions(page) = self.ask(route(scope), query).await? else { return None };
+        for listed in page.entries.iter().filter(|listed| listed.key == scope.key) {
+            let version = self.version(scope, listed.order).await?;
+            if version.upload == Some(upload) {
+                return Some(version);
+            }
+        }
+        None
+    }
+
+    async fn ask(&self, route: Route<'_>, query: Query) -> Option<Answer> {
+        self.client.query(route, query, self.deadline).await.ok()
+    }
+}
+
+fn route(scope: &KeyScope) -> Route<'_> {
+    Route::Key(scope.bucket, scope.key.as_bytes())
+}

@@ -1,0 +1,69 @@
+//! Decides which fragments a storage node sweeps on its own disks.
+//!
+//! Each disk is swept completely soon after the start, and then once in each sweep interval. In between, a disk that has
+//! handed a place over sweeps only that group, so that the moved copies do not take space for an hour.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cairn_runtime::Instant;
+use cairn_types::{DiskId, GroupId, NodeId};
+use futures::future::join_all;
+
+use super::Sweep;
+use crate::collected::CollectionReport;
+use crate::round::Round;
+
+pub(crate) struct OwnDisks {
+    node: NodeId,
+    disks: BTreeMap<DiskId, Schedule>,
+}
+
+struct Schedule {
+    /// Time of the next complete sweep.
+    due: Instant,
+    /// Groups that the disk had at the last turn.
+    groups: BTreeSet<GroupId>,
+}
+
+impl OwnDisks {
+    pub(crate) fn new(node: NodeId) -> Self {
+        Self { node, disks: BTreeMap::new() }
+    }
+
+    /// Does the sweeps that are due. All disks work side by side, so a round reaches each of them.
+    pub(crate) async fn sweep(&mut self, round: &Round) -> CollectionReport {
+        let mut own = round.places.disks_to_sweep();
+        own.retain(|disk| round.places.is_on_node(*disk, self.node));
+        self.disks.retain(|disk, _| own.contains(disk));
+        let due = round.core.context.clock.now();
+        for disk in own {
+            self.disks.entry(disk).or_insert(Schedule { due, groups: BTreeSet::new() });
+        }
+        let mut collected = CollectionReport::default();
+        let sweeps: Vec<_> = self.disks.iter_mut().map(|(disk, schedule)| schedule.sweep(round, *disk)).collect();
+        join_all(sweeps).await.into_iter().for_each(|swept| collected.add(swept));
+        collected
+    }
+}
+
+impl Schedule {
+    async fn sweep(&mut self, round: &Round, disk: DiskId) -> CollectionReport {
+        let (clock, disks) = (&round.core.context.clock, round.disks());
+        let before = std::mem::replace(&mut self.groups, round.places.groups_on(disk));
+        let mut collected = CollectionReport::default();
+        if clock.now() >= self.due {
+            collected = Sweep::new(round, &disks, disk).run(None).await;
+            self.due = clock.now() + round.core.settings.sweep_interval;
+        } else {
+            for group in before.difference(&self.groups) {
+                collected.add(Sweep::new(round, &disks, disk).run(Some(*group)).await);
+            }
+        }
+        // A disk that is away is swept when it returns. A fenced disk lists its fragments and cannot delete them: trying
+        // again at once would only load the shards.
+        if disks.down().contains(&disk) && collected.fragments_swept == 0 {
+            self.due = clock.now();
+        }
+        collected
+    }
+}
