@@ -7,14 +7,16 @@ use anyhow::{Context as _, Result};
 use cairn_catalog::rows;
 use cairn_gateway::admin::Operation;
 use cairn_metadata::{DiskHealth, Health, NodeHealth, Notice, Redundancy};
+use cairn_placement::FailureDomain;
 use cairn_types::{MIB, UnixMillis};
-use clap::Command;
+use clap::{ArgMatches, Command};
 use serde::{Deserialize, Serialize};
 
 use super::arguments::api_command;
 use super::client::ask;
 use super::show::{OutputFormat, gib};
 use super::signed_client::SignedClient;
+use super::{endpoint, output, signed};
 
 /// The summary from the healer (the component that plans rebuilds), in the form that `--json` prints.
 #[derive(Serialize, Deserialize, Default, Debug)]
@@ -30,6 +32,8 @@ pub(crate) struct HealPage {
     shards: u64,
     /// The lowest number of live voters in any shard. `None` if unknown.
     fewest_voters: Option<u64>,
+    /// Whether a shard lacks a voter that a free metadata node can give it.
+    awaits_voter: bool,
     places_not_whole: u64,
     rebuilt_bytes: u64,
     left_bytes: u64,
@@ -78,11 +82,21 @@ pub(super) struct NodeSummary {
 
 #[derive(Serialize, Deserialize, Debug)]
 struct StuckLine {
-    /// Id of the bucket.
-    bucket: u64,
-    key: String,
+    /// Bucket, key and version are shown only to administrators.
+    bucket: Option<String>,
+    key: Option<String>,
+    /// Absent for a part of an open upload, and for an object that was renamed.
+    version: Option<String>,
     blob: String,
     reason: String,
+}
+
+impl HealPage {
+    /// Returns the page for an unsigned request, which must not learn the names of objects.
+    pub(super) fn without_names(self) -> Self {
+        let stuck = self.stuck.into_iter().map(|line| StuckLine { bucket: None, key: None, version: None, ..line });
+        Self { stuck: stuck.collect(), ..self }
+    }
 }
 
 impl From<&Health> for HealPage {
@@ -93,8 +107,9 @@ impl From<&Health> for HealPage {
         };
         let rebuild = health.rebuild.clone().unwrap_or_default();
         let stuck = health.stuck.iter().map(|stuck| StuckLine {
-            bucket: stuck.label.bucket.0,
-            key: String::from_utf8_lossy(stuck.label.key.as_bytes()).into_owned(),
+            bucket: Some(stuck.bucket.clone()),
+            version: stuck.version.clone(),
+            key: Some(String::from_utf8_lossy(stuck.label.key.as_bytes()).into_owned()),
             blob: stuck.blob.to_string(),
             reason: stuck.reason.clone(),
         });
@@ -106,6 +121,10 @@ impl From<&Health> for HealPage {
             silent_shards: silent.iter().map(|shard| shard.0).collect(),
             shards: health.shards,
             fewest_voters: health.fewest_voters,
+            awaits_voter: health
+                .notices
+                .iter()
+                .any(|notice| matches!(notice, Notice::VoterNeeded(needed) if needed.is_coming)),
             places_not_whole: health.disks.iter().map(|disk| disk.places_not_whole).sum(),
             rebuilt_bytes: rebuild.done_bytes,
             left_bytes: rebuild.left_bytes,
@@ -169,12 +188,19 @@ fn notice(notice: &Notice) -> String {
             "{} of {} disks are missing: nothing is rebuilt until some are back. Look for a failed switch or power line",
             missing.missing, missing.disks
         ),
-        Notice::DomainNeeded(needed) => format!(
-            "{} needs {} disks that do not fail together, and there are {}: add a disk, or bring the missing ones back",
-            needed.geometry,
-            needed.geometry.fragments(),
-            needed.usable
-        ),
+        Notice::DomainNeeded(needed) => {
+            let (domains, addition) = match needed.domain {
+                FailureDomain::Disk => ("disks", "a disk"),
+                FailureDomain::Node => ("nodes", "a disk in another node"),
+                FailureDomain::Zone => ("zones", "a disk in another zone"),
+            };
+            format!(
+                "{} needs {} {domains}, and {} can take data: add {addition}, or bring the missing disks back",
+                needed.geometry,
+                needed.geometry.fragments(),
+                needed.usable
+            )
+        }
         Notice::RoomNeeded(needed) => format!(
             "{} GiB must move and the other disks have {} GiB free: add a disk, or delete objects",
             gib(needed.needed_bytes),
@@ -184,7 +210,7 @@ fn notice(notice: &Notice) -> String {
             let advice = if needed.is_coming {
                 "another metadata node takes over if the missing one stays away"
             } else {
-                "bring the missing one back"
+                "bring the missing one back, or add a metadata node"
             };
             format!("shard {} has only {} live metadata members: {advice}", needed.shard, needed.voters)
         }
@@ -209,9 +235,25 @@ pub(super) fn page(endpoint: &str) -> Result<HealPage> {
         .context("cannot read the answer: does the server run the same version as this command?")
 }
 
-/// Prints the summary.
-pub(super) fn status(endpoint: &str, output: OutputFormat) -> Result<()> {
-    output.print(&page(endpoint)?, text)
+/// Asks for the summary with the names of the objects that cannot be rebuilt.
+#[derive(Serialize, Deserialize)]
+pub(super) struct NamedStatus {}
+
+impl Operation for NamedStatus {
+    const PATH: &'static str = "heal/status";
+    type Answer = HealPage;
+}
+
+/// Prints the summary. An administrator's key is needed only to name the objects that cannot be rebuilt.
+pub(super) fn status(matches: &ArgMatches) -> Result<()> {
+    let page = page(endpoint(matches))?;
+    if !page.stuck.is_empty() {
+        match signed(matches, |client, output| output.print(&client.call(&NamedStatus {})?, text)) {
+            Ok(()) => return Ok(()),
+            Err(error) => eprintln!("the names of damaged objects are left out: {error:#}"),
+        }
+    }
+    output(matches).print(&page, text)
 }
 
 /// Compares all blobs with the fragments on the disks.
@@ -271,10 +313,12 @@ fn text(page: &HealPage) -> String {
     }
     text.extend(page.notices.iter().map(|notice| format!("{notice}\n")));
     text.extend(page.stuck.iter().map(|stuck| {
-        format!(
-            "cannot be rebuilt: {:?} in bucket {}, blob {}: {}\n",
-            stuck.key, stuck.bucket, stuck.blob, stuck.reason
-        )
+        let StuckLine { bucket, key, version, blob, reason } = stuck;
+        let (Some(bucket), Some(key)) = (bucket, key) else {
+            return format!("cannot be rebuilt: blob {blob}: {reason}\n");
+        };
+        let version = version.as_deref().unwrap_or("unknown");
+        format!("cannot be rebuilt: bucket {bucket}, key {key:?}, version {version}, blob {blob}: {reason}\n")
     }));
     text
 }
@@ -286,11 +330,21 @@ fn blobs(page: &HealPage) -> String {
     };
     let all = unreadable + can_lose.values().sum::<u64>();
     if all == 0 {
+        // An operator who reads 0 pulls the next disk.
+        let voters = match page.fewest_voters {
+            _ if page.awaits_voter => return "not healed yet: a shard of the metadata lacks a voter\n".to_owned(),
+            None => return "not known to be healed: the voters of a shard are not counted yet\n".to_owned(),
+            Some(3) => "3 voters each".to_owned(),
+            Some(fewest) => format!("fewest voters in a shard: {fewest}"),
+        };
         let places = match page.places_not_whole {
             0 => "all places whole".to_owned(),
             places => format!("{places} places are being filled"),
         };
-        return format!("blobs below full redundancy: 0 ({places}, {0} of {0} shards answered)\n", page.shards);
+        return format!(
+            "blobs below full redundancy: 0 ({places}, {0} of {0} shards answered, {voters})\n",
+            page.shards
+        );
     }
     numbers(unreadable, can_lose)
 }
@@ -311,10 +365,12 @@ fn numbers(unreadable: u64, can_lose: &BTreeMap<u8, u64>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use cairn_metadata::{EndangeredBlobs, RebuildProgress, SilentShards, TooManyMissing};
-    use cairn_types::{DiskId, GIB, NodeId, ShardId};
+    use cairn_metadata::{
+        DomainNeeded, EndangeredBlobs, RebuildProgress, SilentShards, StuckBlob, TooManyMissing, VoterNeeded,
+    };
+    use cairn_types::{DiskId, GIB, Geometry, NodeId, ObjectKey, ShardId};
 
-    use super::{DiskHealth, HealPage, Health, MIB, NodeHealth, Notice, Redundancy, UnixMillis, text};
+    use super::{DiskHealth, FailureDomain, HealPage, Health, MIB, NodeHealth, Notice, Redundancy, UnixMillis, text};
 
     #[test]
     fn a_missing_disk_and_the_time_left_are_shown() {
@@ -354,7 +410,19 @@ mod tests {
     }
 
     #[test]
-    fn blob_counts_are_unknown_if_a_shard_does_not_answer() {
+    fn a_lacking_node_and_a_blob_that_cannot_be_rebuilt_are_named() {
+        let geometry = Geometry::new(4, 2).unwrap();
+        let needed = DomainNeeded { geometry, domain: FailureDomain::Node, usable: 5, ..DomainNeeded::default() };
+        let mut stuck = StuckBlob { bucket: "photos".into(), version: Some("null".into()), ..StuckBlob::default() };
+        stuck.label.key = ObjectKey::parse("cat.jpg").unwrap();
+        let health = Health { notices: vec![Notice::DomainNeeded(needed)], stuck: vec![stuck], ..Health::default() };
+        let shown = text(&HealPage::from(&health));
+        assert!(shown.contains("4+2 needs 6 nodes, and 5 can take data: add a disk in another node"), "{shown}");
+        assert!(shown.contains("cannot be rebuilt: bucket photos, key \"cat.jpg\", version null"), "{shown}");
+    }
+
+    #[test]
+    fn a_number_that_a_shard_did_not_confirm_is_unknown() {
         let silent = SilentShards { shards: vec![ShardId(3)], ..SilentShards::default() };
         let missing = TooManyMissing { missing: 3, disks: 6, ..TooManyMissing::default() };
         let notices = vec![Notice::TooManyMissing(missing)];
@@ -362,8 +430,16 @@ mod tests {
         let shown = text(&HealPage::from(&health));
         assert!(shown.starts_with("blobs below full redundancy: unknown, because shards do not answer: 3\n"));
         assert!(shown.contains("3 of 6 disks are missing: nothing is rebuilt until some are back"));
-        let calm = Health { redundancy: Redundancy::Known(EndangeredBlobs::default()), shards: 9, ..Health::default() };
-        let expected = "blobs below full redundancy: 0 (all places whole, 9 of 9 shards answered)\n";
+    }
+
+    #[test]
+    fn zero_is_shown_only_when_no_shard_waits_for_a_voter() {
+        let redundancy = Redundancy::Known(EndangeredBlobs::default());
+        let calm = Health { redundancy, shards: 9, fewest_voters: Some(3), ..Health::default() };
+        let expected = "blobs below full redundancy: 0 (all places whole, 9 of 9 shards answered, 3 voters each)\n";
         assert_eq!(text(&HealPage::from(&calm)), expected);
+        let needed = Notice::VoterNeeded(VoterNeeded { voters: 2, is_coming: true, ..VoterNeeded::default() });
+        let waiting = Health { fewest_voters: Some(2), notices: vec![needed], ..calm };
+        assert!(text(&HealPage::from(&waiting)).starts_with("not healed yet"));
     }
 }

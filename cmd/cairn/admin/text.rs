@@ -21,8 +21,8 @@ fn write(page: &StatusPage, to: &mut String) -> fmt::Result {
     if let Some(groups) = &page.groups {
         writeln!(to, "placement groups with a disk down or gone: {} of {}", groups.impaired, groups.all)?;
     }
-    let (versions, blobs) = (count(page.degraded_versions), count(page.degraded_blobs));
-    writeln!(to, "versions and parts known to be below full redundancy: {versions} ({blobs} blobs)")?;
+    writeln!(to, "blobs below full redundancy: {}", count(page.degraded_blobs))?;
+    writeln!(to, "versions and parts with a fragment noted as lost: {}", count(page.degraded_versions))?;
     writeln!(to, "garbage rows to collect: {}", count(page.garbage_rows))?;
     let found = problems(page);
     if found.is_empty() {
@@ -122,7 +122,8 @@ mod tests {
             "disk    2  down     on node 4 at /mnt/2, 8.0 GiB",
             "shard   0  led by node 1, members 1, 2 (lacks 7 entries), 3 (lag unknown)",
             "placement groups with a disk down or gone: 12 of 60",
-            "versions and parts known to be below full redundancy: 3 (5 blobs)",
+            "blobs below full redundancy: 5",
+            "versions and parts with a fragment noted as lost: 3",
             "garbage rows to collect: unknown",
             "",
             "needs attention:",
@@ -136,6 +137,11 @@ mod tests {
     fn missing_answers_are_shown_as_unknown() {
         let text = text(&StatusPage::default());
         assert!(text.starts_with("cluster unknown in unknown\n"), "{text}");
-        assert!(text.contains("below full redundancy: unknown (unknown blobs)"), "{text}");
+        assert!(
+            text.contains(
+                "blobs below full redundancy: unknown\nversions and parts with a fragment noted as lost: unknown"
+            ),
+            "{text}"
+        );
     }
 }

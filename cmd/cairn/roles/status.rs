@@ -10,7 +10,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use cairn_catalog::query::{Answer, ListDegraded, ListGarbage, Members, Query};
 use cairn_catalog::rows::{self, Nothing};
-use cairn_metadata::{MetadataClient, MetadataError, NodeStatus, Route};
+use cairn_metadata::{MetadataClient, MetadataError, NodeStatus, Redundancy, Route};
 use cairn_rpc::{HttpTransport, Transport};
 use cairn_runtime::{Context, Instant};
 use cairn_storage::{DiskStatus, FragmentService, RemoteStorage};
@@ -19,12 +19,14 @@ use cairn_types::{NodeId, ShardId};
 use self::lines::Responses;
 use crate::admin::{HealPage, StatusPage, StatusSource};
 
-/// Block cache that all key-value engines of a process share.
+/// Block cache that all key-value engines of a storage node share.
 pub(crate) const ENGINE_CACHE_BYTES: usize = 128 << 20;
 /// Write buffers that all key-value engines of a process share.
 pub(crate) const WRITE_BUFFER_BYTES: usize = 96 << 20;
 
 const PAGE_WAIT_MAX: Duration = Duration::from_secs(4);
+/// Longest wait of the page for the healer's summary. A new leader has none for some seconds.
+const SUMMARY_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// Returns the memory budget in bytes for fragments on their way to one disk. It fits 32 fragments of 4 MiB, which is
 /// the fragment size of a 16 MiB blob in geometry 4+2.
@@ -108,18 +110,24 @@ impl ClusterStatus {
         remote.status(deadline).await.ok()
     }
 
-    /// Returns the numbers of degraded runs and blobs, and the number of garbage rows. `None` if a shard does not
-    /// answer.
-    async fn counts(&self, deadline: Instant) -> (Option<(u64, u64)>, Option<u64>) {
+    /// Returns the number of blobs below full redundancy, including those on missing disks; `None` while it is unknown.
+    async fn endangered_blobs(&self) -> Option<u64> {
+        match self.client.health(self.context.clock.now() + SUMMARY_WAIT_MAX).await.ok()?.redundancy {
+            Redundancy::Known(blobs) => Some(blobs.unreadable + blobs.by_spare_fragments.values().sum::<u64>()),
+            Redundancy::Unknown(_) => None,
+        }
+    }
+
+    /// Returns the numbers of degraded runs and of garbage rows. `None` if a shard does not answer.
+    async fn counts(&self, deadline: Instant) -> (Option<u64>, Option<u64>) {
         let Ok(map) = self.client.shard_map(deadline).await else { return (None, None) };
         let shards: Vec<ShardId> = map.shards.iter().map(|shard| shard.id).collect();
         futures::join!(self.degraded(&shards, deadline), self.garbage(&shards, deadline))
     }
 
-    /// Returns the number of degraded runs and the number of degraded blobs. A run (the blobs of one version or part)
-    /// is degraded if any of its blobs is below full redundancy.
-    async fn degraded(&self, shards: &[ShardId], deadline: Instant) -> Option<(u64, u64)> {
-        let (mut runs, mut blobs) = (0, 0);
+    /// Counts the runs whose rows name a missing fragment. A run belongs to a version or a part.
+    async fn degraded(&self, shards: &[ShardId], deadline: Instant) -> Option<u64> {
+        let mut runs = 0;
         for shard in shards {
             let mut query = ListDegraded { max: 1_000, ..ListDegraded::default() };
             loop {
@@ -128,14 +136,13 @@ impl ClusterStatus {
                     return None;
                 };
                 runs += page.entries.len() as u64;
-                blobs += page.entries.iter().map(|entry| entry.blobs.len() as u64).sum::<u64>();
                 if page.next.is_empty() {
                     break;
                 }
                 query.after = page.next;
             }
         }
-        Some((runs, blobs))
+        Some(runs)
     }
 
     async fn garbage(&self, shards: &[ShardId], deadline: Instant) -> Option<u64> {
@@ -162,12 +169,13 @@ impl ClusterStatus {
 impl StatusSource for ClusterStatus {
     async fn status(&self) -> StatusPage {
         let deadline = self.context.clock.now() + PAGE_WAIT_MAX;
-        // Send all requests concurrently, so that one slow node does not use up the time for the others.
-        let ((members, responses), cluster, map, (degraded, garbage)) = futures::join!(
+        // All questions are asked at the same time, so that one slow node does not use up the time of the others.
+        let ((members, responses), cluster, map, (degraded_versions, garbage), degraded_blobs) = futures::join!(
             self.members(deadline),
             self.cluster(deadline),
             self.client.cluster_map(deadline),
-            self.counts(deadline)
+            self.counts(deadline),
+            self.endangered_blobs()
         );
         let disks = lines::disks(&members, &responses);
         StatusPage {
@@ -177,8 +185,8 @@ impl StatusSource for ClusterStatus {
             groups: map.ok().flatten().map(|(_, map)| lines::groups(&map, &disks)),
             disks,
             shards: lines::shards(&responses),
-            degraded_versions: degraded.map(|(versions, _)| versions),
-            degraded_blobs: degraded.map(|(_, blobs)| blobs),
+            degraded_versions,
+            degraded_blobs,
             garbage_rows: garbage,
         }
     }
