@@ -25,6 +25,8 @@ pub enum BenchCommand {
     Run(Box<RunArguments>),
     /// Start a server on six directories and measure the standard table.
     Table(TableArguments),
+    /// Start a server, take disks away and add one, and measure how it heals.
+    Healing(HealingArguments),
     /// Measure the best rates of this machine's cores and disk.
     Floor(FloorArguments),
 }
@@ -117,4 +119,18 @@ pub struct FloorArguments {
     /// Seconds for each measurement.
     #[arg(long, default_value_t = 2.0)]
     pub seconds: f64,
+}
+
+/// Start a server, take disks away and add one, and measure how it heals.
+#[derive(Args)]
+pub struct HealingArguments {
+    /// Directory in which the server's data is created and then removed. Use a real disk with 40 GiB free.
+    #[arg(long)]
+    pub dir: PathBuf,
+    /// The server's binary. By default, the running one.
+    #[arg(long)]
+    pub binary: Option<PathBuf>,
+    /// Number of objects of 4 MiB to store first. The time left can only be judged if a rebuild takes 15 s or more.
+    #[arg(long, default_value_t = 3_500)]
+    pub objects: u64,
 }

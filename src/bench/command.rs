@@ -21,8 +21,8 @@ use crate::server_use::ServerProbe;
 use crate::table::{Plan, Row, canonical_rows, render};
 use crate::target::Target;
 
-/// How long to measure each of the machine's peak rates. These rates are printed below the table.
-const FLOOR_TIME: Duration = Duration::from_secs(2);
+/// Duration of each measurement of the machine's best rates, which are printed below the table.
+pub(crate) const FLOOR_TIME: Duration = Duration::from_secs(2);
 
 /// Runs `cairn bench` and prints its report. Blocks the thread. Returns an error after the report if any operation
 /// failed.
@@ -30,6 +30,7 @@ pub fn run(arguments: BenchArguments) -> Result<()> {
     match arguments.command {
         BenchCommand::Run(arguments) => run_one(&arguments),
         BenchCommand::Table(arguments) => run_table(&arguments),
+        BenchCommand::Healing(arguments) => crate::healing::run(&arguments),
         BenchCommand::Floor(arguments) => run_floor(&arguments),
     }
 }
@@ -107,7 +108,7 @@ fn run_table(arguments: &TableArguments) -> Result<()> {
     let floor = measure_floor(&arguments.dir, FLOOR_TIME)?;
     let directory = tempfile::Builder::new().prefix("table-").tempdir_in(&arguments.dir)?;
     let binary = arguments.binary.clone().map_or_else(std::env::current_exe, Ok)?;
-    let server = ServerProcess::start(&binary, directory.path())?;
+    let server = ServerProcess::start(&binary, directory.path(), 6)?;
     let idle = server.probe()?.snapshot()?.resident_bytes;
     let rows = measure_rows(arguments, &server)?;
     drop(server);

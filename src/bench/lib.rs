@@ -22,6 +22,7 @@ mod endpoint;
 #[cfg(test)]
 mod fake_server;
 mod floor;
+mod healing;
 mod histogram;
 mod keys;
 pub mod limits;
@@ -45,7 +46,7 @@ mod target;
 #[cfg(test)]
 mod tests;
 
-pub use arguments::{BenchArguments, BenchCommand, FloorArguments, RunArguments, TableArguments};
+pub use arguments::{BenchArguments, BenchCommand, FloorArguments, HealingArguments, RunArguments, TableArguments};
 pub use command::run;
 pub use drive::drive;
 pub use endpoint::Endpoint;

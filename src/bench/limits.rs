@@ -26,3 +26,5 @@ pub const DELETE_KEYS: u64 = 1_000;
 pub const START_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long to wait for a server to stop before it is killed.
 pub const STOP_TIMEOUT: Duration = Duration::from_secs(30);
+/// Longest wait until a server has healed.
+pub const HEAL_TIMEOUT: Duration = Duration::from_secs(900);

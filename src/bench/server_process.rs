@@ -1,8 +1,8 @@
-//! Runs a `cairn server` on six directories, for the standard table.
+//! Runs a `cairn server` on several directories, for the tables.
 
 use std::fs;
 use std::net::TcpListener;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
 use anyhow::{Context, Result, bail};
@@ -21,23 +21,24 @@ const BUCKET: &str = "benchmark";
 /// A running server. Stopped when dropped.
 pub(crate) struct ServerProcess {
     child: Child,
+    binary: PathBuf,
     endpoint: Endpoint,
     admin: Endpoint,
 }
 
 impl ServerProcess {
-    /// Runs `binary` as a server with six data directories under `directory`, and waits until it is ready.
-    pub(crate) fn start(binary: &Path, directory: &Path) -> Result<Self> {
+    /// Starts `binary server` on `disks` directories below `directory` and waits until it is ready.
+    pub(crate) fn start(binary: &Path, directory: &Path, disks: usize) -> Result<Self> {
         let (listen, admin) = (free_address()?, free_address()?);
         let log = fs::File::create(directory.join("server.log"))?;
-        let disks = format!("{}/disk{{1...6}}", directory.display());
+        let disks = format!("{}/disk{{1...{disks}}}", directory.display());
         let mut command = Command::new(binary);
         command.args(["server", "--data", &disks, "--listen", &listen, "--admin-listen", &admin]);
         command.env("CAIRN_ROOT_ACCESS_KEY", ACCESS_KEY).env("CAIRN_ROOT_SECRET_KEY", SECRET_KEY);
         command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
         let child = command.spawn().with_context(|| format!("could not start {}", binary.display()))?;
         let (endpoint, admin) = (format!("http://{listen}").parse()?, format!("http://{admin}").parse()?);
-        let mut server = Self { child, endpoint, admin };
+        let mut server = Self { child, binary: binary.to_owned(), endpoint, admin };
         server
             .wait_until_ready()
             .with_context(|| format!("the server did not start; its log ends with: {}", end_of_log(directory)))?;
@@ -59,6 +60,23 @@ impl ServerProcess {
     pub(crate) fn probe(&self) -> Result<ServerProbe> {
         let metrics = format!("http://{}/metrics", self.admin.address()).parse()?;
         Ok(ServerProbe { pid: Some(self.child.id()), metrics: Some(metrics) })
+    }
+
+    /// Returns a page of the admin listener.
+    pub(crate) fn page(&self, path: &str) -> Result<String> {
+        http_get(&self.admin, path)
+    }
+
+    /// Runs `cairn admin` with `words` against the server.
+    pub(crate) fn administer(&self, words: &[&str]) -> Result<()> {
+        let mut command = Command::new(&self.binary);
+        command.arg("admin").args(words).args(["--endpoint", &format!("http://{}", self.admin.address())]);
+        let output =
+            command.env("CAIRN_ROOT_ACCESS_KEY", ACCESS_KEY).env("CAIRN_ROOT_SECRET_KEY", SECRET_KEY).output()?;
+        if !output.status.success() {
+            bail!("`cairn admin {}` failed: {}", words.join(" "), String::from_utf8_lossy(&output.stderr));
+        }
+        Ok(())
     }
 
     fn wait_until_ready(&mut self) -> Result<()> {
@@ -109,14 +127,14 @@ mod tests {
     #[test]
     fn a_failed_server_start_reports_the_last_log_lines() {
         let directory = tempfile::tempdir().unwrap();
-        // `ls` stands in for a server that fails at once: it rejects our options and exits.
-        let error = ServerProcess::start(Path::new("/bin/ls"), directory.path()).err().unwrap();
+        // `ls` prints an error about our options.
+        let error = ServerProcess::start(Path::new("/bin/ls"), directory.path(), 6).err().unwrap();
         assert!(format!("{error:#}").contains("--data"), "{error:#}");
     }
 
     #[test]
     fn a_binary_that_is_not_there_is_an_error() {
         let directory = tempfile::tempdir().unwrap();
-        assert!(ServerProcess::start(&directory.path().join("none"), directory.path()).is_err());
+        assert!(ServerProcess::start(&directory.path().join("none"), directory.path(), 6).is_err());
     }
 }

@@ -1,0 +1,110 @@
+//! The clients that read and write while a server heals.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+use std::time::Duration;
+
+use anyhow::{Result, anyhow, bail};
+use cairn_types::{KIB, MIB};
+
+use crate::drive::{drive, make_bucket};
+use crate::keys::KeySet;
+use crate::load::{Load, Stop, Workload};
+use crate::outcome::Outcome;
+use crate::pace::Pace;
+use crate::payload::{Payload, PayloadMode};
+use crate::policy::BucketPolicy;
+use crate::size::ByteSize;
+use crate::target::Target;
+
+/// Number of objects that the clients read.
+const OBJECTS_READ: u64 = 500;
+/// Time for which the clients are measured without a rebuild.
+const TIME_ALONE: Duration = Duration::from_secs(15);
+/// Clients check at this interval whether they should stop.
+const SLICE: Duration = Duration::from_secs(2);
+
+/// GETs and PUTs of 256 KiB in an open loop.
+pub(super) struct Clients {
+    get: Load,
+    put: Load,
+}
+
+/// The results of [`Clients`].
+pub(super) struct Served {
+    pub(super) get: Outcome,
+    pub(super) put: Outcome,
+}
+
+impl Clients {
+    /// Stores `objects` objects of 4 MiB as fast as possible. The clients later send as many GETs and PUTs per second as
+    /// the server took here, so their load fits the machine.
+    pub(super) fn fill(target: &Target, objects: u64) -> Result<Self> {
+        let large = puts("large", ByteSize(4 * MIB), objects);
+        make_bucket(&large, target)?;
+        let pace = Pace::Open { per_second: checked(&large, target)?.operations_per_second() };
+        let small = puts("read", ByteSize(256 * KIB), OBJECTS_READ);
+        checked(&small, target)?;
+        let get = Load { workload: Workload::Get, pace, stop: Stop::After(SLICE), ..small };
+        let put = Load { workload: Workload::Put, keys: Arc::new(KeySet::new("written")), ..get.clone() };
+        Ok(Self { get, put })
+    }
+
+    /// Runs the clients while the server has nothing else to do.
+    pub(super) fn alone(&self, target: &Target) -> Result<Served> {
+        let wait = || {
+            thread::sleep(TIME_ALONE);
+            Ok(())
+        };
+        self.during(target, wait).map(|((), served)| served)
+    }
+
+    /// Runs the clients until `work` returns.
+    pub(super) fn during<T>(&self, target: &Target, work: impl FnOnce() -> Result<T>) -> Result<(T, Served)> {
+        let is_over = &AtomicBool::new(false);
+        thread::scope(|scope| {
+            let threads = [&self.get, &self.put].map(|load| scope.spawn(move || repeat(load, target, is_over)));
+            let result = work();
+            is_over.store(true, Ordering::Relaxed);
+            let [get, put] =
+                threads.map(|thread| thread.join().map_err(|_| anyhow!("a thread of the client panicked")));
+            Ok((result?, Served { get: get??, put: put?? }))
+        })
+    }
+}
+
+fn repeat(load: &Load, target: &Target, is_over: &AtomicBool) -> Result<Outcome> {
+    let mut total = Outcome::new(&load.name);
+    while !is_over.load(Ordering::Relaxed) {
+        let mut slice = checked(load, target)?;
+        slice.elapsed += total.elapsed;
+        total.add(slice)?;
+    }
+    Ok(total)
+}
+
+/// Runs a load in which every operation must succeed.
+fn checked(load: &Load, target: &Target) -> Result<Outcome> {
+    let outcome = drive(load, target)?;
+    let Outcome { errors, missed, first_error, .. } = &outcome;
+    if errors + missed > 0 {
+        let first = first_error.as_deref().unwrap_or("none");
+        bail!("{errors} operations failed, {missed} never started; first error: {first}");
+    }
+    Ok(outcome)
+}
+
+fn puts(name: &str, size: ByteSize, objects: u64) -> Load {
+    Load {
+        name: name.to_owned(),
+        workload: Workload::Put,
+        keys: Arc::new(KeySet::new(name)),
+        payload: Payload::new(size, PayloadMode::Unsigned),
+        connections: 8,
+        threads: 1,
+        pace: Pace::Closed,
+        stop: Stop::Operations(objects),
+        policy: BucketPolicy::None,
+    }
+}

@@ -1,0 +1,156 @@
+//! Watches a server while it fills places. The metrics tell what happens, and the healer's summary what was predicted.
+
+use std::collections::BTreeMap;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use serde::Deserialize;
+
+use crate::limits::{HEAL_TIMEOUT, START_TIMEOUT};
+use crate::server_process::ServerProcess;
+
+/// Pause between two looks at the server.
+const LOOK_INTERVAL: Duration = Duration::from_millis(250);
+/// Predictions for less time are not judged: the summary counts whole seconds and is made every two.
+const JUDGED_SECONDS_MIN: f64 = 5.0;
+
+/// The output of `cairn admin heal status --json`, without removed disks.
+#[derive(Deserialize)]
+pub(super) struct Page {
+    pub(super) disks: Vec<Disk>,
+    pub(super) places_not_whole: u64,
+    rebuilt_bytes: u64,
+    left_seconds: Option<u64>,
+}
+
+#[derive(Deserialize)]
+pub(super) struct Disk {
+    pub(super) disk: u64,
+    state: String,
+    missing_minutes: Option<u64>,
+    pub(super) used_bytes: u64,
+    pub(super) capacity_bytes: u64,
+}
+
+impl Page {
+    fn of(server: &ServerProcess) -> Result<Self> {
+        let mut page: Self = serde_json::from_str(&server.page("/admin/v1/heal")?)?;
+        page.disks.retain(|disk| disk.state != "removed");
+        Ok(page)
+    }
+
+    pub(super) fn missing(&self) -> impl Iterator<Item = &Disk> {
+        self.disks.iter().filter(|disk| disk.missing_minutes.is_some())
+    }
+
+    fn used_bytes(&self) -> u64 {
+        self.disks.iter().map(|disk| disk.used_bytes).sum()
+    }
+}
+
+/// Waits for a summary that `is_wanted`. A server has no summary in its first seconds.
+pub(super) fn wait_for_page(server: &ServerProcess, is_wanted: impl Fn(&Page) -> bool) -> Result<Page> {
+    let start = Instant::now();
+    loop {
+        match Page::of(server) {
+            Ok(page) if is_wanted(&page) => return Ok(page),
+            Err(error) if start.elapsed() > START_TIMEOUT => return Err(error),
+            _ => ensure!(start.elapsed() < HEAL_TIMEOUT, "the server did not get on with its healing"),
+        }
+        thread::sleep(LOOK_INTERVAL);
+    }
+}
+
+/// The course of one rebuild or move.
+#[derive(Default)]
+pub(super) struct Course {
+    looks: Vec<Look>,
+    /// Bytes that each disk has received.
+    pub(super) received: BTreeMap<u64, u64>,
+    /// Bytes on all disks at the beginning.
+    used_before: u64,
+}
+
+struct Look {
+    seconds: f64,
+    /// Bytes that all disks have received so far.
+    bytes: u64,
+    /// Seconds left, if the summary is new and has them.
+    predicted: Option<u64>,
+}
+
+impl Course {
+    /// Waits until places move, and watches until all are whole. The server must have rebuilt nothing since its start.
+    pub(super) fn watch(server: &ServerProcess) -> Result<Self> {
+        let mut last = wait_for_page(server, |page| page.places_not_whole > 0)?;
+        let (mut course, start) = (Self { used_before: last.used_bytes(), ..Self::default() }, Instant::now());
+        while last.places_not_whole > 0 {
+            ensure!(start.elapsed() < HEAL_TIMEOUT, "{} places did not become whole", last.places_not_whole);
+            let (page, metrics) = (Page::of(server)?, server.page("/metrics")?);
+            course.received = page.disks.iter().map(|disk| (disk.disk, received(&metrics, disk.disk))).collect();
+            let predicted = page.left_seconds.filter(|_| page.rebuilt_bytes != last.rebuilt_bytes);
+            let bytes = course.received.values().sum();
+            course.looks.push(Look { seconds: start.elapsed().as_secs_f64(), bytes, predicted });
+            last = page;
+            thread::sleep(LOOK_INTERVAL);
+        }
+        ensure!(course.bytes() > 0, "no data has moved: pass a larger --objects");
+        Ok(course)
+    }
+
+    /// Waits until the former disks have deleted their moved copies. Returns the disks.
+    pub(super) fn wait_for_sweep(&self, server: &ServerProcess) -> Result<Vec<Disk>> {
+        let page = wait_for_page(server, |page| page.used_bytes() <= self.used_before + self.bytes() / 100);
+        Ok(page.context("the moved copies were not deleted")?.disks)
+    }
+
+    pub(super) fn bytes(&self) -> u64 {
+        self.looks.last().map_or(0, |look| look.bytes)
+    }
+
+    /// Returns the time from the first byte to the last.
+    pub(super) fn seconds(&self) -> f64 {
+        self.end() - self.looks.iter().rfind(|look| look.bytes == 0).map_or(0.0, |look| look.seconds)
+    }
+
+    fn end(&self) -> f64 {
+        self.looks.iter().find(|look| look.bytes == self.bytes()).map_or(0.0, |look| look.seconds)
+    }
+
+    /// Returns the worst error of the time left after the first tenth, as a part of the true time left. `None` if the
+    /// course was too short.
+    pub(super) fn prediction_error(&self) -> Option<f64> {
+        let end = self.end();
+        let judged = self
+            .looks
+            .iter()
+            .filter(|look| 10 * look.bytes >= self.bytes() && end - look.seconds >= JUDGED_SECONDS_MIN);
+        judged.filter_map(|look| Some((look.predicted? as f64 / (end - look.seconds) - 1.0).abs())).reduce(f64::max)
+    }
+}
+
+fn received(metrics: &str, disk: u64) -> u64 {
+    let name = format!("cairn_rebuilt_bytes_total{{disk=\"{disk}\"}} ");
+    metrics.lines().find_map(|line| line.strip_prefix(&name)?.parse().ok()).unwrap_or(0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Course, Look, received};
+
+    #[test]
+    fn predictions_are_judged_from_the_first_tenth_until_shortly_before_the_end() {
+        let looks = [(2, 0, 0), (3, 5, 99), (6, 20, 12), (12, 50, 11), (20, 90, 9), (22, 100, 1), (25, 100, 0)];
+        let looks =
+            looks.map(|(seconds, bytes, left)| Look { seconds: f64::from(seconds), bytes, predicted: Some(left) });
+        let course = Course { looks: looks.into(), ..Course::default() };
+        assert_eq!((course.seconds(), course.prediction_error()), (20.0, Some(0.25)));
+    }
+
+    #[test]
+    fn a_disk_without_a_metric_has_received_nothing() {
+        let metrics = "cairn_rebuilt_bytes_total{disk=\"12\"} 700\n";
+        assert_eq!([12, 1].map(|disk| received(metrics, disk)), [700, 0]);
+    }
+}
