@@ -36,7 +36,10 @@ mod state;
 
 pub use buckets::{NewBucket, create_bucket, delete_bucket, record_configuration, set_bucket_document};
 pub use client::{MetadataClient, Route};
-pub use cluster::{CreateClusterError, Founder, MemberError, NewCluster, add_member, create_cluster, remove_member};
+pub use cluster::{
+    CreateClusterError, Founder, MemberError, NewCluster, add_member, create_cluster, remove_member,
+    remove_member_keeping, shards_of,
+};
 pub use error::MetadataError;
 pub use log::OpenLogError;
 pub use node::{

@@ -198,6 +198,13 @@ pub const VOTERS_MAX: usize = 3;
 /// A learner may become a voter when it is at most this many entries behind. That many entries fit into one call.
 pub const VOTER_LAG_MAX: u64 = 1_000;
 
+/// Entries that writers may add at full speed while a member catches up after its copy of the rows. A burst of a few
+/// seconds fits in.
+pub const CATCH_UP_BURST_ENTRIES: u64 = 10_000;
+
+/// Time without progress after which writers stop waiting for a member that catches up. The member may have failed.
+pub const CATCH_UP_IDLE: Duration = Duration::from_secs(2);
+
 /// Time without a sign of life after which a voter is replaced. Longer than a restart, because the new voter needs a
 /// copy of all rows.
 pub const REPLACE_AFTER: Duration = Duration::from_secs(300);

@@ -45,10 +45,14 @@ pub enum Bug {
     MissingDisksNotCounted,
     /// A re-encoded blob replaces the original in its run, although the run has meanwhile become garbage.
     SwappedIntoGarbage,
+    /// A change of a shard's voters stays unfinished if the leader that began the change fails.
+    JointConfigurationKept,
+    /// The leader of a shard cuts entries from its log that a member needs after its copy of the rows.
+    LogCutDuringCopy,
 }
 
 impl Bug {
-    pub const ALL: [Self; 15] = [
+    pub const ALL: [Self; 17] = [
         Self::LockIgnored,
         Self::OrderByClock,
         Self::MarkerLost,
@@ -64,6 +68,8 @@ impl Bug {
         Self::MovedCopiesKept,
         Self::MissingDisksNotCounted,
         Self::SwappedIntoGarbage,
+        Self::JointConfigurationKept,
+        Self::LogCutDuringCopy,
     ];
 
     /// Returns whether this bug is active on this thread.

@@ -1,7 +1,5 @@
 //! Adds and removes metadata nodes.
 
-use std::collections::BTreeSet;
-
 use cairn_catalog::query::{Answer, Query};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{ClusterRow, Nothing};
@@ -12,7 +10,7 @@ use cairn_types::{ErrorKind, HasKind, NodeId, ShardId};
 use crate::client::{MetadataClient, Route};
 use crate::error::MetadataError;
 use crate::limits::{HELLO_TIMEOUT, MEMBERS_CHECK_INTERVAL, RETRY_PAUSE_MAX};
-use crate::root::set_shard_map;
+use crate::root::{of_host, set_shard_map};
 use crate::service::{JoinCall, ServiceError};
 
 #[derive(Debug, thiserror::Error)]
@@ -25,7 +23,7 @@ pub enum MemberError {
     },
     #[error("there is no cluster yet")]
     NoCluster,
-    #[error("shard {shard} would keep one voter: add a metadata node first")]
+    #[error("shard {} would keep one voter: add a node first", shard.0)]
     LastVoters { shard: ShardId },
     /// The wait timed out, but the root's leader carries on with the removal. Call again to keep waiting.
     #[error("shard {shard} still has a member on metadata node {node}: its replacement is not up to date yet")]
@@ -66,15 +64,32 @@ pub async fn add_member(client: &MetadataClient, node: NodeId, deadline: Instant
 /// Takes a node out of every shard, and returns once no shard has a member there. The root's leader first creates
 /// replacement members on other nodes, if any are available. May be repeated, and the node may be added again.
 pub async fn remove_member(client: &MetadataClient, node: NodeId, deadline: Instant) -> Result<(), MemberError> {
+    remove_member_keeping(client, node, 2, deadline).await
+}
+
+/// Works like [`remove_member`], but needs only `others_min` other working nodes. A shard shrinks to a single voter
+/// only after [`set_allows_one_voter`](crate::MetadataNode::set_allows_one_voter).
+pub async fn remove_member_keeping(
+    client: &MetadataClient,
+    node: NodeId,
+    others_min: usize,
+    deadline: Instant,
+) -> Result<(), MemberError> {
     let map = client.refresh_shard_map(deadline).await?;
     let answers = client.status(client.context().clock.now() + HELLO_TIMEOUT).await;
-    let up: Vec<NodeId> = answers.into_iter().filter(|(_, status)| status.is_ok()).map(|(node, _)| node).collect();
-    if let Some(shard) = shards_of(&map, node).find(|shard| voters_left(&map, *shard, node, &up) < 2) {
+    let working =
+        answers.into_iter().filter_map(|(host, status)| of_host(host, status)).filter(|status| !status.is_full);
+    let others = working.filter(|status| status.node != node && map.hosts.contains(&status.node)).count();
+    if let Some(shard) = shards_of(&map, node).next().filter(|_| others < others_min) {
         return Err(MemberError::LastVoters { shard });
     }
     change_hosts(client, deadline, |hosts| hosts.retain(|host| *host != node)).await?;
     loop {
-        let map = client.refresh_shard_map(deadline).await?;
+        let map = match client.refresh_shard_map(deadline).await {
+            // The root shard elects another leader if its leader was on this node.
+            Err(MetadataError::Unavailable { .. }) => client.shard_map(deadline).await?,
+            map => map?,
+        };
         let Some(shard) = shards_of(&map, node).next() else { return Ok(()) };
         if client.context().clock.now() + MEMBERS_CHECK_INTERVAL >= deadline {
             return Err(MemberError::Unfinished { node, shard });
@@ -84,16 +99,9 @@ pub async fn remove_member(client: &MetadataClient, node: NodeId, deadline: Inst
 }
 
 /// Returns the shards that have a member on `node`.
-fn shards_of(map: &ShardMap, node: NodeId) -> impl Iterator<Item = ShardId> {
+pub fn shards_of(map: &ShardMap, node: NodeId) -> impl Iterator<Item = ShardId> {
     let all = std::iter::once(ShardId::ROOT).chain(map.shards.iter().map(|shard| shard.id));
     all.filter(move |shard| map.members(*shard).is_some_and(|members| members.contains(&node)))
-}
-
-/// Returns how many voters a shard can have without `node`: its other members, and the metadata nodes that are up.
-fn voters_left(map: &ShardMap, shard: ShardId, node: NodeId, up: &[NodeId]) -> usize {
-    let free = map.hosts.iter().filter(|host| up.contains(host));
-    let others = map.members(shard).into_iter().flatten().chain(free).filter(|other| **other != node);
-    others.collect::<BTreeSet<_>>().len()
 }
 
 async fn cluster_row(client: &MetadataClient, deadline: Instant) -> Result<ClusterRow, MemberError> {

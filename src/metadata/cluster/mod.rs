@@ -4,4 +4,4 @@ mod create;
 mod members;
 
 pub use create::{CreateClusterError, Founder, NewCluster, create_cluster};
-pub use members::{MemberError, add_member, remove_member};
+pub use members::{MemberError, add_member, remove_member, remove_member_keeping, shards_of};

@@ -2,10 +2,8 @@
 //! will need.
 //!
 //! A member that has received the rows also needs all entries since the copy began. Under load, these are more than the
-//! log usually keeps. So the log is kept until the member is up to date. The member catches up in rounds: each round
-//! sends the entries that were written during the round before. If the backlog does not shrink during a round, the
-//! member is slower than the writers. Then the log is purged as usual, so that one slow member cannot fill the disks of
-//! the others.
+//! log usually keeps. So the log is kept until the member is up to date. A member that is slower than the writers would
+//! never get there. So after a first burst, writers may add only one entry for every two that the member receives.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +11,7 @@ use cairn_runtime::Instant;
 use cairn_types::NodeId;
 use parking_lot::Mutex;
 
-use crate::limits::{SNAPSHOT_IDLE, VOTER_LAG_MAX};
+use crate::limits::{CATCH_UP_BURST_ENTRIES, CATCH_UP_IDLE, SNAPSHOT_IDLE, VOTER_LAG_MAX};
 use crate::raft::LogId;
 
 /// The copies that are being made, by receiver.
@@ -23,24 +21,18 @@ pub(crate) struct Copies(Mutex<BTreeMap<NodeId, Copy>>);
 struct Copy {
     /// The last entry that the rows include. The member needs the log from there on.
     rows: LogId,
-    /// The entries of the present round; `None` while the rows are being sent.
-    round: Option<Round>,
+    /// Index of the log's last entry when the member had received all rows; `None` while the rows are being sent.
+    last_after_rows: Option<u64>,
+    /// Number of entries that the member has received after the rows.
+    received: u64,
     /// When the member last received something.
     last_heard: Instant,
-}
-
-#[derive(Clone, Copy)]
-struct Round {
-    /// Number of entries that the round sends.
-    entries: u64,
-    /// Index of the round's last entry.
-    last: u64,
 }
 
 impl Copies {
     /// Notes that rows are being sent.
     pub(crate) fn begin(&self, member: NodeId, rows: LogId, now: Instant) {
-        self.0.lock().insert(member, Copy { rows, round: None, last_heard: now });
+        self.0.lock().insert(member, Copy { rows, last_after_rows: None, received: 0, last_heard: now });
     }
 
     /// Notes that the member has received some rows.
@@ -53,7 +45,7 @@ impl Copies {
     /// Notes that the member has all rows. `last` is the last entry of the log.
     pub(crate) fn rows_sent(&self, member: NodeId, last: u64, now: Instant) {
         if let Some(copy) = self.0.lock().get_mut(&member) {
-            copy.round = Some(Round { entries: last.saturating_sub(copy.rows.index()), last });
+            copy.last_after_rows = Some(last);
             copy.last_heard = now;
         }
     }
@@ -62,14 +54,22 @@ impl Copies {
     pub(crate) fn entries_sent(&self, member: NodeId, matched: u64, last: u64, now: Instant) {
         let mut copies = self.0.lock();
         let Some(copy) = copies.get_mut(&member) else { return };
-        copy.last_heard = now;
-        let Some(round) = copy.round.filter(|round| matched >= round.last) else { return };
-        let left = last.saturating_sub(matched);
-        if left <= VOTER_LAG_MAX || left >= round.entries {
-            copies.remove(&member);
-        } else {
-            copy.round = Some(Round { entries: left, last });
+        let received = matched.saturating_sub(copy.rows.index());
+        if received > copy.received {
+            (copy.received, copy.last_heard) = (received, now);
         }
+        if copy.last_after_rows.is_some_and(|end| matched >= end) && last.saturating_sub(matched) <= VOTER_LAG_MAX {
+            copies.remove(&member);
+        }
+    }
+
+    /// Returns whether writers must wait for a member that catches up. `last` returns the index of the log's last
+    /// entry.
+    pub(crate) fn must_writers_wait(&self, last: impl Fn() -> u64, now: Instant) -> bool {
+        let copies = self.0.lock();
+        let moving = copies.values().filter(|copy| now < copy.last_heard + CATCH_UP_IDLE);
+        let allowed = |copy: &Copy| Some(copy.last_after_rows? + CATCH_UP_BURST_ENTRIES + copy.received / 2);
+        moving.filter_map(allowed).any(|allowed| last() > allowed)
     }
 
     /// Ends a copy that was not completed.
@@ -91,7 +91,7 @@ impl Copies {
 mod tests {
     use openraft::vote::leader_id_std::CommittedLeaderId;
 
-    use super::{Copies, Instant, LogId, NodeId, SNAPSHOT_IDLE};
+    use super::{CATCH_UP_IDLE, Copies, Instant, LogId, NodeId, SNAPSHOT_IDLE};
 
     const MEMBER: NodeId = NodeId(4);
 
@@ -111,7 +111,7 @@ mod tests {
         copies.rows_sent(MEMBER, 50_000, now);
         copies.entries_sent(MEMBER, 49_999, 69_000, now);
         copies.entries_sent(MEMBER, 50_000, 70_000, now);
-        assert_eq!(kept_after(&copies, now), Some(1_000), "20,000 entries are left, and the next round is shorter");
+        assert_eq!(kept_after(&copies, now), Some(1_000), "20,000 entries are left");
         copies.entries_sent(MEMBER, 70_000, 70_900, now);
         assert_eq!(kept_after(&copies, now), Some(7_000), "only the other copy is left");
         copies.end(NodeId(5));
@@ -119,12 +119,25 @@ mod tests {
     }
 
     #[test]
-    fn a_member_that_is_slower_than_the_writers_or_silent_does_not_keep_the_log() {
+    fn writers_are_slowed_until_a_slower_member_has_caught_up() {
         let (copies, now) = (Copies::default(), Instant::now());
-        copies.begin(MEMBER, rows(1_000), now);
-        copies.rows_sent(MEMBER, 6_000, now);
-        copies.entries_sent(MEMBER, 6_000, 12_000, now);
-        assert_eq!(kept_after(&copies, now), None);
+        let (mut matched, mut last) = (1_000, 6_000);
+        copies.begin(MEMBER, rows(matched), now);
+        assert!(!copies.must_writers_wait(|| 1_000_000, now), "the rows are still being sent");
+        copies.rows_sent(MEMBER, last, now);
+        assert!(!copies.must_writers_wait(|| 1_000_000, now + CATCH_UP_IDLE), "the member may have failed");
+        while kept_after(&copies, now).is_some() {
+            assert!(last < 100_000, "the member never catches up");
+            last += if copies.must_writers_wait(|| last, now) { 0 } else { 300 };
+            matched += 100;
+            copies.entries_sent(MEMBER, matched, last, now);
+        }
+        assert!(last - matched <= 1_000, "the log was released too early");
+    }
+
+    #[test]
+    fn a_silent_member_does_not_keep_the_log() {
+        let (copies, now) = (Copies::default(), Instant::now());
         copies.begin(MEMBER, rows(12_000), now);
         copies.proceed(MEMBER, now + SNAPSHOT_IDLE / 2);
         assert_eq!(kept_after(&copies, now + SNAPSHOT_IDLE), Some(12_000));

@@ -6,7 +6,9 @@ use std::sync::Arc;
 use cairn_runtime::Instant;
 use cairn_runtime::select::{Either, select};
 use cairn_types::ShardId;
+use cairn_types::planted::Bug;
 
+use super::space::LogSpace;
 use super::{Node, Shard};
 use crate::limits::{FLUSH_CHECK_INTERVAL, LOG_FILES_MAX, LOG_FILES_MIN};
 
@@ -82,7 +84,7 @@ impl Node {
         }
         *flushed = now;
         for shard in self.all_shards() {
-            shard.flush(is_pressed, self.space.is_short(), self.settings.entries_kept).await;
+            shard.flush(is_pressed, &self.space, self.settings.entries_kept).await;
         }
         if is_pressed {
             // Entries that cannot be purged yet need not stay in memory: they can be read from disk.
@@ -104,11 +106,13 @@ impl Node {
 }
 
 impl Shard {
-    /// Purges the log entries whose rows are flushed, except for entries that the receiver of a snapshot still needs.
-    /// Keeps another `entries_kept` entries unless `is_pressed` is set. Then flushes the applied rows.
-    async fn flush(&self, is_pressed: bool, is_space_short: bool, entries_kept: u64) {
+    /// Cuts the log below the flushed rows, and below what running copies of the rows need. Keeps the last
+    /// `entries_kept` entries there, unless the log is pressed for space. Then flushes the applied rows.
+    async fn flush(&self, is_pressed: bool, space: &LogSpace, entries_kept: u64) {
         let flushed = self.state.flushed();
-        let copied = self.copies.oldest(self.clock().now()).filter(|_| !is_space_short);
+        // While space is short, writers wait and copies go on. A copy is given up only when even deletes have no room.
+        let keeps_copies = !space.is_used_up() && !Bug::LogCutDuringCopy.is_planted();
+        let copied = self.copies.oldest(self.clock().now()).filter(|_| keeps_copies);
         let free = flushed.map(|flushed| copied.map_or(flushed, |copied| copied.min(flushed)));
         self.log.want_cut(free.filter(|free| is_pressed && Some(*free) > self.log.purged()));
         let kept = if is_pressed { 0 } else { entries_kept };

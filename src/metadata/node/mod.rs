@@ -52,7 +52,7 @@ use self::space::LogSpace;
 use crate::limits::STOP_GRACE;
 use crate::log::LogStore;
 use crate::root::{HealthBoard, Leases};
-use crate::service::{Directory, MetadataService};
+use crate::service::{Directory, MetadataService, NodeStatus};
 use crate::state::FlushRounds;
 
 /// Resources from which a node is built.
@@ -87,6 +87,8 @@ pub(crate) struct Node {
     started: watch::Sender<bool>,
     /// Whether the generation of this start has been recorded on the node's own disk.
     begun: AtomicBool,
+    has_free_directory: AtomicBool,
+    allows_one_voter: AtomicBool,
     /// Held while the identity or a generation changes.
     changing: tokio::sync::Mutex<()>,
     leases: Leases,
@@ -130,10 +132,33 @@ impl MetadataNode {
         Arc::clone(&self.0.health)
     }
 
+    pub fn status(&self) -> NodeStatus {
+        self.0.present_status()
+    }
+
+    /// Notes whether this process has a directory in which it can start another node, as `cairn server` does. The
+    /// healer's summary then counts that directory as a free node.
+    pub fn set_has_free_directory(&self, has_one: bool) {
+        self.0.has_free_directory.store(has_one, Ordering::Relaxed);
+    }
+
+    /// Notes whether a shard may shrink to a single voter, as in a `cairn server` with fewer than three disks.
+    pub fn set_allows_one_voter(&self, is_allowed: bool) {
+        self.0.allows_one_voter.store(is_allowed, Ordering::Relaxed);
+    }
+
     /// Durably notes members that were given up for good. If the directory of such a member turns up again, this node
-    /// refuses to work with it.
+    /// refuses to work with it. If this node is one of `members`, it quarantines itself.
     pub async fn give_up(&self, members: &BTreeSet<NodeId>) -> io::Result<()> {
-        let _changing = self.0.changing.lock().await;
+        let changing = self.0.changing.lock().await;
+        if self.quarantine().is_none() && self.identity().is_some_and(|own| members.contains(&own.node)) {
+            let reason = "a peer knows that this node was given up: the directory is an old copy";
+            // Set under the lock, so that no shard starts afterwards.
+            *self.0.quarantine.lock() = Some(reason.to_owned());
+            drop(changing);
+            self.0.quarantine_for(reason).await;
+            return Ok(());
+        }
         let noted = {
             let mut identity = self.0.identity.lock();
             let Some(identity) = identity.as_mut() else { return Ok(()) };
@@ -164,14 +189,15 @@ impl MetadataNode {
 
     /// Stops the node: its shards, then its log, then its tasks.
     pub async fn stop(&self) {
+        // This comes first: on a slow disk, the node may be opened again before the stop ends.
+        if let Some(identity) = self.identity() {
+            self.0.directory.remove(identity.node);
+        }
         self.0.stop_shards().await;
         if let Err(error) = self.0.kv.flush().await {
             tracing::warn!(%error, "the rows could not be flushed; the next start applies them from the log");
         }
         self.0.log.close().await;
-        if let Some(identity) = self.identity() {
-            self.0.directory.remove(identity.node);
-        }
         self.0.context.tasks.shutdown(STOP_GRACE).await;
     }
 }
@@ -187,6 +213,18 @@ impl Node {
 
     pub(crate) fn directory(&self) -> &Directory {
         &self.directory
+    }
+
+    pub(crate) fn settings(&self) -> &NodeSettings {
+        &self.settings
+    }
+
+    pub(crate) fn has_free_directory(&self) -> bool {
+        self.has_free_directory.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn allows_one_voter(&self) -> bool {
+        self.allows_one_voter.load(Ordering::Relaxed)
     }
 
     pub(crate) fn leases(&self) -> &Leases {

@@ -12,7 +12,7 @@ use cairn_types::ShardId;
 use parking_lot::{Mutex, RwLock};
 
 use super::errors::OpenNodeError;
-use super::identity::{IdentityRecord, read_identity};
+use super::identity::{HostedShard, IdentityRecord, read_identity};
 use super::space::LogSpace;
 use super::{Node, NodeParts, NodeSettings, peers, start};
 use crate::limits::STOP_GRACE;
@@ -49,6 +49,9 @@ pub(super) async fn open(parts: NodeParts, settings: NodeSettings) -> Result<Arc
 #[derive(Clone, Debug)]
 pub struct StoppedMember {
     pub identity: IdentityRecord,
+    /// Shards that the member has finished copying. A damaged log cannot show that, so a quarantined member lists all
+    /// its shards, and the recovery checks their rows.
+    pub copied: Vec<ShardId>,
     /// Reason why the node would be quarantined if it ran; `None` if it would not be.
     pub quarantine: Option<String>,
 }
@@ -60,9 +63,12 @@ pub async fn examine_member(context: &Context, disk: Arc<dyn Disk>) -> Result<Op
     let file_bytes = NodeSettings::default().log_file_bytes;
     let opened = open_log(&context, disk, file_bytes, OnFence::Keep).await.map_err(OpenNodeError::Log)?;
     let quarantine = quarantine_of(&identity, &opened);
+    let is_copied =
+        |hosted: &&HostedShard| quarantine.is_some() || hosted.is_copied(opened.store.shard(hosted.shard).last());
+    let copied = identity.shards.iter().filter(is_copied).map(|hosted| hosted.shard).collect();
     opened.store.close().await;
     context.tasks.shutdown(STOP_GRACE).await;
-    Ok(Some(StoppedMember { identity, quarantine }))
+    Ok(Some(StoppedMember { identity, copied, quarantine }))
 }
 
 /// Returns the reason why the directory cannot be trusted; `None` if it can.
@@ -124,6 +130,8 @@ fn build(
         receiving: peers::Receiving::default(),
         started: watch::Sender::new(false),
         begun: AtomicBool::new(false),
+        has_free_directory: AtomicBool::new(false),
+        allows_one_voter: AtomicBool::new(false),
         changing: tokio::sync::Mutex::default(),
         space: LogSpace::new(log_reserve_bytes),
         failed: Mutex::default(),

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cairn_types::MIB;
 
-use crate::limits::{FLUSH_INTERVAL, LEASE, LOG_BYTES_BEFORE_FLUSH, PROPOSED_BYTES_MAX};
+use crate::limits::{FLUSH_INTERVAL, LEASE, LOG_BYTES_BEFORE_FLUSH, PROPOSED_BYTES_MAX, REPLACE_AFTER};
 
 #[derive(Clone, Debug)]
 pub struct NodeSettings {
@@ -22,6 +22,8 @@ pub struct NodeSettings {
     pub log_reserve_bytes: u64,
     /// Time without a renewal after which a session is fenced.
     pub lease: Duration,
+    /// Time without a sign of life after which a voter is replaced.
+    pub replace_after: Duration,
 }
 
 impl Default for NodeSettings {
@@ -34,6 +36,7 @@ impl Default for NodeSettings {
             proposed_bytes_max: PROPOSED_BYTES_MAX,
             log_reserve_bytes: crate::limits::LOG_RESERVE_BYTES,
             lease: LEASE,
+            replace_after: REPLACE_AFTER,
         }
     }
 }

@@ -119,7 +119,7 @@ impl Shard {
     }
 
     /// Proposes a command and waits for its reply. Fails with `Busy` if the command adds data while the logs have
-    /// little space.
+    /// little space, or while a member cannot keep up after its copy.
     pub(super) async fn submit(
         &self,
         node: &Node,
@@ -127,7 +127,7 @@ impl Shard {
         deadline: Instant,
     ) -> Result<Reply, ServiceError> {
         self.must_lead()?;
-        if node.space.is_used_up() || (adds_data(&command.body) && self.is_short_of_space(node)) {
+        if node.space.is_used_up() || (adds_data(&command.body) && self.must_writers_wait(node)) {
             return Err(ServiceError::Busy);
         }
         let proposal = encode(command, self.next_time());
@@ -144,8 +144,13 @@ impl Shard {
         }
     }
 
-    /// Returns whether this member is low on log space, or whether a majority is impossible without a member that is
-    /// low on space.
+    fn must_writers_wait(&self, node: &Node) -> bool {
+        let last = || self.log.last().map_or(0, |id| id.index());
+        self.is_short_of_space(node) || self.copies.must_writers_wait(last, self.clock.now())
+    }
+
+    /// Returns whether this member's log has little space, or the logs of so many others that every majority needs one
+    /// of them.
     fn is_short_of_space(&self, node: &Node) -> bool {
         node.space.is_short() || self.low_space.are_needed(|| self.membership())
     }

@@ -19,6 +19,10 @@ impl Node {
             is_started: *self.started.borrow(),
             quarantine: self.quarantine.lock().clone().unwrap_or_default(),
             shards: self.all_shards().iter().map(|shard| shard.present_status()).chain(self.failed_shards()).collect(),
+            hosted: identity.shards.iter().map(|hosted| hosted.shard).collect(),
+            peers: self.directory.addresses().iter().map(ToString::to_string).collect(),
+            given_up: identity.given_up,
+            is_full: self.space.is_used_up(),
             ..NodeStatus::default()
         }
     }

@@ -97,7 +97,12 @@ impl HealthBoard {
         self.with_content(|content| content.lacking_voters.clone()).flatten()
     }
 
-    /// Stores a report and returns the work assigned to the reporting node.
+    /// Makes the number of voters unknown until the next check of the members, because a member has just stopped.
+    pub fn forget_voters(&self) {
+        self.with_content(|content| content.lacking_voters = None);
+    }
+
+    /// Takes a report, and answers with the node's work.
     pub fn take_report(&self, report: ReportCall) -> Result<ReportAnswer, ServiceError> {
         if report.encode().len() > REPORT_BYTES_MAX {
             return Err(ServiceError::Invalid);

@@ -57,14 +57,22 @@ async fn turn(node: &Node, client: &MetadataClient, heard: &mut Heard) -> Result
     let now = clock.now();
     heard.note(&statuses, now);
     let hosts = hosts(&map, &registered, &statuses, clock.wall());
-    let survey = survey(&map, hosts, &statuses, heard, now);
+    let shards = std::iter::once(ShardId::ROOT).chain(map.shards.iter().map(|shard| shard.id));
+    let survey = Survey {
+        led_for: now.duration_since(heard.since),
+        replace_after: node.settings().replace_after,
+        has_free_directory: node.has_free_directory(),
+        allows_one_voter: node.allows_one_voter(),
+        hosts,
+        shards: shards.map(|shard| view(shard, &statuses, heard, now)).collect(),
+    };
     node.health_board().set_lacking_voters(heard.term, lacking_voters(&survey));
     futures::future::join_all(next_steps(&survey).into_iter().map(|step| take(node, step, deadline))).await;
     record_members(client, &map, &survey, deadline).await
 }
 
 /// Returns the status of a node that can hold members; `None` if another node answered at its address.
-fn of_host(node: NodeId, status: Result<NodeStatus, ServiceError>) -> Option<NodeStatus> {
+pub(crate) fn of_host(node: NodeId, status: Result<NodeStatus, ServiceError>) -> Option<NodeStatus> {
     status.ok().filter(|status| status.node == node && status.quarantine.is_empty())
 }
 
@@ -97,7 +105,8 @@ impl Heard {
     }
 
     fn note(&mut self, statuses: &[NodeStatus], now: Instant) {
-        for status in statuses {
+        // A full node stores no entries, so its members count as silent.
+        for status in statuses.iter().filter(|status| !status.is_full) {
             for shard in status.shards.iter().filter(|shard| shard.failure.is_empty()) {
                 self.last.insert(Seat { shard: shard.shard, node: status.node }, now);
             }
@@ -115,7 +124,7 @@ fn hosts(map: &ShardMap, registered: &Registered, statuses: &[NodeStatus], wall:
         let row = registered.nodes.iter().find(|known| known.node == *node).map(|known| &known.row);
         let host = Host {
             is_wanted: row.is_none_or(|row| row.state == NodeState::Active),
-            is_up: statuses.iter().any(|status| status.node == *node && status.is_started),
+            is_up: statuses.iter().any(|status| status.node == *node && status.is_started && !status.is_full),
             is_held: row.is_some_and(|row| row.held_until > wall),
         };
         (*node, host)
@@ -123,33 +132,19 @@ fn hosts(map: &ShardMap, registered: &Registered, statuses: &[NodeStatus], wall:
     map.hosts.iter().map(host).collect()
 }
 
-fn survey(
-    map: &ShardMap,
-    hosts: BTreeMap<NodeId, Host>,
-    statuses: &[NodeStatus],
-    heard: &Heard,
-    now: Instant,
-) -> Survey {
-    let shards = std::iter::once(ShardId::ROOT).chain(map.shards.iter().map(|shard| shard.id));
-    Survey {
-        led_for: now.duration_since(heard.since),
-        hosts,
-        shards: shards.map(|shard| view(shard, statuses, heard, now)).collect(),
-    }
-}
-
-/// Describes a shard as its leader sees it. If two members claim to be the leader, uses the one with the higher term.
+/// Describes a shard as its leader does. If two members say that they lead, the one with the higher term does.
 fn view(shard: ShardId, statuses: &[NodeStatus], heard: &Heard, now: Instant) -> ShardView {
     let reports = statuses.iter().flat_map(|status| {
         let of_shard = status.shards.iter().filter(move |reported| reported.shard == shard);
         of_shard.map(move |reported| (status.node, reported))
     });
-    let leading = reports.clone().filter(|(node, reported)| reported.leader == Some(*node));
+    let leading = reports.filter(|(node, reported)| reported.leader == Some(*node));
     let Some((leader, status)) = leading.max_by_key(|(_, reported)| reported.term) else {
         return ShardView { shard, leader: None, is_joint: false, members: BTreeMap::new(), strays: BTreeSet::new() };
     };
     let members = members(status, heard, now);
-    let strays = reports.map(|(node, _)| node).filter(|node| !members.contains_key(node)).collect();
+    let holders = statuses.iter().filter(|status| status.hosted.contains(&shard));
+    let strays = holders.map(|status| status.node).filter(|node| !members.contains_key(node)).collect();
     ShardView { shard, leader: Some(leader), is_joint: status.is_joint, members, strays }
 }
 

@@ -27,7 +27,7 @@ use self::deletions::BucketDeletions;
 use self::fence::Fencing;
 pub use self::health::{HealthBoard, ReceivedReport, Reports};
 pub(crate) use self::leases::Leases;
-pub(crate) use self::members::{run_members, set_shard_map};
+pub(crate) use self::members::{of_host, run_members, set_shard_map};
 pub use self::plan::VoterLack;
 use crate::client::MetadataClient;
 use crate::limits::{BACKGROUND_TIMEOUT, DELETION_CHECK_INTERVAL, LEASE_CHECK_INTERVAL};

@@ -1,16 +1,17 @@
 //! Decides how the members of the shards change: a pure function over what the root's leader sees.
 //!
 //! # Invariants
-//! A shard takes one step at a time. No step reduces a shard to a single voter. Nothing is remembered between two
-//! decisions: the presence of a learner shows that a move is in progress, so any leader of the root shard can continue
-//! the move.
+//! A shard takes one step at a time. No step reduces a shard to a single voter, except in a small `cairn server`.
+//! Nothing is remembered between two decisions: the presence of a learner shows that a move is in progress, so any
+//! leader of the root shard can continue the move.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use cairn_types::planted::Bug;
 use cairn_types::{NodeId, ShardId};
 
-use crate::limits::{LEADERS_SETTLE, MEMBER_SILENCE_MAX, MOVES_MAX, REPLACE_AFTER, VOTER_LAG_MAX, VOTERS_MAX};
+use crate::limits::{LEADERS_SETTLE, MEMBER_SILENCE_MAX, MOVES_MAX, VOTER_LAG_MAX, VOTERS_MAX};
 use crate::service::{MemberChange, Nothing, VoterChange};
 
 /// The metadata nodes and the members of the shards, as the root's leader sees them.
@@ -18,6 +19,12 @@ use crate::service::{MemberChange, Nothing, VoterChange};
 pub(super) struct Survey {
     /// How long this node has been the root's leader.
     pub(super) led_for: Duration,
+    /// Silence after which a voter is replaced.
+    pub(super) replace_after: Duration,
+    /// Whether `cairn server` can start another node when a voter must be replaced.
+    pub(super) has_free_directory: bool,
+    /// Whether a shard may shrink from two voters to one.
+    pub(super) allows_one_voter: bool,
     pub(super) hosts: BTreeMap<NodeId, Host>,
     pub(super) shards: Vec<ShardView>,
 }
@@ -27,7 +34,7 @@ pub(super) struct Survey {
 pub(super) struct Host {
     /// Whether the node may hold members: it is on the map, and neither drained nor removed.
     pub(super) is_wanted: bool,
-    /// Whether the node has just answered.
+    /// Whether the node has just answered, and has room for entries.
     pub(super) is_up: bool,
     /// Whether the node is under planned maintenance, during which its voters are not replaced for being silent.
     pub(super) is_held: bool,
@@ -42,7 +49,7 @@ pub(super) struct ShardView {
     /// Whether a change of the voters has begun and is not finished.
     pub(super) is_joint: bool,
     pub(super) members: BTreeMap<NodeId, Member>,
-    /// Nodes that still have a copy of the shard but are not members.
+    /// Nodes that have just reported a copy of the shard, but are not members.
     pub(super) strays: BTreeSet<NodeId>,
 }
 
@@ -99,11 +106,13 @@ pub(super) fn lacking_voters(survey: &Survey) -> Vec<VoterLack> {
     let seats = survey.seats();
     let lack = |shard: &ShardView| {
         let is_live = |(node, member): &(&NodeId, &Member)| {
-            member.is_voter && member.silence < MEMBER_SILENCE_MAX && survey.host(**node).is_wanted
+            member.is_voter && !survey.is_silent(**node, **member) && survey.host(**node).is_wanted
         };
         let live = shard.leader.map(|_| shard.members.iter().filter(is_live).count());
         let is_learner_live = |(node, member): (&NodeId, &Member)| !member.is_voter && survey.host(*node).is_up;
-        let has_free_node = survey.free_node(shard, &seats).is_some() || shard.members.iter().any(is_learner_live);
+        let has_free_node = survey.has_free_directory
+            || survey.free_node(shard, &seats).is_some()
+            || shard.members.iter().any(is_learner_live);
         VoterLack { shard: shard.shard, live, has_free_node }
     };
     survey.shards.iter().map(lack).filter(|lack| lack.live.is_none_or(|live| live < VOTERS_MAX)).collect()
@@ -126,7 +135,7 @@ impl Survey {
     /// Returns the next step towards the shard's target state: three live voters on nodes that may hold members, with
     /// no learners or stray copies.
     fn repair(&self, shard: &ShardView, seats: &BTreeMap<NodeId, usize>) -> Option<Step> {
-        if shard.is_joint {
+        if shard.is_joint && !Bug::JointConfigurationKept.is_planted() {
             return shard.step(MemberChange::FinishChange(Nothing::default()));
         }
         let is_lost = |(node, member): &(&NodeId, &Member)| self.is_lost(**node, **member);
@@ -136,7 +145,8 @@ impl Survey {
         let lost = shard.voters().filter(is_lost).max_by_key(|(_, member)| member.silence).map(|(node, _)| *node);
         let live = shard.voters().filter(|voter| !is_lost(voter)).count();
         let learner = shard.learners().next();
-        let ready = learner.filter(|(_, member)| member.lag <= VOTER_LAG_MAX).map(|(node, _)| *node);
+        let is_ready = |(node, member): &(&NodeId, &Member)| member.lag <= VOTER_LAG_MAX && self.host(**node).is_up;
+        let ready = learner.filter(is_ready).map(|(node, _)| *node);
         let change = match (live < VOTERS_MAX, learner.is_some(), ready) {
             (true, _, Some(ready)) => return shard.replace(lost, Some(ready)),
             (true, false, None) => match (self.free_node(shard, seats), lost) {
@@ -147,17 +157,24 @@ impl Survey {
             (false, _, Some(ready)) => return self.finish_move(shard, ready, seats),
             (_, true, None) | (false, false, None) => None,
         };
-        // Remove a stray copy only if there is no other step. If its node is added as a member again, the copy helps it
-        // catch up faster.
-        let stray = shard.strays.iter().find(|node| self.host(**node).is_up).copied();
+        // A node that is wanted as a member keeps its copy: it catches up faster.
+        let stray = shard.strays.first().copied();
         change.or_else(|| stray.map(MemberChange::Remove)).and_then(|change| shard.step(change))
+    }
+
+    fn is_silent(&self, node: NodeId, member: Member) -> bool {
+        member.silence >= MEMBER_SILENCE_MAX || !self.host(node).is_up
+    }
+
+    fn silent_voter(&self, shard: &ShardView) -> Option<NodeId> {
+        shard.voters().find(|(node, member)| self.is_silent(**node, **member)).map(|(node, _)| *node)
     }
 
     /// Returns whether another node must take the place of a member.
     fn is_lost(&self, node: NodeId, member: Member) -> bool {
         let host = self.host(node);
         let is_silent = match member.is_voter {
-            true => member.silence >= REPLACE_AFTER && !host.is_held,
+            true => member.silence >= self.replace_after && !host.is_held,
             false => member.silence >= MEMBER_SILENCE_MAX,
         };
         is_silent || !host.is_wanted
@@ -165,15 +182,21 @@ impl Survey {
 
     /// Returns whether a voter may be removed without a replacement. Its node must have been removed from the shard
     /// map; a node that is merely draining keeps its voter until another node is free. At least two live voters must
-    /// remain, or the shard would stop.
+    /// remain, or the shard would stop. Where a single voter is allowed, one of two voters may leave too.
     fn can_leave(&self, shard: &ShardView, voter: NodeId) -> bool {
         let remains = |(node, member): &(&NodeId, &Member)| **node != voter && member.silence < MEMBER_SILENCE_MAX;
-        !self.hosts.contains_key(&voter) && shard.voters().filter(remains).count() >= 2
+        let has_heir =
+            shard.voters().any(|(node, member)| self.host(*node).is_wanted && !self.is_silent(*node, *member));
+        let may_shrink = self.allows_one_voter && shard.voters().count() == 2 && has_heir;
+        !self.hosts.contains_key(&voter) && (may_shrink || shard.voters().filter(remains).count() >= 2)
     }
 
-    /// Lets a learner take the place of the voter whose node holds the most members. If the learner's own node holds
-    /// more by now, the learner leaves.
+    /// Lets a learner take the place of a silent voter, or else of the voter whose node holds the most members. If the
+    /// learner's own node holds more by now, the learner leaves.
     fn finish_move(&self, shard: &ShardView, learner: NodeId, seats: &BTreeMap<NodeId, usize>) -> Option<Step> {
+        if let Some(silent) = self.silent_voter(shard) {
+            return shard.replace(Some(silent), Some(learner));
+        }
         let held = |node: &NodeId| seats.get(node).copied().unwrap_or_default();
         let fullest =
             shard.voters().map(|(node, _)| *node).max_by_key(|node| (held(node), Some(*node) != shard.leader));
@@ -198,7 +221,8 @@ impl Survey {
             return None;
         }
         let held = |node: NodeId| seats.get(&node).copied().unwrap_or_default();
-        let moves = self.shards.iter().filter(|shard| shard.learners().next().is_none()).filter_map(|shard| {
+        let can_move = |shard: &&ShardView| shard.learners().next().is_none() && self.silent_voter(shard).is_none();
+        let moves = self.shards.iter().filter(can_move).filter_map(|shard| {
             let free = self.free_node(shard, seats)?;
             let fullest = shard.voters().map(|(node, _)| held(*node)).max()?;
             let difference = fullest.checked_sub(held(free)).filter(|difference| *difference >= 2)?;
@@ -249,9 +273,10 @@ impl ShardView {
         self.leader.map(|leader| Step { shard: self.shard, leader, change })
     }
 
-    /// Returns the step that replaces voter `old` with `new`. If `old` is the leader, the step transfers leadership
-    /// first.
+    /// Exchanges a voter. A leader that is to go hands over first. If the leader is the only voter, the new voter
+    /// joins before that.
     fn replace(&self, old: Option<NodeId>, new: Option<NodeId>) -> Option<Step> {
+        let old = old.filter(|_| self.voters().count() > 1);
         if old.is_some() && old == self.leader {
             return self.step(MemberChange::Lead(self.successors().next()?));
         }

@@ -27,6 +27,9 @@ fn shard(id: u32, voters: &[u64]) -> ShardView {
 fn survey(nodes: u64, voters: &[&[u64]]) -> Survey {
     Survey {
         led_for: LEADERS_SETTLE,
+        replace_after: REPLACE_AFTER,
+        has_free_directory: false,
+        allows_one_voter: false,
         hosts: (1..=nodes).map(|node| (NodeId(node), UP)).collect(),
         shards: (0..).zip(voters).map(|(id, voters)| shard(id, voters)).collect(),
     }
@@ -116,6 +119,21 @@ fn a_voter_is_replaced_after_five_silent_minutes_and_not_before() {
 }
 
 #[test]
+fn a_voter_is_lacking_as_soon_as_its_node_is_down_and_a_free_directory_counts_as_a_free_node() {
+    let mut survey = Survey { has_free_directory: true, ..survey(3, &[&[1, 2, 3]]) };
+    silence(&mut survey, 3, Duration::ZERO);
+    assert_eq!(lacking_voters(&survey), [VoterLack { shard: ShardId::ROOT, live: Some(2), has_free_node: true }]);
+}
+
+#[test]
+fn the_only_voter_of_a_shard_can_hand_over_to_two_new_nodes() {
+    let mut survey = survey(3, &[&[1]]);
+    survey.hosts.remove(&NodeId(1));
+    settle(&mut survey);
+    assert_eq!(survey.shards[0].members.keys().copied().collect::<Vec<_>>(), [NodeId(2), NodeId(3)]);
+}
+
+#[test]
 fn a_silent_voter_stays_while_no_node_is_free() {
     let mut survey = survey(3, &[&[1, 2, 3]]);
     silence(&mut survey, 3, 2 * REPLACE_AFTER);
@@ -193,6 +211,24 @@ fn a_shard_without_a_leader_is_reported_and_left_alone() {
     survey.led_for = Duration::ZERO;
     assert_eq!(changes(&survey), []);
     assert_eq!(lacking_voters(&survey), [VoterLack { shard: ShardId(1), live: None, has_free_node: true }]);
+}
+
+#[test]
+fn no_move_begins_while_a_voter_is_silent() {
+    let mut survey = survey(4, &[&[1, 2, 3], &[2, 1, 3]]);
+    assert_eq!(changes(&survey), [MemberChange::Add(NodeId(4))]);
+    silence(&mut survey, 3, Duration::ZERO);
+    assert_eq!(changes(&survey), []);
+}
+
+#[test]
+fn a_move_replaces_a_silent_voter_first_and_only_with_a_learner_that_is_up() {
+    let mut survey = survey(4, &[&[1, 2, 3]]);
+    survey.shards[0].members.insert(NodeId(4), Member { is_voter: false, ..VOTER });
+    silence(&mut survey, 2, Duration::ZERO);
+    assert_eq!(changes(&survey), [voters(&[1, 2, 3], &[1, 3, 4])]);
+    silence(&mut survey, 4, Duration::ZERO);
+    assert_eq!(changes(&survey), []);
 }
 
 proptest! {

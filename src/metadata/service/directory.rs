@@ -1,6 +1,6 @@
 //! Finds metadata nodes by id.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -46,6 +46,11 @@ impl Directory {
 
     pub fn get(&self, node: NodeId) -> Option<Arc<dyn MetadataService>> {
         self.0.read().get(&node).map(|entry| Arc::clone(&entry.service))
+    }
+
+    /// Returns the addresses of the nodes in other processes.
+    pub fn addresses(&self) -> BTreeSet<SocketAddr> {
+        self.0.read().values().filter_map(|entry| entry.address).collect()
     }
 
     pub fn nodes(&self) -> Vec<NodeId> {

@@ -67,5 +67,13 @@ record! {
         /// Reason for the quarantine; empty if the node is not quarantined.
         5 => pub quarantine: String,
         6 => pub shards: Vec<ShardStatus>,
+        /// Shards of which the node holds a member, including members that have not started.
+        7 => pub hosted: Vec<ShardId>,
+        /// Addresses of the other metadata nodes that this node knows.
+        8 => pub peers: Vec<String>,
+        /// Members that were given up for good, as far as this node knows.
+        9 => pub given_up: Vec<NodeId>,
+        /// Whether the node refuses all entries because its device is full.
+        10 => pub is_full: bool,
     }
 }

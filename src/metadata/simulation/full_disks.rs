@@ -18,7 +18,7 @@ async fn shard_status(cluster: &TestCluster, place: usize, shard: ShardId) -> Sh
 }
 
 /// Leaves `free` bytes on the disk of a node, and gives the node time to notice.
-async fn fill_disk(cluster: &TestCluster, place: usize, free: u64) {
+pub(super) async fn fill_disk(cluster: &TestCluster, place: usize, free: u64) {
     let disk = cluster.hosts[place].disk("meta");
     let space = disk.mount().space().await.unwrap();
     disk.set_capacity(space.total_bytes - space.free_bytes + free);

@@ -7,13 +7,18 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use cairn_catalog::command::{BucketScope, Precondition};
 use cairn_runtime::sim::SimWorld;
 use cairn_runtime::{Context, OnExit, TaskHandle};
-use cairn_types::{KIB, NodeId, ShardId};
+use cairn_types::planted::Bug;
+use cairn_types::{KIB, MIB, NodeId, ShardId};
 
-use super::support::{TestCluster, id, new_cluster, publish, seconds, small_settings};
-use crate::limits::REPLACE_AFTER;
+use super::full_disks::fill_disk;
+use super::support::{CLUSTER, TestCluster, id, new_cluster, publish, seconds, small_settings};
+use crate::limits::{LOG_RESERVE_BYTES, REPLACE_AFTER};
+use crate::raft::LogIdRecord;
+use crate::service::HostCall;
 use crate::{
-    ChangeMembersCall, MemberChange, MemberError, NodeSettings, NodeStatus, Route, VoterChange, WriterSession,
-    add_member, create_cluster, remove_member,
+    ChangeMembersCall, MemberChange, MemberError, MetadataError, NodeSettings, NodeStatus, RecoverError, Route,
+    ShardStatus, VoterChange, WriterSession, add_member, create_cluster, examine_member, recover, remove_member,
+    remove_member_keeping,
 };
 
 /// Writes one key after the other until it is stopped.
@@ -81,11 +86,8 @@ async fn wait_for_voters(cluster: &TestCluster) {
     panic!("shards lack voters for ten minutes: {:#?}", statuses(cluster).await);
 }
 
-/// Counts, for each node, how many of its shards satisfy `counts`.
-fn count(
-    statuses: &[NodeStatus],
-    counts: impl Fn(&NodeStatus, &crate::ShardStatus) -> bool,
-) -> BTreeMap<NodeId, usize> {
+/// Counts for each node the shards for which `counts` is true there.
+fn count(statuses: &[NodeStatus], counts: impl Fn(&NodeStatus, &ShardStatus) -> bool) -> BTreeMap<NodeId, usize> {
     let of = |status: &NodeStatus| status.shards.iter().filter(|shard| counts(status, shard)).count();
     statuses.iter().map(|status| (status.node, of(status))).collect()
 }
@@ -170,12 +172,18 @@ fn a_voter_change_is_finished_after_the_leader_is_killed_halfway() {
             let leader = begin_change(&mut cluster, shard).await;
             assert!(is_joint(&cluster, shard).await, "the killed leader left an unfinished change");
             cluster.sleep(seconds(60)).await;
-            assert!(!is_joint(&cluster, shard).await);
+            assert!(!is_joint(&cluster, shard).await, "the change of voters is unfinished");
             assert_eq!(cluster.get(bucket, "a").await.unwrap(), "kept");
             cluster.boot(leader).await;
             wait_for_voters(&cluster).await;
         });
     }
+}
+
+#[test]
+fn a_joint_configuration_that_is_left_unfinished_is_found() {
+    let test = a_voter_change_is_finished_after_the_leader_is_killed_halfway;
+    Bug::JointConfigurationKept.assert_found_by(test, "the change of voters is unfinished");
 }
 
 async fn is_joint(cluster: &TestCluster, shard: ShardId) -> bool {
@@ -214,34 +222,109 @@ async fn begin_change(cluster: &mut TestCluster, shard: ShardId) -> usize {
     }
 }
 
+/// Adds a third node behind a slow link to a cluster under load.
+async fn begin_slow_copy(world: &SimWorld) -> (TestCluster, Load) {
+    // Every second, all flushed entries are cut from the log.
+    let settings = NodeSettings { entries_kept: 0, flush_interval: seconds(1), ..small_settings() };
+    let cluster = TestCluster::vacant_with(world, 3, settings).await;
+    create_cluster(&cluster.client, new_cluster(2), cluster.deadline(60)).await.unwrap();
+    let load = Load::start(&cluster).await;
+    let session = cluster.session().await;
+    let body = "x".repeat(600 * KIB as usize);
+    for number in 0..50 {
+        cluster.put(&session, load.bucket, &format!("large{number}"), &body).await.unwrap();
+    }
+    // The copy takes 30 calls of a fifth of a second each.
+    let latency = std::time::Duration::from_millis(100)..std::time::Duration::from_millis(101);
+    for place in 0..2 {
+        let (from, to) = (cluster.hosts[place].address(), cluster.hosts[2].address());
+        world.net().set_link_latency(from, to, latency.clone());
+        world.net().set_link_latency(to, from, latency.clone());
+    }
+    add_member(&cluster.client, id(2), cluster.deadline(60)).await.unwrap();
+    (cluster, load)
+}
+
+/// Waits until the member of `shard` on the node at `place` has a status for which `is_so` returns true.
+async fn wait_for_member(
+    cluster: &TestCluster,
+    place: usize,
+    shard: ShardId,
+    is_so: impl Fn(&ShardStatus) -> bool,
+) -> ShardStatus {
+    let deadline = cluster.deadline(60);
+    loop {
+        let mut members = cluster.node(place).status().shards.into_iter();
+        if let Some(member) = members.find(|member| member.shard == shard && is_so(member)) {
+            return member;
+        }
+        assert!(Context::current().clock.now() < deadline, "{:?}", cluster.node(place).status());
+        cluster.sleep(std::time::Duration::from_millis(20)).await;
+    }
+}
+
+/// Waits until the third node has the rows of `shard`. The leader must still have all later entries.
+async fn assert_log_outlasts_copy(cluster: &TestCluster, shard: ShardId) {
+    let copied = wait_for_member(cluster, 2, shard, |member| member.applied.0 > 0).await.applied;
+    let leader = wait_for_member(cluster, cluster.leader(shard).await, shard, |_| true).await;
+    assert!(copied < leader.last, "nothing was written during the copy");
+    assert!(leader.purged <= copied, "the log was cut during the copy");
+}
+
 #[test]
 fn a_member_catches_up_under_load_although_the_log_is_cut_faster_than_rows_are_copied() {
     for seed in 351..354 {
         SimWorld::run(seed, |world| async move {
-            // Every second, all flushed entries are purged from the log.
-            let settings = NodeSettings { entries_kept: 0, flush_interval: seconds(1), ..small_settings() };
-            let cluster = TestCluster::vacant_with(&world, 3, settings).await;
-            create_cluster(&cluster.client, new_cluster(2), cluster.deadline(60)).await.unwrap();
-            let load = Load::start(&cluster).await;
-            let session = cluster.session().await;
-            let body = "x".repeat(600 * KIB as usize);
-            for number in 0..50 {
-                cluster.put(&session, load.bucket, &format!("large{number}"), &body).await.unwrap();
-            }
-            // The copy takes 30 calls of a fifth of a second each.
-            let latency = std::time::Duration::from_millis(100)..std::time::Duration::from_millis(101);
-            for place in 0..2 {
-                let (from, to) = (cluster.hosts[place].address(), cluster.hosts[2].address());
-                world.net().set_link_latency(from, to, latency.clone());
-                world.net().set_link_latency(to, from, latency.clone());
-            }
-            add_member(&cluster.client, id(2), cluster.deadline(60)).await.unwrap();
+            let (cluster, load) = begin_slow_copy(&world).await;
             let added = Context::current().clock.now();
+            assert_log_outlasts_copy(&cluster, cluster.shard_of(load.bucket).await).await;
             wait_for_voters(&cluster).await;
             assert!(Context::current().clock.now() < added + seconds(60), "the copy was not started again");
             load.finish(&cluster).await;
         });
     }
+}
+
+#[test]
+fn a_log_that_is_cut_while_a_member_still_copies_is_found() {
+    let test = a_member_catches_up_under_load_although_the_log_is_cut_faster_than_rows_are_copied;
+    Bug::LogCutDuringCopy.assert_found_by(test, "the log was cut during the copy");
+}
+
+#[test]
+fn a_leader_that_runs_short_of_space_slows_writers_and_keeps_the_log_for_a_copy() {
+    SimWorld::run(361, |world| async move {
+        let (cluster, load) = begin_slow_copy(&world).await;
+        let (session, shard) = (cluster.session().await, cluster.shard_of(load.bucket).await);
+        wait_for_member(&cluster, 2, shard, |_| true).await;
+        cluster.sleep(seconds(1)).await;
+        fill_disk(&cluster, cluster.leader(shard).await, LOG_RESERVE_BYTES * 2 / 3).await;
+        let body = publish(load.bucket, "more", "x", Precondition::default());
+        let refused = session.submit(Route::Shard(shard), body, cluster.deadline(1)).await;
+        assert_eq!(refused, Err(MetadataError::Busy { shard }));
+        assert_log_outlasts_copy(&cluster, shard).await;
+        wait_for_voters(&cluster).await;
+        load.finish(&cluster).await;
+    });
+}
+
+#[test]
+fn a_removed_node_that_returns_after_its_peers_have_left_drops_its_copies_and_can_be_added_again() {
+    SimWorld::run(371, |world| async move {
+        let mut cluster = cluster_with_spares(&world, 6, 3).await;
+        for old in 0..3 {
+            cluster.crash(old).await;
+            while add_member(&cluster.client, id(old + 3), cluster.deadline(60)).await.is_err() {}
+            remove_member(&cluster.client, id(old), cluster.deadline(300)).await.unwrap();
+            wait_for_voters(&cluster).await;
+        }
+        cluster.boot(0).await;
+        cluster.sleep(seconds(60)).await;
+        assert_eq!(cluster.node(0).status().hosted, []);
+        add_member(&cluster.client, id(0), cluster.deadline(60)).await.unwrap();
+        cluster.sleep(seconds(120)).await;
+        assert_eq!(cluster.node(0).status().shards.len(), 2, "nine members on four nodes");
+    });
 }
 
 #[test]
@@ -273,5 +356,112 @@ fn a_node_is_not_removed_if_a_shard_would_be_left_with_one_voter() {
         let cluster = TestCluster::created(&world, 2).await;
         let refused = remove_member(&cluster.client, id(1), cluster.deadline(60)).await;
         assert!(matches!(refused, Err(MemberError::LastVoters { .. })), "{refused:?}");
+    });
+}
+
+#[test]
+fn a_node_is_not_removed_while_one_of_the_two_others_is_down() {
+    SimWorld::run(342, |world| async move {
+        let mut cluster = TestCluster::created(&world, 3).await;
+        cluster.crash(2).await;
+        let refused = remove_member(&cluster.client, id(1), cluster.deadline(60)).await.unwrap_err();
+        assert_eq!(refused.to_string(), "shard 0 would keep one voter: add a node first");
+        assert_eq!(cluster.client.refresh_shard_map(cluster.deadline(60)).await.unwrap().hosts.len(), 3);
+    });
+}
+
+#[test]
+fn the_only_member_moves_to_another_node_where_one_voter_is_allowed() {
+    SimWorld::run(381, |world| async move {
+        let mut cluster = cluster_with_spares(&world, 2, 1).await;
+        let load = Load::start(&cluster).await;
+        cluster.nodes.iter().flatten().for_each(|node| node.set_allows_one_voter(true));
+        add_member(&cluster.client, id(1), cluster.deadline(60)).await.unwrap();
+        remove_member_keeping(&cluster.client, id(0), 1, cluster.deadline(120)).await.unwrap();
+        cluster.crash(0).await;
+        assert!(load.finish(&cluster).await > 0);
+    });
+}
+
+#[test]
+fn a_voter_starts_although_both_other_voters_were_replaced_while_it_was_away() {
+    SimWorld::run(382, |world| async move {
+        let mut cluster = cluster_with_spares(&world, 5, 3).await;
+        cluster.sleep(seconds(5)).await;
+        cluster.crash(0).await;
+        for old in 1..3 {
+            while add_member(&cluster.client, id(old + 2), cluster.deadline(60)).await.is_err() {}
+            remove_member(&cluster.client, id(old), cluster.deadline(120)).await.unwrap();
+            cluster.crash(old).await;
+        }
+        cluster.boot(0).await;
+        cluster.node(0).started(cluster.deadline(60)).await.unwrap();
+        wait_for_voters(&cluster).await;
+    });
+}
+
+#[test]
+fn a_voter_with_a_full_device_is_lacking_until_it_has_room_again() {
+    SimWorld::run(383, |world| async move {
+        let settings = NodeSettings { log_reserve_bytes: 32 * MIB, ..small_settings() };
+        let cluster = TestCluster::created_with(&world, 3, settings).await;
+        wait_for_voters(&cluster).await;
+        let leader = cluster.leader(ShardId::ROOT).await;
+        let full = (leader + 1) % 3;
+        fill_disk(&cluster, full, 4 * MIB).await;
+        cluster.sleep(seconds(7)).await;
+        let lacks = cluster.node(leader).health_board().lacking_voters().unwrap();
+        assert_eq!(lacks.iter().map(|lack| lack.live).collect::<Vec<_>>(), [Some(2); 3]);
+        cluster.hosts[full].disk("meta").set_capacity(1 << 40);
+        wait_for_voters(&cluster).await;
+    });
+}
+
+/// Makes a cluster whose fourth node has taken on the root shard, as if its answer to the leader had been lost.
+async fn cluster_with_an_empty_copy(world: &SimWorld) -> TestCluster {
+    let cluster = cluster_with_spares(world, 4, 3).await;
+    let service = cluster.node(3).service();
+    let join = crate::JoinCall { cluster: CLUSTER, node: id(3), ..crate::JoinCall::default() };
+    service.join(join, cluster.deadline(5)).await.unwrap();
+    cluster.node(3).started(cluster.deadline(5)).await.unwrap();
+    let root = wait_for_member(&cluster, cluster.leader(ShardId::ROOT).await, ShardId::ROOT, |_| true).await;
+    let at = Some(LogIdRecord { term: root.term, index_plus_1: root.applied.0 + 1 });
+    let call =
+        HostCall { cluster: CLUSTER, recipient: id(3), shard: ShardId::ROOT, is_host: true, at, ..HostCall::default() };
+    service.host(call, cluster.deadline(5)).await.unwrap();
+    cluster
+}
+
+#[test]
+fn a_node_that_took_a_shard_on_and_was_never_added_gives_it_up() {
+    SimWorld::run(384, |world| async move {
+        let cluster = cluster_with_an_empty_copy(&world).await;
+        cluster.sleep(seconds(30)).await;
+        assert_eq!(cluster.node(3).status().hosted, []);
+    });
+}
+
+#[test]
+fn a_member_that_has_not_copied_its_rows_is_not_recovered() {
+    SimWorld::run(385, |world| async move {
+        let mut cluster = cluster_with_an_empty_copy(&world).await;
+        cluster.crash(3).await;
+        let host = &cluster.hosts[3];
+        let context = host.restart();
+        let stopped = examine_member(&context, host.disk("meta").mount()).await.unwrap().unwrap();
+        assert_eq!((stopped.identity.shards.len(), stopped.copied.len()), (1, 0));
+        let refused = recover(&context, host.disk("meta").mount(), host.kv("meta").mount()).await;
+        assert!(matches!(refused, Err(RecoverError::Incomplete { .. })), "{refused:?}");
+    });
+}
+
+#[test]
+fn a_node_that_stops_slowly_leaves_its_successor_in_the_directory() {
+    SimWorld::run(386, |world| async move {
+        let cluster = cluster_with_spares(&world, 2, 1).await;
+        let directory = cluster.directories[0].clone().unwrap();
+        let succeed = async { directory.put(id(0), cluster.node(1).service()) };
+        futures::future::join(cluster.node(0).stop(), succeed).await;
+        assert!(directory.get(id(0)).is_some());
     });
 }
