@@ -1,5 +1,6 @@
-//! Runs a whole cluster from one seed and destroys each of its original disks, one after the other, while clients work.
-//! The cluster must return to full redundancy after each loss, and every object must still be readable.
+//! Runs a whole cluster from one seed and destroys every disk and every metadata node that it began with, one after the
+//! other, while clients work. The cluster must return to full redundancy after each loss, and every object must still
+//! be readable.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -63,6 +64,13 @@ async fn scenario(world: &SimWorld) {
     while !first_disks.is_empty() {
         let index = first_disks.swap_remove(random.index(first_disks.len()));
         clients.work_during(losses.destroy(index)).await;
+        losses.nothing_is_lacking().await;
+        every_object_reads(&s3, &bodies).await;
+    }
+    let mut first_metadata: Vec<usize> = (0..Shape::HEALING.metadata).collect();
+    while !first_metadata.is_empty() {
+        let index = first_metadata.swap_remove(random.index(first_metadata.len()));
+        clients.work_during(losses.destroy_metadata(index)).await;
         losses.nothing_is_lacking().await;
         every_object_reads(&s3, &bodies).await;
     }

@@ -13,6 +13,16 @@ use cairn_types::MIB;
 use super::calls::{Breakpoints, ServiceWithBreakpoints};
 use super::{Healing, METADATA_PORT, directory};
 
+/// Names of the simulated disk and of the engine that holds the rows.
+const DISK: &str = "metadata";
+const ROWS: &str = "rows";
+
+/// Empties the directory of a stopped node.
+pub(super) fn wipe(host: &SimNode) {
+    host.disk(DISK).wipe();
+    host.kv(ROWS).wipe();
+}
+
 /// Starts a metadata node as `cmd/cairn` does. Must be called in a task of the simulated node `host`.
 pub(super) async fn start(
     host: SimNode,
@@ -24,13 +34,9 @@ pub(super) async fn start(
     let listener = context.net.listen(SocketAddr::new(host.address(), METADATA_PORT)).await.expect("the port is free");
     let directory = directory(&context, &metadata);
     let client = MetadataClient::new(context.clone(), directory.clone());
-    let parts = NodeParts {
-        context: context.clone(),
-        disk: host.disk("metadata").mount(),
-        kv: host.kv("rows").mount(),
-        directory,
-    };
-    // Small log files, so that every run exercises log rotation and deletion.
+    let parts =
+        NodeParts { context: context.clone(), disk: host.disk(DISK).mount(), kv: host.kv(ROWS).mount(), directory };
+    // Small log files, so that every run fills some and drops them.
     let settings = NodeSettings { log_file_bytes: MIB, ..NodeSettings::default() };
     let node = MetadataNode::open(parts, settings).await.expect("the metadata node opens");
     if let Healing::After(rebuild_after) = healing {

@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use cairn_catalog::query::{Answer, Query};
 use cairn_catalog::rows::Nothing;
-use cairn_metadata::{Directory, MetadataClient, MetadataNode, Route};
+use cairn_metadata::{Directory, MetadataClient, MetadataNode, Route, add_member, remove_member};
 use cairn_repair::{Collector, CollectorSettings, grow_map};
 use cairn_rpc::{HttpTransport, Transport};
 use cairn_runtime::sim::{SimNode, SimWorld, log};
@@ -40,20 +40,22 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(300);
 #[derive(Clone, Copy)]
 pub(crate) struct Shape {
     pub(crate) metadata: usize,
+    /// Further metadata nodes, which run but are not added to the cluster yet.
+    pub(crate) spare_metadata: usize,
     pub(crate) storage: usize,
     pub(crate) gateways: usize,
     pub(crate) healing: Healing,
 }
 
 impl Shape {
-    /// The smallest fully redundant cluster: three metadata nodes, two gateways, and one storage node for each fragment
-    /// of 4+2.
-    pub(crate) const WHOLE: Self = Self { metadata: 3, storage: 6, gateways: 2, healing: Healing::Off };
+    /// The smallest cluster with every redundancy: 4+2 on nodes of their own, three voters, two gateways.
+    pub(crate) const WHOLE: Self =
+        Self { metadata: 3, spare_metadata: 0, storage: 6, gateways: 2, healing: Healing::Off };
 
     /// A cluster that heals itself. It has one more storage node than 4+2 needs, so it can restore full redundancy
     /// while a node is gone.
     pub(crate) const HEALING: Self =
-        Self { storage: 7, healing: Healing::After(Duration::from_secs(2)), ..Self::WHOLE };
+        Self { spare_metadata: 3, storage: 7, healing: Healing::After(Duration::from_secs(2)), ..Self::WHOLE };
 }
 
 /// Whether the cluster rebuilds lost fragments, and re-encodes blobs whose geometry no longer suits the cluster's size.
@@ -95,7 +97,7 @@ impl SimCluster {
         let hosts = |kind: &str, count: usize| -> Vec<SimNode> {
             (0..count).map(|index| world.add_node(&format!("{kind}-{index}"))).collect()
         };
-        let metadata = hosts("metadata", shape.metadata);
+        let metadata = hosts("metadata", shape.metadata + shape.spare_metadata);
         let context = Context::current();
         let catalog = MetadataClient::new(context.clone(), directory(&context, &metadata));
         let collector = collector(&context, &catalog);
@@ -112,15 +114,22 @@ impl SimCluster {
             healing: shape.healing,
             destroyed: Mutex::new(vec![0; shape.storage]),
         };
-        cluster.start_all().await;
+        cluster.start_all(shape).await;
         cluster
     }
 
-    async fn start_all(&self) {
+    async fn start_all(&self, shape: Shape) {
         for index in 0..self.metadata.len() {
             self.start_metadata(index).await;
         }
-        founding::found(&self.catalog, &self.metadata, &self.secrets, deadline()).await;
+        let (founders, spares) = self.metadata.split_at(shape.metadata);
+        founding::found(&self.catalog, founders, &self.secrets, deadline()).await;
+        // Spare nodes register before all others, so that they get the ids which `metadata_id` gives them.
+        for host in spares {
+            let cluster = registration::cluster(&self.catalog, deadline()).await.cluster;
+            let profile = registration::profile(host, METADATA_PORT, "metadata");
+            registration::node(&self.catalog, cluster, profile, deadline()).await;
+        }
         for index in 0..self.storage.len() {
             self.start_storage(index).await;
         }
@@ -168,7 +177,25 @@ impl SimCluster {
         self.metadata[index].crash().await;
     }
 
-    /// Runs one garbage collection pass, which deletes unreferenced blobs. The collector runs on the test's own node.
+    /// Cuts the power of a metadata node and destroys its directory. Its process then starts with an empty one.
+    pub(crate) async fn destroy_metadata(&self, index: usize) {
+        self.crash_metadata(index).await;
+        metadata::wipe(&self.metadata[index]);
+        self.start_metadata(index).await;
+    }
+
+    /// Adds a spare metadata node, as `cairn admin metadata add` does.
+    pub(crate) async fn add_metadata(&self, index: usize) {
+        self.leader(ShardId::ROOT).await;
+        add_member(&self.catalog, metadata_id(index), deadline()).await.expect("a spare node joins");
+    }
+
+    /// Takes a metadata node out of all shards, as `cairn admin metadata remove` does.
+    pub(crate) async fn remove_metadata(&self, index: usize) {
+        remove_member(&self.catalog, metadata_id(index), deadline()).await.expect("other nodes take over");
+    }
+
+    /// Deletes, in one pass from the test's own node, the blobs that nothing references.
     pub(crate) async fn collect(&self) {
         let collected = self.collector.collect_once(deadline()).await;
         log(format!("collected: {collected:?}"));

@@ -1,4 +1,4 @@
-//! Destroys disks while clients work, and waits until the cluster has healed itself.
+//! Destroys disks and metadata nodes while clients work, and waits until the cluster has healed itself.
 //!
 //! Only one disk is destroyed at a time. A second storage node may be down for a while: 4+2 survives the loss of two
 //! disks.
@@ -14,7 +14,7 @@ use cairn_types::{BlobId, BucketId, DiskId};
 use crate::checks::{
     assert_kept, blobs_of_missing_disks_count, is_healed, is_missing, nothing_is_lacking, only_commands_remove_disks,
 };
-use crate::cluster::{Link, SimCluster};
+use crate::cluster::{Link, Shape, SimCluster};
 
 /// Time limit for healing. Most of this time is spent waiting for nodes that are down.
 const HEALED_WITHIN: Duration = Duration::from_secs(200);
@@ -76,8 +76,17 @@ impl<'a> Losses<'a> {
         cluster.remove_disk(disk).await;
     }
 
-    /// Cuts the power of a storage node until other nodes have taken over its data. The node then returns with its old
-    /// disk.
+    /// Destroys one of the first metadata nodes and replaces it with a spare. Returns when every shard has three
+    /// voters.
+    pub(crate) async fn destroy_metadata(&self, index: usize) {
+        log(format!("loss of metadata node {index}"));
+        self.cluster.destroy_metadata(index).await;
+        self.cluster.add_metadata(Shape::HEALING.metadata + index).await;
+        self.cluster.remove_metadata(index).await;
+        self.wait_until("has three voters in every shard", |health| health.fewest_voters == Some(3)).await;
+    }
+
+    /// Cuts the power of a storage node until others have taken over its data. The node then returns with its old disk.
     pub(crate) async fn return_late(&mut self, index: usize) {
         let disk = self.cluster.disk_of(index).await;
         log(format!("{disk} returns after its data has moved"));
