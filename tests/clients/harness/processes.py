@@ -72,9 +72,11 @@ def http_url(address):
 
 
 def pid_alive(pid):
-    """Returns whether a process still runs. A zombie counts as dead."""
+    """Returns whether a process still runs. A zombie counts as dead once its last thread has ended: until then it
+    keeps its ports."""
     try:
-        return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
+        state = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0]
+        return state != "Z" or len(os.listdir(f"/proc/{pid}/task")) > 1
     except (FileNotFoundError, ProcessLookupError):
         return False
 
