@@ -8,7 +8,7 @@
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,15 +17,22 @@ use bytes::Bytes;
 use cairn_metadata::{Directory, MetadataClient, MetadataService, NodeStatus, RemoteMetadata};
 use cairn_rpc::{GrpcTransport, Transport};
 use cairn_runtime::{Context, Instant};
-use cairn_types::{ClusterId, Digest128, NodeId};
+use cairn_types::{ClusterId, NodeId};
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 
 use crate::config::{RootPairSource, Secret};
 use crate::credentials::{self, RootPair};
 use crate::founding::{self, ClusterKeySource, FounderNode, Founding};
 use crate::roles::{self, register};
+use crate::root_key;
 
-/// Timeout for the whole command.
+/// Folder beside the file of the root key pair. A generated pair waits there until the cluster is complete.
+const UNFINISHED_FOLDER: &str = ".cairn-init";
+
+/// Longest wait for metadata nodes that are not up yet. Storage nodes and gateways wait as long for their cluster.
+const NODES_WAIT_MAX: Duration = Duration::from_secs(600);
+
+/// Longest time of a command once the nodes are up.
 const INIT_WAIT_MAX: Duration = Duration::from_secs(60);
 
 /// Timeout for one request. `PAUSE` is the delay before the next attempt.
@@ -44,7 +51,7 @@ pub(crate) struct InitRequest<'a> {
 
 pub(crate) fn command() -> Command {
     Command::new("init")
-        .about("Makes a cluster of new metadata nodes, which must be running")
+        .about("Makes a cluster of new metadata nodes. Waits for nodes that are not up yet")
         .arg(metadata_argument())
         .arg(
             Arg::new("region").long("region").env("CAIRN_REGION").default_value("us-east-1").help("name of the region"),
@@ -99,7 +106,8 @@ pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
     }
     key.ensure(&roles::entropy())?;
     let is_generated = given.is_none();
-    let pair = given.unwrap_or_else(|| credentials::generate(&roles::entropy()));
+    let unfinished = directory.join(UNFINISHED_FOLDER);
+    let pair = given.map_or_else(|| find_or_generate_pair(&unfinished), Ok)?;
     let region = matches.get_one::<String>("region").expect("it has a default").clone();
     let request = InitRequest { metadata: metadata_of(matches), region, pair: &pair, cluster_key: &key };
     if let Initialised::AlreadyExists(cluster) = initialise(&request)? {
@@ -110,14 +118,26 @@ pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
     }
     println!("the cluster is made. Next: start the storage nodes, run `cairn cluster grow`, start the gateways");
     if is_generated {
-        let written = credentials::write(directory, &pair);
-        let path = written.context("the root key pair is lost, make another with `cairn admin root-key`")?;
+        let path = credentials::write(directory, &pair)?;
         println!("the root key pair is in {}", path.display());
+        std::fs::remove_dir_all(&unfinished).with_context(|| format!("cannot delete {}", unfinished.display()))?;
     }
     Ok(())
 }
 
-/// Reads the settings for the root key pair from the environment.
+/// Returns the root key pair of an earlier attempt, or generates one. The pair is in a file before the cluster knows
+/// it, so that a crash cannot lose it.
+fn find_or_generate_pair(folder: &Path) -> Result<RootPair> {
+    if let Some(pair) = credentials::read(folder)? {
+        return Ok(pair);
+    }
+    std::fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))?;
+    let pair = credentials::generate(&roles::entropy());
+    credentials::write(folder, &pair)?;
+    Ok(pair)
+}
+
+/// Returns the settings of the root key pair in the environment.
 pub(crate) fn root_pair_source() -> RootPairSource {
     let variable = |name: &str| std::env::var(name).ok();
     RootPairSource {
@@ -134,9 +154,9 @@ pub(crate) fn run_grow(matches: &ArgMatches) -> Result<()> {
 
 /// The result of [`initialise`].
 pub(crate) enum Initialised {
-    /// This call created the cluster, or completed an interrupted setup.
+    /// The cluster is complete, and has the root key pair of the request.
     Created,
-    /// The cluster was already initialised, and nothing was changed.
+    /// The cluster was made with another root key pair, and nothing was changed.
     AlreadyExists(ClusterId),
 }
 
@@ -144,12 +164,13 @@ pub(crate) enum Initialised {
 pub(crate) fn initialise(request: &InitRequest<'_>) -> Result<Initialised> {
     let key = request.cluster_key.read(&roles::entropy())?;
     roles::run_client(async |context| {
-        let deadline = context.clock.now() + INIT_WAIT_MAX;
+        let deadline = context.clock.now() + NODES_WAIT_MAX;
         let transport: Arc<dyn Transport> = Arc::new(GrpcTransport::new(context.clone()));
         let mut waiting = Vec::new();
         for address in addresses(&request.metadata)? {
             waiting.push((address, answer(&context, &transport, address, deadline).await?));
         }
+        let deadline = context.clock.now() + INIT_WAIT_MAX;
         let directory = Directory::new();
         let founders = founders(&waiting);
         for (founder, (address, _)) in founders.iter().zip(&waiting) {
@@ -159,7 +180,10 @@ pub(crate) fn initialise(request: &InitRequest<'_>) -> Result<Initialised> {
         let begun = waiting.iter().find(|(_, status)| status.node != NodeId(0)).map(|(_, status)| status.cluster);
         let is_complete = async || client.refresh_shard_map(context.clock.now() + ANSWER_WAIT_MAX).await.is_ok();
         let cluster = match begun {
-            Some(cluster) if is_complete().await => return Ok(Initialised::AlreadyExists(cluster)),
+            Some(cluster) if is_complete().await => {
+                let is_repeat = root_key::is_valid(&client, &key, request.pair, deadline).await?;
+                return Ok(if is_repeat { Initialised::Created } else { Initialised::AlreadyExists(cluster) });
+            }
             Some(cluster) => cluster,
             None => ClusterId(context.entropy.bytes()),
         };
@@ -198,8 +222,8 @@ fn founders(waiting: &[(SocketAddr, NodeStatus)]) -> Vec<FounderNode> {
     let founder = |(address, status): &(SocketAddr, NodeStatus)| {
         let node = if status.node == NodeId(0) { free.next().expect("the range is endless") } else { status.node };
         let profile = register::profile(&format!("metadata {address}"), address.to_string(), &["metadata"], "");
-        // The claim identifies the node. It is derived from the address, so that a retry registers the same node.
-        let claim = Bytes::copy_from_slice(&Digest128::of(0, address.to_string().as_bytes()).to_be_bytes());
+        // Not random: a repeated attempt must register the same node, even at another address.
+        let claim = Bytes::from(format!("founder {}", node.0));
         FounderNode { node, profile, claim }
     };
     waiting.iter().map(founder).collect()
