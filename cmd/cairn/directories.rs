@@ -5,11 +5,16 @@
 //! index/       index of the fragments
 //! metadata/    log and identity of the metadata member that lives here, if any
 //! rows/        state of that member
-//! claim        16 random bytes by which the cluster recognises the directory, even before it is a disk
+//! peers        in a metadata node: the last known addresses of the other metadata nodes, one on each line
+//! claim        16 random bytes by which the cluster recognises the directory, also before it is a disk
 //! node         16 random bytes by which the cluster recognises the process; all its directories have a copy
+//! added        the directories that `cairn admin disk add` gave to the process, one on each line
 //! ```
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
+use std::ffi::OsString;
+use std::io::{ErrorKind, Write as _};
+use std::net::SocketAddr;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -28,8 +33,14 @@ pub(crate) const INDEX: &str = "index";
 pub(crate) const METADATA: &str = "metadata";
 pub(crate) const ROWS: &str = "rows";
 
+const PEERS: &str = "peers";
 const CLAIM: &str = "claim";
 const NODE: &str = "node";
+const ADDED: &str = "added";
+const TEST_FILE: &str = "test-write";
+
+/// Length of a test write: enough to need new blocks of the device.
+const TEST_WRITE_BYTES: usize = 1 << 20;
 
 /// Opens a folder of a data directory. Creates the folder if it is missing.
 pub(crate) fn open(directory: &Path, folder: &str) -> Result<Arc<dyn Disk>> {
@@ -50,17 +61,40 @@ pub(crate) fn engine(directory: &Path, folder: &str) -> PathBuf {
     directory.join(folder)
 }
 
-/// Returns whether the directory contains a metadata member.
-pub(crate) fn has_metadata(directory: &Path) -> bool {
-    directory.join(METADATA).join("metadata.identity").exists()
+/// Returns whether a metadata member was ever made in a directory.
+pub(crate) fn has_metadata(directory: &Path) -> Result<bool> {
+    Ok(directory.join(METADATA).join("metadata.identity").try_exists()?)
+}
+
+/// Returns the addresses at which a metadata node last knew its peers.
+pub(crate) fn known_peers(directory: &Path) -> Result<BTreeSet<SocketAddr>> {
+    let path = directory.join(PEERS);
+    let bytes = match std::fs::read(&path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
+        bytes => bytes.with_context(|| format!("cannot read {}", path.display()))?,
+    };
+    Ok(String::from_utf8_lossy(&bytes).lines().filter_map(|line| line.parse().ok()).collect())
+}
+
+/// Writes the addresses of a metadata node's peers, so that the node finds them when all its first contacts are gone.
+pub(crate) fn keep_peers(directory: &Path, peers: &BTreeSet<SocketAddr>) -> Result<()> {
+    if known_peers(directory)? == *peers {
+        return Ok(());
+    }
+    let lines: Vec<String> = peers.iter().map(ToString::to_string).collect();
+    credentials::write_private(&directory.join(PEERS), &lines.join("\n"))
 }
 
 /// Renames the folders of a metadata member that an operator has given up, so that a new member can take its place
 /// here. The old member never runs again.
 pub(crate) fn set_metadata_aside(directory: &Path, member: NodeId) -> Result<()> {
-    for folder in [METADATA, ROWS] {
+    // The folder with the identity moves last, so that the next start finishes the work after a crash.
+    for folder in [ROWS, METADATA] {
         let (from, to) = (directory.join(folder), directory.join(format!("{folder}-of-member-{}", member.0)));
         if from.exists() {
+            if to.exists() {
+                std::fs::remove_dir_all(&to).with_context(|| format!("cannot delete {}", to.display()))?;
+            }
             std::fs::rename(&from, &to)
                 .with_context(|| format!("cannot rename {} to {}", from.display(), to.display()))?;
         }
@@ -83,32 +117,56 @@ pub(crate) fn claim(directory: &Path, entropy: &Entropy) -> Result<Bytes> {
     Ok(claim)
 }
 
-/// Returns the claim of the process that owns these directories. A directory may have been moved here from another
-/// process, so the most common claim is chosen.
-pub(crate) fn known_node_claim(directories: &[PathBuf]) -> Result<Option<Bytes>> {
-    let mut votes: BTreeMap<Bytes, usize> = BTreeMap::new();
-    for directory in directories {
-        if let Some(claim) = read_claim(&directory.join(NODE))? {
-            *votes.entry(claim).or_default() += 1;
-        }
-    }
-    Ok(votes.into_iter().max_by_key(|(_, count)| *count).map(|(claim, _)| claim))
+/// Returns the claim of the process that used a directory last.
+pub(crate) fn known_node_claim(directory: &Path) -> Result<Option<Bytes>> {
+    read_claim(&directory.join(NODE))
 }
 
-/// Writes the claim of the process to each of its directories, so that the claim survives as long as one directory
-/// does.
-pub(crate) fn keep_node_claim(directories: &[PathBuf], claim: &Bytes) -> Result<()> {
-    for path in directories.iter().map(|directory| directory.join(NODE)) {
-        if read_claim(&path)?.as_ref() != Some(claim) {
-            credentials::write_private(&path, &hex(claim))?;
-        }
+/// Writes the claim of the process to one of its directories.
+pub(crate) fn keep_node_claim(directory: &Path, claim: &Bytes) -> Result<()> {
+    if known_node_claim(directory)?.as_ref() == Some(claim) {
+        return Ok(());
     }
-    Ok(())
+    credentials::write_private(&directory.join(NODE), &hex(claim))
+}
+
+/// Reads the list of added directories that `directory` keeps.
+pub(crate) fn added_directories(directory: &Path) -> Result<Vec<PathBuf>> {
+    let path = directory.join(ADDED);
+    match std::fs::read_to_string(&path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(Vec::new()),
+        text => Ok(text.with_context(|| format!("cannot read {}", path.display()))?.lines().map(Into::into).collect()),
+    }
+}
+
+/// Writes the list of added directories to `directory`.
+pub(crate) fn keep_added_directories(directory: &Path, added: &[PathBuf]) -> Result<()> {
+    if added_directories(directory)? == added {
+        return Ok(());
+    }
+    let lines: String = added.iter().map(|path| format!("{}\n", path.display())).collect();
+    credentials::write_private(&directory.join(ADDED), &lines)
+}
+
+/// Returns the name of any file or folder in a directory; `None` if it is as empty as a new file system.
+pub(crate) fn first_file(directory: &Path) -> Result<Option<OsString>> {
+    let mut names = std::fs::read_dir(directory)?.map(|entry| entry.map(|entry| entry.file_name()));
+    Ok(names.find(|name| !name.as_ref().is_ok_and(|name| name == "lost+found" || name == TEST_FILE)).transpose()?)
+}
+
+/// Writes a file, syncs it and deletes it.
+pub(crate) fn test_write(directory: &Path) -> Result<()> {
+    let path = directory.join(TEST_FILE);
+    // Never write through a symbolic link that somebody has left under this name.
+    let _ = std::fs::remove_file(&path);
+    let mut file = std::fs::File::create_new(&path)?;
+    let written = file.write_all(&vec![0xA5; TEST_WRITE_BYTES]).and_then(|()| file.sync_all());
+    Ok(written.and(std::fs::remove_file(&path))?)
 }
 
 fn read_claim(path: &Path) -> Result<Option<Bytes>> {
     let text = match std::fs::read_to_string(path) {
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
+        Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => return Ok(None),
         text => text.with_context(|| format!("cannot read {}", path.display()))?,
     };
     let id = cairn_types::ClusterId::parse(text.trim_end());
@@ -126,21 +184,15 @@ mod tests {
     use crate::roles;
 
     #[test]
-    fn claims_persist_and_the_most_common_node_claim_wins() {
-        let made = [0; 3].map(|_| tempfile::tempdir().expect("made"));
-        let all = made.each_ref().map(|directory| directory.path().to_owned());
-        let entropy = roles::entropy();
-        assert_eq!(known_claim(&all[0]).expect("read"), None);
-        let first = claim(&all[0], &entropy).expect("drawn");
-        assert_eq!(claim(&all[0], &entropy).expect("read"), first);
+    fn the_claims_of_a_directory_and_of_its_node_stay() {
+        let made = tempfile::tempdir().expect("made");
+        let (directory, entropy) = (made.path(), roles::entropy());
+        assert_eq!(known_claim(directory).expect("read"), None);
+        let first = claim(directory, &entropy).expect("drawn");
+        assert_eq!(claim(directory, &entropy).expect("read"), first);
 
-        assert_eq!(known_node_claim(&all).expect("read"), None);
-        keep_node_claim(&all, &first).expect("written");
-        std::fs::remove_file(all[0].join("node")).expect("removed");
-        assert_eq!(known_node_claim(&all).expect("read"), Some(first.clone()));
-
-        let other = claim(&all[1], &entropy).expect("drawn");
-        keep_node_claim(&all[..1], &other).expect("written");
-        assert_eq!(known_node_claim(&all).expect("read"), Some(first), "one directory came from another process");
+        assert_eq!(known_node_claim(directory).expect("read"), None);
+        keep_node_claim(directory, &first).expect("written");
+        assert_eq!(known_node_claim(directory).expect("read"), Some(first));
     }
 }

@@ -10,10 +10,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, bail};
+use cairn_metadata::limits::DATA_SHARDS;
 use cairn_metadata::{examine_member, give_up_members, recover as recover_directory};
 use cairn_runtime::Context;
 use cairn_runtime::production::{KvBudget, KvProfile, OpenDiskError, RocksKv};
-use cairn_types::NodeId;
+use cairn_types::{NodeId, ShardId};
 
 use crate::directories;
 use crate::roles;
@@ -22,6 +23,8 @@ use crate::roles;
 struct Member {
     data_directory: PathBuf,
     node: NodeId,
+    /// Shards that the member has finished copying.
+    shards: Vec<ShardId>,
     given_up: Vec<NodeId>,
     quarantine: Option<String>,
 }
@@ -70,7 +73,7 @@ pub(crate) fn remove(data: &[PathBuf], member: NodeId) -> Result<()> {
 async fn members(context: &Context, data: &[PathBuf]) -> Result<Vec<Member>> {
     let mut members = Vec::new();
     // The directory of a metadata node has the same layout as a data directory of `cairn server`.
-    for data_directory in data.iter().filter(|directory| directories::has_metadata(directory)) {
+    for data_directory in &with_added_directories(data) {
         match member(context, data_directory).await {
             Ok(member) => members.extend(member),
             Err(error) if matches!(error.downcast_ref(), Some(OpenDiskError::InUse { .. })) => return Err(error),
@@ -83,12 +86,22 @@ async fn members(context: &Context, data: &[PathBuf]) -> Result<Vec<Member>> {
     Ok(members)
 }
 
+/// Returns `data` and the directories that `cairn admin disk add` gave to the server. These may hold members too.
+fn with_added_directories(data: &[PathBuf]) -> BTreeSet<PathBuf> {
+    let added = data.iter().flat_map(|directory| directories::added_directories(directory).unwrap_or_default());
+    added.chain(data.iter().filter_map(|directory| std::path::absolute(directory).ok())).collect()
+}
+
 async fn member(context: &Context, data_directory: &Path) -> Result<Option<Member>> {
+    if !directories::has_metadata(data_directory)? {
+        return Ok(None);
+    }
     let disk = directories::open(data_directory, directories::METADATA)?;
     let stopped = examine_member(context, disk).await?;
     Ok(stopped.map(|stopped| Member {
         data_directory: data_directory.to_owned(),
         node: stopped.identity.node,
+        shards: stopped.copied,
         given_up: stopped.identity.given_up,
         quarantine: stopped.quarantine,
     }))
@@ -100,12 +113,26 @@ fn not_given_up(members: &[Member]) -> Vec<&Member> {
     members.iter().filter(|member| !given_up.contains(&member.node)).collect()
 }
 
-/// Chooses the member that continues alone. Normally this is the only usable member. A damaged member is chosen only if
-/// it is the sole candidate.
+/// Chooses the member that continues alone. Normally this is the only usable member that has all shards. A damaged
+/// member is chosen only if it is the sole candidate.
 fn survivor(members: &[Member]) -> Result<&Member> {
-    let candidates = not_given_up(members);
+    let present = not_given_up(members);
+    let (candidates, partial): (Vec<&Member>, Vec<&Member>) =
+        present.iter().partition(|member| member.shards.len() > DATA_SHARDS as usize);
+    if let ([], Some(one)) = (candidates.as_slice(), partial.first()) {
+        bail!(
+            "metadata member {} has only {} of {} shards, so it cannot continue alone: bring a missing node back",
+            one.node.0,
+            one.shards.len(),
+            DATA_SHARDS + 1
+        );
+    }
+    let copies = |shard| present.iter().filter(|one| one.quarantine.is_none() && one.shards.contains(shard)).count();
     let usable: Vec<&Member> = candidates.iter().copied().filter(|member| member.quarantine.is_none()).collect();
     match (usable.as_slice(), candidates.as_slice()) {
+        ([one], _) if one.shards.iter().all(|shard| copies(shard) >= 2) => {
+            bail!("two members of each shard are here, a majority: just start")
+        }
         ([one], _) | ([], [one]) => Ok(*one),
         ([], []) => {
             bail!("all metadata members in these directories were given up: mount the disk of the member that was kept")
@@ -121,11 +148,8 @@ fn survivor(members: &[Member]) -> Result<&Member> {
                  --data:{list}"
             )
         }
-        (many, _) => bail!(
-            "{} metadata members can be used, so there is nothing to recover: just start the server. To replace a \
-             quarantined member, run `cairn admin metadata remove MEMBER --data …`",
-            many.len()
-        ),
+        ([_, _], _) => bail!("two of three members are here, a majority: just start"),
+        (_, _) => bail!("all members are here: just start"),
     }
 }
 
@@ -144,11 +168,17 @@ fn remaining_members(members: &[Member], member: NodeId) -> Result<Vec<&Member>>
 
 #[cfg(test)]
 mod tests {
-    use super::{Member, NodeId, remaining_members, survivor};
+    use super::{Member, NodeId, ShardId, remaining_members, survivor};
 
     fn member(node: u64, quarantine: Option<&str>) -> Member {
         let data_directory = format!("/d{node}").into();
-        Member { data_directory, node: NodeId(node), given_up: Vec::new(), quarantine: quarantine.map(str::to_owned) }
+        Member {
+            data_directory,
+            node: NodeId(node),
+            shards: (0..9).map(ShardId).collect(),
+            given_up: Vec::new(),
+            quarantine: quarantine.map(str::to_owned),
+        }
     }
 
     #[test]
@@ -164,7 +194,22 @@ mod tests {
     }
 
     #[test]
-    fn recovery_and_removal_ignore_members_that_were_given_up() {
+    fn a_member_that_lacks_shards_does_not_go_on_alone() {
+        let refused = survivor(&[Member { shards: (0..6).map(ShardId).collect(), ..member(1, None) }]).unwrap_err();
+        assert!(refused.to_string().contains("has only 6 of 9 shards"));
+    }
+
+    #[test]
+    fn a_member_that_still_copies_is_neither_chosen_nor_part_of_a_majority() {
+        let copying = || Member { shards: vec![ShardId::ROOT], ..member(4, None) };
+        assert_eq!(survivor(&[copying(), member(1, None)]).unwrap().node, NodeId(1));
+        assert_eq!(survivor(&[copying(), member(1, Some("damaged"))]).unwrap().node, NodeId(1));
+        let leaving = Member { shards: (1..9).map(ShardId).collect(), ..member(3, None) };
+        assert!(survivor(&[copying(), leaving, member(1, None)]).unwrap_err().to_string().contains("just start"));
+    }
+
+    #[test]
+    fn a_member_that_was_given_up_neither_goes_on_nor_is_counted() {
         let survived = Member { given_up: vec![NodeId(2), NodeId(3)], ..member(1, None) };
         let all = [survived, member(2, None), member(3, None)];
         assert_eq!(survivor(&all).map(|member| member.node.0).map_err(drop), Ok(1));

@@ -54,8 +54,8 @@ pub(super) fn run(matches: &ArgMatches) -> Result<()> {
         let key = source.context("no directory contains the file cluster-key: name a copy with --cluster-key-file")?;
         let key = key.read(&context.entropy)?;
         let nodes = roles::RunningMembers::default();
-        let result = match roles::open_metadata(&context, &data, &key, &nodes).await {
-            Ok((members, _)) => give(&context, &members.client, &key, &pair).await,
+        let result = match roles::open_metadata(&context, &data, &nodes).await {
+            Ok(client) => give(&context, &client, &key, &pair).await,
             Err(error) => Err(error),
         };
         nodes.stop().await;

@@ -48,8 +48,8 @@ const KEYS: &[Key] = &[
     many(
         "metadata",
         NODES,
-        "address:port of every metadata node",
-        "metadata nodes through which this process finds its cluster",
+        "address:port",
+        "first contacts: metadata nodes through which this process finds all others; one that is up is enough",
     ),
     one("name", NODES, "text", "name of this process in `cairn admin status`; each gateway needs a name of its own"),
     with_default(
@@ -175,6 +175,21 @@ const KEYS: &[Key] = &[
             &[Role::Server, Role::Metadata],
             "duration",
             "time for which a missing disk is waited for, before others take over its data; set it alike on all nodes",
+        ),
+    ),
+    one(
+        "metadata-memory",
+        &[Role::Server, Role::Metadata],
+        "size, 16MiB to 1TiB",
+        "cache of the metadata's engine; by default a quarter of the memory that the process may use",
+    ),
+    with_default(
+        "5min",
+        one(
+            "metadata-replace-after",
+            &[Role::Server, Role::Metadata],
+            "duration, 10s or more",
+            "wait for a missing metadata member before a free node or disk takes over; set it alike on all nodes",
         ),
     ),
     with_default(

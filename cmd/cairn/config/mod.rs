@@ -7,6 +7,7 @@
 mod fault;
 mod key;
 mod keys;
+mod memory;
 mod nearest;
 mod print;
 mod resolve;
@@ -18,7 +19,7 @@ pub(crate) use keys::{keys_of, reference};
 pub(crate) use print::print;
 pub(crate) use resolve::{Resolved, resolve};
 pub(crate) use typed::{
-    Common, GatewayConfig, MetadataConfig, RootPairSource, S3Settings, Secret, ServerConfig, StorageConfig, check,
-    directories,
+    Common, GatewayConfig, MemberSettings, MetadataConfig, RootPairSource, S3Settings, Secret, ServerConfig,
+    StorageConfig, check, directories,
 };
 pub(crate) use value::duration;

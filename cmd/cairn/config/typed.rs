@@ -1,17 +1,18 @@
 //! Checks the values of a role and parses them into types.
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Result, bail};
 use cairn_gateway::{EncryptAll, InsecureSseC};
+use cairn_metadata::limits::MEMBER_SILENCE_MAX;
 use cairn_types::{GIB, KIB, MIB};
 
 use super::fault::Faults;
 use super::key::Role;
 use super::resolve::{Resolved, Source, list};
-use super::value;
+use super::{memory, value};
 use crate::braces;
 use crate::founding::ClusterKeySource;
 
@@ -78,6 +79,14 @@ impl std::fmt::Debug for Secret {
     }
 }
 
+/// Settings of the roles that keep metadata: metadata and server.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct MemberSettings {
+    pub(crate) cache_bytes: u64,
+    /// Time after which a missing member is replaced.
+    pub(crate) replace_after: Duration,
+}
+
 /// Settings of `cairn server`.
 #[derive(Clone, Debug)]
 pub(crate) struct ServerConfig {
@@ -88,6 +97,7 @@ pub(crate) struct ServerConfig {
     pub(crate) region_is_given: bool,
     pub(crate) segment_bytes: u64,
     pub(crate) rebuild_after: Duration,
+    pub(crate) members: MemberSettings,
     pub(crate) root: RootPairSource,
 }
 
@@ -100,6 +110,7 @@ pub(crate) struct MetadataConfig {
     pub(crate) listen: SocketAddr,
     pub(crate) metadata: Vec<SocketAddr>,
     pub(crate) rebuild_after: Duration,
+    pub(crate) members: MemberSettings,
 }
 
 /// Settings of `cairn storage`.
@@ -184,6 +195,15 @@ impl<'a> Reader<'a> {
         self.required("rebuild-after", |text| value::duration(text, Duration::ZERO))
     }
 
+    fn members(&mut self) -> Option<MemberSettings> {
+        let cache_bytes = match self.resolved.one("metadata-memory") {
+            Some(text) => self.faults.ok_or_add("metadata-memory", value::size(text, 16 * MIB, 1_024 * GIB)),
+            None => Some(memory::default_cache_bytes(Path::new("/"))),
+        };
+        let replace_after = self.required("metadata-replace-after", |text| value::duration(text, MEMBER_SILENCE_MAX));
+        Some(MemberSettings { cache_bytes: cache_bytes?, replace_after: replace_after? })
+    }
+
     fn common(&mut self) -> Option<Common> {
         let admin_listen = self.required("admin-listen", value::address);
         let stop_timeout = self.required("stop-timeout", |text| value::duration(text, Duration::ZERO));
@@ -251,7 +271,7 @@ impl ServerConfig {
         let (common, s3) = (reader.common(), reader.s3());
         let (data, region) = (reader.directories(), reader.required("region", value::region));
         let (segment_bytes, root) = (reader.segment_bytes(), reader.root());
-        let rebuild_after = reader.rebuild_after();
+        let (rebuild_after, members) = (reader.rebuild_after(), reader.members());
         let region_is_given = resolved.with_source("region").is_some_and(|(_, source)| source != Source::Default);
         let config = || {
             Some(Self {
@@ -262,6 +282,7 @@ impl ServerConfig {
                 region_is_given,
                 segment_bytes: segment_bytes?,
                 rebuild_after: rebuild_after?,
+                members: members?,
                 root,
             })
         };
@@ -280,12 +301,20 @@ impl MetadataConfig {
         if data.as_ref().is_some_and(|data| data.len() > 1) {
             reader.faults.add("data: a metadata node has exactly one directory");
         }
-        let rebuild_after = reader.rebuild_after();
+        let (rebuild_after, members) = (reader.rebuild_after(), reader.members());
         let name = resolved.one("name").map(str::to_owned);
         let config = || {
             let (listen, data) = (listen?, data?.into_iter().next()?);
             let name = name.unwrap_or_else(|| format!("metadata {listen}"));
-            Some(Self { common: common?, name, data, listen, metadata: metadata?, rebuild_after: rebuild_after? })
+            Some(Self {
+                common: common?,
+                name,
+                data,
+                listen,
+                metadata: metadata?,
+                rebuild_after: rebuild_after?,
+                members: members?,
+            })
         };
         let config = config();
         reader.finish(config)

@@ -5,11 +5,10 @@
 //! three members, each on a directory of its own.
 //!
 //! # Crash
-//! If the first start crashes, the next start completes the setup. Directories are initialised as disks only after the
-//! cluster has been fully created. Later starts need a majority of the metadata members. Missing disks are logged, and
-//! used again when they return. Members that an operator has given up are replaced in the background.
+//! If the first start crashes, the next one finishes it: no directory becomes a disk before the cluster is complete.
+//! Later starts wait for a majority of the metadata members. Missing disks and members are used again when they return.
+//! Lost members are replaced while S3 is already served.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,20 +17,23 @@ use anyhow::{Context as _, Result, bail};
 use cairn_catalog::rows::ClusterRow;
 use cairn_gateway::ClusterKey;
 use cairn_metadata::MetadataClient;
+use cairn_metadata::limits::REPLACE_AFTER;
 use cairn_repair::{Healer, HealerSettings, grow_map};
 use cairn_runtime::{Context, Instant, OnExit};
-use cairn_types::ClusterId;
 
 use super::directory_use::{Content, ExaminedDirectory};
-use super::disks::{MountOptions, examine, make_space};
+use super::disks::MountOptions;
+use super::examine::examine;
 use super::frame::{Process, Stop};
 use super::local_disks::LocalDisks;
 use super::members::{Members, RunningMembers};
-use super::register;
-use super::registered_node::{RegisteredNode, register_node};
+use super::open_member::MemberOpener;
+use super::registered_node::register_node;
 use super::s3_edge::{Edge, Listeners, start_edge};
-use super::storage::close_stores;
-use crate::config::ServerConfig;
+use super::status::ENGINE_CACHE_BYTES;
+use super::{member_changes, metadata_nodes, register};
+use crate::admin::AdminListener;
+use crate::config::{MemberSettings, ServerConfig};
 use crate::credentials::{self, ROOT_PAIR_FILE, RootPair};
 use crate::founding::{self, CLUSTER_KEY_FILE, ClusterKeySource, Founding, check_cluster_key, known_cluster_key};
 use crate::root_key;
@@ -44,17 +46,24 @@ pub(crate) async fn start(process: Process, config: ServerConfig) -> Result<Stop
     let context = process.context.clone();
     // All checks that can refuse the start come before the first write to a directory.
     let listeners = Listeners::bind(&context, config.s3.listen, config.common.admin_listen).await?;
-    make_space(&config.data);
-    let data = examine(&config.data).await?;
+    let mut data = examine(&config.data).await?;
     let is_first = is_first_start(&data)?;
     let root = credentials::configured(&config.root);
 
     let (members, cluster, key_source) = if is_first {
         first_start(&context, &config, root?, &process.metadata).await?
     } else {
-        let key_source = cluster_key_source(&config)?;
+        let key_source = cluster_key_source(&config, &data)?;
         let key = key_source.read(&context.entropy)?;
-        let (members, cluster) = open(&context, &config.data, &key, &process.metadata).await?;
+        let opener = MemberOpener::new(&context, config.members);
+        let open = Box::pin(Members::open(opener, &data, &process.metadata));
+        let reason = "the server waits for a majority of its metadata members: its log names the missing directories\n";
+        let (members, cluster) = AdminListener::refuse_during(&listeners.admin, reason, open).await?;
+        check_cluster_key(&cluster, &key)?;
+        if data.iter().any(|one| matches!(one.content, Content::Nothing)) {
+            // Disks may have been mounted during the wait for the metadata.
+            data = examine(&config.data).await?;
+        }
         warn_of_ignored(&members.client, &config, &cluster, &key, root, deadline(&context)).await;
         (members, cluster, key_source)
     };
@@ -65,7 +74,7 @@ pub(crate) async fn start(process: Process, config: ServerConfig) -> Result<Stop
 struct OpenedCluster {
     listeners: Listeners,
     data: Vec<ExaminedDirectory>,
-    members: Members,
+    members: Arc<Members>,
     cluster: ClusterRow,
     key_source: ClusterKeySource,
 }
@@ -76,9 +85,18 @@ async fn serve(process: Process, config: ServerConfig, parts: OpenedCluster) -> 
     let profile = register::profile("server", config.s3.listen.to_string(), &["storage", "gateway"], "");
     let registered =
         register_node(&context, &members.client, cluster.cluster, &data, profile, deadline(&context)).await?;
-    copy_cluster_key(&config, &key_source, &registered.usable)?;
-    let disks = mount(&context, &config, &members, cluster.cluster, &registered, data).await?;
-    let storage = disks.storage();
+    let options = MountOptions {
+        context: context.clone(),
+        budget: members.opener.budget.clone(),
+        client: members.client.clone(),
+        cluster: cluster.cluster,
+        node: registered.node,
+        node_claim: registered.claim,
+        cluster_key: key_to_copy(&config, &key_source)?,
+        segment_bytes: config.segment_bytes,
+    };
+    let readable = readable(&data);
+    let disks = LocalDisks::open(options, data).await?;
     grow_map(&members.client, deadline(&context)).await?;
     let (nodes, settings) = (process.metadata.clone(), HealerSettings { rebuild_after: config.rebuild_after });
     let leading_board = Box::new(move || nodes.leading_board());
@@ -89,22 +107,21 @@ async fn serve(process: Process, config: ServerConfig, parts: OpenedCluster) -> 
         node: registered.node,
         region: cluster.region_name.clone(),
         cluster_key: key_source.read(&context.entropy)?,
-        local: BTreeMap::from([(registered.node, Arc::clone(&storage))]),
+        local: Some(Arc::clone(&disks)),
         settings: config.s3.clone(),
-        // No jobs to add or remove metadata nodes: here, members are added and removed together with their disks.
-        jobs: BTreeMap::new(),
+        jobs: metadata_nodes::jobs_of_server(&context, &members.client),
     };
     let services = edge.services(&context);
     disks.start(Arc::clone(&services));
     let stop_edge = start_edge(&process, edge, services, listeners).await?;
-    announce(&config, &cluster);
+    announce(&config, &cluster, &readable);
     let completing = context.tasks.child();
-    completing.spawn("metadata members", OnExit::Ignore, members.complete(config.data));
+    completing.spawn("metadata members", OnExit::Ignore, member_changes::run(members, Arc::clone(&disks)));
     Ok(Box::pin(async move {
         stop_edge.await;
         completing.shutdown(config.common.stop_timeout).await;
         process.metadata.stop().await;
-        close_stores(storage.stores().into_iter().map(|(_, store)| store)).await;
+        disks.stop().await;
     }))
 }
 
@@ -131,7 +148,7 @@ async fn first_start(
     config: &ServerConfig,
     given: Option<RootPair>,
     nodes: &RunningMembers,
-) -> Result<(Members, ClusterRow, ClusterKeySource)> {
+) -> Result<(Arc<Members>, ClusterRow, ClusterKeySource)> {
     for directory in &config.data {
         std::fs::create_dir_all(directory).with_context(|| format!("cannot create {}", directory.display()))?;
     }
@@ -142,13 +159,13 @@ async fn first_start(
     };
     key_source.ensure(&context.entropy)?;
     let key = key_source.read(&context.entropy)?;
-    copy_cluster_key(config, &key_source, &config.data)?;
     let root = match given {
         Some(pair) => pair,
         None => find_or_generate_root_pair(config, context)?,
     };
-    let (members, begun, founders) = Members::open_first(context, &config.data, nodes).await?;
-    let cluster = begun.unwrap_or_else(|| ClusterId(context.entropy.bytes()));
+    let opener = MemberOpener::new(context, config.members);
+    let (members, founders) = Members::open_first(opener, &config.data, nodes).await?;
+    let cluster = members.cluster;
     let founding = Founding { cluster, region: config.region.clone(), founders, root: &root, key: &key };
     let cluster = founding::found_cluster(context, &members.client, founding, deadline(context)).await?;
     tracing::info!("made the new cluster {} with {} disks", cluster.cluster, config.data.len());
@@ -168,26 +185,31 @@ fn find_or_generate_root_pair(config: &ServerConfig, context: &Context) -> Resul
     Ok(pair)
 }
 
-/// Opens the metadata of an existing cluster, and checks the cluster key.
-pub(crate) async fn open(
+/// Opens the metadata of a stopped server for an admin command, and returns a client.
+pub(crate) async fn open_offline(
     context: &Context,
     data: &[PathBuf],
-    key: &ClusterKey,
     nodes: &RunningMembers,
-) -> Result<(Members, ClusterRow)> {
-    let members = Members::open(context, data, nodes).await?;
-    members.started(deadline(context)).await?;
-    let cluster = register::cluster(context, &members.client, deadline(context)).await?;
-    check_cluster_key(&cluster, key)?;
-    Ok((members, cluster))
+) -> Result<MetadataClient> {
+    let settings = MemberSettings { cache_bytes: ENGINE_CACHE_BYTES as u64, replace_after: REPLACE_AFTER };
+    let data = examine(data).await?;
+    let open = Members::open(MemberOpener::new(context, settings), &data, nodes);
+    let opened = context.clock.within(2 * START_WAIT_MAX, open).await;
+    let (members, _) = opened.context("a majority of the metadata members is missing: mount their disks first")??;
+    Ok(members.client.clone())
 }
 
-/// Locates the key of an existing cluster. Uses the configured source if there is one, and otherwise searches the data
-/// directories.
-fn cluster_key_source(config: &ServerConfig) -> Result<ClusterKeySource> {
+/// Returns the directories that have answered. A call to any other directory might hang.
+fn readable(data: &[ExaminedDirectory]) -> Vec<PathBuf> {
+    let readable = data.iter().filter(|one| !matches!(one.content, Content::Unreadable(_)));
+    readable.map(|one| one.directory.clone()).collect()
+}
+
+/// Returns where the key of an existing cluster is: at the configured place, or in one of the directories.
+fn cluster_key_source(config: &ServerConfig, data: &[ExaminedDirectory]) -> Result<ClusterKeySource> {
     match config.s3.cluster_key_source()? {
         Some(source) => Ok(source),
-        None => known_cluster_key(&config.data).with_context(|| {
+        None => known_cluster_key(&readable(data)).with_context(|| {
             format!(
                 "no directory contains the file {CLUSTER_KEY_FILE}. Restore it from a copy, or name a copy with \
                  --cluster-key-file"
@@ -196,34 +218,11 @@ fn cluster_key_source(config: &ServerConfig) -> Result<ClusterKeySource> {
     }
 }
 
-/// Copies the cluster key to every directory that lacks it. Does nothing if the operator has configured `cluster-key`
-/// or `cluster-key-file`.
-fn copy_cluster_key(config: &ServerConfig, source: &ClusterKeySource, usable: &[PathBuf]) -> Result<()> {
-    let (ClusterKeySource::File(first), None) = (source, config.s3.cluster_key_source()?) else { return Ok(()) };
-    let text = std::fs::read_to_string(first).with_context(|| format!("cannot read {}", first.display()))?;
-    for copy in usable.iter().map(|directory| directory.join(CLUSTER_KEY_FILE)).filter(|copy| !copy.exists()) {
-        credentials::write_private(&copy, &text)?;
-    }
-    Ok(())
-}
-
-async fn mount(
-    context: &Context,
-    config: &ServerConfig,
-    members: &Members,
-    cluster: ClusterId,
-    registered: &RegisteredNode,
-    data: Vec<ExaminedDirectory>,
-) -> Result<LocalDisks> {
-    let options = MountOptions {
-        context: context.clone(),
-        budget: members.budget.clone(),
-        client: members.client.clone(),
-        cluster,
-        node: registered.node,
-        segment_bytes: config.segment_bytes,
-    };
-    LocalDisks::mount(options, data, &registered.usable, deadline(context)).await
+/// Returns the text of the cluster key file, of which each disk keeps a copy. Returns `None` if the operator has
+/// configured a place for the key.
+fn key_to_copy(config: &ServerConfig, source: &ClusterKeySource) -> Result<Option<String>> {
+    let (ClusterKeySource::File(file), None) = (source, config.s3.cluster_key_source()?) else { return Ok(None) };
+    std::fs::read_to_string(file).map(Some).with_context(|| format!("cannot read {}", file.display()))
 }
 
 /// Warns if the configured region or root key pair differs from the cluster's. These settings take effect only when a
@@ -257,10 +256,10 @@ async fn warn_of_ignored(
 }
 
 /// Prints how to use the server.
-fn announce(config: &ServerConfig, cluster: &ClusterRow) {
+fn announce(config: &ServerConfig, cluster: &ClusterRow, data: &[PathBuf]) {
     let endpoint = format!("http://{}", config.s3.listen);
     println!("S3 is served at {endpoint}, the admin API at http://{}", config.common.admin_listen);
-    let file = config.data.iter().map(|directory| directory.join(ROOT_PAIR_FILE)).find(|file| file.exists());
+    let file = data.iter().map(|directory| directory.join(ROOT_PAIR_FILE)).find(|file| file.exists());
     match file {
         Some(file) => {
             println!("the root key pair is in {}", file.display());
@@ -273,7 +272,9 @@ fn announce(config: &ServerConfig, cluster: &ClusterRow) {
                 region = cluster.region_name,
             );
         }
-        None => println!("the root key pair is the one that you set when the cluster was made"),
+        None => println!(
+            "the root key pair is not on these disks: use your copy, or make a new pair with `cairn admin root-key`"
+        ),
     }
     println!("press Ctrl-C to stop the server");
 }

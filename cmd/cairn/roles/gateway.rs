@@ -1,6 +1,5 @@
 //! The role `gateway`: serves S3 from the metadata and storage nodes of a cluster.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -36,19 +35,9 @@ pub(crate) async fn start(process: Process, config: GatewayConfig) -> Result<Sto
     let claim = bytes::Bytes::copy_from_slice(&Digest128::of(0, config.name.as_bytes()).to_be_bytes());
     let profile = register::profile(&config.name, config.s3.listen.to_string(), &["gateway"], "");
     let node = register::node(&client, cluster.cluster, claim, profile, deadline).await?;
-    let jobs = BTreeMap::from([
-        ("metadata/add", metadata_nodes::adding(context.clone(), client.clone())),
-        ("metadata/remove", metadata_nodes::removing(context.clone(), client.clone())),
-    ]);
-    let edge = Edge {
-        client,
-        node,
-        region: cluster.region_name,
-        cluster_key,
-        local: BTreeMap::new(),
-        settings: config.s3.clone(),
-        jobs,
-    };
+    let jobs = metadata_nodes::jobs_of_gateway(&context, &client);
+    let edge =
+        Edge { client, node, region: cluster.region_name, cluster_key, local: None, settings: config.s3.clone(), jobs };
     let services = edge.services(&context);
     start_edge(&process, edge, services, listeners).await
 }

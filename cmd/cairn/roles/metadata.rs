@@ -1,84 +1,169 @@
-//! The role `metadata`: hosts members of the metadata shards and serves them over gRPC.
+//! The role `metadata`: members of the metadata's shards, served over gRPC.
+//!
+//! The node registers its address at every start. If the cluster has given the node up, the node sets its old state
+//! aside and waits to be added again, like a new one.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-use cairn_metadata::{Directory, MetadataClient, MetadataHandler, MetadataNode, NodeParts, NodeSettings, SERVICE_NAME};
+use cairn_catalog::rows::NodeState;
+use cairn_metadata::{MetadataClient, MetadataHandler, MetadataNode, NodeIdentity, SERVICE_NAME};
 use cairn_repair::{Healer, HealerSettings};
-use cairn_rpc::{GrpcTransport, Router, Transport, serve_grpc};
-use cairn_runtime::production::{KvBudget, KvProfile, RocksKv};
-use cairn_runtime::select::select;
-use cairn_runtime::{Context, OnExit};
+use cairn_rpc::{GrpcTransport, Router, serve_grpc};
+use cairn_runtime::select::{Either, select};
+use cairn_runtime::{Context, OnExit, Tasks};
+use cairn_types::NodeId;
 
-use super::finder;
+use super::examine::in_directory;
 use super::frame::{Process, Stop};
-use super::status::{ClusterStatus, ENGINE_CACHE_BYTES, WRITE_BUFFER_BYTES};
-use crate::admin::AdminListener;
+use super::open_member::{MemberOpener, OpenMember, set_aside};
+use super::status::ClusterStatus;
+use super::{finder, register};
+use crate::admin::{AdminListener, Readiness};
 use crate::config::MetadataConfig;
 use crate::directories;
 
-/// Timeout for one check of whether the node has joined a cluster. `START_PAUSE` is the delay before the next check.
-const START_ROUND: Duration = Duration::from_secs(5);
+/// Pause between two checks of the node's row in the root shard, and the longest wait for one answer.
+const CHECK_INTERVAL: Duration = Duration::from_secs(3);
+
+/// Pause between two checks whether the node has started.
 const START_PAUSE: Duration = Duration::from_millis(100);
 
-/// Starts the node. It accepts requests immediately, because a new node can join a cluster only by receiving a request.
+/// Longest wait for the calls of peers to end, once the node has stopped.
+const CALLS_WAIT_MAX: Duration = Duration::from_secs(2);
+
+/// Starts the node. It serves requests at once, because a new node joins its cluster by such a request.
 pub(crate) async fn start(process: Process, config: MetadataConfig) -> Result<Stop> {
     let context = process.context.clone();
     tracing::info!(name = config.name, "starting a metadata node");
-    let listener =
-        context.net.listen(config.listen).await.with_context(|| format!("cannot listen on {}", config.listen))?;
     let admin_listener = AdminListener::bind(config.common.admin_listen).await?;
-    let directory = Directory::new();
-    let client = MetadataClient::new(context.clone(), directory.clone());
-    let healing = client.clone();
+    let opener = MemberOpener::new(&context, config.members);
+    let client = MetadataClient::new(context.clone(), opener.directory.clone());
     let admin = AdminListener {
         readiness: process.readiness.clone(),
-        status: Arc::new(ClusterStatus::new(context.clone(), client, None)),
+        status: Arc::new(ClusterStatus::new(context.clone(), client.clone(), None)),
         metrics: process.metrics.clone(),
         jobs: BTreeMap::new(),
         api: None,
     };
     admin.start(&context, admin_listener);
-    let transport: Arc<dyn Transport> = Arc::new(GrpcTransport::new(context.clone()));
-    finder::find(&context, transport, config.metadata.clone(), Some(config.listen), directory.clone());
 
-    let disk = directories::open(&config.data, directories::METADATA)?;
-    let rows = directories::engine(&config.data, directories::ROWS);
-    let budget = KvBudget::new(ENGINE_CACHE_BYTES, WRITE_BUFFER_BYTES);
-    let kv = Arc::new(
-        RocksKv::open(&rows, KvProfile::Metadata, &budget)
-            .context("cannot open the folder `rows` of the data directory")?,
-    );
-    let parts = NodeParts { context: context.clone(), disk, kv, directory };
-    let node = MetadataNode::open(parts, NodeSettings::default()).await.context("cannot open the metadata node")?;
+    let stop_timeout = config.common.stop_timeout;
+    let role = MetadataRole { config, opener, client, readiness: process.readiness };
+    let served = role.serve().await?;
+    let running = context.tasks.child();
+    running.spawn("metadata node", OnExit::Abort, async move {
+        if let Err(error) = role.run(served).await {
+            tracing::error!("cannot start again as a new metadata node: {error:#}");
+        }
+    });
+    Ok(Box::pin(async move { running.shutdown(stop_timeout).await }))
+}
 
-    let board = node.health_board();
-    let leading_board = Box::new(move || board.is_leading().then(|| Arc::clone(&board)));
-    let settings = HealerSettings { rebuild_after: config.rebuild_after };
-    Healer::new(context.clone(), healing, leading_board, settings).start();
+struct MetadataRole {
+    config: MetadataConfig,
+    opener: MemberOpener,
+    client: MetadataClient,
+    readiness: Readiness,
+}
 
-    process.readiness.set_waits_for_cluster(true);
-    let (waiting, readiness, clock) = (node.clone(), process.readiness.clone(), context.clock.clone());
-    let membership = async move {
-        // A new node waits indefinitely for `cairn cluster init`.
-        while waiting.started(clock.now() + START_ROUND).await.is_err() {
+/// A node, and the tasks that end with it.
+struct ServedNode {
+    member: OpenMember,
+    tasks: Tasks,
+}
+
+impl MetadataRole {
+    async fn serve(&self) -> Result<ServedNode> {
+        let context = Context { tasks: self.opener.context.tasks.child(), ..self.opener.context.clone() };
+        let MetadataConfig { listen, data, metadata, rebuild_after, .. } = &self.config;
+        let listener = context.net.listen(*listen).await.with_context(|| format!("cannot listen on {listen}"))?;
+        let member = self.opener.open(data).await?;
+        let node = member.node.clone();
+        let contacts =
+            in_directory(data, directories::known_peers).await?.into_iter().chain(metadata.clone()).collect();
+        // The `Directory` of peers outlives this node, so its connections belong to the process.
+        let transport = Arc::new(GrpcTransport::new(self.opener.context.clone()));
+        finder::find(&context, transport, contacts, Some(node.clone()), self.opener.directory.clone());
+
+        let board = node.health_board();
+        let leading_board = Box::new(move || board.is_leading().then(|| Arc::clone(&board)));
+        let settings = HealerSettings { rebuild_after: *rebuild_after };
+        Healer::new(context.clone(), self.client.clone(), leading_board, settings).start();
+
+        let router = Router::default().with(SERVICE_NAME, Arc::new(MetadataHandler::new(node.service())));
+        context.tasks.spawn("metadata service", OnExit::Ignore, serve_grpc(context.clone(), listener, router));
+        self.readiness.set_waits_for_cluster(true);
+        context.tasks.spawn("wait for membership", OnExit::Ignore, become_ready(node, self.readiness.clone()));
+        Ok(ServedNode { member, tasks: context.tasks })
+    }
+
+    /// Runs until shutdown. Replaces a node that was given up with an empty one.
+    async fn run(&self, mut served: ServedNode) -> Result<()> {
+        let tasks = Context::current().tasks;
+        loop {
+            let end = select(tasks.shutdown_requested(), self.until_given_up(&served.member.node)).await;
+            let Either::Right(old) = end else {
+                served.member.node.stop().await;
+                served.tasks.shutdown(CALLS_WAIT_MAX).await;
+                return Ok(());
+            };
+            served.tasks.shutdown(CALLS_WAIT_MAX).await;
+            served.member.close().await;
+            set_aside(&self.config.data, old).await?;
+            served = self.serve().await?;
+            tracing::info!("to use this node again, run `cairn admin metadata add {}`", self.config.listen);
+        }
+    }
+
+    /// Keeps the node's row and the file of its peers up to date. Returns the node's id once the node is given up.
+    async fn until_given_up(&self, node: &MetadataNode) -> NodeId {
+        loop {
+            if let Some(identity) = node.identity() {
+                match self.check_row(node, identity).await {
+                    Ok(NodeState::Removed) => return identity.node,
+                    Ok(NodeState::Active | NodeState::Draining) => {}
+                    Err(error) => tracing::debug!("cannot check the row of this node: {error:#}"),
+                }
+            }
+            self.opener.context.clock.sleep(CHECK_INTERVAL).await;
+        }
+    }
+
+    /// Registers the node's name and address if they have changed, and returns the node's state. A quarantined node
+    /// counts as removed once no shard needs it.
+    async fn check_row(&self, node: &MetadataNode, identity: NodeIdentity) -> Result<NodeState> {
+        let deadline = self.opener.context.clock.now() + CHECK_INTERVAL;
+        let registered = register::members(&self.client, deadline).await?;
+        let own = registered.nodes.into_iter().find(|member| member.node == identity.node);
+        let row = own.context("the node is not registered yet")?.row;
+        if row.state == NodeState::Removed || node.quarantine().is_some() {
+            let map = self.client.refresh_shard_map(deadline).await?;
+            let is_needed = register::keeps_metadata(&map, identity.node);
+            return Ok(if is_needed { NodeState::Draining } else { NodeState::Removed });
+        }
+        let profile = register::profile(&self.config.name, self.config.listen.to_string(), &["metadata"], "");
+        // Peers cannot call 0.0.0.0. Such a node keeps the address under which it was added.
+        if row.profile != profile && !self.config.listen.ip().is_unspecified() {
+            register::node(&self.client, identity.cluster, row.claim, profile, deadline).await?;
+        }
+        let peers = self.opener.directory.addresses();
+        in_directory(&self.config.data, move |data| directories::keep_peers(data, &peers)).await?;
+        Ok(row.state)
+    }
+}
+
+/// Reports the process as ready once the node has started. A new node waits for `cairn cluster init` without a time
+/// limit.
+async fn become_ready(node: MetadataNode, readiness: Readiness) {
+    let Context { clock, tasks, .. } = Context::current();
+    let wait = async {
+        while node.started(clock.now() + CHECK_INTERVAL).await.is_err() {
             clock.sleep(START_PAUSE).await;
         }
         readiness.set_waits_for_cluster(false);
     };
-    let stop = context.tasks.clone();
-    context.tasks.spawn("wait for membership", OnExit::Ignore, async move {
-        select(stop.shutdown_requested(), membership).await
-    });
-
-    let router = Router::default().with(SERVICE_NAME, Arc::new(MetadataHandler::new(node.service())));
-    let serving = context.tasks.child();
-    let served = Context { tasks: serving.clone(), ..context.clone() };
-    serving.spawn("metadata service", OnExit::Ignore, serve_grpc(served, listener, router));
-    Ok(Box::pin(async move {
-        node.stop().await;
-        serving.shutdown(config.common.stop_timeout).await;
-    }))
+    select(tasks.shutdown_requested(), wait).await;
 }

@@ -1,12 +1,13 @@
 //! Adds and removes metadata nodes of a running cluster, for `cairn admin metadata`.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
 use bytes::Bytes;
-use cairn_catalog::rows::NodeState;
+use cairn_catalog::rows::{NodeProfile, NodeState};
 use cairn_metadata::{MetadataClient, MetadataService, RemoteMetadata, add_member, remove_member};
 use cairn_rpc::{GrpcTransport, Transport};
 use cairn_runtime::{Context, Instant};
@@ -32,8 +33,21 @@ struct Removal {
     node: u64,
 }
 
+pub(super) fn jobs_of_gateway(context: &Context, client: &MetadataClient) -> BTreeMap<&'static str, Job> {
+    let (add, remove) = (adding(context.clone(), client.clone()), removing(context.clone(), client.clone()));
+    BTreeMap::from([("metadata/add", add), ("metadata/remove", remove)])
+}
+
+/// Returns the jobs of `cairn server`, which adds members by itself.
+pub(super) fn jobs_of_server(context: &Context, client: &MetadataClient) -> BTreeMap<&'static str, Job> {
+    let refuse: Job = Arc::new(|_| {
+        Box::pin(async { bail!("`cairn server` keeps the metadata on its own disks: use `cairn admin disk add`") })
+    });
+    BTreeMap::from([("metadata/add", refuse), ("metadata/remove", removing(context.clone(), client.clone()))])
+}
+
 /// Returns the job that adds the node at an address.
-pub(super) fn adding(context: Context, client: MetadataClient) -> Job {
+fn adding(context: Context, client: MetadataClient) -> Job {
     Arc::new(move |body| {
         let (context, client) = (context.clone(), client.clone());
         Box::pin(async move {
@@ -45,14 +59,15 @@ pub(super) fn adding(context: Context, client: MetadataClient) -> Job {
 }
 
 /// Returns the job that takes a node out of all shards.
-pub(super) fn removing(context: Context, client: MetadataClient) -> Job {
+fn removing(context: Context, client: MetadataClient) -> Job {
     Arc::new(move |body| {
         let (context, client) = (context.clone(), client.clone());
         Box::pin(async move {
             let Removal { node } = serde_json::from_slice(&body).context("the request is not valid")?;
             let deadline = context.clock.now() + MOVE_WAIT_MAX;
-            if !client.refresh_shard_map(deadline).await?.hosts.contains(&NodeId(node)) {
-                bail!("node {node} is no metadata node: see `cairn admin metadata list`");
+            let registered = register::members(&client, deadline).await?;
+            if !registered.nodes.iter().any(|known| known.node == NodeId(node) && register::is_metadata(known)) {
+                bail!("node {node} is not a metadata node: see `cairn admin metadata list`");
             }
             remove_member(&client, NodeId(node), deadline).await?;
             Ok(serde_json::json!({}))
@@ -72,16 +87,30 @@ async fn add(context: &Context, client: &MetadataClient, address: &str) -> Resul
     if status.cluster != ClusterId::default() && status.cluster != cluster {
         bail!("{address} belongs to another cluster: empty its data directory first");
     }
+    let registered = register::members(client, deadline).await?;
+    if registered.nodes.iter().any(|known| known.node == status.node && known.row.state == NodeState::Removed) {
+        bail!("{address} was removed, and is still setting its old state aside: try again in a few seconds");
+    }
+    if !status.quarantine.is_empty() {
+        bail!("{address} is quarantined: run `cairn admin metadata remove {}` first", status.node.0);
+    }
     let node = match status.node {
         NodeId(0) => register_new(context, client, cluster, address, deadline).await?,
         known => known,
     };
+    // A node that listens on 0.0.0.0 cannot register its new address by itself.
+    if let Some(moved) =
+        registered.nodes.iter().find(|known| known.node == node && known.row.profile.address != address)
+    {
+        let profile = NodeProfile { address: address.to_owned(), ..moved.row.profile.clone() };
+        register::node(client, cluster, moved.row.claim.clone(), profile, deadline).await?;
+    }
     client.directory().put_remote(node, &transport, parsed);
     add_member(client, node, deadline).await?;
     Ok(node)
 }
 
-/// Registers the node at `address`. A node that was registered by an earlier attempt keeps its id.
+/// Registers an empty node under a new id. An earlier node at this address may have voted, so its id is never reused.
 async fn register_new(
     context: &Context,
     client: &MetadataClient,
@@ -89,13 +118,7 @@ async fn register_new(
     address: &str,
     deadline: Instant,
 ) -> Result<NodeId> {
-    let hosts = client.refresh_shard_map(deadline).await?.hosts.clone();
-    let members = register::members(client, deadline).await?;
-    let begun = members.nodes.iter().find(|node| {
-        node.row.profile.address == address && node.row.state != NodeState::Removed && !hosts.contains(&node.node)
-    });
-    let claim = begun.map(|node| node.row.claim.clone());
-    let claim = claim.unwrap_or_else(|| Bytes::copy_from_slice(&context.entropy.bytes::<16>()));
+    let claim = Bytes::copy_from_slice(&context.entropy.bytes::<16>());
     let profile = register::profile(&format!("metadata {address}"), address.to_owned(), &["metadata"], "");
     register::node(client, cluster, claim, profile, deadline).await
 }

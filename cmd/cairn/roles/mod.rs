@@ -1,15 +1,19 @@
 //! The roles of the binary. Each role has a `start` function that builds its components; `frame` runs and stops them.
 
 mod directory_use;
+mod disk_orders;
 mod disks;
 mod embedded;
+mod examine;
 mod finder;
 mod frame;
 mod gateway;
 mod local_disks;
+mod member_changes;
 mod members;
 mod metadata;
 mod metadata_nodes;
+mod open_member;
 pub(crate) mod register;
 mod registered_node;
 mod s3_edge;
@@ -24,7 +28,7 @@ use cairn_runtime::entropy::EntropySource;
 
 use crate::config::{GatewayConfig, MetadataConfig, Resolved, Role, ServerConfig, StorageConfig};
 
-pub(crate) use embedded::open as open_metadata;
+pub(crate) use embedded::open_offline as open_metadata;
 pub(crate) use finder::find;
 pub(crate) use frame::{AlreadyLogged, client as run_client};
 pub(crate) use members::RunningMembers;

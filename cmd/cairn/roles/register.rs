@@ -3,10 +3,11 @@
 use anyhow::{Context as _, Result, bail};
 use bytes::Bytes;
 use cairn_catalog::command::{COMMAND_FORMAT, CommandBody, RegisterDisk, RegisterNode};
-use cairn_catalog::query::{Answer, Members, Query};
+use cairn_catalog::query::{Answer, MemberNode, Members, Query};
 use cairn_catalog::reply::Reply;
 use cairn_catalog::rows::{ClusterRow, NodeProfile, Nothing};
-use cairn_metadata::{MetadataClient, Route};
+use cairn_metadata::{MetadataClient, Route, shards_of};
+use cairn_placement::ShardMap;
 use cairn_runtime::{Context, Instant};
 use cairn_types::{ClusterId, DiskId, NodeId};
 
@@ -42,7 +43,16 @@ pub(crate) async fn members(client: &MetadataClient, deadline: Instant) -> Resul
     }
 }
 
-/// Registers a node, or updates the profile of a known one. `claim` is a byte string that identifies the node: the same
+pub(crate) fn is_metadata(node: &MemberNode) -> bool {
+    node.row.profile.roles.iter().any(|role| role == "metadata")
+}
+
+/// Returns whether a node holds members of shards, or may get some.
+pub(crate) fn keeps_metadata(map: &ShardMap, node: NodeId) -> bool {
+    map.hosts.contains(&node) || shards_of(map, node).next().is_some()
+}
+
+/// Registers a node, or updates the profile of a known one. `claim` holds random bytes that the node keeps: the same
 /// claim always gets the same id.
 pub(crate) async fn node(
     client: &MetadataClient,

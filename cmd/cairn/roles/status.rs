@@ -34,23 +34,21 @@ pub(crate) fn room_bytes() -> u64 {
     u64::from(cairn_storage::limits::BLOBS_IN_FLIGHT_DEFAULT) * cairn_erasure::limits::BLOB_BYTES_DEFAULT / 4
 }
 
-/// The disks of this process.
-#[async_trait]
-pub(crate) trait LocalDisks: Send + Sync + 'static {
-    async fn disks(&self, deadline: Instant) -> Vec<DiskStatus>;
-}
-
 /// Asks the whole cluster for its status.
 pub(crate) struct ClusterStatus {
     context: Context,
     client: MetadataClient,
     transport: Arc<dyn Transport>,
-    local: Option<(NodeId, Arc<dyn LocalDisks>)>,
+    local: Option<(NodeId, Arc<dyn FragmentService>)>,
 }
 
 impl ClusterStatus {
     /// `local` is the storage node of this process, if it has one.
-    pub(crate) fn new(context: Context, client: MetadataClient, local: Option<(NodeId, Arc<dyn LocalDisks>)>) -> Self {
+    pub(crate) fn new(
+        context: Context,
+        client: MetadataClient,
+        local: Option<(NodeId, Arc<dyn FragmentService>)>,
+    ) -> Self {
         Self { transport: Arc::new(HttpTransport::new(context.clone())), context, client, local }
     }
 
@@ -82,7 +80,8 @@ impl ClusterStatus {
 
     async fn metadata(&self, deadline: Instant) -> BTreeMap<NodeId, NodeStatus> {
         let asked = self.client.status(deadline).await.into_iter();
-        asked.filter_map(|(node, status)| Some((node, status.ok()?))).collect()
+        // After a wipe, another node answers at the address of the old one.
+        asked.filter_map(|(node, status)| Some((node, status.ok().filter(|status| status.node == node)?))).collect()
     }
 
     /// Returns the nodes with a registered session. Every gateway has one while it runs.
@@ -97,7 +96,7 @@ impl ClusterStatus {
         let nodes = members.nodes.iter().filter(|member| member.row.profile.roles.iter().any(|role| role == "storage"));
         let asked = nodes.map(async |member| {
             let disks = match &self.local {
-                Some((local, disks)) if *local == member.node => Some(disks.disks(deadline).await),
+                Some((local, disks)) if *local == member.node => disks.status(deadline).await.ok(),
                 _ => self.remote_disks(&member.row.profile.address, deadline).await,
             };
             Some((member.node, disks?))

@@ -29,6 +29,7 @@ from .waiting import wait_until
 
 DOMAIN = "s3.cairn.test"
 DISK_COUNT = 6
+NO_MAJORITY = "waiting for a majority of the metadata members"
 SEGMENT_SIZE = "64MiB"  # less than the default, so that tests fill segments and disks reserve little space
 
 
@@ -217,10 +218,20 @@ class Server(Deployment):
         """Starts the process. If a majority of the metadata copies is lost, recovers the metadata and starts the
         process again. Returns whether a recovery was needed."""
         self.launch()
-        wait_until(lambda: not self.daemon.running() or self.admin.ready(), "the server is ready or has ended", seconds)
-        if self.daemon.running():
+        begin = self.daemon.log_path.stat().st_size
+
+        def is_waiting():
+            return NO_MAJORITY.encode() in self.daemon.log_path.read_bytes()[begin:]
+
+        wait_until(
+            lambda: self.daemon.require_running() and (is_waiting() or self.admin.ready()),
+            "the server is ready or waits for metadata",
+            seconds,
+        )
+        if not is_waiting():
             return False
-        assert "admin metadata recover" in self.logs(), f"the server ended without naming the recovery:\n{self.logs()}"
+        assert "admin metadata recover" in self.logs(), f"the server waits without naming the recovery:\n{self.logs()}"
+        assert self.stop() == 0
         run(
             [
                 cairn_binary(),

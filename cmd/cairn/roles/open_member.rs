@@ -1,0 +1,132 @@
+//! Opens and closes the metadata member in a data directory. Blocking calls run on other threads, because a dying
+//! device may block them for minutes.
+
+use std::io;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result};
+use cairn_metadata::{Directory, IdentityRecord, MetadataNode, NodeParts, NodeSettings, read_identity};
+use cairn_runtime::Context;
+use cairn_runtime::production::{KvBudget, KvProfile, RocksKv};
+use cairn_types::{MIB, NodeId};
+
+use super::examine::in_directory;
+use super::status::WRITE_BUFFER_BYTES;
+use crate::config::MemberSettings;
+use crate::directories;
+
+/// Longest wait for a member to close. Its device may be dead.
+const CLOSE_WAIT_MAX: Duration = Duration::from_secs(30);
+
+/// Pause between two checks whether calls still use the engine of a stopped member.
+const RELEASE_PAUSE: Duration = Duration::from_millis(20);
+
+/// The parts that all members of a process share.
+#[derive(Clone)]
+pub(super) struct MemberOpener {
+    pub(super) context: Context,
+    pub(super) directory: Directory,
+    /// Memory that all key-value engines of this process share.
+    pub(super) budget: KvBudget,
+    pub(super) settings: NodeSettings,
+}
+
+#[derive(Clone)]
+pub(super) struct OpenMember {
+    pub(super) node: MetadataNode,
+    engine: Arc<RocksKv>,
+    folder: FolderId,
+}
+
+/// Distinguishes a folder from another one that appears at the same path later.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct FolderId {
+    device: u64,
+    inode: u64,
+}
+
+impl MemberOpener {
+    pub(super) fn new(context: &Context, settings: MemberSettings) -> Self {
+        tracing::info!("the cache of the metadata takes up to {} MiB", settings.cache_bytes / MIB);
+        Self {
+            context: context.clone(),
+            directory: Directory::new(),
+            budget: KvBudget::new(usize::try_from(settings.cache_bytes).unwrap_or(usize::MAX), WRITE_BUFFER_BYTES),
+            settings: NodeSettings { replace_after: settings.replace_after, ..NodeSettings::default() },
+        }
+    }
+
+    /// Opens the member in a data directory. If there is none, opens an empty node that waits to be added.
+    pub(super) async fn open(&self, path: &Path) -> Result<OpenMember> {
+        let budget = self.budget.clone();
+        let files = in_directory(path, move |path| {
+            let disk = directories::open(path, directories::METADATA)?;
+            let rows = directories::engine(path, directories::ROWS);
+            let engine = RocksKv::open(&rows, KvProfile::Metadata, &budget);
+            Ok((disk, Arc::new(engine.with_context(|| format!("cannot open {}", rows.display()))?), folder_id(path)?))
+        });
+        let (disk, engine, folder) = files.await?;
+        let kv = Arc::clone(&engine);
+        let parts = NodeParts { context: self.context.clone(), disk, kv, directory: self.directory.clone() };
+        let node = MetadataNode::open(parts, self.settings.clone()).await;
+        let node = node.with_context(|| format!("cannot open the metadata in {}", path.display()))?;
+        Ok(OpenMember { node, engine, folder })
+    }
+}
+
+impl OpenMember {
+    /// Returns the member's id; `None` until the member is added to the cluster.
+    pub(super) fn id(&self) -> Option<NodeId> {
+        self.node.identity().map(|identity| identity.node)
+    }
+
+    /// Returns whether the member's files have left `path`, for example because the disk was unmounted. Files that are
+    /// open may still work then, but the next start would not find them.
+    pub(super) async fn has_left(&self, path: &Path) -> Result<bool> {
+        Ok(match in_directory(path, |path| Ok(folder_id(path))).await? {
+            Ok(folder) => folder != self.folder,
+            Err(error) => matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory),
+        })
+    }
+
+    /// Stops the member and closes its files, so that the directory can be opened again or unmounted.
+    pub(super) async fn close(self) {
+        let (Self { node, engine, .. }, clock) = (self, Context::current().clock);
+        let close = async {
+            node.stop().await;
+            drop(node);
+            while Arc::strong_count(&engine) > 1 {
+                clock.sleep(RELEASE_PAUSE).await;
+            }
+            // The engine waits for its threads when it is dropped.
+            tokio::task::spawn_blocking(move || drop(engine)).await
+        };
+        if clock.within(CLOSE_WAIT_MAX, close).await.is_err() {
+            tracing::warn!("a metadata member did not close its files in time");
+        }
+    }
+}
+
+/// Reads the identity of the stopped member in a data directory; `None` if there is no member.
+pub(super) async fn identity_in(path: &Path) -> Result<Option<IdentityRecord>> {
+    let open = |path: &Path| {
+        directories::has_metadata(path)?.then(|| directories::open(path, directories::METADATA)).transpose()
+    };
+    let Some(disk) = in_directory(path, open).await? else { return Ok(None) };
+    Ok(read_identity(disk.as_ref()).await?)
+}
+
+/// Moves the files of a stopped member aside, after the cluster has replaced the member.
+pub(super) async fn set_aside(path: &Path, member: NodeId) -> Result<()> {
+    in_directory(path, move |path| directories::set_metadata_aside(path, member)).await?;
+    tracing::warn!("metadata member {} was given up: its files in {} are moved aside", member.0, path.display());
+    Ok(())
+}
+
+fn folder_id(path: &Path) -> io::Result<FolderId> {
+    let folder = std::fs::metadata(path.join(directories::METADATA))?;
+    Ok(FolderId { device: folder.dev(), inode: folder.ino() })
+}

@@ -1,0 +1,280 @@
+"""Metadata members go missing, return, move and are replaced. Small clusters lose a node."""
+
+import json
+import os
+import re
+import shutil
+from pathlib import Path
+
+import pytest
+from botocore.exceptions import ClientError
+
+from harness.deployment import NO_MAJORITY
+from harness.load import Load, assert_all_read, put_all
+from harness.processes import Daemon, cairn_binary, clean_environment, free_port, run
+from harness.waiting import wait_until
+from test_faults import create_bucket, create_filled_bucket, mount, put_when_possible, unmount, wrong_or_missing
+
+pytestmark = [
+    pytest.mark.faults,
+    pytest.mark.timeout(600),
+    pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="needs processes that it can kill"),
+]
+
+
+def whole_log(daemon):
+    return daemon.log_path.read_text("utf-8", "replace")
+
+
+def heal_status(store):
+    """Returns the healer's summary. Raises `ValueError`, which `wait_until` accepts, while a new leader has none."""
+    command = [cairn_binary(), "admin", "heal", "status", "--json", "--endpoint", store.admin.url]
+    return json.loads(run(command, check=False).stdout)
+
+
+def working_members(store):
+    """Returns the nodes that take part in each shard, as a list of sets."""
+    shards = store.admin.status()["shards"]
+    return [{member["node"] for member in shard["members"] if not member.get("failure")} for shard in shards]
+
+
+def wait_for_three_voters(store, without=None):
+    """Waits until every shard has three live voters, and the node `without` has left all shards."""
+
+    def is_complete():
+        shards = store.admin.status()["shards"]
+        members = [member for shard in shards for member in shard["members"]]
+        if len(members) != 27 or any(member.get("failure") or member["node"] == without for member in members):
+            return False
+        return all(shard["leader"] for shard in shards) and heal_status(store)["fewest_voters"] == 3
+
+    wait_until(is_complete, "every shard has three voters", 120)
+
+
+def wait_until_served(store, bucket, expected):
+    """Waits until all objects read and a new one is stored."""
+    wait_until(lambda: not wrong_or_missing(store, bucket, expected), "everything reads", 60)
+    expected |= put_when_possible(store, bucket, [(f"later/{len(expected)}", 300_000)], 60)
+
+
+def configure(process, key, value):
+    """Changes a line in the configuration of a process. `value` is TOML."""
+    path = Path(process["config"])
+    path.write_text(re.sub(f"(?m)^{key} = .*$", f"{key} = {value}", path.read_text()))
+
+
+@pytest.fixture
+def start(tmp_path):
+    """Starts `cairn` with arguments in the background. Kills these processes after the test."""
+    daemons = []
+
+    def start_one(*arguments):
+        daemons.append(Daemon([cairn_binary(), *arguments], tmp_path / f"{len(daemons)}.log", clean_environment()))
+        return daemons[-1]
+
+    yield start_one
+    for daemon in daemons:
+        daemon.kill()
+        print(daemon.log())
+    shutil.rmtree(tmp_path)
+
+
+def new_address():
+    return f"127.0.0.1:{free_port()}"
+
+
+def metadata_arguments(directory, address, contacts):
+    addresses = ["--node-listen", address, "--admin-listen", new_address(), "--metadata", ",".join(contacts)]
+    return ["metadata", "--data", directory, *addresses]
+
+
+def init_arguments(directory, addresses):
+    files = ["--cluster-key-file", directory / "key", "--credentials-dir", directory]
+    return ["cluster", "init", "--metadata", ",".join(addresses), *files]
+
+
+def test_a_server_without_a_majority_names_the_directories_and_serves_once_they_are_mounted(own_server):
+    server = own_server.start()
+    bucket, expected = create_filled_bucket(server)
+    server.kill()
+    first, second = (unmount([disk]) for disk in server.disks()[:2])
+    server.launch()
+    notice = wait_until(lambda: re.search(f"{NO_MAJORITY}.*", server.logs()), "the server says why it waits", 60)[0]
+    assert [disk for disk in server.disks() if str(disk) in notice] == server.disks()[:2]
+    assert server.stop() == 0
+    server.launch()
+    wait_until(lambda: whole_log(server.daemon).count(NO_MAJORITY) == 2, "the server waits again", 60)
+    assert not any(path for disk in server.disks()[:2] for path in disk.iterdir())
+    mount(first)
+    wait_until(server.admin.ready, "the server serves", 30)
+    assert_all_read(server, bucket, expected)
+    mount(second)
+    wait_for_three_voters(server)
+    assert working_members(server) == [{1, 2, 3}] * 9
+
+
+def test_a_member_that_is_unmounted_under_load_runs_again_when_it_is_mounted(own_server):
+    server = own_server.start()
+    bucket, expected = create_filled_bucket(server)
+    with Load(server, bucket, writers=1, sizes=(100,), pause=0.05) as load:
+        aside = unmount(server.disks()[:1])
+        wait_until(lambda: working_members(server) == [{2, 3}] * 9, "the member has stopped", 30)
+        wait_until(lambda: heal_status(server)["awaits_voter"], "a voter is lacking", 30)
+        wait_until_served(server, bucket, expected)
+        mount(aside)
+        wait_for_three_voters(server)
+    assert working_members(server) == [{1, 2, 3}] * 9
+    server.kill()
+    unmount(server.disks()[1:2])
+    data = f"{server.data}/disk{{1...6}}"
+    recover = run([cairn_binary(), "admin", "metadata", "recover", "--data", data], check=False)
+    assert recover.returncode == 1 and b"two of three members are here, a majority: just start" in recover.stderr
+    server.start()
+    assert_all_read(server, bucket, expected | load.acknowledged)
+
+
+def test_a_member_that_stays_away_is_replaced_and_its_directory_gets_a_new_member_later(own_server):
+    own_server.disk_count = 4
+    own_server.extra = ["--metadata-replace-after", "10s"]
+    server = own_server.start()
+    bucket, expected = create_filled_bucket(server)
+    disk = server.disks()[1]
+    aside = unmount([disk])
+    wait_for_three_voters(server, without=2)
+    mount(aside)
+    wait_until((disk / "metadata-of-member-2").exists, "the old member is set aside", 30)
+    assert "use `cairn admin disk add`" in server.admin.refusal("metadata", "add", new_address())
+    unmount(server.disks()[2:3])
+    server.admin.show("metadata", "remove", "3")
+    wait_for_three_voters(server, without=3)
+    assert (disk / "metadata" / "metadata.identity").exists()
+    assert_all_read(server, bucket, expected)
+
+
+def test_a_member_leaves_a_drained_disk_although_the_server_is_killed_meanwhile(own_server, seeded_random):
+    own_server.disk_count = 7
+    server = own_server.start()
+    bucket = create_bucket(server)
+    wait_for_three_voters(server)
+    with Load(server, bucket, writers=1, sizes=(100,), pause=0.05) as load:
+        server.admin.show("disk", "drain", "1")
+        for _ in range(2):
+            writes = load.count() + seeded_random.randrange(1, 80)
+            wait_until(lambda: load.count() >= writes, "more writes are acknowledged", 120)
+            server.kill()
+            server.start()
+        wait_for_three_voters(server, without=1)
+    wait_until((server.disks()[0] / "metadata-of-member-1").exists, "the old member is set aside", 30)
+    assert_all_read(server, bucket, load.acknowledged)
+
+
+@pytest.mark.parametrize("damage", [os.mkfifo, Path.touch], ids=["hanging", "broken"])
+def test_a_server_starts_without_a_member_that_cannot_be_opened(own_server, damage):
+    server = own_server.start()
+    bucket, expected = create_filled_bucket(server)
+    assert server.stop() == 0
+    # The engine reads this file first. Reading a pipe blocks, as a dying device does.
+    current = server.disks()[0] / "rows" / "CURRENT"
+    current.unlink()
+    damage(current)
+    server.launch()
+    wait_until(server.admin.ready, "the server serves", 30)
+    assert_all_read(server, bucket, expected)
+    assert working_members(server) == [{2, 3}] * 9
+
+
+def test_cluster_init_waits_for_nodes_and_can_be_repeated_after_a_failure(start, tmp_path):
+    addresses = [new_address() for _ in range(3)]
+    nodes = [metadata_arguments(tmp_path / address, address, addresses) for address in addresses]
+    first = start(*nodes[0], "--metadata-memory", "48MiB")
+    start(*nodes[1])
+    for is_killed in (True, False):
+        init = start(*init_arguments(tmp_path, addresses))
+        wait_until(lambda: f"waiting for metadata node {addresses[2]}" in init.log(), "init waits", 30)
+        if is_killed:
+            init.kill()
+    assert "the cache of the metadata takes up to 48 MiB" in whole_log(first)
+    obstacle = tmp_path / "root-credentials.new"
+    obstacle.mkdir()  # makes the last step fail, after the cluster is complete
+    start(*nodes[2])
+    assert init.wait() == 1 and "the cluster is made" in init.log()
+    obstacle.rmdir()
+    run([cairn_binary(), *init_arguments(tmp_path, addresses)])
+    pair = dict(line.split("=", 1) for line in (tmp_path / "root-credentials").read_text().splitlines())
+    # On a complete cluster, init succeeds only with a valid root key pair.
+    run([cairn_binary(), *init_arguments(tmp_path, addresses)], clean_environment(**pair))
+
+
+def test_processes_follow_a_metadata_node_to_a_new_address_and_need_only_one_contact(own_cluster):
+    own_cluster.storage_count = 1
+    cluster = own_cluster.start()
+    bucket, expected = create_filled_bucket(cluster)
+    first, _, moved = cluster.processes("metadata")
+    peers = Path(moved["data"][0]) / "peers"
+    wait_until(lambda: len(peers.read_text().split()) == 2, "the node has noted its peers", 30)
+    cluster.kill_processes([moved])
+    address = new_address()
+    configure(moved, "node-listen", f'"{address}"')
+    configure(moved, "metadata", f'["{new_address()}"]')
+    cluster.start_processes([moved])
+    wait_until(lambda: address in [node["address"] for node in cluster.admin.status()["nodes"]], "it registers", 30)
+    wait_for_three_voters(cluster)
+    # The moved node has just started, so another node leads the root shard.
+    gateway = cluster.processes("gateway")[1]
+    cluster.kill_processes([gateway])
+    configure(gateway, "metadata", f'["{address}"]')
+    cluster.start_processes([gateway])
+    cluster.kill_processes([first])
+    wait_until_served(cluster, bucket, expected)
+
+
+def test_a_removed_metadata_node_that_returns_sets_its_state_aside_and_is_added_again(own_cluster, start, tmp_path):
+    own_cluster.storage_count = 1
+    cluster = own_cluster.start()
+    bucket, expected = create_filled_bucket(cluster)
+    foreign = new_address()
+    assert f"{foreign} does not answer" in cluster.admin.refusal("metadata", "add", foreign)
+    start(*metadata_arguments(tmp_path / "foreign", foreign, [foreign]))
+    run([cairn_binary(), *init_arguments(tmp_path, [foreign])])
+    assert f"{foreign} belongs to another cluster" in cluster.admin.refusal("metadata", "add", foreign)
+    assert "is not a metadata node" in cluster.admin.refusal("metadata", "remove", "44")
+
+    first, _, third = cluster.processes("metadata")
+    cluster.kill_processes([third])
+    wait_until_served(cluster, bucket, expected)
+    assert "would keep one voter: add a node first" in cluster.admin.refusal("metadata", "remove", "2")
+    for noun in ("metadata", "metadata", "node"):
+        cluster.admin.show(noun, "remove", "3")
+    cluster.start_processes([third], ready=False)
+    wait_until(lambda: "to use this node again" in Path(third["log"]).read_text(), "the node is empty", 60)
+    assert (Path(third["data"][0]) / "rows-of-member-3").exists()
+    assert "did not close its files" not in Path(third["log"]).read_text()
+    added = cluster.admin.show("metadata", "add", third["address"])
+    assert added["node"] != 3 and cluster.admin.show("metadata", "add", third["address"]) == added
+    wait_for_three_voters(cluster)
+    cluster.kill_processes([first])
+    wait_until_served(cluster, bucket, expected)
+
+
+def test_three_nodes_read_and_write_with_one_down(own_cluster):
+    own_cluster.storage_count = 3
+    cluster = own_cluster.start()
+    bucket, expected = create_filled_bucket(cluster)
+    cluster.kill_processes([cluster.process("metadata-1"), cluster.process("storage-1")])
+    wait_until_served(cluster, bucket, expected)
+    assert_all_read(cluster, bucket, expected)
+
+
+def test_two_nodes_with_one_disk_each_refuse_bodies_above_the_inline_limit_while_one_is_down(own_cluster):
+    own_cluster.storage_count = 2
+    cluster = own_cluster.start()
+    bucket, expected = create_filled_bucket(cluster)
+    machine = [cluster.process("metadata-1"), cluster.process("storage-1")]
+    cluster.kill_processes(machine)
+    expected |= put_when_possible(cluster, bucket, [("inline", 16_384)])
+    wait_until(lambda: not wrong_or_missing(cluster, bucket, expected), "everything reads", 30)
+    with pytest.raises(ClientError) as refused:
+        put_all(cluster, bucket, [("one-copy", 16_385)])
+    assert refused.value.response["ResponseMetadata"]["HTTPStatusCode"] == 503
+    cluster.start_processes(machine)
+    wait_until_served(cluster, bucket, expected)
