@@ -43,6 +43,7 @@ pub(crate) fn run(arguments: &HealingArguments) -> Result<()> {
 
     eprintln!("adding a disk …");
     drop(server);
+    fs::create_dir(directory.path().join("disk7"))?;
     let server = machine.start(7)?;
     let growth = Course::watch(&server)?;
     let disks = growth.wait_for_sweep(&server)?;
