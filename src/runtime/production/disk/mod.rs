@@ -1,10 +1,10 @@
 //! A directory on a real device. Uses direct I/O on its own threads: one for writes, the others for everything else.
 //!
 //! # Invariants
-//! Only one process may use a directory: an exclusive lock is held as long as the disk or any of its files is open. A
-//! name is durable once its folder was synced after the change. Concurrent callers of [`Disk::sync_names`] wait for
-//! each other. Reads through the page cache see direct writes, because the kernel drops the cached pages of a range
-//! that is written.
+//! Only one process may use a directory: an exclusive lock is held as long as the disk or any of its files is open.
+//! Creating, renaming or removing a file is durable once [`Disk::sync_names`] has synced the file's folder. Concurrent
+//! callers of that method wait for each other. Reads through the page cache see direct writes, because the kernel drops
+//! the cached pages of a range that is written.
 //!
 //! # Limits
 //! [`DISK_THREADS`], [`DISK_WRITE_THREADS`], [`DISK_QUEUE_MAX`], [`DISK_POOL_BYTES`].
@@ -53,7 +53,7 @@ struct Inner {
     folders: Mutex<Folders>,
     counters: Counters,
     /// Keeps the directory locked. Must be the last field, because fields are dropped in order.
-    _lock: OwnedFd,
+    lock: OwnedFd,
 }
 
 /// The folders that were changed.
@@ -116,7 +116,7 @@ impl RealDisk {
             folders: Mutex::default(),
             counters: Counters::new(&label),
             label,
-            _lock: lock,
+            lock,
         })))
     }
 
@@ -130,7 +130,7 @@ impl RealDisk {
         work: impl FnOnce(&Inner) -> io::Result<T> + Send + 'static,
     ) -> io::Result<T> {
         let inner = Arc::clone(&self.0);
-        self.0.threads.run(move || work(&inner)).await
+        self.0.threads.run(move || inner.check_in_place().and_then(|()| work(&inner))).await
     }
 }
 
@@ -146,6 +146,17 @@ fn lock(root: &Path) -> Result<OwnedFd, OpenDiskError> {
 }
 
 impl Inner {
+    /// Fails if the path no longer leads to the directory that was opened, for example after `umount -l`. New files
+    /// would otherwise land in the empty mount point, or on the disk that replaced this one.
+    fn check_in_place(&self) -> io::Result<()> {
+        let held = rustix::fs::fstat(&self.lock)?;
+        match rustix::fs::stat(self.path(LOCK_NAME)) {
+            Ok(found) if (found.st_dev, found.st_ino) == (held.st_dev, held.st_ino) => Ok(()),
+            Ok(_) | Err(rustix::io::Errno::NOENT) => Err(io::Error::other("the disk was unmounted or moved")),
+            Err(error) => Err(error.into()),
+        }
+    }
+
     fn path(&self, name: &str) -> PathBuf {
         self.root.join(name)
     }

@@ -122,3 +122,19 @@ async fn space_and_device_are_those_of_the_directory() {
     assert!(space.free_bytes > 0 && space.free_bytes <= space.total_bytes);
     assert_eq!(disk.device(), std::os::unix::fs::MetadataExt::dev(&std::fs::metadata(folder.path()).unwrap()));
 }
+
+#[tokio::test]
+async fn nothing_is_written_to_the_place_of_an_unmounted_disk() {
+    let parent = tempfile::tempdir().unwrap();
+    let root = parent.path().join("disk");
+    std::fs::create_dir(&root).unwrap();
+    let disk = RealDisk::open(&root).unwrap();
+    std::fs::rename(&root, parent.path().join("unmounted")).unwrap();
+    assert!(disk.create("segments/1", 0).await.is_err());
+    assert!(!root.exists());
+
+    std::fs::create_dir(&root).unwrap();
+    let replacement = RealDisk::open(&root).unwrap();
+    replacement.create("segments/1", 0).await.unwrap();
+    assert!(disk.remove("segments/1").await.is_err(), "the file belongs to the replacement");
+}
