@@ -51,6 +51,8 @@ const EXAMPLES: &[&str] = &[
     "cairn admin kms delete photos --account sales --days 7",
     "cairn admin kms cancel-deletion photos --account sales",
     "cairn admin disk list",
+    "cairn admin disk add 2 /mnt/disk7",
+    "cairn admin disk replace 4",
     "cairn admin disk drain 4",
     "cairn admin disk admit 4",
     "cairn admin disk remove 4",
@@ -66,6 +68,7 @@ const EXAMPLES: &[&str] = &[
     "cairn admin metadata recover --data /srv/cairn/disk{1...6}",
     "cairn bench run --access-key AKEXAMPLE --size 1MiB",
     "cairn bench table --dir /srv/bench",
+    "cairn bench healing --dir /srv/bench",
     "cairn bench floor --dir /srv/bench",
 ];
 

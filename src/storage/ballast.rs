@@ -41,8 +41,14 @@ impl Ballast {
         Self { directory, is_made: false }
     }
 
-    /// Creates and removes the ballast as free space changes, until shutdown.
-    pub(crate) async fn keep(mut self, context: Context) {
+    /// Makes and removes the ballast as free space changes, until shutdown. Of several disks on one device, only the
+    /// holder of `keeper` does this.
+    pub(crate) async fn keep(mut self, context: Context, keeper: Arc<tokio::sync::Mutex<()>>) {
+        if keeper.try_lock().is_err() {
+            // This disk may have been the keeper before a restart.
+            let _ = remove(self.directory.as_ref()).await;
+        }
+        let Either::Right(_held) = select(context.tasks.shutdown_requested(), keeper.lock()).await else { return };
         loop {
             if let Err(error) = self.adjust().await {
                 tracing::debug!(

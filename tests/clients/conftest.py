@@ -228,6 +228,8 @@ def tree(work_directory):
 @pytest.fixture
 def small_device(tmp_path):
     """A small file system of its own, which a test can fill."""
+    if os.geteuid() != 0 or not shutil.which("mkfs.ext4"):
+        pytest.skip("needs root and e2fsprogs to make a device")
     image, mounted = tmp_path / "device", tmp_path / "mounted"
     mounted.mkdir()
     with image.open("wb") as file:

@@ -106,7 +106,7 @@ def test_a_disk_is_drained_and_removed_without_a_loss(own_server):
     bucket, expected = create_filled_bucket(server)
     assert "is in use: drain it first" in server.admin.refusal("disk", "remove", "7")
     server.admin.show("disk", "drain", "7")
-    assert "4+2 needs 6 disks, and 5 would be left" in server.admin.refusal("disk", "drain", "6")
+    assert "4+2 needs 6 disks, 5 would be left" in server.admin.refusal("disk", "drain", "6")
 
     def is_drained():
         disk = next(disk for disk in server.admin.show("disk", "list") if disk["disk"] == 7)

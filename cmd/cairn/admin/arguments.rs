@@ -41,6 +41,11 @@ pub(super) fn lose_argument() -> Arg {
     lose.help("accept the loss of this number of blobs")
 }
 
+pub(super) fn narrower_argument() -> Arg {
+    let narrower = Arg::new("narrower").long("narrower").action(ArgAction::SetTrue);
+    narrower.help("if too few disks or nodes are left, encode all data again with fewer fragments")
+}
+
 pub(super) fn required<'a>(matches: &'a ArgMatches, name: &str) -> &'a str {
     matches.get_one::<String>(name).expect("clap requires the argument")
 }

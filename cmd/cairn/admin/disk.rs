@@ -1,10 +1,10 @@
 //! The commands of `cairn admin disk`.
 
 use anyhow::Result;
-use cairn_gateway::admin::{AdmitDisk, DrainDisk, RemoveDisk};
-use clap::{Arg, ArgMatches, Command, value_parser};
+use cairn_gateway::admin::{AddDisk, AdmitDisk, DiskAdded, DrainDisk, RemoveDisk, ReplaceDisk};
+use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 
-use super::arguments::{api_command, lose_argument};
+use super::arguments::{api_command, lose_argument, narrower_argument, required};
 use super::heal::{self, DiskSummary};
 use super::show::{OutputFormat, gib, table};
 use super::signed_client::SignedClient;
@@ -16,12 +16,22 @@ pub(super) fn command() -> Command {
     };
     let of_disk = |name, about| api_command(name, about).arg(disk());
     let remove = "Gives up a disk that is missing, or was drained. Its directory can then be used for a new disk";
+    let node = Arg::new("node").value_name("NODE").required(true).value_parser(value_parser!(u64));
+    let add = api_command("add", "Makes an empty directory a new disk, without a restart")
+        .arg(node.help("number of the node in `cairn admin disk list`"))
+        .arg(Arg::new("directory").value_name("DIR").required(true).help("full path on that node"));
+    let unmounted = Arg::new("unmounted").long("unmounted").action(ArgAction::SetTrue);
+    let unmounted = unmounted.help("use the directory although no device is mounted on it");
+    let replace = of_disk("replace", "Gives up a disk, and makes the empty directory where it was a new disk")
+        .arg(unmounted.clone())
+        .arg(lose_argument());
+    let drain = of_disk("drain", "Moves the data of a disk to other disks, so that it can be removed");
     Command::new("disk")
         .about("Manages the disks of the cluster")
         .subcommand_required(true)
         .subcommand(api_command("list", "Lists all disks, and how full they are"))
-        .subcommand(of_disk("drain", "Moves the data of a disk to other disks, so that it can be removed"))
-        .subcommand(of_disk("admit", "Uses a disk again that was being drained"))
+        .subcommands([add.arg(unmounted), replace, drain.arg(narrower_argument())])
+        .subcommand(of_disk("admit", "Tests a disk that is fenced, removed or being drained, and uses it again"))
         .subcommand(of_disk("remove", remove).arg(lose_argument()))
 }
 
@@ -57,18 +67,37 @@ fn state(disk: &DiskSummary) -> String {
 }
 
 pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, matches: &ArgMatches) -> Result<()> {
-    let disk = *matches.get_one::<u64>("disk").expect("clap requires the argument");
+    let number = |name| *matches.get_one::<u64>(name).expect("the argument is required or has a default");
+    let name = |new: &DiskAdded| format!("disk {} ({}, {})", new.disk, new.node_name, new.directory);
+    if verb == "add" {
+        let add = AddDisk {
+            node: number("node"),
+            directory: required(matches, "directory").to_owned(),
+            unmounted: matches.get_flag("unmounted"),
+        };
+        return output.print(&client.call(&add)?, |new| {
+            format!(
+                "{} is in use, and gets its share of the data in the background\nnow add the directory to `data` in \
+                 the configuration: until then, only the other disks know where it is\n",
+                name(new)
+            )
+        });
+    }
+    let disk = number("disk");
     match verb {
-        "drain" => output.print(&client.call(&DrainDisk { disk })?, |_| {
+        "replace" => {
+            let replace = ReplaceDisk { disk, unmounted: matches.get_flag("unmounted"), lose: number("lose") };
+            output.print(&client.call(&replace)?, |new| {
+                format!("{} replaces disk {disk}; `cairn admin heal status` shows what is left to rebuild\n", name(new))
+            })
+        }
+        "drain" => output.print(&client.call(&DrainDisk { disk, narrower: matches.get_flag("narrower") })?, |_| {
             format!("disk {disk} is being drained: `cairn admin disk list` says when it can be removed\n")
         }),
         "admit" => output.print(&client.call(&AdmitDisk { disk })?, |_| format!("disk {disk} is used again\n")),
-        "remove" => {
-            let lose = *matches.get_one::<u64>("lose").expect("lose has a default");
-            output.print(&client.call(&RemoveDisk { disk, lose })?, |_| {
-                format!("disk {disk} is removed. An empty disk in its place is taken into use within seconds\n")
-            })
-        }
+        "remove" => output.print(&client.call(&RemoveDisk { disk, lose: number("lose") })?, |_| {
+            format!("disk {disk} is removed and can be pulled\n")
+        }),
         other => unreachable!("clap knows no admin disk {other}"),
     }
 }

@@ -303,6 +303,10 @@ fn missing(disk: &DiskSummary) -> Option<String> {
 
 fn text(page: &HealPage) -> String {
     let mut text: String = page.disks.iter().filter_map(missing).collect();
+    text.extend(page.nodes.iter().filter_map(|NodeSummary { node, name, held_minutes, .. }| {
+        held_minutes
+            .map(|left| format!("node {node} ({name}) is held for {left} min: its disks are not rebuilt elsewhere\n"))
+    }));
     text += &blobs(page);
     if page.left_bytes > 0 {
         let all = page.rebuilt_bytes + page.left_bytes;

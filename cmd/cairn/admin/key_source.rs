@@ -25,8 +25,8 @@ pub(super) fn from_environment() -> Result<Administrator> {
         }
     }
     bail!(
-        "this command needs an administrator's key: set CAIRN_ADMIN_ACCESS_KEY and CAIRN_ADMIN_SECRET_KEY, or the \
-         variables with _FILE at the end that name files with these values"
+        "this command needs an administrator's key: set CAIRN_ADMIN_ACCESS_KEY and CAIRN_ADMIN_SECRET_KEY, or export \
+         the two variables of the file root-credentials"
     )
 }
 

@@ -1,11 +1,12 @@
 //! The admin listener: health checks, metrics, status and the admin API.
 //!
 //! Requests for paths under `/admin/v1/` must be signed by an administrator, except for `status` and `heal`, which only
-//! read. The signature is needed even on 127.0.0.1: web pages in an operator's browser can send requests to this port
-//! too.
+//! read and name no object. The signature is needed even on 127.0.0.1: web pages in an operator's browser can send
+//! requests to this port too.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use std::os::fd::AsFd as _;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -15,15 +16,18 @@ use axum::http::{Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{any, get};
 use bytes::Bytes;
-use cairn_gateway::admin::{AdminAnswer, AdminApi, PATH_PREFIX};
+use cairn_gateway::admin::{AdminAnswer, AdminApi, Operation, PATH_PREFIX};
 use cairn_runtime::select::{Either, select};
-use cairn_runtime::{Context, OnExit};
+use cairn_runtime::{Clock, Context, Instant, OnExit};
+use futures::TryFutureExt;
 use futures::future::BoxFuture;
 use metrics_exporter_prometheus::PrometheusHandle;
 use tokio::net::TcpListener;
+use tokio::sync::Mutex;
 
 use super::exposition::ClusterMetrics;
-use super::status::StatusSource;
+use super::heal::NamedStatus;
+use super::status::{StatusPage, StatusSource};
 
 /// Whether the process is ready to serve requests, as reported by `/health/ready`. Clones share the state.
 #[derive(Clone, Default)]
@@ -59,7 +63,7 @@ pub(crate) struct AdminListener {
     pub(crate) readiness: Readiness,
     pub(crate) status: Arc<dyn StatusSource>,
     pub(crate) metrics: PrometheusHandle,
-    /// The jobs of this process, keyed by a URL path such as `heal/verify`. Metadata and storage nodes have none.
+    /// The jobs of this process, keyed by a URL path such as `heal/verify`. Metadata and storage nodes run none.
     pub(crate) jobs: BTreeMap<&'static str, Job>,
     /// `None` in metadata and storage nodes.
     pub(crate) api: Option<AdminApi>,
@@ -71,8 +75,26 @@ impl AdminListener {
         TcpListener::bind(address).await.with_context(|| format!("cannot listen on {address}"))
     }
 
+    /// Runs a step of the start that may take long. Meanwhile the process counts as live, and all other requests get
+    /// 503 with `reason`.
+    pub(crate) async fn refuse_during<T>(
+        listener: &TcpListener,
+        reason: &'static str,
+        step: impl Future<Output = Result<T>>,
+    ) -> Result<T> {
+        let listener = TcpListener::from_std(listener.as_fd().try_clone_to_owned()?.into())?;
+        let answer = move |status| (status, [(header::CONNECTION, "close")], reason);
+        let router = axum::Router::new()
+            .route("/health/live", get(async move || answer(StatusCode::OK)))
+            .fallback(async move || answer(StatusCode::SERVICE_UNAVAILABLE));
+        match select(step, axum::serve(listener, router).into_future()).await {
+            Either::Left(result) => result,
+            Either::Right(ended) => anyhow::bail!("the admin listener has stopped: {ended:?}"),
+        }
+    }
+
     /// Serves requests until the process exits, so that health checks keep working during shutdown.
-    pub(crate) fn start(self, context: &Context, listener: TcpListener) {
+    pub(crate) fn start(mut self, context: &Context, listener: TcpListener) {
         // Every process shows metrics of its own. Gateways add the metrics of the whole cluster.
         let cluster = ClusterMetrics::new(context.clock.clone(), Arc::clone(&self.status));
         let cluster = self.api.as_ref().map(|_| Arc::new(cluster));
@@ -81,6 +103,13 @@ impl AdminListener {
             Some(cluster) => own.render() + &cluster.text().await,
             None => own.render(),
         };
+        let pages = Arc::new(StatusPages {
+            clock: context.clock.clone(),
+            source: Arc::clone(&self.status),
+            last: Mutex::default(),
+        });
+        let status = async move || pages.answer().await;
+        self.jobs.insert(NamedStatus::PATH, heal_with_names(Arc::clone(&self.status)));
         let router = axum::Router::new()
             .route("/health/live", get(async || StatusCode::OK))
             .route("/health/ready", get(ready))
@@ -106,13 +135,42 @@ async fn ready(State(listener): State<AdminListener>) -> StatusCode {
     if listener.readiness.get() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE }
 }
 
-async fn status(State(listener): State<AdminListener>) -> Response {
-    json(&listener.status.status().await)
+/// Builds one status page at a time: anybody may ask for a page, and each page scans the cluster.
+struct StatusPages {
+    clock: Clock,
+    source: Arc<dyn StatusSource>,
+    /// The last page and the time when its scan began. The lock is held during a scan.
+    last: Mutex<Option<(Instant, StatusPage)>>,
+}
+
+impl StatusPages {
+    /// Answers with a page whose scan began after this call. Waiting requests share the next page.
+    async fn answer(&self) -> Response {
+        let asked = self.clock.now();
+        let mut last = self.last.lock().await;
+        if let Some((began, page)) = &*last
+            && *began > asked
+        {
+            return json(page);
+        }
+        metrics::counter!("cairn_status_pages_total").increment(1);
+        let began = self.clock.now();
+        let (_, page) = last.insert((began, self.source.status().await));
+        json(page)
+    }
+}
+
+/// Returns the job that shows the healer's summary to an administrator.
+fn heal_with_names(source: Arc<dyn StatusSource>) -> Job {
+    Arc::new(move |_| {
+        let source = Arc::clone(&source);
+        Box::pin(async move { Ok(serde_json::to_value(source.heal().await.context("the metadata does not answer")?)?) })
+    })
 }
 
 async fn heal(State(listener): State<AdminListener>) -> Response {
     match listener.status.heal().await {
-        Ok(page) => json(&page),
+        Ok(page) => json(&page.without_names()),
         Err(error) => {
             (StatusCode::SERVICE_UNAVAILABLE, format!("the metadata does not answer: {error}\n")).into_response()
         }
@@ -128,13 +186,11 @@ async fn administer(State(listener): State<AdminListener>, request: Request) -> 
     let Some(job) = listener.jobs.get(path).filter(|_| request.method() == Method::POST).cloned() else {
         return answered(api.answer(request).await);
     };
-    let body = match api.admit(request).await {
-        Ok(body) => body,
-        Err(refusal) => return answered(refusal),
-    };
-    match job(body).await {
-        Ok(result) => json(&result),
-        Err(error) => (StatusCode::SERVICE_UNAVAILABLE, format!("{error:#}\n")).into_response(),
+    let run = |body| job(body).map_err(|error| format!("{error:#}"));
+    match api.run_job(request, run).await {
+        Ok(Ok(result)) => json(&result),
+        Ok(Err(error)) => (StatusCode::SERVICE_UNAVAILABLE, format!("{error}\n")).into_response(),
+        Err(refusal) => answered(refusal),
     }
 }
 

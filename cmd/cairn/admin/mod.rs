@@ -99,7 +99,8 @@ pub(crate) fn command() -> Command {
                 .subcommand(
                     api_command("remove", "Takes a metadata node out of all shards, after others have taken its place")
                         .arg(member.help("number of the node in `cairn admin metadata list`"))
-                        .arg(data().long_help(
+                        // `CAIRN_DATA` is also set beside a running server, so only the flag selects the offline way.
+                        .arg(data().env(None).long_help(
                             "data directories of a stopped `cairn server`, whose member is given up for good. The next \
                              start replaces it",
                         )),
@@ -122,7 +123,7 @@ pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
         }
         ("heal", matches) => match matches.subcommand().expect("clap requires a subcommand") {
             ("verify", matches) => signed(matches, heal::verify),
-            (_, matches) => heal::status(endpoint(matches), output(matches)),
+            (_, matches) => heal::status(matches),
         },
         ("collect", matches) => signed(matches, collect::run),
         ("metadata", matches) => {
@@ -181,4 +182,15 @@ fn output(matches: &ArgMatches) -> OutputFormat {
 
 fn endpoint(matches: &ArgMatches) -> &str {
     matches.get_one::<String>("endpoint").expect("endpoint has a default")
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn metadata_remove_takes_no_directories_from_the_environment() {
+        let admin = super::command();
+        let remove = admin.find_subcommand("metadata").unwrap().find_subcommand("remove").unwrap();
+        let data = remove.get_arguments().find(|argument| argument.get_id() == "data").unwrap();
+        assert_eq!(data.get_env(), None);
+    }
 }

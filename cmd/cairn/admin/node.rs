@@ -6,7 +6,7 @@ use anyhow::{Result, anyhow};
 use cairn_gateway::admin::{AdmitNode, DrainNode, HoldNode, RemoveNode};
 use clap::{Arg, ArgMatches, Command, value_parser};
 
-use super::arguments::{api_command, lose_argument, required};
+use super::arguments::{api_command, lose_argument, narrower_argument, required};
 use super::heal::{self, NodeSummary};
 use super::show::{OutputFormat, table};
 use super::signed_client::SignedClient;
@@ -26,7 +26,10 @@ pub(super) fn command() -> Command {
         .subcommand_required(true)
         .subcommand(api_command("list", "Lists all nodes"))
         .subcommand(of_node("hold", hold).arg(time))
-        .subcommand(of_node("drain", "Moves the data of all disks of a node elsewhere, so that it can be removed"))
+        .subcommand(
+            of_node("drain", "Moves the data of all disks of a node elsewhere, so that it can be removed")
+                .arg(narrower_argument()),
+        )
         .subcommand(of_node("admit", "Uses a node again that was being drained"))
         .subcommand(of_node("remove", "Gives up a node that is down, or was drained").arg(lose_argument()))
 }
@@ -56,7 +59,7 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
                 _ => format!("disks of node {node} are not rebuilt elsewhere for {text}\n"),
             })
         }
-        "drain" => output.print(&client.call(&DrainNode { node })?, |_| {
+        "drain" => output.print(&client.call(&DrainNode { node, narrower: matches.get_flag("narrower") })?, |_| {
             format!("node {node} is being drained: `cairn admin disk list` says when its disks can be removed\n")
         }),
         "admit" => output.print(&client.call(&AdmitNode { node })?, |_| format!("node {node} is used again\n")),

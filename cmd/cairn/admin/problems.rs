@@ -89,21 +89,25 @@ fn of_disk(line: &DiskLine) -> Option<Problem> {
         }
         "missing" => {
             let text = format!(
-                "{name} is missing at {}: mount it, and it is used again. If it is lost for good, run `cairn admin disk \
-                 remove {}`",
+                "{name} is missing at {}: mount it, and it is used again. If it is lost for good, mount an empty disk \
+                 there and run `cairn admin disk replace {}`",
                 line.directory, line.disk
             );
             Some(problem(ProblemKind::DiskMissing, text))
         }
         "failed" => {
             let text = format!(
-                "{name} cannot be read: replace it, start its node again, and run `cairn admin disk remove {}`",
+                "{name} cannot be read: mount an empty disk in its place, and run `cairn admin disk replace {}`",
                 line.disk
             );
             Some(problem(ProblemKind::DiskMissing, text))
         }
         "fenced" => {
-            let text = format!("{name} has failed to write or sync data and now only serves reads: replace it");
+            let text = format!(
+                "{name} has failed to write or sync data and now only serves reads: replace it, or fix the \
+                 cause and run `cairn admin disk admit {}`",
+                line.disk
+            );
             Some(problem(ProblemKind::DiskFenced, text))
         }
         _ => None,
@@ -131,17 +135,20 @@ fn of_members(page: &StatusPage) -> Vec<Problem> {
     let text = |((node, failure), shards): ((u64, &str), usize)| {
         let all = page.shards.len();
         format!(
-            "metadata member {node} takes no part in {shards} of {all} shards: {failure}. Start its node again. If \
-             that does not help, replace the member"
+            "metadata member {node} takes no part in {shards} of {all} shards: {failure}. Mount its disk, or start \
+             its node again. If that does not help, replace the member"
         )
     };
     failed.into_iter().map(|failed| problem(ProblemKind::MetadataMember, text(failed))).collect()
 }
 
 fn of_redundancy(page: &StatusPage) -> Option<Problem> {
-    let versions = page.degraded_versions.filter(|versions| *versions > 0)?;
-    let text =
-        format!("{versions} object versions or parts are below full redundancy: bring missing nodes and disks back");
+    let endangered = match (page.degraded_blobs, page.degraded_versions) {
+        (Some(blobs @ 1..), _) => format!("{blobs} blobs"),
+        (_, Some(versions @ 1..)) => format!("{versions} object versions or parts"),
+        _ => return None,
+    };
+    let text = format!("{endangered} are below full redundancy: `cairn admin heal status` says what they need");
     Some(problem(ProblemKind::BelowFullRedundancy, text))
 }
 
@@ -149,7 +156,10 @@ fn of_redundancy(page: &StatusPage) -> Option<Problem> {
 fn unknowns(page: &StatusPage) -> Vec<Problem> {
     let mut unknown = Vec::new();
     if page.cluster.is_none() || page.shards.is_empty() {
-        unknown.push("the metadata does not answer: start the missing metadata nodes, more than half of them must run");
+        unknown.push(
+            "the metadata does not answer: more than half of its members must run. Start their nodes or mount their \
+             disks. If they are lost for good, see `cairn admin metadata recover --help`",
+        );
     }
     if page.degraded_versions.is_none() {
         unknown.push("the number of versions below full redundancy is unknown: a shard does not answer");
@@ -197,6 +207,12 @@ mod tests {
         assert_eq!(kinds, ProblemKind::ALL[..8]);
         assert_eq!(found[0].text, "node 7 (storage-3) does not answer: start it, or check its network");
         assert_eq!(found[4].text, "disk 5 on node 1 is full: it takes no new data until 2.0 GiB more are free");
+    }
+
+    #[test]
+    fn blobs_of_a_removed_disk_are_a_problem_until_they_are_rebuilt() {
+        let found = problems(&StatusPage { degraded_blobs: Some(12), ..well() });
+        assert_eq!(found.iter().map(|problem| problem.kind).collect::<Vec<_>>(), [ProblemKind::BelowFullRedundancy]);
     }
 
     #[test]

@@ -14,16 +14,30 @@ use bytes::Bytes;
 use cairn_catalog::query::{MemberDisk, MemberNode, Members};
 use cairn_catalog::rows::{DiskState, NodeProfile, NodeState};
 use cairn_fragments::DiskIdentity;
-use cairn_types::{DiskId, NodeId};
+use cairn_types::{ClusterId, DiskId, NodeId};
 
 /// The content of a data directory, read before anything is changed.
 #[derive(Clone, Debug)]
 pub(crate) struct ExaminedDirectory {
     pub(crate) directory: PathBuf,
+    pub(crate) exists: bool,
     pub(crate) is_mount_point: bool,
     /// The random bytes by which the cluster recognises the directory.
     pub(crate) claim: Option<Bytes>,
     pub(crate) content: Content,
+    pub(crate) origin: Origin,
+    /// The claim of the process that used the directory last.
+    pub(crate) node_claim: Option<Bytes>,
+    /// The directories that were added to that process by command.
+    pub(crate) added_directories: Vec<PathBuf>,
+}
+
+/// How a process has learnt of a directory.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Origin {
+    Configured,
+    /// By an administrator's command. Only a command makes a new disk in such a directory.
+    Added,
 }
 
 #[derive(Clone, Debug)]
@@ -48,11 +62,35 @@ pub(crate) enum DirectoryUse {
     NeedsMount(DiskId),
     /// The directory contains a disk that was removed by an operator's command.
     Removed(DiskId),
-    /// The directory cannot be read. The string is the reason.
+    /// The directory was added by command, and no disk of this process belongs there now.
+    Unused,
+    /// The directory cannot be read, for this reason.
     Unreadable(String),
 }
 
 impl ExaminedDirectory {
+    pub(crate) fn new(directory: &Path, origin: Origin, content: Content) -> Self {
+        let (directory, added_directories) = (directory.to_owned(), Vec::new());
+        Self {
+            directory,
+            exists: true,
+            is_mount_point: false,
+            claim: None,
+            content,
+            origin,
+            node_claim: None,
+            added_directories,
+        }
+    }
+
+    /// Returns the cluster of the disk in this directory; `None` if no disk was found.
+    pub(crate) fn cluster(&self) -> Option<ClusterId> {
+        match &self.content {
+            Content::Disk(identity) => Some(identity.cluster),
+            Content::Nothing | Content::Unreadable(_) => None,
+        }
+    }
+
     /// Returns the absolute path, as the cluster stores it.
     pub(crate) fn path(&self) -> String {
         absolute(&self.directory)
@@ -80,8 +118,15 @@ pub(crate) fn absolute(path: &Path) -> String {
     std::path::absolute(path).unwrap_or_else(|_| path.to_owned()).display().to_string()
 }
 
-/// Finds the node under which this process was registered before it restarted. Matches on the claim stored in the data
-/// directories. If there is no claim, matches on name, address and roles.
+/// Returns the claim of the process that these directories belong to. A directory may come from another process, so the
+/// claim that most directories hold wins.
+pub(crate) fn node_claim(examined: &[ExaminedDirectory]) -> Option<Bytes> {
+    let claims = || examined.iter().filter_map(|one| one.node_claim.as_ref());
+    claims().max_by_key(|claim| (claims().filter(|other| other == claim).count(), *claim)).cloned()
+}
+
+/// Returns the node that this process was before its restart. Finds it by the claim in its directories or, if all of
+/// them are empty, by name, address and roles.
 pub(crate) fn known_node<'a>(
     members: &'a Members,
     claim: Option<&Bytes>,
@@ -115,7 +160,12 @@ pub(crate) fn directory_uses(
     // Look for a missing disk whose last known directory is no longer configured. The directory may have been renamed,
     // so any empty directory could be this disk's mount point.
     let without_directory = missing.iter().find(|disk| !paths.contains(&disk.row.directory));
+    let has_a_disk = |path: &String| {
+        let mut own = disks.iter().filter(|disk| Some(disk.row.node) == node && disk.row.state != DiskState::Removed);
+        own.any(|disk| disk.row.directory == *path)
+    };
     let decide = |(one, path): (&ExaminedDirectory, &String)| match (&one.content, one.registered(disks, in_use)) {
+        _ if one.origin == Origin::Added && !has_a_disk(path) => DirectoryUse::Unused,
         (Content::Unreadable(reason), _) => DirectoryUse::Unreadable(reason.clone()),
         (_, Some(disk)) if disk.row.state == DiskState::Removed => DirectoryUse::Removed(disk.disk),
         (Content::Disk(_), _) | (_, Some(_)) => DirectoryUse::Usable,
@@ -124,9 +174,10 @@ pub(crate) fn directory_uses(
             let last = disks.iter().filter(|disk| Some(disk.row.node) == node && disk.row.directory == *path).last();
             match (awaited, last) {
                 (Some(disk), _) => DirectoryUse::WaitsFor(disk.disk),
-                (None, Some(disk)) if disk.row.is_mount_point && !one.is_mount_point => {
+                (None, Some(disk)) if !one.exists || (disk.row.is_mount_point && !one.is_mount_point) => {
                     DirectoryUse::NeedsMount(disk.disk)
                 }
+                _ if one.origin == Origin::Added => DirectoryUse::Unused,
                 _ => DirectoryUse::Usable,
             }
         }
@@ -134,29 +185,24 @@ pub(crate) fn directory_uses(
     examined.iter().zip(&paths).map(decide).collect()
 }
 
-/// Logs which directories are not used, and what the operator can do.
-pub(crate) fn report(examined: &[ExaminedDirectory], uses: &[DirectoryUse]) {
-    for (one, directory_use) in examined.iter().zip(uses) {
-        let directory = one.directory.display();
-        match directory_use {
-            DirectoryUse::Usable => {}
-            DirectoryUse::WaitsFor(disk) => tracing::error!(
-                "{directory} is empty, and disk {disk} is missing: mount the disk, and it is used again. If it is lost \
-                 for good, run `cairn admin disk remove {disk}`",
-                disk = disk.0
-            ),
-            DirectoryUse::NeedsMount(disk) => tracing::warn!(
-                "nothing is mounted on {directory}, where the removed disk {} was: mount a new disk, and it is used",
-                disk.0
-            ),
-            DirectoryUse::Removed(disk) => tracing::warn!(
-                "{directory} is not used: it contains disk {}, which was removed by command. Empty the directory to \
-                 make it a new disk",
-                disk.0
-            ),
-            DirectoryUse::Unreadable(reason) => {
-                tracing::error!("{directory} is not used, because it cannot be read: {reason}");
-            }
+/// Logs why a directory is not used, and what the operator can do.
+pub(crate) fn report(directory: &Path, directory_use: &DirectoryUse) {
+    let directory = directory.display();
+    match directory_use {
+        DirectoryUse::Usable | DirectoryUse::Unused => {}
+        DirectoryUse::WaitsFor(DiskId(disk)) => tracing::error!(
+            "{directory} is empty, and disk {disk} is missing: mount the disk, and it is used again. If it is lost for \
+             good, mount an empty disk in its place and run `cairn admin disk replace {disk}`"
+        ),
+        DirectoryUse::NeedsMount(DiskId(disk)) => tracing::warn!(
+            "nothing is mounted on {directory}, where the removed disk {disk} was: mount a new disk, and it is used"
+        ),
+        DirectoryUse::Removed(DiskId(disk)) => tracing::warn!(
+            "{directory} is not used: it contains disk {disk}, which was removed by command. To use the disk again, \
+             run `cairn admin disk admit {disk}`"
+        ),
+        DirectoryUse::Unreadable(reason) => {
+            tracing::error!("{directory} is not used, because it cannot be read: {reason}");
         }
     }
 }
@@ -167,7 +213,7 @@ mod tests {
 
     use super::{
         BTreeSet, Bytes, Content, DirectoryUse, DiskId, DiskIdentity, DiskState, ExaminedDirectory, MemberDisk,
-        MemberNode, Members, NodeId, NodeProfile, known_node,
+        MemberNode, Members, NodeId, NodeProfile, Origin, known_node, node_claim,
     };
 
     const NODE: Option<NodeId> = Some(NodeId(1));
@@ -191,7 +237,7 @@ mod tests {
     }
 
     fn empty(path: &str) -> ExaminedDirectory {
-        ExaminedDirectory { directory: path.into(), is_mount_point: false, claim: None, content: Content::Nothing }
+        ExaminedDirectory::new(path.as_ref(), Origin::Configured, Content::Nothing)
     }
 
     fn holds(path: &str, id: u64) -> ExaminedDirectory {
@@ -219,6 +265,28 @@ mod tests {
         let moved = [holds("/new/d1", 1), empty("/new/d2"), empty("/new/d3")];
         let expected = [DirectoryUse::Usable, DirectoryUse::WaitsFor(DiskId(2)), DirectoryUse::WaitsFor(DiskId(2))];
         assert_eq!(directory_uses(&moved, &[disk(1), disk(2)], NODE), expected);
+    }
+
+    #[test]
+    fn an_added_directory_never_becomes_a_new_disk_by_itself() {
+        let added = |one| [ExaminedDirectory { origin: Origin::Added, ..one }];
+        assert_eq!(directory_uses(&added(holds("/d1", 1)), &[disk(1)], NODE), [DirectoryUse::Usable]);
+        assert_eq!(directory_uses(&added(empty("/d1")), &[disk(1)], NODE), [DirectoryUse::WaitsFor(DiskId(1))]);
+        assert_eq!(directory_uses(&added(empty("/d1")), &[removed(1)], NODE), [DirectoryUse::Unused]);
+        assert_eq!(directory_uses(&added(empty("/typo")), &[disk(1)], NODE), [DirectoryUse::Unused]);
+    }
+
+    #[test]
+    fn a_directory_that_vanished_with_its_removed_disk_is_not_created_again() {
+        let below_a_mount_point = ExaminedDirectory { exists: false, ..empty("/d1") };
+        assert_eq!(directory_uses(&[below_a_mount_point], &[removed(1)], NODE), [DirectoryUse::NeedsMount(DiskId(1))]);
+    }
+
+    #[test]
+    fn a_node_is_known_by_most_of_its_directories() {
+        let of = |claim: &'static str| ExaminedDirectory { node_claim: Some(claim.into()), ..empty("/d") };
+        assert_eq!(node_claim(&[empty("/d")]), None);
+        assert_eq!(node_claim(&[of("a"), empty("/d"), of("b"), of("a")]), Some("a".into()));
     }
 
     #[test]

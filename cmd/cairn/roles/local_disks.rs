@@ -1,162 +1,363 @@
-//! Manages the disks of this process, including disks that appear after startup.
+//! The disks of this process. They come and go without a restart.
 //!
-//! A disk that is mounted late, or put in the place of a removed one, is used without a restart.
+//! Each data directory is checked every few seconds. A disk that was mounted is opened, and a disk that was unmounted
+//! is closed. `disk_orders` changes the same directories by an administrator's command.
+//!
+//! # Concurrency
+//! Each directory has a task and a lock of its own, so a device that hangs holds up no other.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::collections::BTreeMap;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result};
-use cairn_fragments::DiskIdentity;
-use cairn_repair::{DegradedMarks, Filler};
+use anyhow::{Context as _, Result, bail};
+use cairn_fragments::{DiskIdentity, OnFence};
+use cairn_repair::{Collector, CollectorSettings, DegradedMarks, Filler};
 use cairn_runtime::select::select;
-use cairn_runtime::{Instant, OnExit};
-use cairn_storage::{FragmentService, FragmentServices, Maintenance, MountedDisk, StorageNode};
+use cairn_runtime::{Clock, Instant, OnExit, Tasks};
+use cairn_storage::{FragmentService, FragmentServices, Maintenance, StorageNode};
+use cairn_types::DiskId;
+use futures::future::join_all;
+use parking_lot::Mutex;
+use tokio::sync::Notify;
 
-use super::directory_use::{Content, DirectoryUse, ExaminedDirectory, directory_uses, report};
-use super::disks::{MountOptions, examine, mount_all};
+use super::directory_use::{Content, DirectoryUse, ExaminedDirectory, Origin, directory_uses, report};
+use super::disks::{MountOptions, open_disk, prepare_directory};
+use super::examine::{examine_one, in_directory, join_until};
 use super::register;
 use super::status::room_bytes;
 use crate::directories;
 
-/// Interval between scans of the directories that have no disk yet.
-const LOOK_INTERVAL: Duration = Duration::from_secs(5);
+/// Pause between two checks of a directory. The status must show an unmounted disk within 10 s.
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Timeout for one scan.
-const LOOK_MAX: Duration = Duration::from_secs(30);
+/// Pause before a disk that could not be opened is tried again.
+const OPEN_RETRY: Duration = Duration::from_secs(30);
 
-/// Pause before a disk that could not be mounted is tried again.
-const MOUNT_RETRY: Duration = Duration::from_secs(60);
+/// Longest wait for the root shard. A starting process also waits this long for each new disk to open.
+const ANSWER_WAIT_MAX: Duration = Duration::from_secs(30);
+
+/// Longest time for each step of closing a disk, whose device may be dead.
+const CLOSE_WAIT_MAX: Duration = Duration::from_secs(5);
+
+/// Pause between two checks whether calls still use a closed disk.
+const RELEASE_PAUSE: Duration = Duration::from_millis(20);
+
+/// Pause before all blobs are compared with the disks, so that the other disks have started too.
+const VERIFY_DELAY: Duration = Duration::from_secs(10);
+
+/// Longest time for that comparison. It takes about a minute for 10 million blobs.
+const VERIFY_MAX: Duration = Duration::from_secs(24 * 3_600);
 
 pub(crate) struct LocalDisks {
-    options: MountOptions,
+    pub(super) options: MountOptions,
     storage: Arc<StorageNode>,
     maintenance: Maintenance,
-    /// All data directories, with the result of their latest scan.
-    directories: BTreeMap<PathBuf, ExaminedDirectory>,
-    mounted: BTreeSet<PathBuf>,
-    /// The state last logged for each directory, so that only changes are logged.
-    reported: BTreeMap<PathBuf, DirectoryUse>,
-    /// Directories that could not be mounted, and when they are tried again.
-    failed: BTreeMap<PathBuf, Instant>,
+    /// Signals that a disk may have lost fragments and cannot tell which ones.
+    possible_loss: Arc<Notify>,
+    /// By absolute path.
+    directories: Mutex<BTreeMap<PathBuf, Arc<DataDirectory>>>,
+}
+
+pub(super) struct DataDirectory {
+    pub(super) path: PathBuf,
+    /// The result of the last examination.
+    pub(super) examined: Mutex<ExaminedDirectory>,
+    /// Locked while the directory is examined, opened or closed.
+    pub(super) open: tokio::sync::Mutex<Option<OpenDisk>>,
+    /// The use that was logged last.
+    reported: Mutex<Option<DirectoryUse>>,
+}
+
+pub(super) struct OpenDisk {
+    pub(super) id: DiskId,
+    device: u64,
+    /// Owns compaction, scrub and ballast.
+    background: Tasks,
 }
 
 impl LocalDisks {
-    /// Mounts the disks in the `usable` directories. The other directories in `examined` are scanned again later.
-    pub(crate) async fn mount(
-        options: MountOptions,
-        examined: Vec<ExaminedDirectory>,
-        usable: &[PathBuf],
-        deadline: Instant,
-    ) -> Result<Self> {
-        let disks = mount_all(&options, usable, deadline).await?;
-        let lost = Arc::new(DegradedMarks::new(options.context.clone(), options.client.clone()));
-        let maintenance = Maintenance::new(options.context.clone(), lost);
-        disks.iter().for_each(|disk| maintenance.start(disk));
-        let storage = Arc::new(StorageNode::new(options.context.clock.clone(), disks, room_bytes()));
-        let directories = examined.into_iter().map(|one| (one.directory.clone(), one)).collect();
-        let mounted = usable.iter().cloned().collect();
-        Ok(Self {
+    /// Opens the disks of a process that starts. A disk that is much slower than the others is opened in the background.
+    /// Fails if there are disks and all of them fail.
+    pub(crate) async fn open(options: MountOptions, examined: Vec<ExaminedDirectory>) -> Result<Arc<Self>> {
+        let context = options.context.clone();
+        let lost = Arc::new(DegradedMarks::new(context.clone(), options.client.clone()));
+        let disks = Arc::new(Self {
             options,
-            storage,
-            maintenance,
-            directories,
-            mounted,
-            reported: BTreeMap::new(),
-            failed: BTreeMap::new(),
-        })
+            storage: Arc::new(StorageNode::new(context.clock.clone(), Vec::new(), room_bytes())),
+            maintenance: Maintenance::new(context.clone(), lost),
+            possible_loss: Arc::default(),
+            directories: Mutex::default(),
+        });
+        let all: Vec<_> = examined.into_iter().map(|one| disks.insert(one)).collect();
+        let begin = |directory: &Arc<DataDirectory>| {
+            let (disks, directory) = (Arc::clone(&disks), Arc::clone(directory));
+            let open = async move { disks.open_if_usable(&directory, &mut *directory.open.lock().await).await };
+            context.tasks.spawn("open a disk", OnExit::Ignore, open)
+        };
+        let (known, new): (Vec<_>, Vec<_>) = all.iter().partition(|one| one.examined.lock().cluster().is_some());
+        let half_are_done = |results: &[Option<_>]| 2 * results.iter().flatten().count() >= results.len();
+        let mut results = join_until(known.into_iter().map(begin), half_are_done).await;
+        // One after the other, so that the ids of new disks follow the order of the configuration.
+        for directory in new {
+            results.push(context.clock.within(ANSWER_WAIT_MAX, begin(directory)).await.ok());
+        }
+        let has_none = results.iter().all(Option::is_some) && disks.storage.stores().is_empty();
+        for error in results.into_iter().flatten().flatten().filter_map(Result::err) {
+            if has_none {
+                return Err(error.context("none of the disks can be opened"));
+            }
+            tracing::error!("{error:#}");
+        }
+        warn_of_shared_devices(&all);
+        all.into_iter().for_each(|directory| disks.watch(directory));
+        Ok(disks)
     }
 
     pub(crate) fn storage(&self) -> Arc<StorageNode> {
         Arc::clone(&self.storage)
     }
 
-    /// Starts the background tasks that report to the cluster, rebuild missing fragments, and mount newly added disks.
-    /// `services` gives access to the disks of all nodes.
-    pub(crate) fn start(mut self, services: Arc<dyn FragmentServices>) {
+    /// Starts to report to the cluster and to rebuild lost fragments. `services` reaches the disks of all nodes.
+    pub(crate) fn start(&self, services: Arc<dyn FragmentServices>) {
         let (context, client, node) = (self.options.context.clone(), self.options.client.clone(), self.options.node);
         let local = self.storage() as Arc<dyn FragmentService>;
-        Filler::new(context.clone(), client, services, node, local).start();
+        let collector =
+            Collector::new(context.clone(), client.clone(), Arc::clone(&services), CollectorSettings::default());
+        let find = find_losses(context.clock.clone(), collector.clone(), Arc::clone(&self.possible_loss));
         let tasks = context.tasks.clone();
-        context.tasks.spawn("look for disks", OnExit::Report, async move {
-            select(tasks.shutdown_requested(), self.look_always()).await;
+        context.tasks.spawn(
+            "find losses",
+            OnExit::Report,
+            async move { select(tasks.shutdown_requested(), find).await },
+        );
+        context.tasks.spawn("sweep", OnExit::Report, collector.sweep_own_disks(node));
+        Filler::new(context, client, services, node, local).start();
+    }
+
+    /// Writes everything to the disks of a process that stops.
+    pub(crate) async fn stop(&self) {
+        let stores = self.storage.stores();
+        let closing: Vec<_> = stores.iter().map(|(_, store)| store.close()).collect();
+        for error in join_all(closing).await.into_iter().filter_map(Result::err) {
+            tracing::warn!(%error, "a disk was not closed cleanly: its next start takes longer");
+        }
+    }
+
+    pub(super) fn directories(&self) -> Vec<Arc<DataDirectory>> {
+        self.directories.lock().values().cloned().collect()
+    }
+
+    /// Returns the directory at an absolute path. A directory that is new to the process is watched from now on, and is
+    /// forgotten again unless it gets a disk.
+    pub(super) fn directory(self: &Arc<Self>, path: &Path) -> Arc<DataDirectory> {
+        let mut directories = self.directories.lock();
+        let directory = directories.entry(path.to_owned()).or_insert_with(|| {
+            let directory = DataDirectory::new(ExaminedDirectory::new(path, Origin::Added, Content::Nothing));
+            self.watch(Arc::clone(&directory));
+            directory
+        });
+        Arc::clone(directory)
+    }
+
+    fn insert(&self, examined: ExaminedDirectory) -> Arc<DataDirectory> {
+        let directory = DataDirectory::new(examined);
+        self.directories.lock().insert(directory.path.clone(), Arc::clone(&directory));
+        directory
+    }
+
+    /// Returns the directories that the configuration does not name.
+    pub(super) fn added_directories(&self) -> Vec<PathBuf> {
+        let added = self.directories().into_iter().filter(|one| one.examined.lock().origin == Origin::Added);
+        added.map(|one| one.path.clone()).collect()
+    }
+
+    fn watch(self: &Arc<Self>, directory: Arc<DataDirectory>) {
+        let disks = Arc::clone(self);
+        self.options.context.tasks.spawn("watch a directory", OnExit::Ignore, async move {
+            select(disks.options.context.tasks.shutdown_requested(), disks.check_always(&directory)).await;
         });
     }
 
-    async fn look_always(&mut self) {
-        loop {
-            self.options.context.clock.sleep(LOOK_INTERVAL).await;
-            if self.mounted.len() == self.directories.len() {
-                continue;
-            }
-            if let Err(error) = self.look().await {
-                tracing::debug!("cannot look for disks: {error:#}");
+    async fn check_always(self: &Arc<Self>, directory: &Arc<DataDirectory>) {
+        let clock = &self.options.context.clock;
+        while !self.forget_if_unused(directory) {
+            clock.sleep(CHECK_INTERVAL).await;
+            if let Err(error) = self.check(directory).await {
+                tracing::error!("{error:#}");
+                clock.sleep(OPEN_RETRY).await;
             }
         }
     }
 
-    /// Mounts the disks that have appeared since the last scan.
-    async fn look(&mut self) -> Result<()> {
-        let clock = self.options.context.clock.clone();
-        let deadline = clock.now() + LOOK_MAX;
-        self.failed.retain(|_, again| *again > clock.now());
-        let is_open =
-            |directory: &&PathBuf| !self.mounted.contains(*directory) && !self.failed.contains_key(*directory);
-        let open: Vec<PathBuf> = self.directories.keys().filter(is_open).cloned().collect();
-        for one in examine(&open).await? {
-            self.directories.insert(one.directory.clone(), one);
+    /// Forgets an added directory in which no disk belongs any more. Returns whether the directory is forgotten.
+    fn forget_if_unused(&self, directory: &Arc<DataDirectory>) -> bool {
+        let mut directories = self.directories.lock();
+        // The map and the watching task hold the directory. A third holder is a command that works on it.
+        let is_unused = Arc::strong_count(directory) == 2 && *directory.reported.lock() == Some(DirectoryUse::Unused);
+        is_unused && directories.remove(&directory.path).is_some()
+    }
+
+    async fn check(self: &Arc<Self>, directory: &DataDirectory) -> Result<()> {
+        let mut open = directory.open.lock().await;
+        self.examine_again(directory, &mut open).await;
+        self.open_if_usable(directory, &mut open).await
+    }
+
+    /// Brings `directory.examined` up to date. Closes the open disk if it has left the directory.
+    pub(super) async fn examine_again(&self, directory: &DataDirectory, open: &mut Option<OpenDisk>) {
+        let ExaminedDirectory { claim, origin, .. } = directory.examined.lock().clone();
+        if let Some(disk) = open {
+            // An error proves nothing: the process may only be short of file descriptors.
+            let device = disk.device;
+            let has_left = move |path: &Path| {
+                // A device that was plugged in again has a new number, and the open files are dead.
+                let fragments = path.join(directories::FRAGMENTS).metadata();
+                Ok(fragments.is_ok_and(|found| found.dev() != device) || directories::known_claim(path)? != claim)
+            };
+            if !in_directory(&directory.path, has_left).await.unwrap_or(false) {
+                return;
+            }
+            tracing::warn!("disk {} is no longer in {}", disk.id.0, directory.path.display());
+            self.close_disk(open).await;
         }
-        for directory in self.usable(deadline).await?.into_iter().filter(|directory| open.contains(directory)) {
-            if let Err(error) = self.mount_late(&directory, deadline).await {
-                tracing::error!("the disk in {} cannot be used: {error:#}", directory.display());
-                self.failed.insert(directory, clock.now() + MOUNT_RETRY);
+        let examined = examine_one(&directory.path, origin).await.unwrap_or_else(|error| {
+            ExaminedDirectory::new(&directory.path, origin, Content::Unreadable(format!("{error:#}")))
+        });
+        *directory.examined.lock() = examined;
+    }
+
+    async fn open_if_usable(self: &Arc<Self>, directory: &DataDirectory, open: &mut Option<OpenDisk>) -> Result<()> {
+        if open.is_some() {
+            return Ok(());
+        }
+        // The decision needs the root shard. If the shard is silent, the next check asks again.
+        let Ok(directory_use) = self.use_of(directory).await else { return Ok(()) };
+        let before = directory.reported.lock().replace(directory_use.clone());
+        if before.as_ref() != Some(&directory_use) {
+            report(&directory.path, &directory_use);
+        }
+        if directory_use == DirectoryUse::Usable {
+            let disk = open.insert(self.open_disk(directory, OnFence::Keep).await?);
+            if before.is_some() {
+                tracing::info!("disk {} in {} is used from now on", disk.id.0, directory.path.display());
             }
         }
         Ok(())
     }
 
-    async fn usable(&mut self, deadline: Instant) -> Result<Vec<PathBuf>> {
-        let members = register::members(&self.options.client, deadline).await?;
-        let map = self.options.client.cluster_map(deadline).await.context("cannot read the map of placement groups")?;
+    /// Decides how a directory may be used, with the present rows of the root shard.
+    pub(super) async fn use_of(&self, directory: &DataDirectory) -> Result<DirectoryUse> {
+        let (client, deadline) = (&self.options.client, self.deadline());
+        let members = register::members(client, deadline).await?;
+        let map = client.cluster_map(deadline).await.context("cannot read the map of placement groups")?;
         let in_use = map.map(|(_, map)| map.disks_in_use()).unwrap_or_default();
-        let examined: Vec<ExaminedDirectory> = self.directories.values().cloned().collect();
-        let uses = directory_uses(&examined, &members.disks, &in_use, Some(self.options.node));
-        let mut usable = Vec::new();
-        for (one, directory_use) in examined.into_iter().zip(uses) {
-            if self.reported.get(&one.directory) != Some(&directory_use) {
-                report(std::slice::from_ref(&one), std::slice::from_ref(&directory_use));
-                self.reported.insert(one.directory.clone(), directory_use.clone());
-            }
-            if directory_use == DirectoryUse::Usable {
-                usable.push(one.directory);
-            }
-        }
-        Ok(usable)
+        let mut examined = vec![directory.examined.lock().clone()];
+        let others = self.directories().into_iter().filter(|other| other.path != directory.path);
+        examined.extend(others.map(|other| other.examined.lock().clone()));
+        Ok(directory_uses(&examined, &members.disks, &in_use, Some(self.options.node)).swap_remove(0))
     }
 
-    async fn mount_late(&mut self, directory: &PathBuf, deadline: Instant) -> Result<()> {
-        std::fs::create_dir_all(directory).with_context(|| format!("cannot create {}", directory.display()))?;
-        let mounted: Vec<PathBuf> = self.mounted.iter().cloned().collect();
-        if let Some(claim) = directories::known_node_claim(&mounted)? {
-            directories::keep_node_claim(std::slice::from_ref(directory), &claim)?;
-        }
-        let disks = mount_all(&self.options, std::slice::from_ref(directory), deadline).await?;
-        for disk in disks {
-            tracing::info!("disk {} in {} is used from now on", disk.id, directory.display());
-            self.note(directory, &disk);
-            self.maintenance.start(&disk);
-            self.storage.add(disk);
-        }
-        self.mounted.insert(directory.clone());
-        Ok(())
-    }
-
-    fn note(&mut self, directory: &PathBuf, disk: &MountedDisk) {
+    /// Opens the disk in a directory, or makes a new disk there, and serves it. The caller holds `directory.open`.
+    pub(super) async fn open_disk(self: &Arc<Self>, directory: &DataDirectory, on_fence: OnFence) -> Result<OpenDisk> {
         let MountOptions { cluster, node, .. } = self.options;
-        let identity = DiskIdentity { cluster, node, disk: disk.id, ..DiskIdentity::default() };
-        if let Some(one) = self.directories.get_mut(directory) {
-            one.content = Content::Disk(identity);
+        let examined = directory.examined.lock().clone();
+        let not_used = || format!("the disk in {} is not used", directory.path.display());
+        self.refuse_foreign(&examined).with_context(not_used)?;
+        // A disk that was mounted late may be the only one that knows the added directories.
+        for path in &examined.added_directories {
+            self.directory(path);
         }
+        let prepared = prepare_directory(&self.options, &examined, self.added_directories()).await;
+        let prepared = prepared.with_context(not_used)?;
+        let claim = Some(prepared.claim.clone());
+        let disk = open_disk(&self.options, &examined, prepared, on_fence, self.deadline()).await;
+        let (disk, recovered) = disk.with_context(not_used)?;
+
+        let content = Content::Disk(DiskIdentity { cluster, node, disk: disk.id, ..DiskIdentity::default() });
+        *directory.examined.lock() = ExaminedDirectory { claim, content, ..examined };
+        *directory.reported.lock() = Some(DirectoryUse::Usable);
+        let open = OpenDisk { id: disk.id, device: disk.directory.device(), background: self.maintenance.start(&disk) };
+        self.storage.add(disk);
+        if recovered.index_was_rebuilt || !recovered.damage.is_empty() {
+            self.possible_loss.notify_one();
+        }
+        Ok(open)
+    }
+
+    /// Refuses a disk of another cluster, and the copy of a disk that is in another directory too.
+    fn refuse_foreign(&self, examined: &ExaminedDirectory) -> Result<()> {
+        let Content::Disk(identity) = &examined.content else { return Ok(()) };
+        if identity.cluster != self.options.cluster {
+            bail!("it belongs to cluster {}, not to this cluster, {}", identity.cluster, self.options.cluster);
+        }
+        let path = PathBuf::from(examined.path());
+        match self.directories().iter().find(|other| other.path != path && other.holds(identity)) {
+            Some(other) => bail!("disk {} is in {} too: take the copy away", identity.disk.0, other.path.display()),
+            None => Ok(()),
+        }
+    }
+
+    /// Stops serving a disk and closes its files, so that its device can be unmounted.
+    pub(super) async fn close_disk(&self, open: &mut Option<OpenDisk>) {
+        let Some(disk) = open.take() else { return };
+        let clock = &self.options.context.clock;
+        let store = self.storage.remove(disk.id).expect("the storage node has every open disk");
+        disk.background.shutdown(CLOSE_WAIT_MAX).await;
+        let close = async {
+            // This fails if the device is gone. The disk is then recovered when it returns, as after a crash.
+            let _ = store.close().await;
+            while Arc::strong_count(&store) > 1 {
+                clock.sleep(RELEASE_PAUSE).await;
+            }
+        };
+        let _ = clock.within(CLOSE_WAIT_MAX, close).await;
+        // The index waits for its threads when it is dropped.
+        let _ = clock.within(CLOSE_WAIT_MAX, tokio::task::spawn_blocking(move || drop(store))).await;
+    }
+
+    fn deadline(&self) -> Instant {
+        self.options.context.clock.now() + ANSWER_WAIT_MAX
+    }
+}
+
+impl DataDirectory {
+    fn new(examined: ExaminedDirectory) -> Arc<Self> {
+        let path = examined.path().into();
+        Arc::new(Self { path, examined: examined.into(), open: None.into(), reported: None.into() })
+    }
+
+    /// Returns whether the disk was in this directory at the last examination.
+    pub(super) fn holds(&self, disk: &DiskIdentity) -> bool {
+        let examined = self.examined.lock();
+        matches!(&examined.content, Content::Disk(own) if (own.cluster, own.disk) == (disk.cluster, disk.disk))
+    }
+}
+
+/// Compares all blobs with the disks after each signal. The comparison records the losses, so that they are rebuilt.
+async fn find_losses(clock: Clock, collector: Collector, possible_loss: Arc<Notify>) {
+    loop {
+        possible_loss.notified().await;
+        clock.sleep(VERIFY_DELAY).await;
+        if let Err(error) = collector.verify_redundancy(clock.now() + VERIFY_MAX).await {
+            tracing::warn!(%error, "could not find out which fragments a damaged disk has lost; trying again");
+            possible_loss.notify_one();
+        }
+    }
+}
+
+fn warn_of_shared_devices(all: &[Arc<DataDirectory>]) {
+    let mut devices: Vec<u64> = all.iter().filter_map(|one| Some(one.open.try_lock().ok()?.as_ref()?.device)).collect();
+    let directories = devices.len();
+    devices.sort_unstable();
+    devices.dedup();
+    if devices.len() < directories {
+        tracing::warn!(
+            directories,
+            devices = devices.len(),
+            "several data directories are on one device: objects do not survive the loss of that device"
+        );
     }
 }

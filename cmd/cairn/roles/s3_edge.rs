@@ -18,12 +18,14 @@ use cairn_runtime::net::Listener;
 use cairn_runtime::{Context, OnExit};
 use cairn_s3::address::AddressStyles;
 use cairn_s3::auth::SigV2;
-use cairn_storage::{FragmentService, FragmentServices, StorageDirectory, StorageNode};
+use cairn_storage::{FragmentService, FragmentServices, StorageDirectory};
 use cairn_types::NodeId;
 use tokio::net::TcpListener;
 
+use super::disk_orders::OrderSender;
 use super::frame::{Process, Stop};
-use super::status::{ClusterStatus, LocalDisks};
+use super::local_disks::LocalDisks;
+use super::status::ClusterStatus;
 use crate::admin::{AdminListener, Job};
 use crate::config::S3Settings;
 
@@ -42,8 +44,8 @@ pub(super) struct Edge {
     pub(super) node: NodeId,
     pub(super) region: String,
     pub(super) cluster_key: ClusterKey,
-    /// The storage node of this process, which is called directly and not over the network. Empty in a gateway.
-    pub(super) local: BTreeMap<NodeId, Arc<StorageNode>>,
+    /// The disks of this process, which are called directly and not over the network. `None` in a gateway.
+    pub(super) local: Option<Arc<LocalDisks>>,
     pub(super) settings: S3Settings,
     /// Admin jobs specific to this role, keyed by URL path.
     pub(super) jobs: BTreeMap<&'static str, Job>,
@@ -53,7 +55,7 @@ impl Edge {
     /// Returns a handle for reaching the disks of all storage nodes.
     pub(super) fn services(&self, context: &Context) -> Arc<dyn FragmentServices> {
         let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone()));
-        let local = self.local.iter().map(|(node, storage)| (*node, Arc::clone(storage) as Arc<dyn FragmentService>));
+        let local = self.local.iter().map(|disks| (self.node, disks.storage() as Arc<dyn FragmentService>));
         let directory = Arc::new(StorageDirectory::new(context.clone(), transport, local.collect()));
         directory.watch();
         directory
@@ -64,7 +66,7 @@ impl Edge {
 /// already in use, the start fails without side effects.
 pub(super) struct Listeners {
     s3: Arc<dyn Listener>,
-    admin: TcpListener,
+    pub(super) admin: TcpListener,
 }
 
 impl Listeners {
@@ -94,7 +96,8 @@ pub(super) async fn start_edge(
 
     let components = Components { context: context.clone(), objects, cluster_key: edge.cluster_key };
     let gateway = Gateway::new(components, gateway_settings(&edge.region, &edge.settings)?);
-    let local = edge.local.iter().next().map(|(node, storage)| (*node, Arc::clone(storage) as Arc<dyn LocalDisks>));
+    let local = edge.local.as_ref().map(|disks| (edge.node, disks.storage() as _));
+    let orders = OrderSender { context: context.clone(), client: edge.client.clone(), local: edge.local };
     let mut jobs = edge.jobs;
     jobs.insert("collect", collect(context.clone(), collector.clone()));
     jobs.insert("heal/verify", verify(context.clone(), collector));
@@ -103,7 +106,7 @@ pub(super) async fn start_edge(
         status: Arc::new(ClusterStatus::new(context.clone(), edge.client, local)),
         metrics: process.metrics.clone(),
         jobs,
-        api: Some(AdminApi::new(gateway.clone())),
+        api: Some(AdminApi::new(gateway.clone(), Arc::new(orders))),
     };
     admin.start(&context, listeners.admin);
     let serving = gateway.clone();

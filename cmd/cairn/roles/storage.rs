@@ -5,14 +5,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-use async_trait::async_trait;
 use cairn_metadata::{Directory, MetadataClient};
 use cairn_rpc::{GrpcTransport, HttpTransport, Router, Transport, serve_http};
 use cairn_runtime::OnExit;
 use cairn_runtime::production::KvBudget;
-use cairn_storage::{FragmentService, StorageDirectory, StorageHandler, StorageNode};
+use cairn_storage::{FragmentService, StorageDirectory, StorageHandler};
 
-use super::disks::{MountOptions, examine, make_space};
+use super::disk_orders::{self, OrderHandler};
+use super::disks::MountOptions;
+use super::examine::examine;
 use super::frame::{Process, Stop};
 use super::local_disks::LocalDisks;
 use super::registered_node::{RegisteredNode, register_node};
@@ -30,7 +31,6 @@ pub(crate) async fn start(process: Process, config: StorageConfig) -> Result<Sto
     let listener =
         context.net.listen(config.listen).await.with_context(|| format!("cannot listen on {}", config.listen))?;
     let admin_listener = AdminListener::bind(config.common.admin_listen).await?;
-    make_space(&config.data);
     let data = examine(&config.data).await?;
     let directory = Directory::new();
     let client = MetadataClient::new(context.clone(), directory.clone());
@@ -48,43 +48,31 @@ pub(crate) async fn start(process: Process, config: StorageConfig) -> Result<Sto
     let deadline = context.clock.now() + CLUSTER_WAIT_MAX;
     let cluster = register::cluster(&context, &client, deadline).await?.cluster;
     let profile = register::profile(&config.name, config.listen.to_string(), &["storage"], &config.zone);
-    let RegisteredNode { node, usable } = register_node(&context, &client, cluster, &data, profile, deadline).await?;
+    let RegisteredNode { node, claim } = register_node(&context, &client, cluster, &data, profile, deadline).await?;
     let options = MountOptions {
         context: context.clone(),
         budget: KvBudget::new(ENGINE_CACHE_BYTES, WRITE_BUFFER_BYTES),
         client,
         cluster,
         node,
+        node_claim: claim,
+        cluster_key: None,
         segment_bytes: config.segment_bytes,
     };
-    let disks = LocalDisks::mount(options, data, &usable, deadline).await?;
+    let disks = LocalDisks::open(options, data).await?;
     let storage = disks.storage();
     let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone()));
     let local = BTreeMap::from([(node, Arc::clone(&storage) as Arc<dyn FragmentService>)]);
     disks.start(Arc::new(StorageDirectory::new(context.clone(), transport, local)));
 
     let handler = StorageHandler::new(Arc::clone(&storage) as Arc<dyn FragmentService>, context.clock.clone());
-    let router = Router::default().with("storage", Arc::new(handler));
+    let orders = OrderHandler(Arc::clone(&disks));
+    let router = Router::default().with("storage", Arc::new(handler)).with(disk_orders::SERVICE_NAME, Arc::new(orders));
     let serving = context.tasks.child();
     let served = cairn_runtime::Context { tasks: serving.clone(), ..context.clone() };
     serving.spawn("storage service", OnExit::Ignore, serve_http(served, listener, router));
     Ok(Box::pin(async move {
         serving.shutdown(config.common.stop_timeout).await;
-        close_stores(storage.stores().into_iter().map(|(_, store)| store)).await;
+        disks.stop().await;
     }))
-}
-
-pub(super) async fn close_stores(stores: impl Iterator<Item = Arc<cairn_fragments::FragmentStore>>) {
-    for store in stores {
-        if let Err(error) = store.close().await {
-            tracing::warn!(%error, "a disk was not closed cleanly: its next start takes longer");
-        }
-    }
-}
-
-#[async_trait]
-impl super::status::LocalDisks for StorageNode {
-    async fn disks(&self, deadline: cairn_runtime::Instant) -> Vec<cairn_storage::DiskStatus> {
-        self.status(deadline).await.unwrap_or_default()
-    }
 }

@@ -90,7 +90,8 @@ pub(super) fn set_disk_state<S: CatalogRead>(draft: &mut Draft<'_, S>, command: 
     let Some(mut row) = draft.get::<DiskRow>(&disk_key(command.disk))? else {
         return refuse(Refusal::NoSuchMember);
     };
-    if row.state == DiskState::Removed && command.state != DiskState::Removed {
+    // A removed disk comes back only by being admitted.
+    if row.state == DiskState::Removed && !matches!(command.state, DiskState::Removed | DiskState::Active) {
         return refuse(Refusal::IdTaken);
     }
     row.state = command.state;

@@ -75,7 +75,7 @@ record_enum! {
         2 => Fenced,
         /// The disk gets nothing new, and its fragments move elsewhere.
         3 => Draining,
-        /// The disk is gone for good. Its id is never used again.
+        /// An administrator gave the disk up, and may admit it again. No other disk gets its id.
         4 => Removed,
     }
 }

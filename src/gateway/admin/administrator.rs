@@ -1,5 +1,7 @@
 //! Authenticates administrators.
 
+use std::sync::Arc;
+
 use cairn_catalog::query::FindAccount;
 use cairn_policy::Principal;
 use cairn_s3::auth::{AuthScheme, Claim, ClaimContext, Service};
@@ -10,12 +12,15 @@ use http::request::Parts;
 use sha2::{Digest, Sha256};
 
 use super::SERVICE;
+use super::api::AdminApi;
+use super::disk_control::DiskControl;
 use super::error::AdminError;
 use crate::gateway::Gateway;
 
 /// An authenticated administrator. All operations need this value, so nobody else can perform them.
 pub(super) struct Administrator {
     pub(super) gateway: Gateway,
+    pub(super) disks: Arc<dyn DiskControl>,
     pub(super) account: CanonicalId,
     /// The id of the access key that signed the request.
     pub(super) access_key: String,
@@ -23,7 +28,8 @@ pub(super) struct Administrator {
 
 impl Administrator {
     /// Verifies that a request, including its body, is signed with a key of an account that may administer the cluster.
-    pub(super) async fn prove(gateway: &Gateway, parts: &Parts, body: &[u8]) -> Result<Self, AdminError> {
+    pub(super) async fn prove(api: &AdminApi, parts: &Parts, body: &[u8]) -> Result<Self, AdminError> {
+        let gateway = &api.gateway;
         let head = RequestHead::new(&parts.method, &parts.uri, &parts.headers);
         let body_sha256: [u8; 32] = Sha256::digest(body).into();
         let now = gateway.context().clock.wall();
@@ -47,7 +53,7 @@ impl Administrator {
         }
         match identity.principal() {
             Principal::Account { id, .. } if identity.administers() => {
-                Ok(Self { gateway: gateway.clone(), account: id.clone(), access_key })
+                Ok(Self { gateway: gateway.clone(), disks: Arc::clone(&api.disks), account: id.clone(), access_key })
             }
             _ => Err(denied("the access key is not an administrator's")),
         }

@@ -1,6 +1,7 @@
 //! Answers requests to the admin API.
 
 use std::future::Future;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use http::request::Parts;
@@ -10,7 +11,8 @@ use http_body_util::{BodyExt, Limited};
 
 use super::account::{CreateAccount, DeleteAccount, ListAccounts, SetAccountState, ShowAccount};
 use super::administrator::Administrator;
-use super::disk::{AdmitDisk, DrainDisk, RemoveDisk};
+use super::disk::{AddDisk, AdmitDisk, DrainDisk, RemoveDisk, ReplaceDisk};
+use super::disk_control::DiskControl;
 use super::error::AdminError;
 use super::key::{CreateKey, DeleteKey, ListKeys, SetKeyState};
 use super::kms::{
@@ -26,7 +28,10 @@ use crate::gateway::Gateway;
 
 /// The admin API of a gateway. Clones are cheap.
 #[derive(Clone)]
-pub struct AdminApi(Gateway);
+pub struct AdminApi {
+    pub(super) gateway: Gateway,
+    pub(super) disks: Arc<dyn DiskControl>,
+}
 
 /// An answer with a JSON body. Has no `Debug`, because the body may hold a secret.
 pub struct AdminAnswer {
@@ -48,8 +53,8 @@ pub(super) trait Perform: Operation {
 }
 
 impl AdminApi {
-    pub fn new(gateway: Gateway) -> Self {
-        Self(gateway)
+    pub fn new(gateway: Gateway, disks: Arc<dyn DiskControl>) -> Self {
+        Self { gateway, disks }
     }
 
     pub async fn answer<B>(&self, request: Request<B>) -> AdminAnswer
@@ -68,22 +73,34 @@ impl AdminApi {
         }
     }
 
-    /// Checks that an administrator signed the request, and returns the request body. Used for operations that are
-    /// performed outside this module.
+    /// Runs `job` on the request's body if an administrator signed the request. Used for operations that are performed
+    /// outside this module. The body is logged with the outcome, so it must not hold a secret.
     ///
     /// # Errors
     /// Returns the error response to send if the request is refused.
-    pub async fn admit<B>(&self, request: Request<B>) -> Result<Bytes, AdminAnswer>
+    pub async fn run_job<B, T, F>(
+        &self,
+        request: Request<B>,
+        job: impl FnOnce(Bytes) -> F,
+    ) -> Result<Result<T, String>, AdminAnswer>
     where
+        F: Future<Output = Result<T, String>>,
         B: Body<Data = Bytes> + Send,
         B::Error: Into<Box<dyn std::error::Error + Send + Sync>>,
     {
         let (parts, body) = request.into_parts();
         let refuse = |error| failed(&self.refused(&parts, error));
         let body = self.read(body).await.map_err(refuse)?;
-        let by = Administrator::prove(&self.0, &parts, &body).await.map_err(refuse)?;
-        tracing::info!(path = parts.uri.path(), access_key = by.access_key, "administrative operation begins");
-        Ok(body)
+        let by = Administrator::prove(self, &parts, &body).await.map_err(refuse)?;
+        let operation = parts.uri.path().trim_start_matches(PATH_PREFIX);
+        let (about, access_key) = (String::from_utf8_lossy(&body).into_owned(), by.access_key);
+        tracing::info!(operation, about, access_key, "administrative operation begins");
+        let done = job(body).await;
+        match &done {
+            Ok(_) => tracing::info!(operation, about, access_key, "administrative operation done"),
+            Err(error) => tracing::info!(operation, about, access_key, error, "administrative operation failed"),
+        }
+        Ok(done)
     }
 
     /// Reads a whole body, subject to a size limit and a timeout.
@@ -93,14 +110,14 @@ impl AdminApi {
         B::Error: Into<Box<dyn std::error::Error + Send + Sync>>,
     {
         let whole = Limited::new(body, REQUEST_BYTES_MAX).collect();
-        match self.0.context().clock.within(REQUEST_WAIT_MAX, whole).await {
+        match self.gateway.context().clock.within(REQUEST_WAIT_MAX, whole).await {
             Ok(Ok(body)) => Ok(body.to_bytes()),
             Ok(Err(_)) | Err(_) => Err(AdminError::BadBody),
         }
     }
 
     async fn perform(&self, parts: &Parts, body: &[u8]) -> Result<Vec<u8>, AdminError> {
-        let by = Administrator::prove(&self.0, parts, body).await.map_err(|error| self.refused(parts, error))?;
+        let by = Administrator::prove(self, parts, body).await.map_err(|error| self.refused(parts, error))?;
         let path = parts.uri.path();
         let unknown = || self.refused(parts, AdminError::NoSuchOperation(format!("{} {path}", parts.method)));
         let operation = path.strip_prefix(PATH_PREFIX).filter(|_| parts.method == Method::POST).ok_or_else(unknown)?;
@@ -132,6 +149,8 @@ impl AdminApi {
             ShareKmsKey::PATH => perform::<ShareKmsKey>(&by, body).await,
             DeleteKmsKey::PATH => perform::<DeleteKmsKey>(&by, body).await,
             CancelKmsKeyDeletion::PATH => perform::<CancelKmsKeyDeletion>(&by, body).await,
+            AddDisk::PATH => perform::<AddDisk>(&by, body).await,
+            ReplaceDisk::PATH => perform::<ReplaceDisk>(&by, body).await,
             RemoveDisk::PATH => perform::<RemoveDisk>(&by, body).await,
             DrainDisk::PATH => perform::<DrainDisk>(&by, body).await,
             AdmitDisk::PATH => perform::<AdmitDisk>(&by, body).await,
@@ -146,7 +165,7 @@ impl AdminApi {
     /// Logs a request that was refused before its operation began. Anybody can send such requests, so logging is
     /// rate-limited. Text from the request goes only into log fields, where it is escaped.
     fn refused(&self, parts: &Parts, error: AdminError) -> AdminError {
-        if let Some(left_out) = self.0.refusal_log().admit_administrative(self.0.context().clock.now()) {
+        if let Some(left_out) = self.gateway.refusal_log().admit_administrative(self.gateway.context().clock.now()) {
             let left_out = (left_out > 0).then_some(left_out);
             let (path, reason) = (parts.uri.path(), error.to_string());
             tracing::info!(path, error = reason, left_out, "administrative request refused");
@@ -190,10 +209,12 @@ mod tests {
     use std::sync::Arc;
 
     use bytes::Bytes;
-    use cairn_catalog::query::Answer;
+    use cairn_catalog::query::{Answer, MemberNode};
     use cairn_catalog::reply::Refusal;
     use cairn_catalog::rows::Nothing;
-    use cairn_runtime::sim;
+    use cairn_metadata::MetadataError;
+    use cairn_runtime::{Instant, sim};
+    use cairn_types::DiskId;
     use http::{Request, StatusCode};
     use http_body_util::Full;
     use parking_lot::Mutex;
@@ -202,8 +223,22 @@ mod tests {
     use tracing::{Event, Metadata, Subscriber};
 
     use super::{AdminApi, AttachPolicy, CreateKey, DeleteKmsKey, DeleteUser, Perform, SetKeyState};
+    use crate::admin::{DiskControl, DiskOrder};
     use crate::fake_root::FakeRoot;
     use crate::limits::REFUSALS_LOGGED_MAX;
+
+    struct NoDisks;
+
+    #[async_trait::async_trait]
+    impl DiskControl for NoDisks {
+        async fn order(&self, _: &MemberNode, _: DiskOrder) -> Result<Option<DiskId>, String> {
+            unreachable!("no request of these tests is an administrator's")
+        }
+
+        async fn narrow_target(&self, _: Instant) -> Result<(), MetadataError> {
+            unreachable!("no request of these tests is an administrator's")
+        }
+    }
 
     /// Records everything that is logged.
     #[derive(Clone, Default)]
@@ -256,7 +291,7 @@ mod tests {
             &X-Amz-Expires=60&X-Amz-SignedHeaders=host&X-Amz-Signature=00";
         sim::run(1, |context| async move {
             let root = FakeRoot::new(|_| Ok(Answer::Refused(Refusal::NoSuchEntity(Nothing::default()))));
-            let api = AdminApi::new(root.gateway(&context).await);
+            let api = AdminApi::new(root.gateway(&context).await, Arc::new(NoDisks));
             let log = Log::default();
             let _guard = tracing::subscriber::set_default(log.clone());
             for _ in 0..100 {

@@ -1,24 +1,52 @@
-//! Operations on disks.
+//! Operations on disks. Each one checks everything before its first change, and can be repeated.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use cairn_catalog::command::{CommandBody, SetDiskState};
-use cairn_catalog::rows::DiskState;
+use cairn_catalog::query::{MemberDisk, MemberNode, Members};
+use cairn_catalog::rows::{DiskState, NodeState};
 use cairn_metadata::{DiskHealth, Health};
-use cairn_types::{DiskId, NodeId};
+use cairn_types::DiskId;
 use serde::{Deserialize, Serialize};
 
 use super::administrator::Administrator;
 use super::api::Perform;
+use super::disk_control::{DiskAction, DiskOrder};
 use super::error::{AdminError, Entity};
 use super::operation::{Nothing, Operation};
 
-/// Permanently removes a disk from the cluster. Its directory may then be used for a new disk.
+/// Creates a new disk in an empty directory of a running node.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct AddDisk {
+    pub node: u64,
+    pub directory: String,
+    /// Whether a plain directory is accepted although all other disks of the node are mounted devices.
+    #[serde(default)]
+    pub unmounted: bool,
+}
+
+/// Gives up a disk, and creates a new disk in the same directory. The directory must be empty.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ReplaceDisk {
+    pub disk: u64,
+    /// Whether a plain directory may replace a disk that was a mounted device.
+    #[serde(default)]
+    pub unmounted: bool,
+    /// Number of blobs that may be lost with the old disk.
+    #[serde(default)]
+    pub lose: u64,
+}
+
+/// Gives up a disk. Its directory may then be used for a new disk.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RemoveDisk {
     pub disk: u64,
-    /// Maximum number of blobs that the administrator accepts losing with the disk.
+    /// Number of blobs that may be lost with the disk.
+    #[serde(default)]
     pub lose: u64,
 }
 
@@ -27,13 +55,33 @@ pub struct RemoveDisk {
 #[serde(deny_unknown_fields)]
 pub struct DrainDisk {
     pub disk: u64,
+    /// Whether the cluster may change to a geometry with fewer fragments.
+    #[serde(default)]
+    pub narrower: bool,
 }
 
-/// Stops draining a disk and puts it back into service.
+/// Tests a disk that is fenced, removed or being drained, and uses it again.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AdmitDisk {
     pub disk: u64,
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct DiskAdded {
+    pub disk: u64,
+    pub node_name: String,
+    pub directory: String,
+}
+
+impl Operation for AddDisk {
+    const PATH: &'static str = "disk/add";
+    type Answer = DiskAdded;
+}
+
+impl Operation for ReplaceDisk {
+    const PATH: &'static str = "disk/replace";
+    type Answer = DiskAdded;
 }
 
 impl Operation for RemoveDisk {
@@ -51,30 +99,84 @@ impl Operation for AdmitDisk {
     type Answer = Nothing;
 }
 
+impl Perform for AddDisk {
+    fn about(&self) -> String {
+        format!("directory {:?} of node {}", self.directory, self.node)
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<DiskAdded, AdminError> {
+        let members = by.members().await?;
+        let site = Site::new(by, &members, self.node, &self.directory)?;
+        let Some(known) = site.disk_in(&members) else {
+            let others = || members.disks.iter().filter(|disk| disk.row.node == site.node.node);
+            if !self.unmounted && others().count() > 0 && others().all(|disk| disk.row.is_mount_point) {
+                site.order(DiskAction::CheckEmpty { needs_mount: true }).await?;
+            }
+            return site.add().await;
+        };
+        // If the disk is there, the command was repeated.
+        match site.order(DiskAction::Test(known.0)).await {
+            Ok(_) => Ok(site.added(known)),
+            Err(reason) => Err(AdminError::Refused(format!(
+                "{reason}. For a new disk in its place, run `cairn admin disk replace {}`",
+                known.0
+            ))),
+        }
+    }
+}
+
+impl Perform for ReplaceDisk {
+    fn about(&self) -> String {
+        format!("{}, may lose {} blobs", entity(self.disk), self.lose)
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<DiskAdded, AdminError> {
+        let members = by.members().await?;
+        let old = find(&members, self.disk)?;
+        let site = Site::of(by, &members, old)?;
+        if let (DiskState::Removed, Some(new)) = (old.row.state, site.disk_in(&members)) {
+            return Ok(site.added(new));
+        }
+        site.order(DiskAction::CheckEmpty { needs_mount: old.row.is_mount_point && !self.unmounted }).await?;
+        accept_loss(by, &BTreeSet::from([old.disk]), self.lose).await?;
+        set_state(by, old.disk, DiskState::Removed, "replaced").await?;
+        site.add().await
+    }
+}
+
 impl Perform for RemoveDisk {
     fn about(&self) -> String {
-        entity(self.disk).to_string()
+        format!("{}, may lose {} blobs", entity(self.disk), self.lose)
     }
 
     async fn perform(self, by: &Administrator) -> Result<Nothing, AdminError> {
-        let (health, line) = find(by, self.disk).await?;
-        if line.state == DiskState::Removed {
+        let members = by.members().await?;
+        let disk = find(&members, self.disk)?;
+        if disk.row.state == DiskState::Removed {
             return Ok(Nothing {});
         }
-        if line.missing_since.is_none() && is_in_use(&line) {
-            return Err(AdminError::Refused(format!("disk {} is in use: drain it first", self.disk)));
+        let (_, line) = health_of(by, disk).await?;
+        let is_there = line.missing_since.is_none();
+        if is_there && is_in_use(&line) {
+            let advice = match disk.row.state {
+                DiskState::Draining => "wait until it is drained. `cairn admin heal status` shows the progress",
+                _ => "drain it first",
+            };
+            return Err(AdminError::Refused(format!("disk {} is in use: {advice}", self.disk)));
         }
-        if line.missing_since.is_none()
-            && let Some(member) = by.metadata_member_on(line.disk).await?
-        {
+        if is_there && let Some(member) = by.metadata_member_on(disk.disk).await? {
             return Err(AdminError::Refused(format!(
-                "disk {} still holds metadata member {member}, which is moving to another disk: try again in a minute",
-                self.disk
+                "disk {} still holds metadata member {}, which moves when another disk is free: try again in a minute",
+                self.disk, member.0
             )));
         }
-        drop(health);
-        accept_loss(by, &BTreeSet::from([line.disk]), self.lose).await?;
-        set_state(by, line.disk, DiskState::Removed, "removed").await
+        accept_loss(by, &BTreeSet::from([disk.disk]), self.lose).await?;
+        set_state(by, disk.disk, DiskState::Removed, "removed").await?;
+        if is_there && let Ok(site) = Site::of(by, &members, disk) {
+            // If the order fails, the node closes the disk when the disk is unmounted.
+            let _ = site.order(DiskAction::Close(self.disk)).await;
+        }
+        Ok(Nothing {})
     }
 }
 
@@ -84,16 +186,23 @@ impl Perform for DrainDisk {
     }
 
     async fn perform(self, by: &Administrator) -> Result<Nothing, AdminError> {
-        let (health, line) = find(by, self.disk).await?;
-        match line.state {
-            DiskState::Removed => {
+        let members = by.members().await?;
+        let disk = find(&members, self.disk)?;
+        match disk.row.state {
+            DiskState::Removed if !self.narrower => {
                 return Err(AdminError::Refused(format!("disk {} was removed already", self.disk)));
             }
-            DiskState::Draining => return Ok(Nothing {}),
-            DiskState::Active | DiskState::Fenced => {}
+            DiskState::Removed | DiskState::Draining => {}
+            DiskState::Active | DiskState::Fenced => {
+                let (health, line) = health_of(by, disk).await?;
+                by.check_drain(&entity(self.disk), &[&line], &health, self.narrower).await?;
+                set_state(by, disk.disk, DiskState::Draining, "drained").await?;
+            }
         }
-        by.check_drain(&[&line], &health).await?;
-        set_state(by, line.disk, DiskState::Draining, "drained").await
+        if self.narrower {
+            by.narrow_target().await?;
+        }
+        Ok(Nothing {})
     }
 }
 
@@ -103,15 +212,58 @@ impl Perform for AdmitDisk {
     }
 
     async fn perform(self, by: &Administrator) -> Result<Nothing, AdminError> {
-        let (_, line) = find(by, self.disk).await?;
-        match line.state {
-            DiskState::Active => Ok(Nothing {}),
-            DiskState::Draining => set_state(by, line.disk, DiskState::Active, "admitted").await,
-            DiskState::Removed | DiskState::Fenced => Err(AdminError::Refused(format!(
-                "disk {} cannot be used again yet: empty its directory to make it a new disk",
-                self.disk
-            ))),
+        let members = by.members().await?;
+        let disk = find(&members, self.disk)?;
+        let site = Site::of(by, &members, disk)?;
+        site.order(DiskAction::Test(self.disk)).await?;
+        set_state(by, disk.disk, DiskState::Active, "admitted").await?;
+        site.order(DiskAction::Admit(self.disk)).await?;
+        Ok(Nothing {})
+    }
+}
+
+/// A directory on a storage node.
+struct Site<'a> {
+    by: &'a Administrator,
+    node: &'a MemberNode,
+    directory: &'a str,
+}
+
+impl<'a> Site<'a> {
+    fn new(by: &'a Administrator, members: &'a Members, id: u64, directory: &'a str) -> Result<Self, AdminError> {
+        let node = members.nodes.iter().find(|node| node.node.0 == id && node.row.state != NodeState::Removed);
+        let node = node.ok_or_else(|| AdminError::NotFound(Entity::Node(id.to_string())))?;
+        if !node.row.profile.roles.iter().any(|role| role == "storage") {
+            return Err(AdminError::Refused(format!("node {id} is not a storage node: see `cairn admin disk list`")));
         }
+        Ok(Self { by, node, directory })
+    }
+
+    /// Returns the site where a disk was mounted last.
+    fn of(by: &'a Administrator, members: &'a Members, disk: &'a MemberDisk) -> Result<Self, AdminError> {
+        Self::new(by, members, disk.row.node.0, &disk.row.directory)
+    }
+
+    /// Returns the disk that belongs here, even if it is missing.
+    fn disk_in(&self, members: &Members) -> Option<DiskId> {
+        let is_here = |disk: &&MemberDisk| {
+            disk.row.node == self.node.node && Path::new(&disk.row.directory) == Path::new(self.directory)
+        };
+        members.disks.iter().filter(is_here).rfind(|disk| disk.row.state != DiskState::Removed).map(|disk| disk.disk)
+    }
+
+    async fn order(&self, action: DiskAction) -> Result<Option<DiskId>, AdminError> {
+        let order = DiskOrder { directory: self.directory.to_owned(), action };
+        self.by.disks.order(self.node, order).await.map_err(AdminError::Refused)
+    }
+
+    async fn add(&self) -> Result<DiskAdded, AdminError> {
+        let disk = self.order(DiskAction::Add).await?;
+        Ok(self.added(disk.ok_or_else(|| AdminError::Refused("the node has opened no disk: see its log".to_owned()))?))
+    }
+
+    fn added(&self, disk: DiskId) -> DiskAdded {
+        DiskAdded { disk: disk.0, node_name: self.node.row.profile.name.clone(), directory: self.directory.to_owned() }
     }
 }
 
@@ -131,20 +283,22 @@ pub(super) async fn accept_loss(by: &Administrator, disks: &BTreeSet<DiskId>, ac
     Ok(())
 }
 
-async fn find(by: &Administrator, disk: u64) -> Result<(Health, DiskHealth), AdminError> {
-    let line = |health: &Health| health.disks.iter().find(|line| line.disk == DiskId(disk)).cloned();
-    let health = by.health(&BTreeSet::new()).await?;
-    let node: BTreeSet<NodeId> = line(&health).map(|line| line.node).into_iter().collect();
-    let health = by.health(&node).await?;
-    let line = line(&health).ok_or(AdminError::NotFound(entity(disk)))?;
-    Ok((health, line))
+fn find(members: &Members, id: u64) -> Result<&MemberDisk, AdminError> {
+    members.disks.iter().find(|disk| disk.disk.0 == id).ok_or_else(|| AdminError::NotFound(entity(id)))
 }
 
-async fn set_state(by: &Administrator, disk: DiskId, state: DiskState, verb: &str) -> Result<Nothing, AdminError> {
+/// Returns the healer's summary, and its line about a disk.
+async fn health_of(by: &Administrator, disk: &MemberDisk) -> Result<(Health, DiskHealth), AdminError> {
+    let health = by.health(&BTreeSet::from([disk.row.node])).await?;
+    let line = health.disks.iter().find(|line| line.disk == disk.disk).cloned();
+    let too_new = || AdminError::Refused(format!("disk {} was just added: try again in a few seconds", disk.disk.0));
+    Ok((health, line.ok_or_else(too_new)?))
+}
+
+async fn set_state(by: &Administrator, disk: DiskId, state: DiskState, verb: &str) -> Result<(), AdminError> {
     let reason = format!("{verb} with access key {}", by.access_key);
     let set = SetDiskState { disk, state, reason, ..SetDiskState::default() };
-    by.submit(CommandBody::SetDiskState(set)).await.map_err(|error| AdminError::of(error, entity(disk.0)))?;
-    Ok(Nothing {})
+    by.submit(CommandBody::SetDiskState(set)).await.map(drop).map_err(|error| AdminError::of(error, entity(disk.0)))
 }
 
 fn entity(disk: u64) -> Entity {

@@ -39,7 +39,7 @@ pub(super) enum AdminError {
     /// The body cannot be parsed as the operation's parameters.
     #[error("the request body is not valid: {0}")]
     Malformed(#[source] serde_json::Error),
-    #[error("there is no {0}")]
+    #[error("there is no {}{}", .0, .0.where_to_look())]
     NotFound(Entity),
     #[error("{0} exists already")]
     Exists(Entity),
@@ -82,7 +82,15 @@ pub(super) enum Entity {
 }
 
 impl Entity {
-    /// Formats the entity together with its account, if given: "user 'ann' of account 'shop'".
+    fn where_to_look(&self) -> &'static str {
+        match self {
+            Self::Disk(_) => ": see `cairn admin disk list`",
+            Self::Node(_) => ": see `cairn admin node list`",
+            _ => "",
+        }
+    }
+
+    /// Adds the account that the entity belongs to, if the request names one.
     pub(super) fn of(&self, account: Option<&AccountReference>) -> String {
         match account {
             Some(account) => format!("{self} of {}", Self::Account(account.to_string())),
@@ -99,8 +107,8 @@ impl fmt::Display for Entity {
             Self::Key(id) => ("access key", id),
             Self::Policy(name) => ("policy", name),
             Self::KmsKey(name) => ("key", name),
-            Self::Disk(id) => ("disk", id),
-            Self::Node(id) => ("node", id),
+            Self::Disk(id) => return write!(f, "disk {id}"),
+            Self::Node(id) => return write!(f, "node {id}"),
         };
         write!(f, "{kind} '{name}'")
     }

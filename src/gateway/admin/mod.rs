@@ -29,6 +29,7 @@ mod administrator;
 mod api;
 mod catalog;
 mod disk;
+mod disk_control;
 mod error;
 mod key;
 mod key_pair;
@@ -44,7 +45,8 @@ pub use account::{
     AccountCreated, AccountInfo, AccountList, CreateAccount, DeleteAccount, ListAccounts, SetAccountState, ShowAccount,
 };
 pub use api::{AdminAnswer, AdminApi};
-pub use disk::{AdmitDisk, DrainDisk, RemoveDisk};
+pub use disk::{AddDisk, AdmitDisk, DiskAdded, DrainDisk, RemoveDisk, ReplaceDisk};
+pub use disk_control::{DiskAction, DiskControl, DiskOrder};
 pub use error::AdminFailure;
 pub use key::{CreateKey, DeleteKey, KeyCreated, KeyInfo, KeyList, ListKeys, SetKeyState};
 pub use key_pair::{KeyPair, ShownSecret};

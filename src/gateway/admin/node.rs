@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cairn_catalog::command::{CommandBody, HoldNode as HoldCommand, SetNodeState};
+use cairn_catalog::query::MemberNode;
 use cairn_catalog::rows::{DiskState, NodeState};
-use cairn_metadata::{DiskHealth, Health, NodeHealth};
+use cairn_metadata::{DiskHealth, Health};
 use cairn_types::{DiskId, NodeId, UnixMillis};
 use serde::{Deserialize, Serialize};
 
@@ -32,6 +33,9 @@ pub struct HoldNode {
 #[serde(deny_unknown_fields)]
 pub struct DrainNode {
     pub node: u64,
+    /// Whether the cluster may change to a geometry with fewer fragments.
+    #[serde(default)]
+    pub narrower: bool,
 }
 
 /// Stops draining a node and puts it back into service.
@@ -96,19 +100,24 @@ impl Perform for DrainNode {
     }
 
     async fn perform(self, by: &Administrator) -> Result<Nothing, AdminError> {
-        let (health, line) = find(by, self.node).await?;
-        match line.state {
-            NodeState::Removed => {
+        let (health, member) = find(by, self.node).await?;
+        match member.row.state {
+            NodeState::Removed if !self.narrower => {
                 return Err(AdminError::Refused(format!("node {} was removed already", self.node)));
             }
-            NodeState::Draining => return Ok(Nothing {}),
-            NodeState::Active => {}
+            NodeState::Removed | NodeState::Draining => {}
+            NodeState::Active => {
+                let disks = disks_of(&health, member.node);
+                if !disks.is_empty() {
+                    by.check_drain(&entity(self.node), &disks, &health, self.narrower).await?;
+                }
+                set_state(by, member.node, NodeState::Draining).await?;
+            }
         }
-        let disks = disks_of(&health, line.node);
-        if !disks.is_empty() {
-            by.check_drain(&disks, &health).await?;
+        if self.narrower {
+            by.narrow_target().await?;
         }
-        set_state(by, line.node, NodeState::Draining).await
+        Ok(Nothing {})
     }
 }
 
@@ -118,10 +127,10 @@ impl Perform for AdmitNode {
     }
 
     async fn perform(self, by: &Administrator) -> Result<Nothing, AdminError> {
-        let (_, line) = find(by, self.node).await?;
-        match line.state {
+        let (_, member) = find(by, self.node).await?;
+        match member.row.state {
             NodeState::Active => Ok(Nothing {}),
-            NodeState::Draining => set_state(by, line.node, NodeState::Active).await,
+            NodeState::Draining => set_state(by, member.node, NodeState::Active).await,
             NodeState::Removed => Err(AdminError::Refused(format!(
                 "node {} was removed for good: empty its directories, and it becomes a new node",
                 self.node
@@ -132,19 +141,19 @@ impl Perform for AdmitNode {
 
 impl Perform for RemoveNode {
     fn about(&self) -> String {
-        entity(self.node).to_string()
+        format!("{}, may lose {} blobs", entity(self.node), self.lose)
     }
 
     async fn perform(self, by: &Administrator) -> Result<Nothing, AdminError> {
-        let (health, line) = find(by, self.node).await?;
-        if line.state == NodeState::Removed {
+        let (health, member) = find(by, self.node).await?;
+        if member.row.state == NodeState::Removed {
             return Ok(Nothing {});
         }
-        let disks = disks_of(&health, line.node);
+        let disks = disks_of(&health, member.node);
         if disks.iter().any(|disk| disk.missing_since.is_none() && is_in_use(disk)) {
             return Err(AdminError::Refused(format!("disks of node {} are in use: drain it first", self.node)));
         }
-        if by.metadata_nodes().await?.contains(&line.node) {
+        if by.metadata_nodes().await?.contains(&member.node) {
             return Err(AdminError::Refused(format!(
                 "node {0} keeps metadata: run `cairn admin metadata remove {0}` first",
                 self.node
@@ -152,7 +161,7 @@ impl Perform for RemoveNode {
         }
         let ids: BTreeSet<DiskId> = disks.iter().map(|disk| disk.disk).collect();
         accept_loss(by, &ids, self.lose).await?;
-        set_state(by, line.node, NodeState::Removed).await
+        set_state(by, member.node, NodeState::Removed).await
     }
 }
 
@@ -160,12 +169,13 @@ fn disks_of(health: &Health, node: NodeId) -> Vec<&DiskHealth> {
     health.disks.iter().filter(|disk| disk.node == node && disk.state != DiskState::Removed).collect()
 }
 
-async fn find(by: &Administrator, node: u64) -> Result<(Health, NodeHealth), AdminError> {
+async fn find(by: &Administrator, node: u64) -> Result<(Health, MemberNode), AdminError> {
     let health = by.health(&BTreeSet::new()).await?;
     let has_disks = !disks_of(&health, NodeId(node)).is_empty();
     let health = if has_disks { by.health(&BTreeSet::from([NodeId(node)])).await? } else { health };
-    let line = health.nodes.iter().find(|line| line.node == NodeId(node)).cloned();
-    Ok((health, line.ok_or(AdminError::NotFound(entity(node)))?))
+    // The summary may be older than the last command, so the state comes from the row.
+    let row = by.members().await?.nodes.into_iter().find(|row| row.node == NodeId(node));
+    Ok((health, row.ok_or_else(|| AdminError::NotFound(entity(node)))?))
 }
 
 async fn set_state(by: &Administrator, node: NodeId, state: NodeState) -> Result<Nothing, AdminError> {

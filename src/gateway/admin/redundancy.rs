@@ -8,11 +8,11 @@ use cairn_catalog::rows::{self, Nothing};
 use cairn_metadata::{DiskHealth, Health, MetadataError};
 use cairn_placement::{ClusterMap, DiskState, FailureDomain, NodeState, danger, fitting_target};
 use cairn_runtime::Instant;
-use cairn_types::{DiskId, ErrorKind, GIB, HasKind, NodeId, ShardId};
+use cairn_types::{DiskId, ErrorKind, GIB, Geometry, HasKind, NodeId, ShardId};
 
 use super::administrator::Administrator;
 use super::catalog::UNEXPECTED;
-use super::error::AdminError;
+use super::error::{AdminError, Entity};
 use crate::limits::CATALOG_WAIT_MAX;
 
 /// How long to wait for a node to report to a newly elected leader. A node that stays silent is treated as down.
@@ -63,23 +63,30 @@ impl Administrator {
         Ok(unreadable(&|disk| disks.contains(&disk))?.saturating_sub(unreadable(&|_| false)?))
     }
 
-    /// Refuses to drain disks if the rest of the cluster has no room for their data, or too few failure domains.
-    pub(super) async fn check_drain(&self, leaving: &[&DiskHealth], health: &Health) -> Result<(), AdminError> {
-        let ids: BTreeSet<DiskId> = leaving.iter().map(|disk| disk.disk).collect();
-        let needed: u64 = leaving.iter().map(|disk| disk.used_bytes).sum();
-        let others = health.disks.iter().filter(|disk| disk.takes_writes && !ids.contains(&disk.disk));
-        let free: u64 = others.map(|disk| disk.capacity_bytes.saturating_sub(disk.used_bytes)).sum();
-        if needed > free {
-            return Err(AdminError::Refused(format!(
-                "{} GiB must move, and the other disks have room for {} GiB: add a disk first",
-                gib(needed),
-                gib(free)
-            )));
+    /// Refuses to empty the disks of `owner` if the rest of the cluster has no room for their data, or too few failure
+    /// domains. With `narrower`, any geometry that the rest allows is accepted.
+    pub(super) async fn check_drain(
+        &self,
+        owner: &Entity,
+        leaving: &[&DiskHealth],
+        health: &Health,
+        narrower: bool,
+    ) -> Result<(), AdminError> {
+        let mut map = self.present_map().await?;
+        for disk in map.disks.iter_mut().filter(|disk| leaving.iter().any(|line| line.disk == disk.id)) {
+            disk.state = DiskState::Draining;
         }
-        match missing_domains(self.present_map().await?, &ids) {
-            Some(reason) => Err(AdminError::Refused(reason)),
-            None => Ok(()),
-        }
+        let reason = match fitting_target(&map) {
+            None => Some(format!("no disk would be left without {owner}: add one first")),
+            Some(_) if narrower => None,
+            Some(_) => missing_domains(&map),
+        };
+        let reason = reason.or_else(|| missing_room(owner, leaving, &health.disks, &map));
+        reason.map_or(Ok(()), |reason| Err(AdminError::Refused(reason)))
+    }
+
+    pub(super) async fn narrow_target(&self) -> Result<(), AdminError> {
+        self.disks.narrow_target(self.deadline()).await.map_err(AdminError::Catalog)
     }
 
     /// Returns the metadata node that `cairn server` runs on `disk`, if any. Nodes and disks register with a unique
@@ -100,7 +107,7 @@ impl Administrator {
         Ok(map.hosts.iter().chain(&map.root_members).chain(shards).copied().collect())
     }
 
-    async fn members(&self) -> Result<Members, AdminError> {
+    pub(super) async fn members(&self) -> Result<Members, AdminError> {
         match self.ask(Query::Members(Nothing::default())).await.map_err(AdminError::Catalog)? {
             Answer::Members(members) => Ok(members),
             _ => Err(AdminError::Catalog(UNEXPECTED)),
@@ -131,16 +138,29 @@ impl Administrator {
     }
 }
 
-/// Explains why the cluster cannot keep its geometry without the disks of `leaving`; `None` if it can.
-fn missing_domains(mut map: ClusterMap, leaving: &BTreeSet<DiskId>) -> Option<String> {
+/// Explains why the active disks of `map` have no room for the data of `leaving`; `None` if they have.
+fn missing_room(owner: &Entity, leaving: &[&DiskHealth], all: &[DiskHealth], map: &ClusterMap) -> Option<String> {
+    let others = || all.iter().filter(|disk| disk.takes_writes && map.takes_writes(disk.disk));
+    let free: u64 = others().map(|disk| disk.capacity_bytes.saturating_sub(disk.used_bytes)).sum();
+    // A narrower geometry may take more space for all data: 2 + 2 takes a third more than 4 + 2.
+    let overhead = |geometry: Geometry| f64::from(geometry.fragments()) / f64::from(geometry.data());
+    let growth = (overhead(fitting_target(map)?.geometry) / overhead(map.target.geometry) - 1.0).max(0.0);
+    let held: u64 = leaving.iter().map(|disk| disk.used_bytes).sum();
+    let more = ((held + others().map(|disk| disk.used_bytes).sum::<u64>()) as f64 * growth) as u64;
+    let narrower =
+        if more > 0 { format!(", the narrower geometry takes {} GiB more", gib(more)) } else { String::new() };
+    (held + more > free).then(|| {
+        format!(
+            "{owner} holds {} GiB{narrower}, the others have room for {} GiB: add a disk first",
+            gib(held),
+            gib(free)
+        )
+    })
+}
+
+/// Explains why the active disks of `map` are too few for its target; `None` if they are enough.
+fn missing_domains(map: &ClusterMap) -> Option<String> {
     let (geometry, domain) = (map.target.geometry, map.target.domain);
-    for disk in map.disks.iter_mut().filter(|disk| leaving.contains(&disk.id)) {
-        disk.state = DiskState::Draining;
-    }
-    let left = fitting_target(&map).map_or(0, |target| target.geometry.fragments());
-    if left >= geometry.fragments() {
-        return None;
-    }
     let domains: BTreeSet<String> = map
         .disks
         .iter()
@@ -159,11 +179,9 @@ fn missing_domains(mut map: ClusterMap, leaving: &BTreeSet<DiskId>) -> Option<St
         FailureDomain::Node => "nodes",
         FailureDomain::Zone => "zones",
     };
-    Some(format!(
-        "{geometry} needs {} {kind}, and {} would be left: add one first",
-        geometry.fragments(),
-        domains.len()
-    ))
+    let (needed, left) = (usize::from(geometry.fragments()), domains.len());
+    (left < needed)
+        .then(|| format!("{geometry} needs {needed} {kind}, {left} would be left: add one or pass --narrower"))
 }
 
 pub(super) fn gib(bytes: u64) -> String {
@@ -172,19 +190,21 @@ pub(super) fn gib(bytes: u64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
-
     use cairn_placement::{Disk, Node, Target};
     use cairn_types::Geometry;
 
-    use super::{ClusterMap, DiskId, FailureDomain, NodeId, missing_domains};
+    use super::{
+        ClusterMap, DiskHealth, DiskId, DiskState, Entity, FailureDomain, GIB, NodeId, missing_domains, missing_room,
+    };
 
+    /// Returns a map with one disk in each node. Disk 4 is being drained.
     fn map(nodes: u64) -> ClusterMap {
         let mut map = ClusterMap::default();
         for number in 1..=nodes {
             map.put_node(Node { id: NodeId(number), ..Node::default() });
             map.put_disk(Disk { id: DiskId(number), node: NodeId(number), ..Disk::default() });
         }
+        map.disks[3].state = DiskState::Draining;
         let geometry = Geometry::new(4, 2).expect("a geometry");
         map.target = Target { geometry, domain: FailureDomain::Node };
         map
@@ -192,9 +212,24 @@ mod tests {
 
     #[test]
     fn a_disk_can_leave_if_the_geometry_stays_possible() {
-        let fourth = BTreeSet::from([DiskId(4)]);
-        assert_eq!(missing_domains(map(7), &fourth), None);
-        let reason = missing_domains(map(6), &fourth);
-        assert_eq!(reason.as_deref(), Some("4+2 needs 6 nodes, and 5 would be left: add one first"));
+        assert_eq!(missing_domains(&map(7)), None);
+        let reason = missing_domains(&map(6));
+        assert_eq!(reason.as_deref(), Some("4+2 needs 6 nodes, 5 would be left: add one or pass --narrower"));
+    }
+
+    #[test]
+    fn a_disk_can_leave_if_the_others_have_room() {
+        let reason = |nodes, used_gib: u64| {
+            let empty = DiskHealth { takes_writes: true, capacity_bytes: 100 * GIB, ..DiskHealth::default() };
+            let line = |id| DiskHealth { disk: DiskId(id), used_bytes: used_gib * GIB, ..empty.clone() };
+            let all: Vec<_> = (1..=nodes).map(line).collect();
+            missing_room(&Entity::Disk("4".into()), &[&all[3]], &all, &map(nodes))
+        };
+        assert_eq!((reason(7, 80), reason(6, 60)), (None, None));
+        assert_eq!(
+            reason(7, 90).unwrap(),
+            "disk 4 holds 90.0 GiB, the others have room for 60.0 GiB: add a disk first"
+        );
+        assert!(reason(6, 70).unwrap().contains("the narrower geometry takes 140.0 GiB more"));
     }
 }

@@ -23,7 +23,8 @@ def body_of(name, size):
 class Load:
     """Puts objects from several threads, and remembers the digest and time of each acknowledged one."""
 
-    def __init__(self, store, bucket, writers=6, prefix="load", sizes=SIZES):
+    def __init__(self, store, bucket, writers=6, prefix="load", sizes=SIZES, retries=0, pause=0):
+        self.retries, self.pause = retries, pause
         self.store, self.bucket, self.prefix, self.sizes = store, bucket, prefix, sizes
         self.acknowledged, self.times, self.refusals = {}, [], []
         self._stop, self._lock = threading.Event(), threading.Lock()
@@ -45,8 +46,8 @@ class Load:
             assert not thread.is_alive(), "a write still hangs after 120 s"
 
     def _write(self, writer):
-        s3, turn = self.store.s3(gateway=writer, read_timeout=60), 0
-        while not self._stop.is_set():
+        s3, turn = self.store.s3(gateway=writer, retries=self.retries, read_timeout=60), 0
+        while not self._stop.wait(self.pause):
             turn += 1
             name = f"{self.prefix}/{writer}/{turn}"
             body = body_of(name, self.sizes[(turn + writer) % len(self.sizes)])
@@ -77,11 +78,12 @@ class Load:
 
 def put_all(store, bucket, names_and_sizes):
     """Puts objects with these names and sizes; returns {name: digest}."""
+    clients = [store.s3(gateway=index) for index in range(2)]
 
     def put(item):
         name, size = item
         body = body_of(name, size)
-        store.s3(gateway=len(name)).put_object(Bucket=bucket, Key=name, Body=body)
+        clients[len(name) % 2].put_object(Bucket=bucket, Key=name, Body=body)
         return name, hashlib.sha256(body).hexdigest()
 
     with ThreadPoolExecutor(READERS) as pool:

@@ -1,0 +1,157 @@
+//! Finds out what is in the data directories.
+//!
+//! A dying device may block a system call for minutes. So each directory is read on a thread of its own, and the
+//! process goes on without the slow ones.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
+use std::time::Duration;
+
+use anyhow::{Result, bail};
+use cairn_fragments::DiskIdentity;
+use cairn_runtime::Context;
+use cairn_runtime::production::OpenDiskError;
+use cairn_storage::{BALLAST_NAME, needs_ballast};
+use cairn_types::ClusterId;
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+
+use super::directory_use::{Content, ExaminedDirectory, Origin};
+use crate::directories;
+
+/// Longest wait for slow directories once the start can go on without them. Healthy disks answer within this time of
+/// each other.
+const STRAGGLER_WAIT_MAX: Duration = Duration::from_secs(3);
+
+/// Directories that a thread is reading. They are skipped, so that a hanging directory blocks only one thread.
+static BEING_READ: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
+
+/// Examines the configured directories, and those that `cairn admin disk add` has added. Fails if another process uses
+/// a configured directory, or if their disks belong to different clusters.
+pub(crate) async fn examine(configured: &[PathBuf]) -> Result<Vec<ExaminedDirectory>> {
+    // Until one disk is found this may be a first start, which must know all directories.
+    let has_disk = |found: &[Option<Result<ExaminedDirectory>>]| {
+        found.iter().flatten().flatten().any(|one| one.cluster().is_some())
+    };
+    let found = join_until(configured.iter().map(|path| examine_one(path, Origin::Configured)), has_disk).await;
+    let mut examined = Vec::new();
+    for (path, found) in configured.iter().zip(found) {
+        examined.push(found.transpose()?.unwrap_or_else(|| silent(path, Origin::Configured)));
+    }
+    let cluster = common_cluster(&examined)?;
+
+    let mut added: BTreeSet<PathBuf> = examined.iter().flat_map(|one| one.added_directories.clone()).collect();
+    added.retain(|path| !examined.iter().any(|one| Path::new(&one.path()) == path));
+    let found = join_until(added.iter().map(|path| examine_one(path, Origin::Added)), |_| true).await;
+    for (path, found) in added.iter().zip(found) {
+        match found {
+            None => examined.push(silent(path, Origin::Added)),
+            Some(Ok(one)) if one.cluster().is_none_or(|own| Some(own) == cluster) => examined.push(one),
+            Some(_) => tracing::warn!("{} is not used: another process or cluster has taken it over", path.display()),
+        }
+    }
+    Ok(examined)
+}
+
+/// Examines one directory. Fails only if a process has the directory open.
+pub(super) async fn examine_one(directory: &Path, origin: Origin) -> Result<ExaminedDirectory> {
+    let being_read = || BEING_READ.lock().expect("no thread panics while it holds the lock");
+    if !being_read().insert(directory.to_owned()) {
+        return Ok(silent(directory, origin));
+    }
+    let found = in_directory(directory, move |directory| {
+        let found = read(directory, origin);
+        being_read().remove(directory);
+        found
+    });
+    match found.await {
+        Err(error) if !matches!(error.downcast_ref(), Some(OpenDiskError::InUse { .. })) => {
+            Ok(ExaminedDirectory::new(directory, origin, Content::Unreadable(format!("{error:#}"))))
+        }
+        found => found,
+    }
+}
+
+fn silent(directory: &Path, origin: Origin) -> ExaminedDirectory {
+    ExaminedDirectory::new(directory, origin, Content::Unreadable("the device does not answer".to_owned()))
+}
+
+fn read(directory: &Path, origin: Origin) -> Result<ExaminedDirectory> {
+    make_space(directory);
+    let content = identity(directory)?.map_or(Content::Nothing, Content::Disk);
+    Ok(ExaminedDirectory {
+        exists: directory.try_exists()?,
+        is_mount_point: directories::is_mount_point(directory),
+        claim: directories::known_claim(directory)?,
+        node_claim: directories::known_node_claim(directory)?,
+        added_directories: directories::added_directories(directory)?,
+        ..ExaminedDirectory::new(directory, origin, content)
+    })
+}
+
+/// Deletes the ballast if the device is full. Logs and key-value engines need free space to open.
+fn make_space(directory: &Path) {
+    let Ok(stat) = rustix::fs::statvfs(directory) else { return };
+    let ballast = directory.join(directories::FRAGMENTS).join(BALLAST_NAME);
+    if needs_ballast(stat.f_bavail * stat.f_frsize) && std::fs::remove_file(ballast).is_ok() {
+        tracing::warn!(
+            "the device of {} is full: its ballast file was deleted, so that the disk can start. Free some space soon",
+            directory.display()
+        );
+    }
+}
+
+fn identity(directory: &Path) -> Result<Option<DiskIdentity>> {
+    if !directory.join(directories::FRAGMENTS).try_exists()? {
+        return Ok(None);
+    }
+    let disk = directories::open(directory, directories::FRAGMENTS)?;
+    Ok(tokio::runtime::Handle::current().block_on(DiskIdentity::read(disk.as_ref()))?)
+}
+
+/// Returns the cluster of all disks; `None` if there is no disk.
+fn common_cluster(examined: &[ExaminedDirectory]) -> Result<Option<ClusterId>> {
+    let mut disks = examined.iter().filter_map(|one| Some((one.cluster()?, one.directory.display())));
+    let Some((cluster, first)) = disks.next() else { return Ok(None) };
+    match disks.find(|(other, _)| *other != cluster) {
+        Some((other, directory)) => bail!(
+            "the directories belong to different clusters: {directory} to cluster {other}, {first} to cluster {cluster}"
+        ),
+        None => Ok(Some(cluster)),
+    }
+}
+
+/// Runs blocking work in a directory on another thread.
+pub(super) async fn in_directory<T: Send + 'static>(
+    directory: &Path,
+    work: impl FnOnce(&Path) -> Result<T> + Send + 'static,
+) -> Result<T> {
+    let directory = directory.to_owned();
+    tokio::task::spawn_blocking(move || work(&directory)).await?
+}
+
+/// Runs all futures at once, and returns their results in order. Once the results so far are enough, the other futures
+/// get [`STRAGGLER_WAIT_MAX`]. Those that take longer are dropped, and their result is `None`.
+pub(super) async fn join_until<F: Future>(
+    futures: impl IntoIterator<Item = F>,
+    are_enough: impl Fn(&[Option<F::Output>]) -> bool,
+) -> Vec<Option<F::Output>> {
+    let mut running = FuturesUnordered::new();
+    let mut results = Vec::new();
+    for (at, future) in futures.into_iter().enumerate() {
+        running.push(async move { (at, future.await) });
+        results.push(None);
+    }
+    while !are_enough(&results)
+        && let Some((at, result)) = running.next().await
+    {
+        results[at] = Some(result);
+    }
+    let clock = Context::current().clock;
+    let deadline = clock.now() + STRAGGLER_WAIT_MAX;
+    while let Ok(Some((at, result))) = clock.until(deadline, running.next()).await {
+        results[at] = Some(result);
+    }
+    results
+}

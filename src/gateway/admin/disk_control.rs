@@ -1,0 +1,43 @@
+//! The steps of disk commands that a gateway cannot take by itself.
+
+use async_trait::async_trait;
+use cairn_catalog::query::MemberNode;
+use cairn_metadata::MetadataError;
+use cairn_runtime::Instant;
+use cairn_types::DiskId;
+use serde::{Deserialize, Serialize};
+
+/// Reaches the data directories of storage nodes, and the placement map. The binary implements this trait.
+#[async_trait]
+pub trait DiskControl: Send + Sync + 'static {
+    /// Tells a node to perform an order. Returns the disk that is open in the directory afterwards.
+    ///
+    /// # Errors
+    /// A sentence that tells the operator what to do.
+    async fn order(&self, node: &MemberNode, order: DiskOrder) -> Result<Option<DiskId>, String>;
+
+    /// Lowers the target geometry to the best one that the active disks allow.
+    async fn narrow_target(&self, deadline: Instant) -> Result<(), MetadataError>;
+}
+
+/// An order about one directory of a storage node.
+#[derive(Serialize, Deserialize, Debug)]
+pub struct DiskOrder {
+    pub directory: String,
+    pub action: DiskAction,
+}
+
+#[derive(Serialize, Deserialize, Clone, Copy, Debug)]
+#[serde(rename_all = "kebab-case")]
+pub enum DiskAction {
+    /// Checks that the directory is empty and can be written.
+    CheckEmpty { needs_mount: bool },
+    /// Makes the empty directory a new disk.
+    Add,
+    /// Checks that this disk is there and can be written.
+    Test(u64),
+    /// Opens this disk, and lifts its fence.
+    Admit(u64),
+    /// Closes the files of this disk, so that it can be unmounted.
+    Close(u64),
+}
