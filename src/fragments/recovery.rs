@@ -31,9 +31,10 @@ pub(crate) struct CaughtUp {
 pub(crate) async fn catch_up(journal: &Journal, disk: DiskId, kv: &Arc<dyn Kv>) -> Result<CaughtUp, OpenError> {
     let files: BTreeSet<FileId> = journal.files().into_iter().collect();
     let loaded = Index::load(disk, Arc::clone(kv)).await.map_err(OpenError::Index)?;
+    let is_new = loaded.is_none() && files.is_empty();
     let (index, was_rebuilt) = match loaded.filter(|index| fits(index, &files)) {
         Some(index) => (index, false),
-        None => (Index::create(disk, Arc::clone(kv)).await.map_err(OpenError::Index)?, !files.is_empty()),
+        None => (Index::create(disk, Arc::clone(kv)).await.map_err(OpenError::Index)?, !is_new),
     };
     let mut caught_up = CaughtUp { index, damage: Vec::new(), was_rebuilt, replayed: 0 };
     caught_up.forget_gone(&files).await.map_err(OpenError::Index)?;

@@ -9,12 +9,14 @@ use std::sync::Arc;
 use cairn_catalog::query::{Answer, BlobCheck, BlobState, CheckBlobs, ListRuns, Query};
 use cairn_catalog::rows::BlobPlace;
 use cairn_runtime::Instant;
+use cairn_storage::{LostFragment, LostFragments};
 use cairn_types::{DiskId, Label, ShardId};
 
 use crate::collector::Collector;
 use crate::disks::{DiskFailure, Disks, FragmentName};
 use crate::error::{CollectError, ShardStep};
 use crate::limits::{FRAGMENTS_PER_CALL, RUNS_PER_PAGE};
+use crate::marks::DegradedMarks;
 use crate::pace::Pace;
 use crate::places::BlobGroup;
 use crate::round::{Round, unexpected_answer};
@@ -35,7 +37,7 @@ pub struct VerifiedRedundancy {
 
 impl Collector {
     /// Asks the disks whether they have the fragments of every blob. Only checks that each fragment exists, without
-    /// reading its data.
+    /// reading its data. Losses that the catalog does not know yet are recorded there, so that they are rebuilt.
     pub async fn verify_redundancy(&self, deadline: Instant) -> Result<VerifiedRedundancy, CollectError> {
         let round = Round::begin(Arc::clone(&self.0), Pace::Unlimited, deadline).await?;
         let disks = round.disks();
@@ -103,7 +105,13 @@ async fn count(
         }
     }
     let is_used = still_used(round, shard, &endangered).await?;
-    for ((_, _, can_lose), _) in endangered.into_iter().zip(is_used).filter(|(_, is_used)| *is_used) {
+    let (down, marks) = (disks.down(), DegradedMarks::new(round.core.context.clone(), round.core.client.clone()));
+    for ((label, blob, can_lose), _) in endangered.into_iter().zip(is_used).filter(|(_, is_used)| *is_used) {
+        for (disk, index) in round.places.whole_places(BlobGroup::from(&blob)) {
+            if !(present.contains(&(blob.blob, index)) || blob.missing.contains(index) || down.contains(&disk)) {
+                marks.note(&LostFragment { disk, label: label.clone(), blob: blob.blob, index }).await;
+            }
+        }
         match can_lose {
             None => verified.unreadable += 1,
             Some(can_lose) => *verified.can_lose.entry(can_lose).or_default() += 1,

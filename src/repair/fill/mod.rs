@@ -119,7 +119,9 @@ impl Filler {
         let index = group.geometry.index(name.index).expect("the map has the place");
         let (peers, client, work) = (&self.peers, &self.client, &self.work);
         let filled =
-            Place { peers, client, work, map: &map, group, index, name, refuses_writes: AtomicBool::default() }.fill().await?;
+            Place { peers, client, work, map: &map, group, index, name, refuses_writes: AtomicBool::default() }
+                .fill()
+                .await?;
         if filled == Filled::NotYet {
             // The disks may know a newer epoch of the group. Drop the cached map, so that the next attempt fetches a
             // new one.

@@ -81,14 +81,19 @@ impl Place<'_> {
             if pass.failed > 0 || !disks.contains(&self.disk()) {
                 return Ok(Filled::NotYet);
             }
-            if pass.lacking == 0 && self.are_enough(&disks) && std::mem::take(&mut has_unread) {
-                if !self.read_all_back().await {
-                    return Ok(Filled::NotYet);
-                }
-            } else if pass.lacking == 0 {
-                let is_whole = self.are_enough(&disks) || Bug::WholeTooEarly.is_planted();
-                return Ok(if is_whole { Filled::Whole } else { Filled::NotYet });
+            if pass.lacking > 0 {
+                continue;
             }
+            if !self.are_enough(&disks) && !Bug::WholeTooEarly.is_planted() {
+                return Ok(Filled::NotYet);
+            }
+            if !has_unread {
+                return Ok(Filled::Whole);
+            }
+            if !self.read_all_back().await {
+                return Ok(Filled::NotYet);
+            }
+            has_unread = false;
         }
     }
 
@@ -158,13 +163,14 @@ impl Place<'_> {
         present
     }
 
-    /// Has the disk read back its fragments of this place. The disk marks damaged ones, so that the next comparison
-    /// finds them missing. Returns `false` if the device fails to read.
+    /// Tells the disk to read back its fragments of this place. The disk marks damaged ones, so that the next
+    /// comparison finds them missing. Returns `false` if the device fails to read.
     async fn read_all_back(&self) -> bool {
         let disk = self.disk();
         let mut list = GroupLists::new(self.peers.clone(), self.group.id, [disk]);
         loop {
-            let names: Vec<_> = list.next(FRAGMENTS_PER_VERIFY).await.iter().map(|blob| (blob.blob, self.index)).collect();
+            let names: Vec<_> =
+                list.next(FRAGMENTS_PER_VERIFY).await.iter().map(|blob| (blob.blob, self.index)).collect();
             if names.is_empty() {
                 return list.silent.is_empty();
             }
@@ -202,7 +208,8 @@ impl Place<'_> {
     }
 
     /// Returns whether the place's former disks were removed, and `listed` contains every remaining disk of the group.
-    /// In a broken group the answer is `false`: its blobs can only be saved by admitting a removed disk again.
+    /// Returns `false` if the group has lost more places than it has parity: its blobs can only be saved by admitting a
+    /// removed disk again.
     fn no_disk_can_return(&self, listed: &BTreeSet<DiskId>) -> bool {
         let is_gone = |disk: &DiskId| self.map.is_gone(*disk);
         let mut holders = self.group.geometry.indexes().flat_map(|index| self.older_holders(index));
@@ -304,11 +311,11 @@ impl Place<'_> {
         Ok(restored)
     }
 
-    /// Writes one fragment again. The disks decide how fast: they let clients go first.
+    /// Restores one fragment. The disks set the pace: they let clients go first.
     async fn restore(&self, blob: &GroupBlob) -> Result<(), RestoreError> {
         let (disk, group) = (self.disk(), (self.group.id, self.group.epoch));
         if self.refuses_writes.load(Ordering::Relaxed) {
-            // Do not read from the other disks for nothing.
+            // The write would fail, so skip the reads from the other disks.
             return Err(RestoreError::Disk { disk, source: StorageError::Full });
         }
         let restored = Restore { peers: self.peers, blob, index: self.index, disk, group }.run().await;
@@ -346,7 +353,11 @@ impl Place<'_> {
     }
 
     /// Tells the catalog that a fragment is missing, or that it is back.
-    async fn tell_catalog(&self, blob: &GroupBlob, command: fn(FragmentNote) -> CommandBody) -> Result<(), MetadataError> {
+    async fn tell_catalog(
+        &self,
+        blob: &GroupBlob,
+        command: fn(FragmentNote) -> CommandBody,
+    ) -> Result<(), MetadataError> {
         let (label, index) = (blob.label.clone(), self.index.get());
         let note = FragmentNote { label: label.clone(), blob: blob.blob, index, ..FragmentNote::default() };
         self.client.submit(Route::of_label(&label), command(note), self.deadline()).await.map(drop)

@@ -12,7 +12,7 @@ use cairn_types::{Label, UploadId, VersionOrder};
 
 use crate::limits::VERSIONS_SEARCHED_MAX;
 
-/// Asks the catalog for the names that clients know.
+/// Looks up bucket names and version ids in the catalog.
 pub(super) struct Names<'a> {
     pub(super) client: &'a MetadataClient,
     pub(super) deadline: Instant,

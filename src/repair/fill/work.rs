@@ -47,7 +47,7 @@ enum State {
     Active,
     /// A task works on the place, after an earlier attempt has ended.
     Retrying,
-    /// The last attempt did not end well. The next one begins at this time.
+    /// The last attempt ended with [`Filled::NotYet`]. The next one begins at this time.
     Paused(Instant),
     /// The last attempt found no missing fragment. If the leader still lists the place at this time, the place is
     /// checked again, because it may have lost another fragment.
@@ -130,7 +130,7 @@ impl Work {
         }
     }
 
-    /// Returns how many blobs of `place` a report can name as stuck.
+    /// Returns how many stuck blobs of `place` fit into a report.
     pub(super) fn room_for_stuck(&self, place: PlaceName) -> usize {
         self.0.lock().room_for_stuck(place)
     }

@@ -92,7 +92,8 @@ impl<'a> Batch<'a> {
         let mut run = Run { row, disks: BTreeSet::new(), bytes: 0 };
         for blob in blobs {
             run.bytes += blob.length;
-            // Includes fragments that count as missing: they may have become durable late.
+            // Also delete fragments that the metadata lists as missing: a slow disk may have stored them after the
+            // version was published.
             for (disk, index) in self.round.places.disks_of(BlobGroup::from(blob)) {
                 run.disks.insert(disk);
                 self.fragments.entry(disk).or_default().push((blob.blob, index));

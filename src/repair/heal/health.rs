@@ -184,8 +184,8 @@ impl Summary<'_> {
 }
 
 /// Returns the notice about a shard that lacks live voters. Returns `None` if the shard has no leader, because the
-/// summary already lists such a shard as not answering. Also returns `None` in a cluster with one metadata node, where
-/// a single voter is normal.
+/// summary already lists such a shard as not answering. Also returns `None` for a single live voter without a free
+/// node, which is normal in a cluster with one metadata node.
 fn voter_needed(lack: &VoterLack) -> Option<Notice> {
     let live = lack.live.filter(|live| *live > 1 || lack.has_free_node)?;
     Some(Notice::VoterNeeded(VoterNeeded {

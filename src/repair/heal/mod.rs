@@ -135,7 +135,8 @@ impl Healer {
             danger: plan.danger.as_ref(),
             silent: &counts.silent,
             stuck: &plan.stuck,
-            shards: counts.shards,
+            // The root shard has answered too.
+            shards: counts.shards + 1,
             left: &left,
             live_groups: &live_groups,
             lacking_voters: lacking_voters.as_deref(),

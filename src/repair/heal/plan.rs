@@ -3,9 +3,9 @@
 //!
 //! # Rules
 //! A place moves if its disk is draining or removed, or has been missing or fenced for too long. It moves at once if
-//! its disk is missing and blobs of the group cannot afford to lose another fragment. When no such move is needed and
-//! no blob is in danger, places move to make the disks equally full. While more than a third of all disks are missing,
-//! nothing moves.
+//! its disk is missing and blobs of the group cannot afford to lose another fragment, or if the disk stops taking
+//! writes while it fills the place. When no such move is needed and no blob is in danger, places move to make the disks
+//! equally full. While more than a third of all disks are missing, nothing moves.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -37,7 +37,7 @@ pub(super) fn plan(
     counts: Option<&[GroupCount]>,
     settings: HealerSettings,
 ) -> Plan {
-    finish_whole_places(&mut map, reports);
+    finish_whole_places(&mut map, reports, counts);
     // Leave a map without groups alone. A separate command creates the first groups, once all disks of the new cluster
     // are registered.
     if !map.groups.is_empty()
@@ -57,13 +57,17 @@ pub(super) fn plan(
 }
 
 /// Marks a place as whole if the node that holds the place has reported it as whole.
-fn finish_whole_places(map: &mut ClusterMap, reports: &Reports) {
+fn finish_whole_places(map: &mut ClusterMap, reports: &Reports, counts: Option<&[GroupCount]>) {
     for (node, received) in &reports.nodes {
         for place in &received.report.whole {
             let Some(group) = map.group(place.group) else { continue };
             let Some(index) = group.geometry.index(place.index) else { continue };
             let owner = map.node_of(group.disks[usize::from(place.index)]).map(|node| node.id);
-            if owner == Some(*node) {
+            // If all disks of a group were removed, no list names its blobs. They must still count as lost.
+            let has_blobs =
+                |counts: &[GroupCount]| counts.iter().any(|count| count.group == group.id && count.blobs > 0);
+            let is_wiped_out = map.lost_places(group, &|_| false).count() == group.geometry.fragments();
+            if owner == Some(*node) && !(is_wiped_out && counts.is_none_or(has_blobs)) {
                 map.finish_place(place.group, index, place.since);
             }
         }

@@ -10,8 +10,8 @@ use cairn_types::{GroupCount, GroupId, NodeId};
 use super::plan::Plan;
 use crate::limits::RATE_WINDOW;
 
-/// Returns the bytes that each place lacks. A node knows them once it has begun the place. Until then, each blob of the
-/// place counts with the mean length of the cluster's fragments.
+/// Returns the bytes that each place lacks. A node reports this number once it has begun to fill the place. Until then,
+/// the estimate is the number of blobs times the mean length of the cluster's fragments.
 pub(super) fn left_bytes(plan: &Plan, reports: &Reports, counts: &[GroupCount]) -> BTreeMap<PlaceName, u64> {
     let all = || reports.nodes.values().map(|received| &received.report);
     let measured: BTreeMap<PlaceName, u64> =

@@ -30,7 +30,7 @@ impl OwnDisks {
         Self { node, disks: BTreeMap::new() }
     }
 
-    /// Does the sweeps that are due. All disks work side by side, so a round reaches each of them.
+    /// Runs the sweeps that are due, on all disks at once, so that a slow disk cannot use up the round's time.
     pub(crate) async fn sweep(&mut self, round: &Round) -> CollectionReport {
         let mut own = round.places.disks_to_sweep();
         own.retain(|disk| round.places.is_on_node(*disk, self.node));
