@@ -87,10 +87,12 @@ impl Leaders {
         }
     }
 
-    /// Returns the time until which a call looks for a lost leader; `None` if there is a leader, or never was one.
+    /// Returns the time until which a call looks for a lost leader; `None` if there is a leader, or if the cluster may
+    /// still be starting. The cluster has started if this shard or another one had a leader and has lost it.
     pub(super) fn search_end(&self, shard: ShardId, attempts: &Attempts) -> Option<Instant> {
-        let state = self.0.lock().get(&shard).copied().unwrap_or_default();
-        let lost = state.lost.filter(|_| state.was_led)?;
+        let leaders = self.0.lock();
+        let lost = leaders.get(&shard)?.lost?;
+        leaders.values().find(|state| state.was_led && state.lost_since(lost.last).is_some())?;
         Some((lost.first + LEADERLESS_MAX).max(attempts.begun() + LEADERLESS_SEARCH))
     }
 }

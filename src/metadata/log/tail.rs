@@ -15,14 +15,14 @@ use crate::raft::{Entry, LogId, Membership, Vote};
 pub(crate) struct Tail {
     vote: Option<Vote>,
     purged: Option<LogId>,
-    /// Last entry that should be purged because space is short.
+    /// Set when space is short: all entries up to and including this one should be purged.
     cut_wanted: Option<LogId>,
     entries: Entries,
     /// Files that hold entries, each with the highest index written there.
     files: BTreeMap<FileId, u64>,
 }
 
-/// An entry is missing before the one found.
+/// A gap in the log: the next entry should have index `expected`, but has index `found`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("entry {expected} is missing before entry {found}")]
 pub(crate) struct Hole {
@@ -61,7 +61,8 @@ impl Tail {
         std::mem::take(&mut self.entries)
     }
 
-    /// Restores the entries before a hole, in place of those after it. Called if no purge covers the hole.
+    /// Drops the entries that follow a gap in the log, and restores `before`, the entries that precede the gap. Called
+    /// after replay if the missing entries were lost rather than purged.
     pub(super) fn put_before_hole(&mut self, before: Entries) {
         let next = self.purged.map_or(0, |purged| purged.index() + 1);
         self.entries = before;

@@ -39,7 +39,7 @@ pub(crate) async fn compare_once(node: &Node) {
     }
 }
 
-async fn peer_statuses(node: &Node) -> Vec<NodeStatus> {
+pub(super) async fn peer_statuses(node: &Node) -> Vec<NodeStatus> {
     let me = node.identity.lock().as_ref().map(|identity| identity.node).unwrap_or_default();
     let deadline = node.context.clock.now() + HELLO_TIMEOUT;
     let ask = async |peer: NodeId| {

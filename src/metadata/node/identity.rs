@@ -12,7 +12,7 @@ use cairn_runtime::disk::{Disk, read_file, replace_file};
 use cairn_types::record::{Record, record};
 use cairn_types::{ClusterId, Digest128, Generation, NodeId, RegionNumber, ShardId};
 
-use crate::raft::LogIdRecord;
+use crate::raft::{LogId, LogIdRecord};
 
 const NAME: &str = "metadata.identity";
 const MAGIC: &[u8; 8] = b"CAIRNMID";
@@ -58,6 +58,13 @@ record! {
         /// Members that an operator gave up for good. If their directories turn up again, they must not be opened
         /// beside this one: two of them could elect a leader of their own.
         8 => pub given_up: Vec<NodeId>,
+    }
+}
+
+impl HostedShard {
+    /// Returns whether a member whose last entry is `last` has finished its first copy of the shard.
+    pub(crate) fn is_copied(self, last: Option<LogId>) -> bool {
+        last.map(LogIdRecord::of) >= self.since
     }
 }
 

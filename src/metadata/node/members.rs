@@ -75,7 +75,14 @@ impl Shard {
             return Err(ServiceError::Busy);
         }
         let at = applied.log_id().map(LogIdRecord::of);
-        self.tell_host(node, member, Hosting::GiveUp(at)).await
+        let told = self.tell_host(node, member, Hosting::GiveUp(at)).await;
+        if matches!(told, Err(ServiceError::Invalid)) {
+            // The node takes the call for outdated: it crashed while it gave the shard up, or it took the shard on and
+            // was never added. Commit the same members again, so that the next call names a later entry.
+            self.change(node, ChangeMembers::RemoveNodes([member].into())).await?;
+            return Err(ServiceError::Busy);
+        }
+        told
     }
 
     async fn set_voters(&self, node: &Node, change: VoterChange) -> Result<(), ServiceError> {

@@ -50,6 +50,8 @@ pub enum RecoverError {
         /// Last lost entry.
         to: u64,
     },
+    #[error("this member has not finished copying shard {shard}: bring another member back")]
+    Incomplete { shard: ShardId },
     /// The log or the identity could not be written.
     #[error("the log or the identity file of the metadata directory could not be written")]
     Write(#[source] io::Error),
@@ -59,7 +61,7 @@ impl HasKind for RecoverError {
     fn kind(&self) -> ErrorKind {
         match self {
             Self::Identity(_) | Self::Gap { .. } => ErrorKind::Corrupt,
-            Self::NoCluster => ErrorKind::NotFound,
+            Self::NoCluster | Self::Incomplete { .. } => ErrorKind::NotFound,
             Self::Log(_) | Self::Rows(_) | Self::Write(_) => ErrorKind::Unavailable,
         }
     }
@@ -139,6 +141,9 @@ impl Survivor {
             log.forget_up_to(progress.applied);
         }
         check_gap(shard, progress.applied, log.purged())?;
+        if !identity.hosted(shard).is_some_and(|hosted| hosted.is_copied(log.last())) {
+            return Err(RecoverError::Incomplete { shard });
+        }
         let membership = log.last_membership().unwrap_or_else(|| progress.membership.membership().clone());
         let lost_members = membership.nodes().map(|(node, _)| *node).filter(|node| *node != identity.node).collect();
         let last = LogIndex(log.last().map(|id| id.index()).unwrap_or_default());

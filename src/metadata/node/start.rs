@@ -17,7 +17,7 @@ use super::{Node, Shard, compare, flush};
 use crate::limits::{HELLO_PAUSE, HELLO_TIMEOUT, LATE_HELLO_PAUSE};
 use crate::log::GenerationRecord;
 use crate::root;
-use crate::service::{HelloCall, ServiceError};
+use crate::service::{HelloCall, ServiceError, ShardStatus};
 use crate::state::ShardState;
 
 /// The voter sets of a shard: normally one, but two during a membership change. A majority of each set must record the
@@ -55,13 +55,21 @@ async fn try_start(node: &Arc<Node>) -> io::Result<bool> {
     tasks.spawn("root duties", OnExit::Report, root::run(node.me()));
     tasks.spawn("members of shards", OnExit::Report, root::run_members(node.me()));
     let mut announcement = Announcement::new(&identity, start, &waiting);
+    let mut asked = node.context.clock.now();
     loop {
         if !announcement.tell(node).await {
             return Ok(false);
         }
         start_known(node, &announcement, &mut waiting).await?;
+        if node.quarantine.lock().is_some() {
+            return Ok(false);
+        }
         if waiting.is_empty() {
             break;
+        }
+        if node.context.clock.now() >= asked + LATE_HELLO_PAUSE {
+            learn_voters(node, &mut announcement, &mut waiting).await;
+            asked = node.context.clock.now();
         }
         if is_over_after(node, HELLO_PAUSE).await {
             return Ok(false);
@@ -83,6 +91,9 @@ struct WaitingShard {
 async fn start_known(node: &Node, announcement: &Announcement, waiting: &mut Vec<WaitingShard>) -> io::Result<()> {
     let _changing = node.changing.lock().await;
     let identity = node.identity.lock().clone().expect("only a node with an identity starts");
+    if node.quarantine.lock().is_some() {
+        return Ok(());
+    }
     for next in std::mem::take(waiting) {
         let hosted = identity.hosted(next.shard).filter(|_| node.shard(next.shard).is_none());
         let Some(hosted) = hosted else { continue };
@@ -94,6 +105,26 @@ async fn start_known(node: &Node, announcement: &Announcement, waiting: &mut Vec
         }
     }
     Ok(())
+}
+
+/// Takes the voters of each waiting shard from a peer that is ahead of this node. The stored voters may all have been
+/// replaced while this node was away.
+async fn learn_voters(node: &Node, announcement: &mut Announcement, waiting: &mut [WaitingShard]) {
+    let own = announcement.call.node;
+    let mut peers = compare::peer_statuses(node).await;
+    peers.retain(|peer| peer.cluster == announcement.call.cluster && !node.has_given_up(peer.node));
+    for next in waiting {
+        let last = node.log.shard(next.shard).last().max(next.state.applied()).map_or(0, |id| id.index());
+        let is_ahead = |theirs: &&ShardStatus| theirs.shard == next.shard && theirs.applied.0 > last;
+        let newest = peers.iter().flat_map(|peer| &peer.shards).filter(is_ahead).max_by_key(|theirs| theirs.applied);
+        let Some(newest) = newest.filter(|newest| !newest.is_joint) else { continue };
+        let voters: BTreeSet<NodeId> =
+            newest.members.iter().filter(|member| member.is_voter).map(|member| member.node).collect();
+        if voters.contains(&own) {
+            announcement.missing.extend(voters.iter().filter(|voter| **voter != own));
+            next.majorities = vec![voters];
+        }
+    }
 }
 
 /// Raises the generation, first in the log and then in the identity file.

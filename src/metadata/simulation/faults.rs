@@ -4,11 +4,12 @@ use std::sync::Arc;
 
 use cairn_catalog::query::Query;
 use cairn_catalog::rows::Nothing;
+use cairn_runtime::Context;
 use cairn_runtime::sim::SimWorld;
 use cairn_types::ShardId;
 
 use super::support::{TestCluster, id, seconds, small_settings};
-use crate::{MetadataError, NodeSettings, Route, ServiceError, ShardStatus, StartError};
+use crate::{MetadataClient, MetadataError, NodeSettings, Route, ServiceError, ShardStatus, StartError};
 
 async fn shard_status(cluster: &TestCluster, place: usize, shard: ShardId) -> ShardStatus {
     let status = cluster.node(place).service().status(cluster.deadline(5)).await.unwrap();
@@ -181,5 +182,41 @@ fn damage_below_the_synced_end_of_the_log_quarantines_the_node() {
         assert_eq!(vote.err(), Some(ServiceError::Quarantined));
         // The other two nodes keep serving.
         assert_eq!(cluster.get(bucket, "k7").await.unwrap(), "kept");
+    });
+}
+
+#[test]
+fn without_a_majority_a_call_fails_within_five_seconds_also_in_a_shard_that_was_never_asked() {
+    SimWorld::run(38, |world| async move {
+        let mut cluster = TestCluster::created(&world, 3).await;
+        let bucket = cluster.bucket(&cluster.session().await, "first").await;
+        cluster.client = MetadataClient::new(Context::current(), cluster.client.directory().clone());
+        let _session = cluster.session().await;
+        cluster.shard_of(bucket).await;
+        cluster.crash(0).await;
+        cluster.crash(1).await;
+        cluster.sleep(seconds(5)).await;
+        let began = world.elapsed();
+        assert!(cluster.get(bucket, "a").await.is_err());
+        assert!(world.elapsed() - began <= seconds(5), "{:?}", world.elapsed() - began);
+    });
+}
+
+#[test]
+fn every_shard_has_a_leader_within_ten_seconds_after_a_long_network_outage() {
+    SimWorld::run(39, |world| async move {
+        let cluster = TestCluster::created(&world, 3).await;
+        let map = cluster.client.shard_map(cluster.deadline(5)).await.unwrap();
+        for (a, b) in [(0, 1), (0, 2), (1, 2)] {
+            world.net().cut(cluster.hosts[a].address(), cluster.hosts[b].address());
+        }
+        cluster.sleep(seconds(90)).await;
+        world.net().heal_all();
+        cluster.sleep(seconds(9)).await;
+        let deadline = cluster.deadline(1);
+        cluster.client.refresh_shard_map(deadline).await.unwrap();
+        for shard in &map.shards {
+            cluster.client.group_counts(shard.id, deadline).await.unwrap();
+        }
     });
 }

@@ -143,3 +143,18 @@ fn a_bucket_stays_usable_when_the_survivor_of_a_recovery_lags_behind_its_configu
         assert_eq!(cluster.get(present, "a").await.unwrap(), "kept");
     });
 }
+
+#[test]
+fn a_node_passes_on_which_members_were_given_up_and_those_quarantine_themselves() {
+    SimWorld::run(42, |world| async move {
+        let mut cluster = TestCluster::created(&world, 3).await;
+        cluster.node(0).give_up(&[id(1)].into()).await.unwrap();
+        let given_up = cluster.node(0).status().given_up.into_iter().collect();
+        cluster.crash(0).await;
+        cluster.node(1).give_up(&given_up).await.unwrap();
+        assert_eq!(cluster.node(1).status().shards, []);
+        cluster.crash(1).await;
+        cluster.boot(1).await;
+        assert!(cluster.node(1).quarantine().is_some());
+    });
+}

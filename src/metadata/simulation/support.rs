@@ -30,7 +30,7 @@ pub(super) struct TestCluster {
     pub(super) world: SimWorld,
     pub(super) hosts: Vec<SimNode>,
     pub(super) nodes: Vec<Option<MetadataNode>>,
-    directories: Vec<Option<Directory>>,
+    pub(super) directories: Vec<Option<Directory>>,
     renamed: Vec<(usize, NodeId)>,
     pub(super) client: MetadataClient,
     pub(super) settings: NodeSettings,
