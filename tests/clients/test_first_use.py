@@ -111,6 +111,12 @@ def test_a_secret_is_never_printed(tmp_path):
     assert secret not in printed_configuration(tmp_path, **environment)
 
 
+@pytest.mark.parametrize("flag", ["--root-secret-key", "--cluster-key"])
+def test_a_secret_cannot_be_given_as_a_flag(flag):
+    done = run([cairn_binary(), "server", flag, "ab" * 32], check=False)
+    assert done.returncode != 0 and f"unexpected argument '{flag}'" in done.stderr.decode()
+
+
 def test_the_help_lists_every_subcommand():
     said = run([cairn_binary(), "--help"]).stdout.decode()
     for word in ("server", "metadata", "storage", "gateway", "cluster", "config", "admin", "bench"):
@@ -479,6 +485,8 @@ def test_ctrl_c_stops_a_cluster_and_it_starts_again(own_cluster):
     own_cluster.s3().put_object(Bucket=bucket, Key="object", Body=b"kept" * 30_000)
     pids = [process["pid"] for process in own_cluster.processes()]
     assert len(pids) == 11
+    second = run([cairn_binary(), "cluster", "up", "--dir", own_cluster.state], check=False)
+    assert b"already running" in second.stderr and all(map(pid_alive, pids)), "a second `up` must stop nothing"
     assert own_cluster.stop() == 0
     own_cluster.start()
     assert own_cluster.s3(gateway=1).get_object(Bucket=bucket, Key="object")["Body"].read() == b"kept" * 30_000

@@ -71,6 +71,9 @@ pub(crate) fn lay_out(
     let directory = &directory.canonicalize().with_context(|| format!("cannot find {}", directory.display()))?;
     let root_credentials_file = match (given, credentials::read(directory)?) {
         (None, Some(_)) => directory.join(ROOT_PAIR_FILE),
+        (Some(given), Some(kept)) if (&given.access_key, &given.secret_key) == (&kept.access_key, &kept.secret_key) => {
+            directory.join(ROOT_PAIR_FILE)
+        }
         (given, _) => credentials::write(directory, &given.unwrap_or_else(|| credentials::generate(entropy)))?,
     };
     founding::ensure_cluster_key(&cluster_key_file(directory), entropy)?;

@@ -34,6 +34,9 @@ pub(crate) fn up(directory: &Path, shape: &Shape) -> Result<()> {
         }
         None => lay_out(directory, shape, given, &roles::entropy())?,
     };
+    if let Some(entry) = file.processes.iter().find(|entry| entry.process().is_some_and(is_alive)) {
+        bail!("{} is already running, as process {}: stop it first", entry.name, entry.pid.unwrap_or_default());
+    }
     let mut supervisor = Supervisor { directory, file, children: Vec::new() };
     let run = supervisor.run(&signals);
     supervisor.stop(&signals);
@@ -53,7 +56,7 @@ fn warn_of_ignored(shape: &Shape, given: Option<&RootPair>, file: &ClusterFile, 
         let path = file.root_credentials_file.display();
         eprintln!(
             "CAIRN_ROOT_ACCESS_KEY and CAIRN_ROOT_SECRET_KEY are ignored: this cluster has another root key pair, in \
-             {path}"
+             {path}. `cairn admin root-key` makes a new pair"
         );
     }
     Ok(())
@@ -121,9 +124,6 @@ impl Supervisor<'_> {
     /// Starts all processes of a role, and waits until each answers `path` with 200.
     fn start_role(&mut self, role: &str, path: &str) -> Result<()> {
         for entry in self.file.processes.iter_mut().filter(|entry| entry.role == role) {
-            if entry.process().is_some_and(is_alive) {
-                bail!("{} is already running, as process {}: stop it first", entry.name, entry.pid.unwrap_or_default());
-            }
             let child = spawn(entry, Lifetime::Supervised)?;
             entry.set_process(process_id(child.id()));
             self.children.push(child);
