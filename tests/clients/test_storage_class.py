@@ -61,3 +61,15 @@ def test_a_website_redirect_is_kept_but_copies_do_not_inherit_it(s3, bucket):
 def test_an_invalid_website_redirect_is_refused(s3, bucket, location):
     with refused(400, "InvalidRedirectLocation"):
         s3.put_object(Bucket=bucket, Key="object", Body=b"1", WebsiteRedirectLocation=location)
+
+
+def test_an_open_upload_is_listed_with_its_class(s3, bucket):
+    upload = s3.create_multipart_upload(Bucket=bucket, Key="key", StorageClass="STANDARD_IA")["UploadId"]
+    assert s3.list_parts(Bucket=bucket, Key="key", UploadId=upload)["StorageClass"] == "STANDARD_IA"
+    assert s3.list_multipart_uploads(Bucket=bucket)["Uploads"][0]["StorageClass"] == "STANDARD_IA"
+
+
+def test_the_attributes_of_an_object_name_its_class(s3, bucket):
+    s3.put_object(Bucket=bucket, Key="key", Body=b"x", StorageClass="STANDARD_IA")
+    found = s3.get_object_attributes(Bucket=bucket, Key="key", ObjectAttributes=["StorageClass"])
+    assert found["StorageClass"] == "STANDARD_IA"

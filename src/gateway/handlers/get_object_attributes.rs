@@ -10,7 +10,7 @@ use cairn_s3::response::{AttributesPart, GetObjectAttributesOutput};
 
 use super::encryption::unlocked;
 use super::lookup::find_object;
-use super::rows::facts;
+use super::rows::{facts, wire_class};
 use crate::encryption::check_customer_key;
 use crate::pipeline::{Answer, AuthorisedBucket, Exchange, Refused, retry_on_bucket_change};
 
@@ -30,7 +30,8 @@ pub(crate) async fn get_object_attributes(
         found
     };
     let (parts, is_truncated) = parts(exchange, bucket, &get, &found).await?;
-    let object = facts(bucket.bucket(), found.version());
+    let mut object = facts(bucket.bucket(), found.version());
+    object.settings.storage_class = wire_class(found.version().meta.class);
     Ok(GetObjectAttributesOutput { object, parts, is_truncated }.into_response(&get).into())
 }
 

@@ -3,12 +3,11 @@
 use bytes::Bytes;
 use cairn_catalog::query::{ListPosition as RowPosition, ListedUpload, UploadPosition};
 use cairn_s3::S3Error;
-use cairn_s3::header::StorageClass;
 use cairn_s3::operation::{ListMultipartUploads, ListPosition};
 use cairn_s3::response::{ListMultipartUploadsOutput, UploadEntry, UploadListEntry};
 
 use super::listing::{merged, request, row_position};
-use super::rows::upload_checksum;
+use super::rows::{upload_checksum, wire_class};
 use crate::pipeline::{Answer, AuthorisedBucket, Exchange, Owners, retry_on_bucket_change};
 
 /// `GET /b?uploads`
@@ -47,6 +46,6 @@ fn entry(listed: ListedUpload, owners: &Owners) -> UploadEntry {
         owner: owners.show(&listed.owner),
         initiated: listed.initiated,
         checksum: upload_checksum(listed.checksum.as_ref()),
-        storage_class: StorageClass::Standard,
+        storage_class: wire_class(listed.class),
     }
 }

@@ -6,13 +6,12 @@ use cairn_encryption::SealingKey;
 use cairn_objects::{UploadError, decrypt_part_checksums, wire_value};
 use cairn_policy::Action;
 use cairn_s3::S3Error;
-use cairn_s3::header::StorageClass;
 use cairn_s3::operation::ListParts;
 use cairn_s3::range::PartNumber;
 use cairn_s3::response::{ListPartsOutput, PartEntry};
 
 use super::encryption::part_key;
-use super::rows::{etag, upload_checksum};
+use super::rows::{etag, upload_checksum, wire_class};
 use crate::pipeline::{Answer, AuthorisedBucket, Exchange, Owners, Right, failed, retry_on_bucket_change};
 
 /// `GET /b/k?uploadId`
@@ -37,7 +36,7 @@ pub(crate) async fn list_parts(
         initiator: owners.show(initiator),
         owner: owners.show(owner),
         checksum: upload_checksum(page.upload.checksum.as_ref()),
-        storage_class: StorageClass::Standard,
+        storage_class: wire_class(page.upload.meta.class),
         parts,
         is_truncated: page.more && list.max_parts > 0,
     };
