@@ -96,6 +96,16 @@ def test_a_copy_source_can_name_a_bucket_in_another_namespace(store, s3, namespa
         s3.copy_object(Bucket=common_name, Key="copy", CopySource=source)
 
 
+def test_a_copy_between_equal_names_in_two_namespaces_is_not_onto_itself(store, s3, namespaced_account, common_name):
+    mine, at = namespaced_account.client(store), {"Bucket": common_name, "Key": "object"}
+    s3.put_object(**at, Body=b"shared", ACL="public-read")
+    mine.copy_object(**at, CopySource=f":{common_name}/object")
+    assert mine.get_object(**at)["Body"].read() == b"shared"
+    for prefix in ("", f"{namespaced_account.namespace}:"):
+        with refused(400, "InvalidRequest"):
+            mine.copy_object(**at, CopySource=f"{prefix}{common_name}/object")
+
+
 def test_only_the_owner_can_create_buckets_in_a_namespace(store, namespaced_account, other_account, bucket_names):
     name = bucket_names()
     assert send_raw(store, store, "PUT", f"/{namespaced_account.namespace}:{name}").status == 403

@@ -8,6 +8,7 @@ from botocore import UNSIGNED
 from botocore.config import Config
 
 from harness.accounts import random_name, new_account
+from harness.checksums import checksum
 from harness.errors import refused
 from harness.raw_http import send
 from harness.signing import plain
@@ -245,6 +246,64 @@ def test_a_policy_can_depend_on_tags_of_the_object_or_of_the_request(store, s3, 
             client.put_object(Bucket=bucket, Key="new", Body=b"other", Tagging=tagging)
 
 
+@pytest.mark.parametrize("action", ["s3:PutObject", "s3:PutObjectTagging"])
+def test_conditions_see_the_tags_that_a_copy_takes_from_its_source(s3, bucket, action):
+    for state in ("draft", "final"):
+        put(s3, bucket, state, Tagging=f"state={state}")
+    final = {"StringEquals": {"s3:RequestObjectTag/state": "final"}}
+    set_policy(s3, bucket, statement(bucket, "Deny", "*", action, Condition=final))
+    s3.copy_object(Bucket=bucket, Key="copy", CopySource=f"{bucket}/draft")
+    with refused(403, "AccessDenied"):
+        s3.copy_object(Bucket=bucket, Key="copy", CopySource=f"{bucket}/final")
+
+
+@pytest.mark.parametrize(
+    "required, sent, other",
+    [
+        ({"s3:x-amz-acl": "private"}, {"ACL": "private"}, {"ACL": "public-read"}),
+        ({"s3:RequestObjectTag/state": "draft"}, {"Tagging": "state=draft"}, {"Tagging": "state=final"}),
+        ({"s3:RequestObjectTag/state": "draft"}, {"Tagging": "state=draft"}, {}),
+    ],
+    ids=["acl", "other tags", "no tags"],
+)
+def test_an_append_meets_a_condition_only_with_values_that_the_object_has(s3, bucket, required, sent, other):
+    put(s3, bucket, "other", **other)
+    put(s3, bucket, "other", WriteOffsetBytes=4, **sent)
+    set_policy(s3, bucket, statement(bucket, "Deny", "*", "s3:PutObject", Condition={"StringNotEquals": required}))
+    for offset in (0, 4):
+        put(s3, bucket, WriteOffsetBytes=offset, **sent)
+    with refused(403, "AccessDenied"):
+        put(s3, bucket, "other", WriteOffsetBytes=8, **sent)
+
+
+def test_an_append_shows_the_checksum_of_the_object_only_to_readers(store, s3, bucket, other_account):
+    put(s3, bucket, ChecksumAlgorithm="CRC32")
+    set_policy(s3, bucket, statement(bucket, "Allow", aws(other_account), "s3:PutObject"))
+    more = {"Bucket": bucket, "Key": "object", "Body": b"!"}
+    assert "ChecksumCRC32" not in other_account.client(store).put_object(**more, WriteOffsetBytes=4)
+    assert s3.put_object(**more, WriteOffsetBytes=5)["ChecksumCRC32"] == checksum("CRC32", b"body!!")
+
+
+def test_completing_an_encrypted_upload_shows_its_checksum_only_to_readers(store, s3, bucket, other_account):
+    set_policy(s3, bucket, statement(bucket, "Allow", aws(other_account), "s3:PutObject"))
+    writer, secret = other_account.client(store), checksum("CRC32", b"1234")
+
+    def uploaded():
+        at = {"Bucket": bucket, "Key": "object"}
+        options = {"ServerSideEncryption": "AES256", "ChecksumAlgorithm": "CRC32", "ChecksumType": "FULL_OBJECT"}
+        at["UploadId"] = s3.create_multipart_upload(**at, **options)["UploadId"]
+        part = s3.upload_part(**at, PartNumber=1, Body=b"1234")
+        return {**at, "MultipartUpload": {"Parts": [{"PartNumber": 1, "ETag": part["ETag"]}]}}
+
+    upload = uploaded()
+    with pytest.raises(writer.exceptions.ClientError, match="BadDigest") as wrong:
+        writer.complete_multipart_upload(**upload, ChecksumCRC32=checksum("CRC32", b"guess"))
+    answers = [wrong.value.response] + [writer.complete_multipart_upload(**upload) for _ in range(2)]
+    assert [secret in str(answer) for answer in answers] == [False, False, False]
+    assert writer.complete_multipart_upload(**uploaded(), ChecksumCRC32=secret)["ChecksumCRC32"] == secret
+    assert s3.complete_multipart_upload(**uploaded())["ChecksumCRC32"] == secret
+
+
 def test_tag_conditions_apply_to_anonymous_requests(s3, bucket, anonymous):
     put(s3, bucket)
     final = {"Condition": {"StringEquals": {"s3:RequestObjectTag/state": "final"}}}
@@ -436,3 +495,13 @@ def test_a_policy_with_an_unknown_condition_key_is_refused(s3, bucket):
     never = {"Condition": {"StringEquals": {"s3:x-amz-server-side-encrypton": "AES256"}}}
     with refused(400, "MalformedPolicy"):
         set_policy(s3, bucket, statement(bucket, "Deny", "*", "s3:PutObject", **never))
+
+
+def test_checksums_of_encrypted_parts_are_shown_only_to_callers_who_may_read(store, s3, bucket, other_account):
+    at = {"Bucket": bucket, "Key": "key"}
+    begun = s3.create_multipart_upload(**at, ChecksumAlgorithm="CRC32", ServerSideEncryption="AES256")
+    at["UploadId"] = begun["UploadId"]
+    s3.upload_part(**at, PartNumber=1, Body=b"1234", ChecksumAlgorithm="CRC32")
+    set_policy(s3, bucket, statement(bucket, "Allow", aws(other_account), "s3:ListMultipartUploadParts"))
+    assert "ChecksumCRC32" in s3.list_parts(**at)["Parts"][0]
+    assert "ChecksumCRC32" not in other_account.client(store).list_parts(**at)["Parts"][0]

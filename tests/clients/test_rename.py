@@ -105,6 +105,13 @@ def test_a_rename_onto_itself_or_from_another_bucket_is_refused(s3, bucket, rena
     assert keys(s3, bucket) == ["old"]
 
 
+def test_a_rename_refuses_an_acl_and_tags_that_it_would_not_store(s3, bucket, rename):
+    s3.put_object(Bucket=bucket, Key="old", Body=b"body")
+    for header in ({"x_amz_acl": "private"}, {"x_amz_grant_read": "id=a"}, {"x_amz_tagging": "a=1"}):
+        assert rename("old", "new", **header) == (501, "NotImplemented")
+    assert keys(s3, bucket) == ["old"]
+
+
 def test_a_rename_in_a_versioned_bucket_leaves_a_delete_marker(s3, bucket, rename):
     s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
     s3.put_object(Bucket=bucket, Key="old", Body=b"first")

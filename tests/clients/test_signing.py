@@ -295,6 +295,19 @@ def test_a_presigned_url_of_version_2_works_only_for_its_own_bucket(store, s3, b
             assert send(store.address, Request("GET", spelt, [], [("Host", host)], b"")).status == status
 
 
+def test_a_presigned_url_of_version_2_works_only_for_its_own_version(store, s3, bucket):
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    at = {"Bucket": bucket, "Key": "object"}
+    version = s3.put_object(**at, Body=b"open")["VersionId"]
+    s3.put_object(**at, Body=b"secret")
+    client = store.client("s3", config=Config(signature_version="s3", s3={"addressing_style": "path"}, proxies={}))
+    for disposition in ("attachment", "attachment; filename=terms&policy.pdf"):
+        asked = {**at, "ResponseContentDisposition": disposition, "VersionId": version}
+        url = client.generate_presigned_url("get_object", asked)
+        assert fetch(url).body == b"open"
+        assert fetch(url.replace("&versionId=", "%26versionId%3D")).status == 403
+
+
 def test_a_request_to_the_domain_itself_names_the_bucket_in_the_path(store, bucket, domain):
     answer = send(store.address, store.signer().sign(plain("GET", f"/{bucket}", domain)))
     assert (answer.status, answer.xml().tag) == (200, "ListBucketResult")

@@ -1,12 +1,13 @@
 //! `PutObject` with `x-amz-write-offset-bytes`
 
 use cairn_catalog::query::BodyRange;
-use cairn_catalog::rows::{Nothing, VersioningMode};
-use cairn_objects::{AppendObject, wire_algorithm};
-use cairn_s3::checksum::ChecksumAlgorithm;
+use cairn_catalog::rows::{Nothing, ObjectMeta, VersioningMode};
+use cairn_objects::{AppendObject, ObjectRead, wire_algorithm};
+use cairn_policy::Acl;
 use cairn_s3::operation::PutObject;
 use cairn_s3::response::PutObjectOutput;
 use cairn_s3::{S3Error, S3ErrorCode};
+use cairn_types::record::Record;
 
 use super::acl::ResolvedAcl;
 use super::encryption::{new_encryption, whole_seal};
@@ -31,13 +32,20 @@ pub(crate) async fn append_object(
     if !put.settings.lock.is_none() {
         return Err(object_lock_off());
     }
-    let required_algorithm = checksum_of(exchange, bucket, (&put, offset)).await?;
+    let existing = find_existing(exchange, bucket, (&put, offset)).await?;
     if new_encryption(exchange, bucket, &put.settings.encryption).await?.is_some() {
         return Err(encrypted());
     }
     let (writer, given) = (exchange.writer(), ResolvedAcl::of(exchange, &put.settings.acl).await?);
     let mut meta = with_settings(meta(&writer, put.headers, put.user_metadata), put.tags, &put.settings);
     given.stamp(&bucket.bucket().access, &writer, &mut meta)?;
+    if let Some(existing) = &existing {
+        let stored = &existing.version().meta;
+        bucket.require_with_stored(&stored.tags, ignored_headers(&meta, stored)).await?;
+    }
+    // The appended bytes must be measured with the object's checksum algorithm.
+    let required_algorithm =
+        existing.and_then(|found| wire_algorithm(found.version().facts.checksums.first()?.algorithm));
     let checks = BodyChecks { content_md5: put.content_md5, checksum: put.checksum, required_algorithm };
     let target = (bucket.pin(), &put.key, whole_seal(None));
     let StagedBody { staged, checksum } = payload.stage(&exchange.gateway, target, checks).await?;
@@ -49,9 +57,11 @@ pub(crate) async fn append_object(
         objects.append(&view, append, &staged).await.map_err(Refused::from)
     });
     let appended = appended.map_err(|error| with_condition(error, &put.precondition))?;
+    // The checksum also covers the earlier bytes, and a CRC reveals a short body.
+    let shows_checksum = offset == 0 || bucket.may_read_written(&append.key).await;
     let output = PutObjectOutput {
         etag: etag(&appended.facts.etag),
-        checksum: object_checksum(&appended.facts, None),
+        checksum: object_checksum(&appended.facts, None).filter(|_| shows_checksum),
         version_id: shown_id(bucket.bucket(), appended.version.id()),
     };
     let mut response = output.into_response();
@@ -65,21 +75,31 @@ fn encrypted() -> S3Error {
     S3Error::with_message(S3ErrorCode::NotImplemented, "Appends to encrypted objects are not implemented.")
 }
 
-/// Returns the object's checksum algorithm, which must also be used for the appended bytes. Also rejects a wrong offset
-/// early, before the client sends the body.
-async fn checksum_of(
+/// Returns the prefixes of the headers that ask for other attributes than the object has. An append changes none.
+fn ignored_headers(requested: &ObjectMeta, stored: &ObjectMeta) -> Vec<&'static str> {
+    let acl = |meta: &ObjectMeta| meta.acl.clone().unwrap_or_else(|| Acl::private(&meta.owner).encode());
+    let acl_differs = acl(requested) != acl(stored);
+    let headers = [
+        (acl_differs, "x-amz-acl"),
+        (acl_differs, "x-amz-grant-"),
+        (requested.class != stored.class, "x-amz-storage-class"),
+        (requested.headers.website_redirect != stored.headers.website_redirect, "x-amz-website-redirect-location"),
+    ];
+    headers.into_iter().filter(|(differs, _)| *differs).map(|(_, start)| start).collect()
+}
+
+/// Returns the object to append to, or `None` if the append creates it. Also rejects a wrong offset early, before the
+/// client sends the body.
+async fn find_existing(
     exchange: &Exchange,
     bucket: &mut AuthorisedBucket,
     (put, offset): (&PutObject, u64),
-) -> Result<Option<ChecksumAlgorithm>, S3Error> {
+) -> Result<Option<ObjectRead>, S3Error> {
     let body = BodyRange::Nothing(Nothing::default());
     match find_object(exchange, bucket, (&put.key, None), body).await {
         Ok(found) if found.size() != offset => Err(S3ErrorCode::InvalidWriteOffset.into()),
         Ok(found) if found.version().meta.encryption.is_some() => Err(encrypted()),
-        Ok(found) => {
-            let first = found.version().facts.checksums.first();
-            Ok(first.and_then(|checksum| wire_algorithm(checksum.algorithm)))
-        }
+        Ok(found) => Ok(Some(found)),
         Err(error) if error.code == S3ErrorCode::NoSuchKey && offset == 0 => Ok(None),
         Err(error) if error.code == S3ErrorCode::NoSuchKey => Err(S3ErrorCode::InvalidWriteOffset.into()),
         Err(error) => Err(error),

@@ -43,10 +43,13 @@ async fn complete_upload(
     let done = retry_on_bucket_change!(bucket, |view| complete_parts(exchange, view, &complete, &wanted));
     let (done, encryption) = done.map_err(|error| explained(error, &complete, &wanted.parts))?;
     let shown = shown(encryption.as_ref(), complete.encryption.customer_key());
+    // Somebody else may have sent the parts, and a CRC reveals a short body. The caller's own checksum is no secret.
+    let shows_checksum =
+        encryption.is_none() || complete.checksum.is_some() || bucket.may_read_written(&complete.key).await;
     let output = CompleteMultipartUploadOutput {
         location: exchange.url()?,
         etag: etag(&done.facts.etag),
-        checksum: object_checksum(&done.facts, Some(count)),
+        checksum: object_checksum(&done.facts, Some(count)).filter(|_| shows_checksum),
         version_id: new_id(bucket.bucket(), done.version.id()),
     };
     Ok(output.into_response(&complete).encrypted(shown.as_ref()))
@@ -88,10 +91,13 @@ async fn complete_parts(
             Err(UploadError::NoSuchUpload) => None,
             Err(error) => return Err(error.into()),
         };
+        let encryption = found.as_ref().and_then(|found| found.upload().meta.encryption.clone());
         match objects.complete_upload(&view, wanted, found.as_ref()).await {
             Err(UploadError::PartChanged(_)) if tries < COMPLETE_TRIES_MAX => tries += 1,
+            // The error must not reveal the checksum of encrypted parts.
+            Err(UploadError::BadDigest(_)) if encryption.is_some() => return Err(UploadError::BadDigest(None).into()),
             Err(error) => return Err(error.into()),
-            Ok(done) => return Ok((done, found.and_then(|found| found.upload().meta.encryption.clone()))),
+            Ok(done) => return Ok((done, encryption)),
         }
     }
 }

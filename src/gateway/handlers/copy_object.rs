@@ -44,6 +44,13 @@ async fn copy_version(
     let now = exchange.gateway.context().clock.wall();
     admit_lock(&mut bucket, &copy.settings.lock, (now, BodyIntegrity::Proved)).await?;
     let mut source = exchange.source(&copy.source, copy.expected_source_owner).await?;
+    if source.bucket().id == bucket.bucket().id && copy.changes_nothing_in_same_bucket() {
+        return Err(S3Error::with_message(
+            S3ErrorCode::InvalidRequest,
+            "This copy request is illegal because it is trying to copy an object to itself without changing the \
+             object's metadata, storage class, website redirect location or encryption attributes.",
+        ));
+    }
     let mut tries = 1;
     loop {
         match copy_found(exchange, (&mut bucket, &mut source), &copy).await {
@@ -151,6 +158,7 @@ async fn require_tags(
         return Ok(());
     }
     source.require(vec![Right::on_version(READ_TAGS, &copy.source.key, copy.source.version_id)]).await?;
+    bucket.require_with_stored(&found.version().meta.tags, Vec::new()).await?;
     let target = RightTarget::NewObject(copy.key.clone());
     bucket.require(vec![Right { action: Action::PutObjectTagging, target }]).await
 }

@@ -9,6 +9,7 @@ use cairn_metadata::record_configuration;
 use cairn_objects::{BucketRefusal, BucketView, LookupError, ReadRequest, UploadError};
 use cairn_policy::{Action, BucketPolicy, Decision, Denied, Principal};
 use cairn_s3::configuration::Payer;
+use cairn_s3::tagging::TagSet;
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::{AccountId, BucketId, BucketName, ObjectKey, UploadId, VersionId, VersionOrder};
 
@@ -198,6 +199,23 @@ impl AuthorisedBucket {
         self.authorise().await
     }
 
+    /// Decides again for a write that takes attributes from a stored object. From now on conditions see `tags` as the
+    /// request's tags, and no header that begins with one of `ignored_headers`.
+    ///
+    /// # Errors
+    /// `AccessDenied`
+    pub(crate) async fn require_with_stored(
+        &mut self,
+        tags: &[(String, String)],
+        ignored_headers: Vec<&'static str>,
+    ) -> Result<(), S3Error> {
+        let values = &mut Arc::make_mut(&mut self.exchange.circumstances).body;
+        values.tags = (!tags.is_empty()).then(|| TagSet::from_stored(tags.to_vec()));
+        values.ignored_headers = ignored_headers;
+        values.ignored_headers.push("x-amz-tagging");
+        self.authorise().await
+    }
+
     /// Checks the rights for one object of a multi-object request, such as one key of `DeleteObjects`. Returns a copy
     /// of `self` that is authorised for `rights` only.
     ///
@@ -223,6 +241,12 @@ impl AuthorisedBucket {
             Err(error) if error.code == S3ErrorCode::AccessDenied => Ok(false),
             Err(error) => Err(error),
         }
+    }
+
+    /// Returns whether the caller may read the object that this request has written. A failed lookup counts as a
+    /// denial, because the write has succeeded and must be acknowledged.
+    pub(crate) async fn may_read_written(&self, key: &ObjectKey) -> bool {
+        self.may(Right::on_object(Action::GetObject, key, None)).await.unwrap_or(false)
     }
 
     /// Returns whether this policy, once set, would forbid the caller to replace it.

@@ -33,7 +33,7 @@ pub(crate) struct Circumstances {
     pub(super) body: BodyConditionValues,
 }
 
-/// Values from a request's body that policy conditions can test.
+/// Values that policy conditions test in place of headers. They come from the request's body or from a stored object.
 #[derive(Clone, Default)]
 pub(crate) struct BodyConditionValues {
     /// The new tags of an object.
@@ -43,6 +43,8 @@ pub(crate) struct BodyConditionValues {
     /// The fields of a posted form, converted to the equivalent headers. The object is created from these; any `x-amz-`
     /// headers of the HTTP request itself are ignored.
     pub(crate) form: Option<HeaderMap>,
+    /// Prefixes of headers whose values will not be stored. Conditions treat these headers as absent.
+    pub(crate) ignored_headers: Vec<&'static str>,
 }
 
 /// The facts for one decision: those of the request, and those of the resource.
@@ -73,6 +75,9 @@ impl Circumstances {
 
     /// Returns a header as the operation reads it: for a posted form, from the form's fields.
     fn header(&self, name: &'static str) -> Option<String> {
+        if self.body.ignored_headers.iter().any(|start| name.starts_with(start)) {
+            return None;
+        }
         match &self.body.form {
             Some(headers) if name.starts_with("x-amz-") => {
                 RequestHead { headers, query: None, ..self.head() }.header(name)

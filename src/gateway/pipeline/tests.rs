@@ -167,3 +167,20 @@ fn public_objects_are_read_without_another_bucket_lookup() {
         assert_eq!(photos.asked.load(Ordering::Relaxed), 1);
     });
 }
+
+#[test]
+fn a_write_is_refused_while_the_encryption_rule_of_its_bucket_cannot_be_read() {
+    const WRITABLE: &str =
+        r#"{"Statement":{"Effect":"Allow","Principal":"*","Action":"s3:*","Resource":"arn:aws:s3:::photos/*"}}"#;
+    sim::run(1, |context| async move {
+        let root = FakeRoot::new(|query| {
+            let mut answer = Photos::under(WRITABLE).answer(query);
+            if let Answer::Bucket(found) = &mut answer {
+                found.documents.push(("encryption".to_owned(), "<Newer/>".into()));
+            }
+            Ok(answer)
+        });
+        let answer = send(&context, &root.gateway(&context).await, "PUT /photos/a HTTP/1.1", "secret").await;
+        assert!(answer.starts_with("HTTP/1.1 5") && answer.contains("cannot be read"), "{answer}");
+    });
+}

@@ -171,8 +171,12 @@ impl StringToSign<'_> {
             separator = b'&';
             out.extend_from_slice(parameter.name.as_bytes());
             if let Some(value) = &parameter.value {
+                let value = decode_component(value);
+                if hides_parameter(&value) {
+                    return None;
+                }
                 out.push(b'=');
-                out.extend_from_slice(&decode_component(value));
+                out.extend_from_slice(&value);
             }
         }
         Some(())
@@ -184,6 +188,14 @@ impl StringToSign<'_> {
         let as_header = is_amz(name) || matches!(name, "content-md5" | "content-type");
         (UNSIGNED.contains(&name) || self.presigned && as_header).then_some(())
     }
+}
+
+/// Returns whether a decoded value contains text that reads as another signed parameter. Values are signed decoded, so
+/// `a%26versionId%3D1` has the signature of `a&versionId=1`, but names no version.
+fn hides_parameter(value: &[u8]) -> bool {
+    let pieces = value.split(|byte| *byte == b'&').skip(1);
+    let mut names = pieces.filter_map(|piece| piece.split(|byte| *byte == b'=').next());
+    names.any(|name| SIGNED.iter().any(|signed| signed.as_bytes() == name))
 }
 
 fn is_amz(name: &str) -> bool {

@@ -8,7 +8,7 @@ use crate::address::CopySource;
 use crate::checksum::ChecksumAlgorithm;
 use crate::condition::{ReadConditions, WritePrecondition};
 use crate::encryption::CustomerKey;
-use crate::error::{S3Error, S3ErrorCode};
+use crate::error::S3Error;
 use crate::header::{StandardHeaders, UserMetadata};
 
 /// Copies an object to another key or bucket, or onto itself to change its metadata.
@@ -46,24 +46,23 @@ pub enum CopyMetadata {
 }
 
 impl CopyObject {
+    /// Returns whether the copy would change nothing if its source is in the same bucket. Only the caller can tell
+    /// that: equal bucket names may belong to different namespaces.
+    pub fn changes_nothing_in_same_bucket(&self) -> bool {
+        // Naming a storage class counts as a change even if the object has it already: clients do so to renew
+        // `Last-Modified`.
+        self.source.key == self.key
+            && self.source.version_id.is_none()
+            && self.metadata == CopyMetadata::Copy
+            && self.settings.storage_class.is_none()
+            && self.settings.website_redirect.is_none()
+            && self.settings.encryption.is_none()
+    }
+
     pub(super) fn parse(request: RequestParameters<'_>, bucket: BucketName, key: ObjectKey) -> Result<Self, S3Error> {
         let source = CopySource::parse(request.headers.bytes("x-amz-copy-source")?.unwrap_or_default())?;
         let metadata = CopyMetadata::parse(request)?;
         let settings = ObjectSettings::parse(request)?;
-        let onto_itself = source.bucket == bucket && source.key == key && source.version_id.is_none();
-        // Naming a storage class counts as a change even if the object has it already: clients do so to renew
-        // `Last-Modified`.
-        let changes = metadata != CopyMetadata::Copy
-            || settings.storage_class.is_some()
-            || settings.website_redirect.is_some()
-            || !settings.encryption.is_none();
-        if onto_itself && !changes {
-            return Err(S3Error::with_message(
-                S3ErrorCode::InvalidRequest,
-                "This copy request is illegal because it is trying to copy an object to itself without changing the \
-                 object's metadata, storage class, website redirect location or encryption attributes.",
-            ));
-        }
         let algorithm = request.headers.nonempty("x-amz-checksum-algorithm")?;
         Ok(Self {
             bucket,

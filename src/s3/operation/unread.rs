@@ -19,6 +19,11 @@ const READERS: &[Reader] = &[
     ("x-amz-rename-source", |operation| matches!(operation, Operation::RenameObject(_))),
 ];
 
+/// Prefixes of the headers for attributes that a renamed object keeps. Such a header would satisfy a policy's condition
+/// on `s3:PutObject` without being stored.
+const KEPT_BY_RENAME: [&str; 5] =
+    ["x-amz-acl", "x-amz-grant-", "x-amz-tagging", "x-amz-storage-class", "x-amz-website-redirect-location"];
+
 /// Refuses the request if the operation would silently ignore a header that the client relies on, such as a condition.
 ///
 /// # Errors
@@ -37,6 +42,10 @@ pub(super) fn refuse_unread_headers(operation: &Operation, request: RequestParam
         if name.starts_with("x-amz-server-side-encryption") && !reads_encryption(operation, name) {
             let message = format!("{name} header is not supported for this operation.");
             return Err(S3Error::invalid_argument("x-amz-server-side-encryption", "", message));
+        }
+        if matches!(operation, Operation::RenameObject(_)) && KEPT_BY_RENAME.iter().any(|start| name.starts_with(start))
+        {
+            return Err(S3Error::not_implemented_header(name));
         }
         if READERS.iter().any(|(start, reads)| name.starts_with(start) && !reads(operation)) {
             return Err(S3Error::not_implemented_header(name));

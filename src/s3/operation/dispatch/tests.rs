@@ -487,7 +487,6 @@ fn faulty_requests_have_exact_codes() {
         ("PUT", "/bkt/k", &[("content-range", "bytes 0-1/2")], S3ErrorCode::NotImplemented),
         ("PUT", "/bkt/k", &[("x-amz-copy-source-range", "bytes=0-1")], S3ErrorCode::InvalidArgument),
         ("PUT", "/bkt/k", &[("x-amz-copy-source", "%zz")], S3ErrorCode::InvalidArgument),
-        ("PUT", "/bkt/k", &[("x-amz-copy-source", "/bkt/k")], S3ErrorCode::InvalidRequest),
         ("PUT", "/bkt/k", &[("x-amz-copy-source", "/cairn--x/k")], S3ErrorCode::AccessDenied),
         (
             "PUT",
@@ -571,13 +570,18 @@ fn listings_go_on_where_they_stopped() {
 
 #[test]
 fn a_copy_onto_itself_needs_a_change() {
+    let changes_nothing = |headers: Headers<'_>| {
+        let Operation::CopyObject(copy) = operation("PUT", "/bkt/k", headers) else { panic!("not a copy") };
+        copy.changes_nothing_in_same_bucket()
+    };
     let source = ("x-amz-copy-source", "/bkt/k");
     for change in [("x-amz-metadata-directive", "REPLACE"), ("x-amz-storage-class", "STANDARD")] {
-        assert_eq!(operation("PUT", "/bkt/k", &[source, change]).name(), "CopyObject");
+        assert!(!changes_nothing(&[source, change]));
     }
-    assert_eq!(operation("PUT", "/bkt/k", &[("x-amz-copy-source", "/bkt/k?versionId=null")]).name(), "CopyObject");
+    assert!(!changes_nothing(&[("x-amz-copy-source", "/bkt/k?versionId=null")]));
+    assert!(changes_nothing(&[source]));
     let with_metadata: Headers<'_> = &[source, ("x-amz-metadata-directive", "COPY"), ("x-amz-meta-a", "1")];
-    assert_eq!(code("PUT", "/bkt/k", with_metadata), S3ErrorCode::InvalidRequest);
+    assert!(changes_nothing(with_metadata));
 }
 
 #[test]
