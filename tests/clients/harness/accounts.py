@@ -5,10 +5,10 @@ import random
 import tempfile
 from dataclasses import dataclass, field
 
-import boto3
 from botocore.config import Config
 
 from .processes import cairn_binary, clean_environment, run
+from .sessions import new_client
 
 
 class Refused(AssertionError):
@@ -36,10 +36,7 @@ class Keys:
             proxies={},
             **options,
         )
-        session = boto3.session.Session(
-            aws_access_key_id=self.access_key, aws_secret_access_key=self.secret_key, region_name=store.region
-        )
-        return session.client(service, endpoint_url=store.endpoints[gateway % len(store.endpoints)], config=config)
+        return new_client(service, self, store.region, store.endpoints[gateway % len(store.endpoints)], config)
 
 
 @dataclass(frozen=True)

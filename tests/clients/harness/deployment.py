@@ -24,6 +24,7 @@ from .processes import (
     run,
     wait_ready,
 )
+from .sessions import new_client
 from .signing import Signer
 from .waiting import wait_until
 
@@ -84,7 +85,7 @@ class Deployment:
 
     def client(self, service, endpoint=None, config=None):
         """Returns a boto3 client of any AWS service that this store serves, for example `sts`."""
-        return self.session().client(service, endpoint_url=endpoint or self.endpoint, config=config)
+        return new_client(service, self, self.region, endpoint or self.endpoint, config)
 
     def s3_resource(self):
         """Returns the resource API of boto3 for S3, without retries."""

@@ -3,6 +3,7 @@
 import time
 
 POLL_SECONDS = 0.05
+POLL_SECONDS_MAX = 0.5  # long waits poll less often, because many checks start a process
 
 
 class TooLate(AssertionError):
@@ -12,7 +13,8 @@ class TooLate(AssertionError):
 def wait_until(event, description, seconds):
     """Calls `event` until it returns a true value, and returns that value. Fails after `seconds`, with an error that
     contains the description of the event."""
-    end = time.monotonic() + seconds
+    began = time.monotonic()
+    end = began + seconds
     last_error = None
     while True:
         try:
@@ -25,4 +27,4 @@ def wait_until(event, description, seconds):
         if time.monotonic() > end:
             cause = f" (last error: {last_error!r})" if last_error else ""
             raise TooLate(f"not within {seconds} s: {description}{cause}")
-        time.sleep(POLL_SECONDS)
+        time.sleep(min(POLL_SECONDS_MAX, max(POLL_SECONDS, (time.monotonic() - began) / 10)))
