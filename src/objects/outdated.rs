@@ -21,8 +21,8 @@ use crate::limits::{REENCODE_INTERVAL, REENCODES_AT_ONCE, RUNS_PER_PAGE};
 use crate::objects::Objects;
 
 impl Objects {
-    /// Starts a task that re-encodes outdated blobs until shutdown. Among processes with the same session purpose, only
-    /// the one with the oldest session does the work.
+    /// Starts a task that re-encodes outdated blobs until shutdown. Every gateway runs this task, but only the gateway
+    /// with the oldest session does the work.
     pub fn start_reencoding(&self) {
         let objects = self.clone();
         let tasks = self.0.context.tasks.clone();

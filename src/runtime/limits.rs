@@ -17,8 +17,8 @@ pub const DISK_QUEUE_MAX: usize = 1_024;
 
 /// Threads of one key-value engine for blocking reads.
 pub const KV_READ_THREADS: usize = 4;
-/// Threads of one key-value engine for stalled and large writes, flushes and replacements. They are separate, so that a
-/// stalled write delays no read.
+/// Threads of one key-value engine for slow work: large writes, writes that RocksDB stalls, flushes, and replacing rows
+/// in bulk. They are separate from the read threads, so that a stalled write delays no read.
 pub const KV_WRITE_THREADS: usize = 3;
 /// Capacity of the queue of each of an engine's two thread pools.
 pub const KV_QUEUE_MAX: usize = 1_024;
@@ -27,13 +27,14 @@ pub const KV_BLOB_BYTES_MIN: u64 = 4_096;
 /// When a scan skips a prefix, it steps over up to this many rows before it uses a seek instead. Reading a row costs
 /// about a tenth of a seek.
 pub const KV_STEPS_BEFORE_SEEK: usize = 8;
-/// Bytes of rows that a replacement collects in memory before it writes them as one file.
+/// When rows are replaced in bulk, this many bytes of new rows are collected in memory, then written as one file.
 pub const KV_REPLACE_FILE_BYTES: usize = 32 * 1024 * 1024;
 
 pub const BUFFER_BYTES_MIN: usize = 64 * 1024;
 /// Largest pooled buffer. Larger ones are deallocated after use.
 pub const BUFFER_BYTES_MAX: usize = 8 * 1024 * 1024;
-/// Memory for free buffers that one disk keeps for direct reads and copied writes.
+/// Bytes of idle buffers that one disk keeps for reuse. The buffers serve direct reads, and writes whose data must
+/// first be copied into aligned memory.
 pub const DISK_POOL_BYTES: usize = 16 * 1024 * 1024;
 
 /// Connections that may wait to be accepted.

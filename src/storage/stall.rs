@@ -8,9 +8,9 @@ use crate::limits::WRITE_STALL_MAX;
 /// Compares the appends of a disk from one status call to the next.
 #[derive(Default)]
 pub(crate) struct StallWatch {
-    /// Appends that had ended at the last call.
+    /// Number of appends that had ended by the last call.
     ended: u64,
-    /// Time since which appends are waiting and none has ended.
+    /// Start of the current wait without progress; `None` if all appends have ended.
     waiting_since: Option<Instant>,
 }
 

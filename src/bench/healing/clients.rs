@@ -38,8 +38,8 @@ pub(super) struct Served {
 }
 
 impl Clients {
-    /// Stores `objects` objects of 4 MiB as fast as possible. The clients later send as many GETs and PUTs per second as
-    /// the server took here, so their load fits the machine.
+    /// Stores `objects` objects of 4 MiB as fast as possible. The clients later send GETs and PUTs at the request rate
+    /// measured here, so their load fits the machine.
     pub(super) fn fill(target: &Target, objects: u64) -> Result<Self> {
         let large = puts("large", ByteSize(4 * MIB), objects);
         make_bucket(&large, target)?;

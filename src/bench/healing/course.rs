@@ -1,4 +1,4 @@
-//! Watches a server while it fills places. The metrics tell what happens, and the healer's summary what was predicted.
+//! Watches a server while it fills places. Progress comes from the metrics, predictions from the healer's summary.
 
 use std::collections::BTreeMap;
 use std::thread;
@@ -12,7 +12,7 @@ use crate::server_process::ServerProcess;
 
 /// Pause between two looks at the server.
 const LOOK_INTERVAL: Duration = Duration::from_millis(250);
-/// Predictions for less time are not judged: the summary counts whole seconds and is made every two.
+/// Predictions this close to the end are ignored: the summary counts whole seconds and is up to 2 s old.
 const JUDGED_SECONDS_MIN: f64 = 5.0;
 
 /// The output of `cairn admin heal status --json`, without removed disks.
@@ -49,7 +49,7 @@ impl Page {
     }
 }
 
-/// Waits for a summary that `is_wanted`. A server has no summary in its first seconds.
+/// Waits for a summary that `is_wanted` accepts. A server has no summary in its first seconds.
 pub(super) fn wait_for_page(server: &ServerProcess, is_wanted: impl Fn(&Page) -> bool) -> Result<Page> {
     let start = Instant::now();
     loop {
@@ -118,8 +118,8 @@ impl Course {
         self.looks.iter().find(|look| look.bytes == self.bytes()).map_or(0.0, |look| look.seconds)
     }
 
-    /// Returns the worst error of the time left after the first tenth, as a part of the true time left. `None` if the
-    /// course was too short.
+    /// Returns the largest relative error of the predicted time left: 0.25 if 12 s were predicted and 16 s remained.
+    /// Ignores predictions during the first tenth of the bytes. `None` if the course was too short.
     pub(super) fn prediction_error(&self) -> Option<f64> {
         let end = self.end();
         let judged = self

@@ -21,7 +21,7 @@ pub(super) enum HeadCheck {
     Bad(Box<BadHead>),
 }
 
-/// The lengths that are needed to find the next head.
+/// The lengths of a request's head and body. They tell where the next request on the connection begins.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct HeadFacts {
     pub(super) len: usize,

@@ -142,8 +142,8 @@ impl BucketPolicy {
         Ok(Self { is_public: is_public(&policy), policy })
     }
 
-    /// Sets the unique id of each user whom the policy names. `id_of` finds the id by the user's ARN. The policy does
-    /// not apply to a user without an id.
+    /// Sets the unique id of each user whom the policy names. `id_of` finds the id by the user's ARN. If it returns
+    /// `None`, that ARN matches no caller.
     pub fn set_user_ids(&mut self, id_of: impl Fn(&str) -> Option<String>) {
         let principals = self.policy.statements.iter_mut().filter_map(|statement| statement.principals.as_mut());
         principals.for_each(|principals| principals.set_user_ids(&id_of));
@@ -155,8 +155,8 @@ impl BucketPolicy {
         principals.flat_map(|principals| principals.named())
     }
 
-    /// Returns whether the policy allows anything to everybody (S3's `PolicyStatus`). A statement does not count if a
-    /// condition requires a fixed value that callers cannot choose, such as their network.
+    /// Returns whether the policy allows anything to everybody (S3's `PolicyStatus`). A statement is not public if a
+    /// condition limits it to specific callers, such as those from one network or one account.
     pub fn is_public(&self) -> bool {
         self.is_public
     }

@@ -19,7 +19,7 @@ pub(crate) fn keys_are_linearizable(entries: &[Entry], pages: &[ListedPage]) -> 
         acts.sort_by_key(|act| (act.began, act.ended));
         if !Search::new(acts).succeeds(None)? {
             let acts: Vec<String> = acts.iter().map(show).collect();
-            return Err(format!("no order of the acts on {key:?} explains what was seen:\n{}", acts.join("\n")));
+            return Err(format!("the operations on {key:?} are not linearizable:\n{}", acts.join("\n")));
         }
     }
     Ok(())

@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn second_holders_wrong_holders_and_missing_references_are_found() {
+    fn the_check_fails_if_a_run_has_two_holders_the_wrong_holder_no_row_or_no_holder() {
         let held = rows(&[(1, &[version(7)])]);
         assert!(compare(&rows(&[(1, &[version(7)])]), &held).is_ok());
         assert!(compare(&rows(&[(1, &[version(7), version(8)])]), &held).is_err());

@@ -18,7 +18,7 @@ pub(super) fn families_are_linearizable(entries: &[VersionEntry]) -> Result<(), 
         acts.sort_by_key(|act| (act.began, act.ended));
         if !Search::new(&acts).succeeds(Versions::none(place))? {
             let acts: Vec<String> = acts.iter().map(show).collect();
-            return Err(format!("no order of the acts on {family:?} explains what was seen:\n{}", acts.join("\n")));
+            return Err(format!("the operations on {family:?} are not linearizable:\n{}", acts.join("\n")));
         }
     }
     Ok(())
