@@ -21,8 +21,8 @@ pytestmark = [
 
 
 def disk_lines(store):
-    """Returns the lines of `cairn admin disk list`, by the number of the disk."""
-    return {line["disk"]: line for line in store.admin.show("disk", "list")}
+    """Returns the disks in the healer's summary that were not removed, by their numbers."""
+    return {line["disk"]: line for line in store.admin.heal_status()["disks"] if line["state"] != "removed"}
 
 
 def wait_until_filled(store, disk):
@@ -36,7 +36,7 @@ def wait_for_three_members(server, directories):
 
     def is_complete():
         mounted = sum((directory / "metadata" / "metadata.identity").exists() for directory in directories)
-        return mounted == 3 and server.admin.show("heal", "status")["fewest_voters"] == 3
+        return mounted == 3 and server.admin.heal_status()["fewest_voters"] == 3
 
     wait_until(is_complete, "the metadata has three voters", 120)
 
@@ -132,7 +132,7 @@ def test_disks_that_were_removed_by_mistake_are_admitted_again(own_server):
     for directory in aside:
         directory.rmdir()
         directory.touch()  # a file, so that no new disk is made here
-    wait_until(lambda: server.admin.show("heal", "status")["unreadable"], "blobs are unreadable", 30)
+    wait_until(lambda: server.admin.heal_status()["unreadable"], "blobs are unreadable", 30)
     assert "there is no disk 44: see `cairn admin disk list`" in server.admin.refusal("disk", "drain", "44")
     server.admin.show("disk", "remove", "4")
     server.admin.show("disk", "remove", "5")

@@ -24,7 +24,7 @@ HEAL_SECONDS = 90
 
 def endangered_blobs(store):
     """Returns the number of blobs below full redundancy; `None` while it is unknown."""
-    page = store.admin.show("heal", "status")
+    page = store.admin.heal_status()
     if page["unreadable"] is None:
         return None
     return page["unreadable"] + sum(page["can_lose"].values())
@@ -34,7 +34,7 @@ def wait_until_healed(store, seconds=HEAL_SECONDS):
     """Waits until every blob has its full redundancy and all data movement has finished."""
 
     def is_healed():
-        return endangered_blobs(store) == 0 and store.admin.show("heal", "status")["places_not_whole"] == 0
+        return endangered_blobs(store) == 0 and store.admin.heal_status()["places_not_whole"] == 0
 
     wait_until(is_healed, "all blobs have their full redundancy", seconds)
     verified = store.admin.show("heal", "verify")
@@ -65,7 +65,7 @@ def test_disks_that_are_mounted_late_are_used_without_a_restart(own_server):
     aside = unmount(disks_without_metadata(server))
     assert len(aside) == 3
     server.start()
-    wait_until(lambda: server.admin.show("heal", "status")["unreadable"], "status names unreadable blobs", 30)
+    wait_until(lambda: server.admin.heal_status()["unreadable"], "status names unreadable blobs", 30)
     assert wrong_or_missing(server, bucket, expected)
     mount(aside)
     wait_until(lambda: not wrong_or_missing(server, bucket, expected), "everything reads again", 60)

@@ -1,6 +1,5 @@
 """Metadata members go missing, return, move and are replaced. Small clusters lose a node."""
 
-import json
 import os
 import re
 import shutil
@@ -26,12 +25,6 @@ def whole_log(daemon):
     return daemon.log_path.read_text("utf-8", "replace")
 
 
-def heal_status(store):
-    """Returns the healer's summary. Raises `ValueError`, which `wait_until` accepts, while a new leader has none."""
-    command = [cairn_binary(), "admin", "heal", "status", "--json", "--endpoint", store.admin.url]
-    return json.loads(run(command, check=False).stdout)
-
-
 def working_members(store):
     """Returns the nodes that take part in each shard, as a list of sets."""
     shards = store.admin.status()["shards"]
@@ -46,7 +39,7 @@ def wait_for_three_voters(store, without=None):
         members = [member for shard in shards for member in shard["members"]]
         if len(members) != 27 or any(member.get("failure") or member["node"] == without for member in members):
             return False
-        return all(shard["leader"] for shard in shards) and heal_status(store)["fewest_voters"] == 3
+        return all(shard["leader"] for shard in shards) and store.admin.heal_status()["fewest_voters"] == 3
 
     wait_until(is_complete, "every shard has three voters", 120)
 
@@ -119,7 +112,7 @@ def test_a_member_that_is_unmounted_under_load_runs_again_when_it_is_mounted(own
     with Load(server, bucket, writers=1, sizes=(100,), pause=0.05) as load:
         aside = unmount(server.disks()[:1])
         wait_until(lambda: working_members(server) == [{2, 3}] * 9, "the member has stopped", 30)
-        wait_until(lambda: heal_status(server)["awaits_voter"], "a voter is lacking", 30)
+        wait_until(lambda: server.admin.heal_status()["awaits_voter"], "a voter is lacking", 30)
         wait_until_served(server, bucket, expected)
         mount(aside)
         wait_for_three_voters(server)

@@ -27,6 +27,8 @@ pub(crate) const WRITE_BUFFER_BYTES: usize = 96 << 20;
 const PAGE_WAIT_MAX: Duration = Duration::from_secs(4);
 /// Longest wait of the page for the healer's summary. A new leader has none for some seconds.
 const SUMMARY_WAIT_MAX: Duration = Duration::from_secs(1);
+/// `heal status` waits longer: a new leader has no summary until it knows which disks are missing.
+const NEW_LEADER_WAIT_MAX: Duration = Duration::from_secs(15);
 
 /// Returns the memory budget in bytes for fragments on their way to one disk. It fits 32 fragments of 4 MiB, which is
 /// the fragment size of a 16 MiB blob in geometry 4+2.
@@ -191,7 +193,7 @@ impl StatusSource for ClusterStatus {
     }
 
     async fn heal(&self) -> Result<HealPage, MetadataError> {
-        let health = self.client.health(self.context.clock.now() + PAGE_WAIT_MAX).await?;
+        let health = self.client.health(self.context.clock.now() + NEW_LEADER_WAIT_MAX).await?;
         Ok(HealPage::from(&health))
     }
 }

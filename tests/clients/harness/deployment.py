@@ -140,6 +140,11 @@ class Admin:
         """Returns the parsed output of `cairn admin status --json`."""
         return self.show("status")
 
+    def heal_status(self):
+        """Returns the healer's summary. Waits for it while the root shard changes its leader."""
+        command = [cairn_binary(), "admin", "heal", "status", "--json", "--endpoint", self.url]
+        return wait_until(lambda: json.loads(run(command, check=False).stdout), "the healer has a summary", 30)
+
     def show(self, *words):
         """Runs `cairn admin` with `--json`, and returns the parsed output."""
         done = run([cairn_binary(), "admin", *words, "--json", "--endpoint", self.url], root_environment(), seconds=300)
