@@ -54,7 +54,8 @@ struct Mounted {
     store: Arc<FragmentStore>,
     directory: Arc<dyn Disk>,
     room: ByteBudget,
-    bandwidth: Bandwidth,
+    /// Shared by all disks on one device.
+    bandwidth: Arc<Bandwidth>,
     stall: Mutex<StallWatch>,
     /// Last known space of the device.
     space: Mutex<Space>,
@@ -168,17 +169,20 @@ impl StorageNode {
     pub fn add(&self, disk: MountedDisk) {
         let MountedDisk { id, store, directory } = disk;
         let room = ByteBudget::new(self.room_bytes);
+        let mut disks = self.disks.write();
+        let neighbour = disks.values().find(|other| other.directory.device() == directory.device());
+        let shared = neighbour.map(|other| Arc::clone(&other.bandwidth));
         let mounted = Mounted {
             store,
             directory,
             room,
-            bandwidth: Bandwidth::new(self.clock.clone()),
+            bandwidth: shared.unwrap_or_else(|| Arc::new(Bandwidth::new(self.clock.clone()))),
             stall: Mutex::default(),
             space: Mutex::default(),
             probe: Mutex::default(),
             is_full: AtomicBool::default(),
         };
-        self.disks.write().insert(id, Arc::new(mounted));
+        disks.insert(id, Arc::new(mounted));
     }
 
     /// Stops serving a disk, and returns its store. Calls that have begun go on.
