@@ -128,7 +128,7 @@ mod tests {
             "",
             "needs attention:",
             "- disk 2 on node 4 cannot be reached, because its node does not answer",
-            "- 3 object versions or parts are below full redundancy: bring missing nodes and disks back",
+            "- 5 blobs are below full redundancy: `cairn admin heal status` says what they need",
         ];
         assert_eq!(text(&page).lines().collect::<Vec<_>>(), lines);
     }

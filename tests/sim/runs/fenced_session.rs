@@ -1,14 +1,18 @@
 use cairn_catalog::reply::{Refusal, Reply};
+use cairn_metadata::limits::LEADERS_SETTLE;
 
 use crate::checks::nothing_is_left;
 use crate::cluster::{Link, Moment};
 
-use super::{BUCKET, LARGE, body, simulate, sleep, status_of};
+use super::{BUCKET, LARGE, SMALL, body, simulate, sleep, status_of};
 
 #[test]
 fn a_publish_that_arrives_after_its_session_was_fenced_is_refused_and_collected() {
     simulate(111, |fixture| async move {
         let cluster = &fixture.cluster;
+        // A new cluster spreads its leaders. Wait for that, so that the node that holds the command stays the leader.
+        sleep(2 * LEADERS_SETTLE.as_secs()).await;
+        assert_eq!(status_of(fixture.s3.put(0, BUCKET, "warm", body(1, SMALL)).await), 200);
         let breakpoint = cluster.hold_every(Moment::BeforeProposal, "delayed");
         let put = fixture.begin_put(0, "delayed", body(2, LARGE));
         breakpoint.reached().await;
