@@ -161,7 +161,8 @@ pub(crate) fn test_write(directory: &Path) -> Result<()> {
     let _ = std::fs::remove_file(&path);
     let mut file = std::fs::File::create_new(&path)?;
     let written = file.write_all(&vec![0xA5; TEST_WRITE_BYTES]).and_then(|()| file.sync_all());
-    Ok(written.and(std::fs::remove_file(&path))?)
+    let removed = std::fs::remove_file(&path);
+    Ok(written.and(removed)?)
 }
 
 fn read_claim(path: &Path) -> Result<Option<Bytes>> {

@@ -25,7 +25,7 @@ pub(super) fn left_bytes(plan: &Plan, reports: &Reports, counts: &[GroupCount]) 
         let name = PlaceName { group: place.group, index: place.index.get(), since: place.since };
         let has_moved = plan.map.group(place.group).is_some_and(|group| group.filling_of(place.index).is_some());
         let blobs = if has_moved { group_blobs.get(&place.group).copied().unwrap_or(0) } else { place.blobs };
-        (name, measured.get(&name).copied().unwrap_or(blobs.saturating_mul(mean)))
+        (name, measured.get(&name).copied().unwrap_or_else(|| blobs.saturating_mul(mean)))
     };
     danger.places.iter().map(left).filter(|(name, _)| !whole.contains(name)).collect()
 }
