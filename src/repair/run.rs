@@ -49,7 +49,8 @@ impl Collector {
         }
     }
 
-    /// Collects the garbage that an earlier turn saw. By now every read that may need this garbage has been reported.
+    /// Collects the garbage that an earlier turn saw. Does so only after `reader_grace` has passed, so that sessions
+    /// have had time to report the open reads that may still need this garbage.
     async fn garbage_turn(&self, earlier: &mut Option<GarbageSnapshot>) -> CollectionReport {
         let round = match self.begin(GARBAGE_TURN_MAX).await {
             Ok(round) => round,

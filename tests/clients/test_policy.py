@@ -266,7 +266,7 @@ def test_conditions_see_the_tags_that_a_copy_takes_from_its_source(s3, bucket, a
     ],
     ids=["acl", "other tags", "no tags"],
 )
-def test_an_append_meets_a_condition_only_with_values_that_the_object_has(s3, bucket, required, sent, other):
+def test_an_append_is_denied_if_the_stored_tags_or_acl_violate_the_policy(s3, bucket, required, sent, other):
     put(s3, bucket, "other", **other)
     put(s3, bucket, "other", WriteOffsetBytes=4, **sent)
     set_policy(s3, bucket, statement(bucket, "Deny", "*", "s3:PutObject", Condition={"StringNotEquals": required}))

@@ -54,7 +54,7 @@ async fn scenario(world: &SimWorld) {
     let (bodies, history) = (Bodies::default(), History::new(world));
     let (s3, mut random) = (S3Client::new(cluster.endpoints()), world.random());
     for bucket in [BUCKET, KEPT] {
-        let created = s3.create_bucket(0, bucket).await.expect("a whole cluster answers");
+        let created = s3.create_bucket(0, bucket).await.expect("healthy clusters answer");
         assert_eq!(created.status(), 200, "{:?}", created.code());
     }
     put_kept_objects(&s3, &bodies, &mut random).await;
@@ -80,7 +80,7 @@ async fn scenario(world: &SimWorld) {
     log("all losses are over");
     assert_kept("D8", checks::moved_copies_are_deleted(&cluster).await);
     for key in KEPT_KEYS {
-        let deleted = s3.delete(0, KEPT, key).await.expect("a whole cluster answers");
+        let deleted = s3.delete(0, KEPT, key).await.expect("healthy clusters answer");
         assert_eq!(deleted.status(), 204, "{:?}", deleted.code());
     }
     check(&cluster, &s3, &bodies, &history).await;
@@ -89,7 +89,7 @@ async fn scenario(world: &SimWorld) {
 async fn put_kept_objects(s3: &S3Client, bodies: &Bodies, random: &mut Random) {
     for key in KEPT_KEYS {
         let (_, body) = bodies.draw(random, KEPT_LEN);
-        let put = s3.put(0, KEPT, key, body).await.expect("a whole cluster answers");
+        let put = s3.put(0, KEPT, key, body).await.expect("healthy clusters answer");
         assert_eq!(put.status(), 200, "{:?}", put.code());
     }
 }

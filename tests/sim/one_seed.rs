@@ -49,7 +49,7 @@ async fn scenario(world: &SimWorld) {
     let cluster = SimCluster::start(world, Shape::WHOLE).await;
     let (bodies, history) = (Bodies::default(), History::new(world));
     let s3 = S3Client::new(cluster.endpoints());
-    let created = s3.create_bucket(0, BUCKET).await.expect("a whole cluster answers");
+    let created = s3.create_bucket(0, BUCKET).await.expect("healthy clusters answer");
     assert_eq!(created.status(), 200, "{:?}", created.code());
     let workload_shard = shard_of_keys(&cluster).await;
     log("clients begin");
@@ -89,7 +89,7 @@ async fn recovers(s3: &S3Client, history: &History) {
             assert!(history.now() < end, "no write {RECOVERY_MAX:?} after the last fault: {answer:?} (L1)");
             Context::current().clock.sleep(Duration::from_millis(200)).await;
         }
-        let deleted = s3.delete(gateway, BUCKET, "after all").await.expect("a whole cluster answers");
+        let deleted = s3.delete(gateway, BUCKET, "after all").await.expect("healthy clusters answer");
         assert_eq!(deleted.status(), 204);
     }
 }

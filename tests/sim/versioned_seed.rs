@@ -87,19 +87,19 @@ async fn scenario(world: &SimWorld) {
 /// null version.
 async fn make_buckets(s3: &S3Client, shared: &Shared, random: &mut Random) {
     for bucket in BUCKETS {
-        let created = s3.create_bucket(0, bucket).await.expect("a whole cluster answers");
+        let created = s3.create_bucket(0, bucket).await.expect("healthy clusters answer");
         assert_eq!(created.status(), 200, "{:?}", created.code());
     }
     let (etag, body) = shared.bodies.draw(random, 1_000);
     let family = FAMILIES.iter().position(|family| family.bucket == VERSIONED).expect("it has families");
     let began = shared.history.now();
-    let put = s3.put(0, VERSIONED, FAMILIES[family].keys[0], body).await.expect("a whole cluster answers");
+    let put = s3.put(0, VERSIONED, FAMILIES[family].keys[0], body).await.expect("healthy clusters answer");
     assert_eq!(put.status(), 200, "{:?}", put.code());
     let act = VersionAct::Write { body: etag, condition: Condition::Unconditional, name: Some(VersionName::Null) };
     shared.history.note(READER, (family, 0), act, VersionOutcome::Done, began);
-    let enabled = s3.put_versioning(0, VERSIONED, "Enabled").await.expect("a whole cluster answers");
+    let enabled = s3.put_versioning(0, VERSIONED, "Enabled").await.expect("healthy clusters answer");
     assert_eq!(enabled.status(), 200, "{:?}", enabled.code());
-    let locks = s3.enable_locks(0, VERSIONED).await.expect("a whole cluster answers");
+    let locks = s3.enable_locks(0, VERSIONED).await.expect("healthy clusters answer");
     assert_eq!(locks.status(), 200, "{:?}", locks.code());
     assert_eq!(set_versioning(s3, &shared.history, 0, true).await, VersionOutcome::Done);
 }
@@ -117,7 +117,7 @@ async fn check(cluster: &SimCluster, s3: &S3Client, shared: &Shared) {
         let mut ends = Vec::new();
         for gateway in 0..s3.gateways() {
             let end = list_bucket(s3, &shared.history, (READER, gateway), bucket).await;
-            ends.push(end.expect("a whole cluster answers"));
+            ends.push(end.expect("healthy clusters answer"));
             read_all(s3, shared, gateway, (bucket, &ends[gateway])).await;
         }
         assert_eq!(ends[0], ends[1], "two gateways list the same");
@@ -143,11 +143,11 @@ async fn check(cluster: &SimCluster, s3: &S3Client, shared: &Shared) {
 async fn read_all(s3: &S3Client, shared: &Shared, gateway: usize, (bucket, listed): (&str, &[ListedVersion])) {
     for (place, family) in FAMILIES.iter().enumerate().filter(|(_, family)| family.bucket == bucket) {
         for (key, text) in family.keys.iter().enumerate() {
-            read_latest(s3, shared, (READER, gateway), (place, key)).await.expect("a whole cluster answers");
+            read_latest(s3, shared, (READER, gateway), (place, key)).await.expect("healthy clusters answer");
             for entry in listed.iter().filter(|entry| entry.key == *text) {
                 let name = entry.seen.name().expect("it is a version");
                 let read = read_version(s3, shared, (READER, gateway), ((place, key), name)).await;
-                read.expect("a whole cluster answers");
+                read.expect("healthy clusters answer");
             }
         }
     }

@@ -92,7 +92,7 @@ fn disks(disks: &[DiskLine], out: &mut Exposition) {
         ("cairn_disk_capacity_bytes", "Bytes of a disk's device.", |disk| disk.capacity_bytes),
         ("cairn_disk_used_bytes", "Bytes that a disk's fragments take, deleted ones included.", |disk| disk.used_bytes),
         ("cairn_disk_live_bytes", "Payload bytes of a disk's fragments.", |disk| disk.live_bytes),
-        ("cairn_disk_missing_bytes", "Bytes that a full disk needs to take data again.", |disk| disk.missing_bytes),
+        ("cairn_disk_missing_bytes", "Bytes to free before a full disk accepts writes.", |disk| disk.missing_bytes),
     ];
     for (name, help, value) in values {
         out.gauge(name, help);

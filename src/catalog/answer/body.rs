@@ -103,7 +103,7 @@ impl<S: CatalogRead> Gather<'_, S> {
             let key = part_key(self.bucket, self.home, place.upload, part.number);
             let row: PartRow = required_row(self.state, &key)?;
             if row.length != part.length {
-                return Err(contradiction(&key, "the length of the part differs from that in its version"));
+                return Err(contradiction(&key, "the part row and the version row disagree on the part's length"));
             }
             let about = Part { number: Some(part.number), offset: part.offset, salt: row.encryption_salt.clone() };
             match row.body.run(self.home) {

@@ -103,8 +103,9 @@ record! {
     /// Says which deleted buckets a shard no longer remembers.
     #[derive(Copy, Eq)]
     pub struct ForgottenBucketsRow without unknown {
-        /// The shard has forgotten deleted buckets up to this index in the root shard's log. So if the sender looked up
-        /// an unknown bucket before this index, the bucket may have been deleted since.
+        /// The shard has forgotten buckets that were deleted up to this index in the root shard's log, and cannot tell
+        /// them from new buckets. So it refuses a command for a bucket that it does not know if the command's
+        /// `known_at` is below this index.
         1 => pub deleted: LogIndex,
     }
 }

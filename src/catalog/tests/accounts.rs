@@ -1,6 +1,6 @@
 //! Applies random commands on accounts, users, access keys and buckets. After each command, the index tables (by name
 //! and by owner) must match the main rows, and deletions must have left no rows behind.
-#![allow(clippy::wildcard_imports, reason = "commands, queries and rows are what every test speaks of")]
+#![allow(clippy::wildcard_imports, reason = "commands, queries and rows are used throughout these tests")]
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
 //! Runs and counts of blobs are listed page by page.
-#![allow(clippy::wildcard_imports, reason = "commands, queries and rows are what every test speaks of")]
+#![allow(clippy::wildcard_imports, reason = "commands, queries and rows are used throughout these tests")]
 
 use bytes::Bytes;
 use cairn_catalog::command::{Body, DeleteTarget};

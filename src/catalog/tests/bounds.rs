@@ -1,5 +1,5 @@
 //! E10: tables are bounded. Commands that exceed a limit are refused.
-#![allow(clippy::wildcard_imports, reason = "commands and rows are what every test speaks of")]
+#![allow(clippy::wildcard_imports, reason = "commands and rows are used throughout these tests")]
 
 use bytes::Bytes;
 use cairn_catalog::command::*;

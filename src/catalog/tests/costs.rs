@@ -1,5 +1,5 @@
 //! Commands and queries read few rows, however many versions or appends a key has.
-#![allow(clippy::wildcard_imports, reason = "commands, queries and rows are what every test speaks of")]
+#![allow(clippy::wildcard_imports, reason = "commands, queries and rows are used throughout these tests")]
 
 use bytes::Bytes;
 use cairn_catalog::answer::answer;

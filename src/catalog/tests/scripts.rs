@@ -3,7 +3,7 @@
 //!
 //! `CAIRN_REWRITE_SCRIPTS=1` writes the actual results into the files. Read them before you commit them.
 #![allow(clippy::disallowed_methods, reason = "reads files of the repository; nothing is simulated here")]
-#![allow(clippy::wildcard_imports, reason = "commands, queries and rows are what every test speaks of")]
+#![allow(clippy::wildcard_imports, reason = "commands, queries and rows are used throughout these tests")]
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};

@@ -43,7 +43,8 @@ async fn complete_upload(
     let done = retry_on_bucket_change!(bucket, |view| complete_parts(exchange, view, &complete, &wanted));
     let (done, encryption) = done.map_err(|error| explained(error, &complete, &wanted.parts))?;
     let shown = shown(encryption.as_ref(), complete.encryption.customer_key());
-    // Somebody else may have sent the parts, and a CRC reveals a short body. The caller's own checksum is no secret.
+    // A short body can be recovered from its CRC, and the caller may not be the one who uploaded the parts. So the
+    // checksum of an encrypted object is shown only if the caller sent it in this request or may read the object.
     let shows_checksum =
         encryption.is_none() || complete.checksum.is_some() || bucket.may_read_written(&complete.key).await;
     let output = CompleteMultipartUploadOutput {

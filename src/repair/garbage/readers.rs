@@ -10,9 +10,9 @@ use crate::limits::AWAITED_MARK_SPACING;
 
 /// Returns the log index up to which garbage may be deleted.
 ///
-/// Garbage up to `settled` is old enough that all reads that might need it have been reported. `oldest_read` is the log
-/// index at which the oldest open read began. That read does not need garbage created up to this index, because such
-/// garbage was already unreachable. Garbage up to `aged` is so old that it is deleted regardless of readers.
+/// - `settled`: garbage up to this index is past its grace period, so sessions have reported any read that needs it.
+/// - `oldest_read`: the index at which the oldest open read began. Garbage created later is kept for that read.
+/// - `aged`: garbage up to this index is so old that it is deleted even if a read still needs it.
 pub(super) fn collectable_to(settled: LogIndex, oldest_read: Option<LogIndex>, aged: Option<LogIndex>) -> LogIndex {
     settled.min(oldest_read.unwrap_or(settled)).max(aged.unwrap_or_default())
 }

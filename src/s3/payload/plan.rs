@@ -30,8 +30,8 @@ impl PayloadPlan {
     /// # Errors
     ///
     /// `MissingContentLength` for chunks without `x-amz-decoded-content-length`; `InvalidArgument` for a length that is
-    /// not a number; `EntityTooLarge`; `MalformedTrailerError` if the mode has trailers but none was announced, or the
-    /// other way round.
+    /// not a number; `EntityTooLarge`; `MalformedTrailerError` if `proof` expects a trailer but `sent` announces none,
+    /// or the other way round.
     pub fn new(
         proof: BodyProof,
         headers: &HeaderMap,

@@ -17,7 +17,7 @@ const ROUNDS_MAX: usize = 12;
 /// Deletes all objects and uploads of the run, then checks that collection empties every disk.
 pub(crate) async fn nothing_is_left_when_all_is_deleted(cluster: &SimCluster, s3: &S3Client) -> Result<(), String> {
     for key in KEYS.iter().chain(CONTESTED) {
-        let deleted = s3.delete(0, BUCKET, key).await.expect("a whole cluster answers");
+        let deleted = s3.delete(0, BUCKET, key).await.expect("healthy clusters answer");
         assert_eq!(deleted.status(), 204, "{:?}", deleted.code());
     }
     s3.abort_all_uploads(0, BUCKET).await;

@@ -114,7 +114,7 @@ impl S3Client {
     pub(crate) async fn abort_all_uploads(&self, gateway: usize, bucket: &str) {
         loop {
             let request = S3Request::bucket(Method::GET, bucket).query("uploads=");
-            let listed = self.send(gateway, request).await.expect("a whole cluster answers");
+            let listed = self.send(gateway, request).await.expect("healthy clusters answer");
             assert_eq!(listed.status(), 200, "{:?}", listed.code());
             let uploads = listed.texts("UploadId");
             if uploads.is_empty() {
@@ -122,7 +122,7 @@ impl S3Client {
             }
             for (key, upload) in listed.texts("Key").into_iter().zip(uploads) {
                 let aborted = self.abort_upload(gateway, (bucket, &key, &upload)).await;
-                assert_eq!(aborted.expect("a whole cluster answers").status(), 204);
+                assert_eq!(aborted.expect("healthy clusters answer").status(), 204);
             }
         }
     }

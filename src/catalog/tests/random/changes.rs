@@ -1,5 +1,5 @@
 //! Random commands that change a version in place, append to it, or rename it.
-#![allow(clippy::wildcard_imports, reason = "commands, queries and rows are what every test speaks of")]
+#![allow(clippy::wildcard_imports, reason = "commands, queries and rows are used throughout these tests")]
 
 use cairn_catalog::command::*;
 use cairn_catalog::query::*;

@@ -1,5 +1,5 @@
 //! Compares the answers of the shard with the model.
-#![allow(clippy::wildcard_imports, reason = "commands, queries and rows are what every test speaks of")]
+#![allow(clippy::wildcard_imports, reason = "commands, queries and rows are used throughout these tests")]
 
 use std::collections::BTreeMap;
 

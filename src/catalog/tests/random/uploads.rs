@@ -1,5 +1,5 @@
 //! Random commands on multipart uploads.
-#![allow(clippy::wildcard_imports, reason = "commands and rows are what every test speaks of")]
+#![allow(clippy::wildcard_imports, reason = "commands and rows are used throughout these tests")]
 
 use cairn_catalog::command::*;
 use cairn_catalog::reply::{Refusal, Reply};

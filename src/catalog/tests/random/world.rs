@@ -1,5 +1,5 @@
 //! The model: the expected state of a shard.
-#![allow(clippy::wildcard_imports, reason = "commands and rows are what every test speaks of")]
+#![allow(clippy::wildcard_imports, reason = "commands and rows are used throughout these tests")]
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,7 @@
 //! A shard in memory, and short functions that make commands.
 #![allow(dead_code, reason = "each test file uses its part")]
 #![allow(unreachable_pub, reason = "`pub` is short for `pub(crate)` in a test program")]
-#![allow(clippy::wildcard_imports, reason = "commands, queries and rows are what every test speaks of")]
+#![allow(clippy::wildcard_imports, reason = "commands, queries and rows are used throughout these tests")]
 
 use std::cell::Cell;
 use std::ops::Range;

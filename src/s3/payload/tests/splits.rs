@@ -50,7 +50,13 @@ proptest! {
     }
 
     #[test]
-    fn splits_keep_errors(framing in framings(), chunks in chunks(), place in any::<usize>(), byte in any::<u8>(), cuts in prop::collection::vec(any::<usize>(), 0..20)) {
+    fn a_corrupted_body_gives_the_same_result_however_it_is_split(
+        framing in framings(),
+        chunks in chunks(),
+        place in any::<usize>(),
+        byte in any::<u8>(),
+        cuts in prop::collection::vec(any::<usize>(), 0..20),
+    ) {
         let mut body = framing.frame(&chunks).concat();
         let place = place % body.len();
         body[place] = byte;
