@@ -15,7 +15,7 @@ use crate::limits::{HEAD_BYTES_MAX, KEPT_BODY_BYTES_MAX, READ_BYTES};
 use crate::pieces::Pieces;
 use crate::response::{Framing, Head};
 
-/// What to do with the body of a response.
+/// The treatment of the body of a response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum BodyHandling {
     /// The response has no body (HEAD).

@@ -1,7 +1,6 @@
 """For operators and monitoring systems: status, metrics, full disks, and the disk space that a small server needs."""
 
 import os
-import shutil
 import urllib.request
 
 import pytest
@@ -54,9 +53,6 @@ def test_the_status_check_fails_while_a_node_is_down(own_cluster):
     assert len(down) == 1 and victim["name"] in down[0]
 
 
-@pytest.mark.skipif(
-    os.geteuid() != 0 or not shutil.which("mkfs.ext4"), reason="needs root and e2fsprogs to make a device"
-)
 def test_a_full_disk_is_reported_and_used_again_when_it_has_space(small_device, own_server):
     own_server.disks()[5].symlink_to(small_device)
     server = own_server.start()

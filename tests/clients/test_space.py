@@ -1,7 +1,6 @@
 """Full disks. New objects avoid a full disk, and deleting objects makes room on it again."""
 
 import os
-import shutil
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -12,9 +11,6 @@ from harness.waiting import wait_until
 
 pytestmark = [
     pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="starts its own processes"),
-    pytest.mark.skipif(
-        os.geteuid() != 0 or not shutil.which("mkfs.ext4"), reason="needs root and e2fsprogs to make a device"
-    ),
     pytest.mark.timeout(400),
 ]
 

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use cairn_types::record::{record, record_enum};
 
 record_enum! {
-    /// Who manages the key that encrypts the data key.
+    /// The party that manages the key that encrypts the data key.
     pub enum EncryptionMode {
         /// Cairn (`AES256`).
         1 => Managed,

@@ -19,7 +19,7 @@ use crate::limits::{
     ANONYMOUS_DOCUMENT_BYTES_MAX, DOCUMENT_BYTES_MAX, DOCUMENT_STEP_BYTES, DOCUMENT_WAIT_MAX, FORM_BYTES_MAX,
 };
 
-/// What is known about a document's sender before the document is read.
+/// The known facts about a document's sender, before the document is read.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Sender {
     Authenticated,

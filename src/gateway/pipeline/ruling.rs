@@ -15,7 +15,7 @@ use super::exchange::Exchange;
 use super::right::{Right, RightTarget};
 use crate::buckets::Bucket;
 
-/// What is known so far about the object or upload that a right applies to.
+/// The facts known so far about the object or upload that a right applies to.
 #[derive(Clone, Debug)]
 pub(super) enum TargetState {
     Unread,

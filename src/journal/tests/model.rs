@@ -23,7 +23,7 @@ enum Op {
     Release,
 }
 
-/// What the test observed before the power was cut.
+/// The test's observations before the power was cut.
 #[derive(Default)]
 struct Seen {
     /// Number of records in each append, in order.

@@ -56,7 +56,7 @@ pub struct BucketAccess {
     pub public_access_block: PublicAccessBlock,
 }
 
-/// What the gateway knows so far about the object under a key.
+/// The facts known so far about the object under a key.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub enum ObjectState<'a> {
     /// The object was not read yet. If the decision depends on the object, the result is
