@@ -37,6 +37,11 @@ pub const BUFFER_BYTES_MAX: usize = 8 * 1024 * 1024;
 /// first be copied into aligned memory.
 pub const DISK_POOL_BYTES: usize = 16 * 1024 * 1024;
 
+/// Host names that are being resolved at once. Each takes a thread, and a process has one name for each of its peers.
+pub const NAME_LOOKUPS_MAX: usize = 1_024;
+/// If a host name has several IP addresses, the next one is tried after this time without an answer (RFC 8305).
+pub const NEXT_IP_AFTER: Duration = Duration::from_millis(250);
+
 /// Connections that may wait to be accepted.
 pub const LISTEN_BACKLOG: i32 = 4_096;
 /// Idle time after which the kernel checks whether the peer still exists.

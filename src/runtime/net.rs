@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use cairn_types::Address;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 /// A connected byte stream. Implementations must forward vectored writes; otherwise hyper copies each body once more.
@@ -26,16 +27,25 @@ pub trait Listener: Send + Sync + 'static {
 
     /// Returns the bound address with the actual port.
     fn local_address(&self) -> io::Result<SocketAddr>;
+
+    /// Ignores attempts to connect from now on. Established connections can still be accepted.
+    ///
+    /// Closing a listener resets the connections that wait to be accepted, and their clients may have sent a request
+    /// already. An ignored client has sent nothing yet. Its next attempt is refused, so it can safely go elsewhere.
+    fn ignore_new_clients(&self) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
 }
 
 /// The network as seen by one node.
 #[async_trait]
 pub trait Network: Send + Sync + 'static {
-    /// Connects to `address`, with Nagle's algorithm disabled. Has no time limit of its own.
+    /// Connects to `address`, with Nagle's algorithm disabled. A host name is resolved anew for each call. Has no time
+    /// limit of its own.
     ///
     /// # Cancel safety
     /// Cancel-safe.
-    async fn connect(&self, address: SocketAddr) -> io::Result<BoxStream>;
+    async fn connect(&self, address: &Address) -> io::Result<BoxStream>;
 
     /// Listens on `address`. Port 0 selects a free port.
     async fn listen(&self, address: SocketAddr) -> io::Result<Arc<dyn Listener>>;

@@ -70,6 +70,10 @@ number_id!(
 );
 number_id!(GroupId(u32), "g{}");
 number_id!(
+    /// Says which rows, fields, commands and messages a cluster may use. The number rises when an upgrade is finished.
+    FormatNumber(u32), "{}"
+);
+number_id!(
     /// Version of a placement group or of a map. Only grows.
     Epoch(u64), "e{}"
 );

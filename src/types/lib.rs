@@ -2,6 +2,7 @@
 //!
 //! No async, no I/O, no clock, no randomness.
 
+mod address;
 mod blob;
 mod bytesize;
 mod digest;
@@ -18,6 +19,7 @@ pub mod record;
 mod time;
 mod version;
 
+pub use address::{Address, AddressError, Host};
 pub use blob::{BlobId, BlobSequence, RunId};
 pub use bytesize::{GIB, KIB, MIB};
 pub use digest::{Digest128, DigestBuilder, DigestMismatch, Digested};
@@ -26,8 +28,8 @@ pub use fragment_set::FragmentSet;
 pub use geometry::{FRAGMENTS_MAX, FragmentIndex, Geometry, GeometryError, PerFragment};
 pub use group_count::GroupCount;
 pub use ids::{
-    BucketId, ClusterId, ConfigVersion, DiskId, Epoch, Generation, GroupId, LogIndex, NodeId, RegionNumber,
-    RequestNumber, SessionId, ShardId, UploadId,
+    BucketId, ClusterId, ConfigVersion, DiskId, Epoch, FormatNumber, Generation, GroupId, LogIndex, NodeId,
+    RegionNumber, RequestNumber, SessionId, ShardId, UploadId,
 };
 pub use label::Label;
 pub use names::{BucketName, KEY_BYTES_MAX, NameError, ObjectKey};

@@ -541,7 +541,7 @@ macro_rules! __record_enum {
 /// is the variant's number. The default is the first variant with its default value.
 ///
 /// A variant that this version does not know is refused. Shard members never receive such a variant: a leader proposes
-/// a command only if every member has announced support for it.
+/// a command only if the format number of the shard allows it.
 #[macro_export]
 #[doc(hidden)]
 macro_rules! __record_choice {

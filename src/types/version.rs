@@ -20,7 +20,21 @@ record! {
     }
 }
 
+/// Set in the index of a version id that was reserved by a multipart upload. No Raft log grows this long.
+const RESERVED_ID_BIT: u64 = 1 << 63;
+
 impl VersionOrder {
+    /// Returns the version id for a multipart upload that begins at this order. The id differs from every real order.
+    pub fn to_reserved_id(self) -> Self {
+        Self { index: self.index | RESERVED_ID_BIT, ..self }
+    }
+
+    /// Returns whether this is an id from [`VersionOrder::to_reserved_id`]. Such an id does not tell where its version
+    /// stands among the versions of the key.
+    pub fn is_reserved_id(self) -> bool {
+        self.index & RESERVED_ID_BIT != 0
+    }
+
     /// Returns 18 bytes that sort in the same order as the versions.
     pub fn to_be_bytes(self) -> [u8; 18] {
         let mut bytes = [0; 18];
@@ -46,7 +60,7 @@ impl VersionOrder {
 pub enum VersionId {
     /// The version written while versioning was off or suspended.
     Null,
-    /// A version written while versioning was on.
+    /// A version written while versioning was on. Holds its order, or the id that its multipart upload reserved.
     Ordered(VersionOrder),
 }
 
@@ -56,6 +70,11 @@ pub enum VersionId {
 pub struct VersionIdError;
 
 impl VersionId {
+    /// Returns the id of a version, from the fields that rows and replies store.
+    pub fn of(order: VersionOrder, is_null: bool, reserved_id: Option<VersionOrder>) -> Self {
+        if is_null { Self::Null } else { Self::Ordered(reserved_id.unwrap_or(order)) }
+    }
+
     /// Parses the text that `Display` writes.
     pub fn parse(text: &str) -> Result<Self, VersionIdError> {
         if text == "null" {

@@ -3,6 +3,7 @@
 mod disk;
 mod kv;
 mod network;
+mod resolver;
 mod runtime;
 
 pub use disk::{OpenDiskError, RealDisk};

@@ -53,7 +53,7 @@ impl ProductionRuntime {
         let parts = NodeParts {
             clock: Clock::new(Arc::new(SystemWall)),
             entropy: Entropy::new(Arc::new(SystemEntropy)),
-            net: Arc::new(TcpNetwork),
+            net: Arc::new(TcpNetwork::default()),
         };
         let owner = Owner::root(parts, runtime.handle().clone(), Arc::new(LoggingHook));
         Ok(Self { runtime, owner })

@@ -5,6 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use cairn_types::{Address, Host};
 
 use super::fabric::{Connecting, Fabric};
 use super::listener::SimListener;
@@ -27,8 +28,14 @@ impl NodeNetwork {
 
 #[async_trait]
 impl Network for NodeNetwork {
-    async fn connect(&self, address: SocketAddr) -> io::Result<BoxStream> {
-        let to = if address.ip().is_loopback() { self.host } else { address.ip() };
+    async fn connect(&self, address: &Address) -> io::Result<BoxStream> {
+        let to = match address.host() {
+            Host::Ip(ip) if ip.is_loopback() => self.host,
+            Host::Ip(ip) => *ip,
+            Host::Name(name) => {
+                return Err(io::Error::other(format!("cannot resolve {name}: the simulator has no DNS")));
+            }
+        };
         let address = SocketAddr::new(to, address.port());
         let mut changes = self.fabric.changes();
         loop {

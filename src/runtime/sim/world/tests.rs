@@ -76,7 +76,7 @@ async fn client(node: SimNode, address: SocketAddr) -> u64 {
         context.clock.sleep(Duration::from_micros(context.entropy.below(3_000))).await;
         let deadline = Duration::from_millis(200);
         let asked = context.clock.within(deadline, async {
-            let mut stream = context.net.connect(address).await?;
+            let mut stream = context.net.connect(&address.into()).await?;
             ask(&mut stream, round as u8).await
         });
         match asked.await {
@@ -149,7 +149,7 @@ fn large_bodies_arrive_whole_and_in_order() {
             stream.read_to_end(&mut body).await.map(|_| body)
         });
         let body: Vec<u8> = (0..3_000_000_u32).map(|i| (i % 251) as u8).collect();
-        let mut stream = Context::current().net.connect(address).await.unwrap();
+        let mut stream = Context::current().net.connect(&address.into()).await.unwrap();
         stream.write_all(&body).await.unwrap();
         stream.shutdown().await.unwrap();
         assert!(received.await.unwrap().unwrap() == body);
@@ -165,13 +165,13 @@ fn a_cut_link_holds_bytes_until_it_is_healed() {
         let address = echo(&server).await;
         let context = Context::current();
         let here = world.node("test").unwrap().address();
-        let mut stream = context.net.connect(address).await.unwrap();
+        let mut stream = context.net.connect(&address.into()).await.unwrap();
         world.net().cut_one_way(server.address(), here);
         assert_eq!(context.clock.within(seconds(30), ask(&mut stream, 1)).await.err(), Some(Elapsed));
-        assert!(context.clock.within(seconds(30), context.net.connect(address)).await.is_err());
+        assert!(context.clock.within(seconds(30), context.net.connect(&address.into())).await.is_err());
         world.net().heal(here, server.address());
         assert_eq!(stream.read_u8().await.unwrap(), 1);
-        context.net.connect(address).await.unwrap();
+        context.net.connect(&address.into()).await.unwrap();
     });
 }
 
@@ -181,16 +181,16 @@ fn a_host_without_power_is_silent_until_it_is_back() {
         let server = world.add_node("server");
         let address = echo(&server).await;
         let context = Context::current();
-        let mut stream = context.net.connect(address).await.unwrap();
+        let mut stream = context.net.connect(&address.into()).await.unwrap();
         server.crash().await;
         assert_eq!(server.state(), SimNodeState::PoweredOff);
         assert!(context.clock.within(seconds(5), ask(&mut stream, 1)).await.is_err());
-        assert!(context.clock.within(seconds(5), context.net.connect(address)).await.is_err());
+        assert!(context.clock.within(seconds(5), context.net.connect(&address.into())).await.is_err());
         server.restart();
         assert_eq!(stream.read_u8().await.unwrap_err().kind(), ErrorKind::ConnectionReset);
-        assert_eq!(context.net.connect(address).await.err().unwrap().kind(), ErrorKind::ConnectionRefused);
+        assert_eq!(context.net.connect(&address.into()).await.err().unwrap().kind(), ErrorKind::ConnectionRefused);
         echo(&server).await;
-        let mut stream = context.net.connect(address).await.unwrap();
+        let mut stream = context.net.connect(&address.into()).await.unwrap();
         assert_eq!(ask(&mut stream, 2).await.unwrap(), 2);
     });
 }
@@ -200,7 +200,7 @@ fn peers_of_a_silent_host_give_up_by_keepalive() {
     SimWorld::run(6, |world| async move {
         let server = world.add_node("server");
         let address = echo(&server).await;
-        let mut stream = Context::current().net.connect(address).await.unwrap();
+        let mut stream = Context::current().net.connect(&address.into()).await.unwrap();
         server.crash().await;
         assert_eq!(stream.read_u8().await.unwrap_err().kind(), ErrorKind::ConnectionReset);
         assert!(world.elapsed() >= seconds(60));
@@ -219,12 +219,12 @@ fn a_killed_process_resets_its_streams_and_its_tasks_are_gone() {
             drop(held);
         });
         let context = Context::current();
-        let mut stream = context.net.connect(address).await.unwrap();
+        let mut stream = context.net.connect(&address.into()).await.unwrap();
         server.kill().await;
         assert_eq!(Arc::strong_count(&alive), 1);
         assert!(task.await.is_err());
         assert_eq!(ask(&mut stream, 1).await.unwrap_err().kind(), ErrorKind::ConnectionReset);
-        assert_eq!(context.net.connect(address).await.err().unwrap().kind(), ErrorKind::ConnectionRefused);
+        assert_eq!(context.net.connect(&address.into()).await.err().unwrap().kind(), ErrorKind::ConnectionRefused);
     });
 }
 
@@ -277,7 +277,8 @@ fn dropping_one_end_of_a_stream_ends_it_for_the_peer() {
         let server = world.add_node("server");
         let listener = server.context().net.listen(SocketAddr::new(server.address(), PORT)).await.unwrap();
         let context = Context::current();
-        let connect = context.net.connect(listener.local_address().unwrap());
+        let address = listener.local_address().unwrap().into();
+        let connect = context.net.connect(&address);
         let (stream, accepted) = futures::future::join(connect, listener.accept()).await;
         let (mut stream, (mut accepted, peer)) = (stream.unwrap(), accepted.unwrap());
         assert_eq!(peer.ip(), world.node("test").unwrap().address());
