@@ -7,6 +7,7 @@
 //!
 //! # Invariants
 //! L3: no call outlives its deadline. A failure says whether the call may have taken effect: [`CallError`].
+//! X7: a handler only sees calls that the certificate of the caller allows: [`Security`].
 //!
 //! # Limits
 //! `limits.rs`: message sizes, connections per peer, bytes being received per process.
@@ -16,10 +17,12 @@ mod handler;
 mod http;
 pub mod limits;
 mod message;
+mod security;
 mod transport;
 
 pub use grpc::{GrpcTransport, serve_grpc};
 pub use handler::{Handler, Router};
 pub use http::{HttpTransport, serve_http};
 pub use message::{Failure, Message, Method};
+pub use security::{Caller, MethodRight, Peer, Security};
 pub use transport::{CallClass, CallError, Transport};

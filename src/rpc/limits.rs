@@ -50,6 +50,19 @@ pub const IDLE_CLOSE: Duration = Duration::from_secs(50);
 /// Longest wait for a connection. A dead host never answers, and the caller has other hosts to ask.
 pub const CONNECT_WAIT_MAX: Duration = Duration::from_secs(2);
 
+/// Longest wait for the TLS handshake of a client. Our own clients give up earlier, after [`CONNECT_WAIT_MAX`].
+pub const HANDSHAKE_WAIT_MAX: Duration = Duration::from_secs(3);
+
+/// Unfinished TLS handshakes of a server. Strangers can begin them, and each takes up to 128 KiB of memory.
+pub const HANDSHAKES_MAX: usize = 1_024;
+
+/// Unfinished TLS handshakes from one IP address. A gateway may open hundreds of connections to a storage node at once.
+pub(crate) const HANDSHAKES_PER_ADDRESS_MAX: usize = HANDSHAKES_MAX / 2;
+
+/// In each interval, at most `WARNINGS_MAX` different warnings about refused peers are logged.
+pub(crate) const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+pub(crate) const WARNINGS_MAX: usize = 32;
+
 /// The peer is pinged after a control connection has been silent for this long.
 pub const PING_AFTER: Duration = Duration::from_secs(2);
 

@@ -1,28 +1,27 @@
 //! Client side of calls.
 
-use std::net::SocketAddr;
-
 use async_trait::async_trait;
 use cairn_runtime::Instant;
-use cairn_types::{DiskId, ErrorKind, HasKind};
+use cairn_types::{Address, DiskId, ErrorKind, HasKind};
 
 use crate::message::{Failure, Message, Method};
+use crate::security::Peer;
 
 /// Why a call failed. The variant tells whether the call may have taken effect.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CallError {
-    /// The service answered with a failure of its own.
+    /// The service answered with a failure of its own, or one side does not trust the other.
     #[error(transparent)]
     Failed(Failure),
     /// No connection could be made, so the call had no effect.
     #[error("{peer} cannot be reached: {reason}")]
-    Unreachable { peer: SocketAddr, reason: String },
+    Unreachable { peer: Address, reason: String },
     /// The request was sent, but no answer came: the call may have taken effect.
     #[error("the answer of {peer} was lost: {reason}")]
-    Lost { peer: SocketAddr, reason: String },
+    Lost { peer: Address, reason: String },
     /// The deadline passed: the call may have taken effect, or may still do so.
     #[error("{peer} did not answer in time")]
-    Deadline { peer: SocketAddr },
+    Deadline { peer: Address },
 }
 
 impl HasKind for CallError {
@@ -54,7 +53,7 @@ pub trait Transport: Send + Sync + 'static {
     /// If the future is dropped, the peer may still complete the call. Only the answer is lost.
     async fn call(
         &self,
-        peer: SocketAddr,
+        peer: &Peer,
         method: Method,
         message: Message,
         deadline: Instant,
@@ -65,7 +64,7 @@ pub trait Transport: Send + Sync + 'static {
     async fn call_of_class(
         &self,
         _class: CallClass,
-        peer: SocketAddr,
+        peer: &Peer,
         method: Method,
         message: Message,
         deadline: Instant,

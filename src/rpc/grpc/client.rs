@@ -1,11 +1,11 @@
 //! Client side of gRPC.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
+use std::error::Error;
 
 use async_trait::async_trait;
-use cairn_runtime::net::Net;
 use cairn_runtime::{Context, Instant};
+use cairn_tls::Role;
 use cairn_types::ErrorKind;
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
@@ -17,6 +17,7 @@ use super::proto::call_response::Outcome;
 use super::proto::peer_client::PeerClient;
 use crate::limits::{CONNECT_WAIT_MAX, CONTROL_BYTES_MAX, PING_AFTER, PING_WAIT_MAX};
 use crate::message::{Failure, Message, Method};
+use crate::security::{Peer, Security, refused_server};
 use crate::transport::{CallError, Transport};
 
 /// Upper limit for the bytes that the method's name, numbers and lengths add to a message.
@@ -27,27 +28,42 @@ const ENVELOPE_BYTES_MAX: usize = 1_024;
 /// retransmits on an old connection, while a new one works at once.
 pub struct GrpcTransport {
     context: Context,
-    peers: Mutex<BTreeMap<SocketAddr, PeerClient<Channel>>>,
+    security: Security,
+    clients: Mutex<Clients>,
+}
+
+#[derive(Default)]
+struct Clients {
+    /// The [`Security::version`] under which the clients were made.
+    security_version: u64,
+    by_peer: BTreeMap<Peer, PeerClient<Channel>>,
 }
 
 impl GrpcTransport {
-    pub fn new(context: Context) -> Self {
-        Self { context, peers: Mutex::new(BTreeMap::new()) }
+    /// Creates a transport. With TLS, it accepts only metadata nodes as servers.
+    pub fn new(context: Context, security: Security) -> Self {
+        Self { context, security, clients: Mutex::default() }
     }
 
-    fn peer(&self, address: SocketAddr) -> PeerClient<Channel> {
-        let mut peers = self.peers.lock();
-        peers.entry(address).or_insert_with(|| self.client(address)).clone()
+    fn peer(&self, peer: &Peer) -> PeerClient<Channel> {
+        let mut clients = self.clients.lock();
+        let security_version = self.security.version();
+        if clients.security_version != security_version {
+            // Each old connection closes when its last call has ended.
+            *clients = Clients { security_version, by_peer: BTreeMap::new() };
+        }
+        clients.by_peer.entry(peer.clone()).or_insert_with(|| self.client(peer)).clone()
     }
 
-    fn client(&self, address: SocketAddr) -> PeerClient<Channel> {
-        let net: Net = self.context.net.clone();
+    fn client(&self, peer: &Peer) -> PeerClient<Channel> {
+        let parts = (self.security.clone(), self.context.net.clone(), peer.clone());
         let connect = move |_| {
-            let net = net.clone();
-            async move { net.connect(address).await.map(TokioIo::new) }
+            let (security, net, peer) = parts.clone();
+            async move { security.connect(&net, &peer, Role::Metadata).await.map(TokioIo::new) }
         };
-        let endpoint = Endpoint::from_shared(format!("http://{address}"))
-            .expect("a socket address makes a valid URI")
+        // The scheme is `http` because tonic gets a stream that is already encrypted.
+        let endpoint = Endpoint::from_shared(format!("http://{peer}"))
+            .expect("an address makes a valid URI")
             .connect_timeout(CONNECT_WAIT_MAX)
             .http2_keep_alive_interval(PING_AFTER)
             .keep_alive_timeout(PING_WAIT_MAX)
@@ -58,7 +74,7 @@ impl GrpcTransport {
             .max_decoding_message_size(CONTROL_BYTES_MAX)
     }
 
-    async fn exchange(&self, peer: SocketAddr, request: proto::CallRequest) -> Result<Message, CallError> {
+    async fn exchange(&self, peer: &Peer, request: proto::CallRequest) -> Result<Message, CallError> {
         let response = self.peer(peer).call(request).await.map_err(|status| transport_error(peer, &status))?;
         match response.into_inner().outcome {
             Some(Outcome::Success(success)) => {
@@ -69,7 +85,9 @@ impl GrpcTransport {
                 detail: failure.detail,
                 text: failure.text,
             })),
-            None => Err(CallError::Lost { peer, reason: "an answer without an outcome".to_owned() }),
+            None => {
+                Err(CallError::Lost { peer: peer.address.clone(), reason: "an answer without an outcome".to_owned() })
+            }
         }
     }
 }
@@ -84,30 +102,34 @@ fn check_size(message: &Message) -> Result<(), CallError> {
     Err(CallError::Failed(Failure::plain(ErrorKind::Invalid, text)))
 }
 
-fn transport_error(peer: SocketAddr, status: &Status) -> CallError {
+fn transport_error(peer: &Peer, status: &Status) -> CallError {
+    if let Some(failure) = causes(status).filter_map(|cause| cause.downcast_ref()).find_map(refused_server) {
+        return CallError::Failed(failure);
+    }
     // tonic reports a failure to connect as `Unavailable`, with a connect error as its source. After any other error,
     // the request may have reached the peer.
     let never_sent = status.code() == Code::Unavailable && mentions_connect(status);
     let reason = status.message().to_owned();
-    if never_sent { CallError::Unreachable { peer, reason } } else { CallError::Lost { peer, reason } }
+    if never_sent {
+        CallError::Unreachable { peer: peer.address.clone(), reason }
+    } else {
+        CallError::Lost { peer: peer.address.clone(), reason }
+    }
 }
 
 fn mentions_connect(status: &Status) -> bool {
-    let mut source = std::error::Error::source(status);
-    while let Some(error) = source {
-        if error.to_string().contains("tcp connect error") || error.is::<tonic::ConnectError>() {
-            return true;
-        }
-        source = error.source();
-    }
-    false
+    causes(status).any(|cause| cause.to_string().contains("tcp connect error") || cause.is::<tonic::ConnectError>())
+}
+
+fn causes(status: &Status) -> impl Iterator<Item = &(dyn Error + 'static)> {
+    std::iter::successors(status.source(), |cause| (*cause).source())
 }
 
 #[async_trait]
 impl Transport for GrpcTransport {
     async fn call(
         &self,
-        peer: SocketAddr,
+        peer: &Peer,
         method: Method,
         message: Message,
         deadline: Instant,
@@ -121,7 +143,11 @@ impl Transport for GrpcTransport {
             head,
             payload: message.into_payload(),
         };
-        let exchange = self.exchange(peer, request);
-        self.context.clock.until(deadline, exchange).await.unwrap_or(Err(CallError::Deadline { peer }))
+        let outcome = self.context.clock.until(deadline, self.exchange(peer, request)).await;
+        let outcome = outcome.map_err(|_| CallError::Deadline { peer: peer.address.clone() })?;
+        if let Err(CallError::Failed(failure)) = &outcome {
+            self.security.log_distrust(peer, failure);
+        }
+        outcome
     }
 }

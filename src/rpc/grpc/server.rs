@@ -1,14 +1,15 @@
 //! Server side of gRPC.
 
 use std::io;
+use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context as PollContext, Poll, ready};
+use std::task::{Context as PollContext, Poll};
 use std::time::Duration;
 
 use cairn_runtime::net::{BoxStream, Listener};
 use cairn_runtime::{Clock, Context};
-use futures::Stream;
+use futures::{Stream, StreamExt};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tonic::transport::Server;
 use tonic::transport::server::Connected;
@@ -18,14 +19,15 @@ use super::proto;
 use super::proto::call_response::Outcome;
 use super::proto::peer_server::{Peer, PeerServer};
 use crate::handler::Router;
-use crate::limits::{ACCEPT_PAUSE, CALL_WAIT_MAX, CONTROL_BYTES_MAX};
+use crate::limits::{ACCEPT_PAUSE, CALL_WAIT_MAX, CONTROL_BYTES_MAX, HANDSHAKES_MAX};
 use crate::message::Message;
+use crate::security::{Caller, Security};
 
 /// Answers calls on `listener` until shutdown is requested. Calls in progress are allowed to finish.
 pub async fn serve_grpc(context: Context, listener: Arc<dyn Listener>, router: Router) {
+    let incoming = connections(context.clock.clone(), listener, router.security.clone());
     let service =
         PeerServer::new(Service { context: context.clone(), router }).max_decoding_message_size(CONTROL_BYTES_MAX);
-    let incoming = Incoming::new(context.clock.clone(), listener);
     let shutdown = {
         let tasks = context.tasks.clone();
         async move { tasks.shutdown_requested().await }
@@ -53,11 +55,17 @@ struct Service {
 #[tonic::async_trait]
 impl Peer for Service {
     async fn call(&self, request: Request<proto::CallRequest>) -> Result<Response<proto::CallResponse>, Status> {
+        let caller = request.extensions().get::<Caller>().expect("every connection has a caller").clone();
         let request = request.into_inner();
         let deadline = self.context.clock.now() + Duration::from_millis(request.remaining_ms).min(CALL_WAIT_MAX);
         let payload = Some(request.payload).into_iter().filter(|payload| !payload.is_empty()).collect();
         let message = Message { head: request.head, payload };
-        let handled = self.router.handle_owned(&self.context.tasks, request.method, message, deadline, ()).await;
+        let handled = match caller.admit(&request.method) {
+            Ok(()) => {
+                self.router.handle_owned(&self.context.tasks, caller, request.method, message, deadline, ()).await
+            }
+            Err(refusal) => Err(refusal),
+        };
         let outcome = match handled {
             Ok(answer) => {
                 Outcome::Success(proto::Success { head: answer.head.clone(), payload: answer.into_payload() })
@@ -72,51 +80,42 @@ impl Peer for Service {
     }
 }
 
-type Accept = Pin<Box<dyn Future<Output = BoxStream> + Send>>;
-
-/// The listener as a stream of connections.
-struct Incoming {
+/// Returns the connections whose handshake has succeeded. Handshakes run side by side, so a silent client delays nobody.
+fn connections(
     clock: Clock,
     listener: Arc<dyn Listener>,
-    next: Accept,
+    security: Security,
+) -> impl Stream<Item = io::Result<Accepted>> + Send {
+    let sockets = futures::stream::repeat(()).then(move |()| accept(clock.clone(), Arc::clone(&listener)));
+    let handshakes = sockets.boxed().map(move |(socket, from)| {
+        let security = security.clone();
+        async move { security.accept(socket, from).await.map(|(stream, caller)| Ok(Accepted { stream, caller })) }
+    });
+    handshakes.buffer_unordered(HANDSHAKES_MAX).filter_map(std::future::ready).boxed()
 }
 
-impl Incoming {
-    fn new(clock: Clock, listener: Arc<dyn Listener>) -> Self {
-        let next = Self::accept(clock.clone(), Arc::clone(&listener));
-        Self { clock, listener, next }
-    }
-
-    fn accept(clock: Clock, listener: Arc<dyn Listener>) -> Accept {
-        Box::pin(async move {
-            loop {
-                match listener.accept().await {
-                    Ok((stream, _)) => return stream,
-                    Err(error) => tracing::warn!(%error, "a connection could not be accepted"),
-                }
-                clock.sleep(ACCEPT_PAUSE).await;
-            }
-        })
-    }
-}
-
-impl Stream for Incoming {
-    type Item = io::Result<Accepted>;
-
-    fn poll_next(mut self: Pin<&mut Self>, context: &mut PollContext<'_>) -> Poll<Option<Self::Item>> {
-        let accepted = ready!(self.next.as_mut().poll(context));
-        self.next = Self::accept(self.clock.clone(), Arc::clone(&self.listener));
-        Poll::Ready(Some(Ok(Accepted(accepted))))
+async fn accept(clock: Clock, listener: Arc<dyn Listener>) -> (BoxStream, SocketAddr) {
+    loop {
+        match listener.accept().await {
+            Ok(accepted) => return accepted,
+            Err(error) => tracing::warn!(%error, "a connection could not be accepted"),
+        }
+        clock.sleep(ACCEPT_PAUSE).await;
     }
 }
 
 /// Wraps a connection in the traits that tonic needs.
-struct Accepted(BoxStream);
+struct Accepted {
+    stream: BoxStream,
+    caller: Caller,
+}
 
 impl Connected for Accepted {
-    type ConnectInfo = ();
+    type ConnectInfo = Caller;
 
-    fn connect_info(&self) -> Self::ConnectInfo {}
+    fn connect_info(&self) -> Caller {
+        self.caller.clone()
+    }
 }
 
 impl AsyncRead for Accepted {
@@ -125,21 +124,21 @@ impl AsyncRead for Accepted {
         context: &mut PollContext<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_read(context, buffer)
+        Pin::new(&mut self.stream).poll_read(context, buffer)
     }
 }
 
 impl AsyncWrite for Accepted {
     fn poll_write(mut self: Pin<&mut Self>, context: &mut PollContext<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.0).poll_write(context, bytes)
+        Pin::new(&mut self.stream).poll_write(context, bytes)
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut PollContext<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_flush(context)
+        Pin::new(&mut self.stream).poll_flush(context)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut PollContext<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_shutdown(context)
+        Pin::new(&mut self.stream).poll_shutdown(context)
     }
 
     fn poll_write_vectored(
@@ -147,10 +146,10 @@ impl AsyncWrite for Accepted {
         context: &mut PollContext<'_>,
         pieces: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.0).poll_write_vectored(context, pieces)
+        Pin::new(&mut self.stream).poll_write_vectored(context, pieces)
     }
 
     fn is_write_vectored(&self) -> bool {
-        self.0.is_write_vectored()
+        self.stream.is_write_vectored()
     }
 }

@@ -14,12 +14,12 @@ use bytes::Bytes;
 use cairn_runtime::net::{BoxStream, Listener, Net, Network};
 use cairn_runtime::production::ProductionRuntime;
 use cairn_runtime::{Context, Instant, OnExit};
-use cairn_types::{ErrorKind, HasKind};
+use cairn_types::{Address, ErrorKind, HasKind};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::Notify;
 
 use crate::limits::{CONTROL_BYTES_MAX, PING_AFTER, PING_WAIT_MAX};
-use crate::{CallError, Failure, GrpcTransport, Handler, Message, Router, Transport, serve_grpc};
+use crate::{CallError, Caller, Failure, GrpcTransport, Handler, Message, Router, Security, Transport, serve_grpc};
 
 /// A service whose answer depends on the method's name.
 #[derive(Default)]
@@ -30,7 +30,7 @@ struct Scripted {
 
 #[async_trait]
 impl Handler for Scripted {
-    async fn handle(&self, method: &str, message: Message, _: Instant) -> Result<Message, Failure> {
+    async fn handle(&self, _: &Caller, method: &str, message: Message, _: Instant) -> Result<Message, Failure> {
         match method {
             "echo" => Ok(message),
             "wait" => {
@@ -65,7 +65,7 @@ impl SilenceableStream {
 
 #[async_trait]
 impl Network for Silenceable {
-    async fn connect(&self, address: SocketAddr) -> io::Result<BoxStream> {
+    async fn connect(&self, address: &Address) -> io::Result<BoxStream> {
         let inner = self.inner.connect(address).await?;
         let outages = Arc::clone(&self.outages);
         Ok(Box::new(SilenceableStream { inner, before: outages.load(Ordering::Relaxed), outages }))
@@ -114,19 +114,19 @@ struct Served {
 impl Served {
     /// Starts the server under its own task owner, so that it can be stopped without stopping the client.
     async fn start(mut context: Context) -> Self {
-        let transport = Arc::new(GrpcTransport::new(context.clone()));
+        let transport = Arc::new(GrpcTransport::new(context.clone(), Security::NONE));
         context.tasks = context.tasks.child();
         let listener = context.net.listen((Ipv4Addr::LOCALHOST, 0).into()).await.expect("a port is free");
         let address = listener.local_address().expect("it is bound");
         let script = Arc::<Scripted>::default();
-        let router = Router::default().with("script", Arc::clone(&script) as Arc<dyn Handler>);
+        let router = Router::new(Security::NONE).with("script", Arc::clone(&script) as Arc<dyn Handler>);
         context.tasks.spawn("serve", OnExit::Ignore, serve_grpc(context.clone(), listener, router));
         Self { address, script, transport }
     }
 
     async fn call(&self, method: &'static str, message: Message, patience: Duration) -> Result<Message, CallError> {
         let deadline = Context::current().clock.now() + patience;
-        self.transport.call(self.address, method, message, deadline).await
+        self.transport.call(&self.address.into(), method, message, deadline).await
     }
 }
 
@@ -174,15 +174,15 @@ fn a_peer_is_unreachable_until_its_server_starts() {
         let listener = context.net.listen((Ipv4Addr::LOCALHOST, 0).into()).await.unwrap();
         let address = listener.local_address().unwrap();
         drop(listener);
-        let transport = GrpcTransport::new(context.clone());
+        let transport = GrpcTransport::new(context.clone(), Security::NONE);
         let deadline = context.clock.now() + PATIENCE;
-        let refused = transport.call(address, "script/echo", Message::default(), deadline).await.unwrap_err();
+        let refused = transport.call(&address.into(), "script/echo", Message::default(), deadline).await.unwrap_err();
         assert!(matches!(refused, CallError::Unreachable { .. }), "{refused}");
 
         let listener = context.net.listen(address).await.unwrap();
-        let router = Router::default().with("script", Arc::<Scripted>::default());
+        let router = Router::new(Security::NONE).with("script", Arc::<Scripted>::default());
         context.tasks.spawn("serve", OnExit::Ignore, serve_grpc(context.clone(), listener, router));
-        transport.call(address, "script/echo", Message::default(), deadline).await.unwrap();
+        transport.call(&address.into(), "script/echo", Message::default(), deadline).await.unwrap();
     });
 }
 
@@ -191,7 +191,7 @@ fn a_call_ends_at_its_deadline() {
     run(|context| async move {
         let served = Served::start(context).await;
         let late = served.call("script/wait", Message::default(), Duration::from_millis(50)).await;
-        assert_eq!(late, Err(CallError::Deadline { peer: served.address }));
+        assert_eq!(late, Err(CallError::Deadline { peer: served.address.into() }));
         served.script.go_on.notify_one();
     });
 }

@@ -1,7 +1,5 @@
 //! Client side of HTTP/1.1.
 
-use std::net::SocketAddr;
-
 use async_trait::async_trait;
 use cairn_runtime::buffers::BufferPool;
 use cairn_runtime::{Context, Instant};
@@ -14,19 +12,23 @@ use super::codec::{HEAD_LENGTH, KIND, PATH_PREFIX, Pieces, REMAINING_MS, number,
 use super::pool::{Connection, Pool};
 use crate::limits::RECEIVE_POOL_BYTES;
 use crate::message::{Failure, Message, Method};
+use crate::security::{Peer, Security};
 use crate::transport::{CallClass, CallError, Transport};
 
 /// Makes calls over HTTP/1.1. A connection carries one call at a time. Connections are pooled per peer and class of
 /// calls.
 pub struct HttpTransport {
     context: Context,
+    security: Security,
     pool: Pool,
     buffers: BufferPool,
 }
 
 impl HttpTransport {
-    pub fn new(context: Context) -> Self {
-        Self { pool: Pool::new(context.clone()), context, buffers: BufferPool::new(RECEIVE_POOL_BYTES) }
+    /// Creates a transport. With TLS, it accepts only storage nodes as servers.
+    pub fn new(context: Context, security: Security) -> Self {
+        let pool = Pool::new(context.clone(), security.clone());
+        Self { context, security, pool, buffers: BufferPool::new(RECEIVE_POOL_BYTES) }
     }
 
     /// Sends a request and reads the answer. If the peer has closed a pooled connection, sends the request again on a
@@ -34,7 +36,7 @@ impl HttpTransport {
     async fn exchange(
         &self,
         mut connection: Connection,
-        peer: SocketAddr,
+        peer: &Peer,
         method: Method,
         message: Message,
         deadline: Instant,
@@ -47,16 +49,18 @@ impl HttpTransport {
             };
             let reason = refused.error().to_string();
             // hyper hands a request back only if not one byte of it was sent.
-            let Some(unsent) = refused.take_message() else { return Err(CallError::Lost { peer, reason }) };
+            let Some(unsent) = refused.take_message() else {
+                return Err(CallError::Lost { peer: peer.address.clone(), reason });
+            };
             if !connection.reused {
-                return Err(CallError::Unreachable { peer, reason });
+                return Err(CallError::Unreachable { peer: peer.address.clone(), reason });
             }
             connection = self.pool.replace(connection).await?;
             request = unsent;
         }
     }
 
-    fn request(&self, peer: SocketAddr, method: Method, message: Message, deadline: Instant) -> Request<Pieces> {
+    fn request(&self, peer: &Peer, method: Method, message: Message, deadline: Instant) -> Request<Pieces> {
         let remaining = deadline.saturating_duration_since(self.context.clock.now()).as_millis() as u64;
         Request::post(format!("{PATH_PREFIX}{method}"))
             .header(HOST, peer.to_string())
@@ -70,13 +74,14 @@ impl HttpTransport {
 
     async fn answer(
         &self,
-        peer: SocketAddr,
+        peer: &Peer,
         connection: Connection,
         response: Response<Incoming>,
     ) -> Result<Message, CallError> {
         let (head, body) = response.into_parts();
         let received = receive(&head.headers, body, &self.buffers).await;
-        let message = received.map_err(|error| CallError::Lost { peer, reason: error.to_string() })?;
+        let message =
+            received.map_err(|error| CallError::Lost { peer: peer.address.clone(), reason: error.to_string() })?;
         self.pool.give_back(connection);
         if head.status.is_success() {
             return Ok(message);
@@ -84,7 +89,9 @@ impl HttpTransport {
         let kind = number(&head.headers, KIND).map_or(ErrorKind::Unknown, ErrorKind::from_wire);
         let detail = message.head.clone();
         let text = String::from_utf8_lossy(&message.into_payload()).into_owned();
-        Err(CallError::Failed(Failure { kind, detail, text }))
+        let failure = Failure { kind, detail, text };
+        self.security.log_distrust(peer, &failure);
+        Err(CallError::Failed(failure))
     }
 }
 
@@ -92,7 +99,7 @@ impl HttpTransport {
 impl Transport for HttpTransport {
     async fn call(
         &self,
-        peer: SocketAddr,
+        peer: &Peer,
         method: Method,
         message: Message,
         deadline: Instant,
@@ -103,7 +110,7 @@ impl Transport for HttpTransport {
     async fn call_of_class(
         &self,
         class: CallClass,
-        peer: SocketAddr,
+        peer: &Peer,
         method: Method,
         message: Message,
         deadline: Instant,
@@ -111,6 +118,10 @@ impl Transport for HttpTransport {
         message.check_size().map_err(CallError::Failed)?;
         let connection = self.pool.take(peer, class, deadline).await?;
         let exchange = self.exchange(connection, peer, method, message, deadline);
-        self.context.clock.until(deadline, exchange).await.unwrap_or(Err(CallError::Deadline { peer }))
+        self.context
+            .clock
+            .until(deadline, exchange)
+            .await
+            .unwrap_or_else(|_| Err(CallError::Deadline { peer: peer.address.clone() }))
     }
 }

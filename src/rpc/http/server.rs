@@ -1,6 +1,7 @@
 //! Server side of HTTP/1.1.
 
 use std::convert::Infallible;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -25,6 +26,7 @@ use crate::limits::{
     SMALL_CALL_BYTES_MAX,
 };
 use crate::message::{Failure, Message};
+use crate::security::Caller;
 
 /// Answers calls on `listener` until shutdown is requested. Calls in progress are allowed to finish.
 pub async fn serve_http(context: Context, listener: Arc<dyn Listener>, router: Router) {
@@ -38,9 +40,9 @@ pub(super) async fn serve_within(context: Context, listener: Arc<dyn Listener>, 
     loop {
         match select(context.tasks.shutdown_requested(), listener.accept()).await {
             Either::Left(()) => return,
-            Either::Right(Ok((stream, _))) => {
+            Either::Right(Ok((socket, from))) => {
                 let server = Arc::clone(&server);
-                context.tasks.spawn("rpc serve", OnExit::Ignore, async move { server.connection(stream).await });
+                context.tasks.spawn("rpc serve", OnExit::Ignore, async move { server.connection(socket, from).await });
             }
             Either::Right(Err(error)) => {
                 tracing::warn!(%error, "a connection could not be accepted");
@@ -58,11 +60,12 @@ struct Server {
 }
 
 impl Server {
-    async fn connection(self: Arc<Self>, stream: BoxStream) {
+    async fn connection(self: Arc<Self>, socket: BoxStream, from: SocketAddr) {
+        let Some((stream, caller)) = self.router.security.accept(socket, from).await else { return };
         let server = Arc::clone(&self);
         let service = service_fn(move |request| {
-            let server = Arc::clone(&server);
-            async move { Ok::<_, Infallible>(server.answer(request).await) }
+            let (server, caller) = (Arc::clone(&server), caller.clone());
+            async move { Ok::<_, Infallible>(server.answer(caller, request).await) }
         });
         let mut connection = std::pin::pin!(
             http1::Builder::new().auto_date_header(false).serve_connection(TokioIo::new(stream), service)
@@ -75,8 +78,8 @@ impl Server {
         }
     }
 
-    async fn answer(&self, request: Request<Incoming>) -> Response<Pieces> {
-        match self.call(request).await {
+    async fn answer(&self, caller: Caller, request: Request<Incoming>) -> Response<Pieces> {
+        match self.call(caller, request).await {
             Ok(message) => response(StatusCode::OK, ErrorKind::Unknown, message),
             Err(failure) => {
                 let message = Message { head: failure.detail, payload: vec![Bytes::from(failure.text)] };
@@ -85,7 +88,7 @@ impl Server {
         }
     }
 
-    async fn call(&self, request: Request<Incoming>) -> Result<Message, Failure> {
+    async fn call(&self, caller: Caller, request: Request<Incoming>) -> Result<Message, Failure> {
         let invalid = |text: String| Failure::plain(ErrorKind::Invalid, text);
         let (head, body) = request.into_parts();
         let path = head
@@ -93,6 +96,7 @@ impl Server {
             .path()
             .strip_prefix(PATH_PREFIX)
             .ok_or_else(|| invalid("the path is not that of a call".to_owned()))?;
+        caller.admit(path)?;
         let remaining = Duration::from_millis(number(&head.headers, REMAINING_MS).unwrap_or(0));
         let clock = &self.context.clock;
         let deadline = clock.now() + remaining.min(CALL_WAIT_MAX);
@@ -110,7 +114,7 @@ impl Server {
             metrics::counter!("cairn_copied_bytes_total", "step" => "receive")
                 .increment(message.payload_bytes() as u64);
         }
-        self.router.handle_owned(&self.context.tasks, path.to_owned(), message, deadline, room).await
+        self.router.handle_owned(&self.context.tasks, caller, path.to_owned(), message, deadline, room).await
     }
 }
 

@@ -24,6 +24,7 @@ const LAYERS: &[(&str, u8)] = &[
     ("cairn-runtime", 1),
     ("cairn-journal", 2),
     ("cairn-fragments", 2),
+    ("cairn-tls", 2),
     ("cairn-rpc", 2),
     ("cairn-metadata", 3),
     ("cairn-storage", 3),
@@ -39,7 +40,7 @@ const LAYERS: &[(&str, u8)] = &[
 ];
 
 /// Allowed dependencies within one layer. `cairn-fragments` stores its segments as journal files.
-const SIDEWAYS: &[(&str, &str)] = &[("cairn-fragments", "cairn-journal")];
+const SIDEWAYS: &[(&str, &str)] = &[("cairn-fragments", "cairn-journal"), ("cairn-rpc", "cairn-tls")];
 
 /// Libraries that layer 0 may not use, because they bring async, I/O, a clock or randomness.
 const NOT_IN_LAYER_0: &[&str] = &[

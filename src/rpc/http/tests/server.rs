@@ -18,7 +18,7 @@ use crate::{CallError, Message};
 
 /// Sends `head` verbatim as an HTTP request, and returns the status line and headers of the response.
 async fn raw(server: &Server, head: &str) -> String {
-    let mut stream = Context::current().net.connect(server.address).await.unwrap();
+    let mut stream = Context::current().net.connect(&server.address.into()).await.unwrap();
     stream.write_all(head.as_bytes()).await.unwrap();
     let mut answer = Vec::new();
     while !answer.windows(4).any(|window| window == b"\r\n\r\n") {
@@ -34,7 +34,7 @@ fn shutdown_finishes_calls_under_way_and_takes_no_more() {
         let (transport, address) = (transport(), server.address);
         // Neither an idle connection nor a connection that never sent a request may delay the shutdown.
         call(&transport, address, "script/echo", Message::default()).await.unwrap();
-        let silent = Context::current().net.connect(address).await.unwrap();
+        let silent = Context::current().net.connect(&address.into()).await.unwrap();
         let calling = Arc::clone(&transport);
         let under_way = Context::current().tasks.spawn("call", OnExit::Ignore, async move {
             call(&calling, address, "script/slow", message(5, &[6])).await

@@ -12,7 +12,7 @@ use cairn_runtime::{Context, Instant};
 use cairn_types::ErrorKind;
 
 use crate::limits::PAYLOAD_BYTES_MAX;
-use crate::{CallError, Failure, Handler, HttpTransport, Message, Router, Transport, serve_http};
+use crate::{CallError, Caller, Failure, Handler, HttpTransport, Message, Router, Security, Transport, serve_http};
 
 /// Time that the scripted service takes to answer `slow`.
 pub(super) const SLOW: Duration = Duration::from_secs(1);
@@ -29,7 +29,7 @@ pub(super) struct Scripted {
 
 #[async_trait]
 impl Handler for Scripted {
-    async fn handle(&self, method: &str, message: Message, _: Instant) -> Result<Message, Failure> {
+    async fn handle(&self, _: &Caller, method: &str, message: Message, _: Instant) -> Result<Message, Failure> {
         let running = self.running.fetch_add(1, Ordering::SeqCst) + 1;
         self.running_max.fetch_max(running, Ordering::SeqCst);
         let answer = match method {
@@ -74,13 +74,13 @@ impl Server {
     }
 
     pub(super) fn router(&self) -> Router {
-        Router::default().with("script", Arc::clone(&self.script) as Arc<dyn Handler>)
+        Router::new(Security::NONE).with("script", Arc::clone(&self.script) as Arc<dyn Handler>)
     }
 }
 
 /// Creates a transport for the node on which the test runs.
 pub(super) fn transport() -> Arc<HttpTransport> {
-    Arc::new(HttpTransport::new(Context::current()))
+    Arc::new(HttpTransport::new(Context::current(), Security::NONE))
 }
 
 /// Calls with a deadline of ten seconds.
@@ -91,7 +91,7 @@ pub(super) async fn call(
     message: Message,
 ) -> Result<Message, CallError> {
     let deadline = Context::current().clock.now() + Duration::from_secs(10);
-    transport.call(peer, method, message, deadline).await
+    transport.call(&peer.into(), method, message, deadline).await
 }
 
 /// Returns `count` bytes of a pattern in which adjacent bytes differ.

@@ -13,7 +13,7 @@ use bytes::Bytes;
 use cairn_runtime::net::{BoxStream, Listener, Net, Network};
 use cairn_runtime::sim::SimWorld;
 use cairn_runtime::{Context, OnExit};
-use cairn_types::{DiskId, ErrorKind, HasKind};
+use cairn_types::{Address, DiskId, ErrorKind, HasKind};
 use futures::future::join_all;
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -22,7 +22,7 @@ use super::support::{SLOW, Server, call, message, transport};
 use crate::limits::{
     CONNECT_WAIT_MAX, CONNECTIONS_FOR_CONTROL_MAX, CONNECTIONS_PER_DISK_MAX, HEAD_BYTES_MAX, IDLE_CLOSE,
 };
-use crate::{CallClass, CallError, Failure, HttpTransport, Message, Transport};
+use crate::{CallClass, CallError, Failure, HttpTransport, Message, Peer, Security, Transport};
 
 #[test]
 fn head_and_payload_arrive_as_they_were_sent_both_ways() {
@@ -47,7 +47,7 @@ fn payloads_are_sent_without_a_copy() {
         let mut context = Context::current();
         context.net = Arc::new(Recording { net: Arc::clone(&context.net), writes: Arc::clone(&writes) });
         let sent = message(100, &[5_000, 200_000]);
-        call(&HttpTransport::new(context), server.address, "script/echo", sent.clone()).await.unwrap();
+        call(&HttpTransport::new(context, Security::NONE), server.address, "script/echo", sent.clone()).await.unwrap();
         let writes = writes.lock();
         for piece in std::iter::once(&sent.head).chain(&sent.payload) {
             let start = piece.as_ptr() as usize;
@@ -79,8 +79,8 @@ fn a_caller_that_gives_up_loses_only_the_answer() {
         let clock = Context::current().clock;
         let start = clock.now();
         let deadline = start + SLOW / 2;
-        let late = transport().call(server.address, "script/slow", Message::default(), deadline).await;
-        assert_eq!(late, Err(CallError::Deadline { peer: server.address }));
+        let late = transport().call(&server.address.into(), "script/slow", Message::default(), deadline).await;
+        assert_eq!(late, Err(CallError::Deadline { peer: server.address.into() }));
         assert_eq!(late.unwrap_err().kind(), ErrorKind::Unknown);
         assert_eq!(clock.now(), deadline);
         clock.sleep(SLOW).await;
@@ -104,7 +104,8 @@ fn a_call_that_was_never_sent_fails_as_unreachable() {
         assert!(matches!(cut, CallError::Unreachable { .. }), "{cut}");
         assert_eq!(clock.now() - start, CONNECT_WAIT_MAX);
         let deadline = clock.now() + CONNECT_WAIT_MAX / 2;
-        let cut = transport.call(server.address, "script/echo", Message::default(), deadline).await.unwrap_err();
+        let cut =
+            transport.call(&server.address.into(), "script/echo", Message::default(), deadline).await.unwrap_err();
         assert!(matches!(cut, CallError::Unreachable { .. }), "{cut}");
         assert_eq!(clock.now(), deadline);
     });
@@ -135,7 +136,7 @@ fn sequential_calls_reuse_a_connection_until_its_idle_timeout() {
         let connects = Arc::default();
         let mut context = Context::current();
         context.net = Arc::new(Counting { net: Arc::clone(&context.net), connects: Arc::clone(&connects) });
-        let transport = HttpTransport::new(context);
+        let transport = HttpTransport::new(context, Security::NONE);
         for round in 0..20 {
             call(&transport, server.address, "script/echo", message(round, &[round * 1_000])).await.unwrap();
         }
@@ -204,12 +205,15 @@ fn calls_that_wait_for_a_disk_delay_neither_other_disks_nor_control_calls() {
                 let transport = Arc::clone(&transport);
                 Context::current().tasks.spawn("hanging", OnExit::Ignore, async move {
                     let class = CallClass::Disk(DiskId(1));
-                    transport.call_of_class(class, peer, "script/slow", Message::default(), start + 4 * SLOW).await
+                    transport
+                        .call_of_class(class, &peer.into(), "script/slow", Message::default(), start + 4 * SLOW)
+                        .await
                 })
             })
             .collect();
         clock.sleep(SLOW / 4).await;
-        let echo = |class, deadline| transport.call_of_class(class, peer, "script/echo", Message::default(), deadline);
+        let peer = Peer::from(peer);
+        let echo = |class, deadline| transport.call_of_class(class, &peer, "script/echo", Message::default(), deadline);
         for class in [CallClass::Control, CallClass::Disk(DiskId(2))] {
             echo(class, start + SLOW / 2).await.unwrap();
         }
@@ -229,7 +233,7 @@ struct Recording {
 
 #[async_trait]
 impl Network for Recording {
-    async fn connect(&self, address: SocketAddr) -> io::Result<BoxStream> {
+    async fn connect(&self, address: &Address) -> io::Result<BoxStream> {
         let stream = self.net.connect(address).await?;
         Ok(Box::new(RecordingStream { stream, writes: Arc::clone(&self.writes) }))
     }
@@ -290,7 +294,7 @@ struct Counting {
 
 #[async_trait]
 impl Network for Counting {
-    async fn connect(&self, address: SocketAddr) -> io::Result<BoxStream> {
+    async fn connect(&self, address: &Address) -> io::Result<BoxStream> {
         *self.connects.lock() += 1;
         self.net.connect(address).await
     }

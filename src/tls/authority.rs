@@ -1,0 +1,110 @@
+//! A certificate authority (CA) for one cluster. All keys are ECDSA P-256.
+
+use std::time::Duration;
+
+use rcgen::{
+    BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose,
+    SerialNumber,
+};
+use time::OffsetDateTime;
+
+use crate::certificate::{CertificateFacts, Identity, Role};
+use crate::limits::{AUTHORITY_LIFETIME, CLOCK_SKEW_MAX};
+use crate::verify::Untrusted;
+
+const CERTIFICATE_START: &str = "-----BEGIN CERTIFICATE-----";
+
+#[derive(Debug, thiserror::Error)]
+pub enum IssueError {
+    #[error(transparent)]
+    Encoding(#[from] rcgen::Error),
+    #[error(transparent)]
+    Unusable(#[from] Untrusted),
+    #[error("a certificate may be valid for 30 years at most")]
+    TooLong,
+}
+
+pub struct Authority {
+    issuer: Issuer<'static, KeyPair>,
+    certificate_pem: String,
+}
+
+/// Describes a certificate to be issued.
+pub struct CertificateOrder {
+    pub identity: Identity,
+    /// See [`CertificateFacts::hosts`].
+    pub hosts: Vec<String>,
+    pub lifetime: Duration,
+}
+
+/// A new certificate with its new private key.
+pub struct Issued {
+    pub facts: CertificateFacts,
+    pub certificate_pem: String,
+    pub key_pem: String,
+}
+
+impl Authority {
+    pub fn generate() -> Result<Self, IssueError> {
+        let mut parameters = parameters(Vec::new(), AUTHORITY_LIFETIME)?;
+        // During a rotation two authorities are trusted. Some tools tell them apart only by name.
+        let name = format!("Cairn authority {:016x}", u64::from_be_bytes(random()));
+        parameters.distinguished_name.push(DnType::CommonName, name);
+        parameters.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+        parameters.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+        let key = KeyPair::generate()?;
+        let certificate_pem = parameters.self_signed(&key)?.pem();
+        Ok(Self { issuer: Issuer::new(parameters, key), certificate_pem })
+    }
+
+    /// Reads the output of [`Authority::secret_pem`].
+    pub fn parse(pem: &str) -> Result<Self, IssueError> {
+        let start = pem.find(CERTIFICATE_START).ok_or(rcgen::Error::CouldNotParseCertificate)?;
+        let (key, certificate) = pem.split_at(start);
+        let issuer = Issuer::from_ca_cert_pem(certificate, KeyPair::from_pem(key)?)?;
+        Ok(Self { issuer, certificate_pem: certificate.to_owned() })
+    }
+
+    /// Returns the private key, followed by the certificate.
+    pub fn secret_pem(&self) -> String {
+        self.issuer.key().serialize_pem() + &self.certificate_pem
+    }
+
+    pub fn certificate_pem(&self) -> &str {
+        &self.certificate_pem
+    }
+
+    pub fn issue(&self, order: &CertificateOrder) -> Result<Issued, IssueError> {
+        let names = std::iter::once(order.identity.dns_name()).chain(order.hosts.iter().cloned()).collect();
+        let mut parameters = parameters(names, order.lifetime)?;
+        parameters.distinguished_name.push(DnType::CommonName, order.identity.name());
+        parameters.use_authority_key_identifier_extension = true;
+        parameters.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+        parameters.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+        if order.identity.role() != Role::Operator {
+            parameters.extended_key_usages.push(ExtendedKeyUsagePurpose::ServerAuth);
+        }
+        let key = KeyPair::generate()?;
+        let certificate = parameters.signed_by(&key, &self.issuer)?;
+        let facts = CertificateFacts::parse(certificate.der())?;
+        Ok(Issued { facts, certificate_pem: certificate.pem(), key_pem: key.serialize_pem() })
+    }
+}
+
+fn parameters(names: Vec<String>, lifetime: Duration) -> Result<CertificateParams, IssueError> {
+    if lifetime > AUTHORITY_LIFETIME {
+        return Err(IssueError::TooLong);
+    }
+    let mut parameters = CertificateParams::new(names)?;
+    let now = OffsetDateTime::now_utc();
+    parameters.not_before = now - CLOCK_SKEW_MAX;
+    parameters.not_after = now + lifetime;
+    parameters.serial_number = Some(SerialNumber::from_slice(&random::<16>()));
+    Ok(parameters)
+}
+
+fn random<const BYTES: usize>() -> [u8; BYTES] {
+    let mut bytes = [0; BYTES];
+    crate::provider().secure_random.fill(&mut bytes).expect("the system gives randomness");
+    bytes
+}

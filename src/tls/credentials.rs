@@ -1,0 +1,257 @@
+//! Mutual TLS 1.3 between the processes of a cluster.
+//!
+//! A certificate can be revoked while a connection is open. So a server checks its caller for every call, and a client
+//! opens new connections whenever [`Credentials::version`] changes. Calls that have begun are never cut off.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use cairn_runtime::Context;
+use cairn_runtime::net::BoxStream;
+use cairn_types::NodeId;
+use parking_lot::RwLock;
+use rustls::client::Resumption;
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::version::TLS13;
+use rustls::{ClientConfig, ServerConfig};
+use tokio_rustls::{TlsAcceptor, TlsConnector};
+
+use crate::certificate::{CertificateFacts, DOMAIN, Identity, Role, Serial};
+use crate::files::{Followed, PemFile, TlsError};
+use crate::limits::SEND_BUFFER_BYTES;
+use crate::verify::{TrustedAuthorities, Untrusted, expect_holder};
+use crate::{buffered, provider};
+
+// Kubernetes and cert-manager use these file names.
+pub const CERTIFICATE_FILE: &str = "tls.crt";
+pub const KEY_FILE: &str = "tls.key";
+pub const AUTHORITIES_FILE: &str = "ca.crt";
+
+/// The certificate and key of this process, and the data needed to verify peers. Cheap to clone.
+#[derive(Clone)]
+pub struct Credentials(Arc<Shared>);
+
+struct Shared {
+    files: Followed<Loaded>,
+    peers: RwLock<KnownPeers>,
+    /// Counts the changes of the revoked certificates and of the removed nodes.
+    refusal_changes: AtomicU64,
+}
+
+/// The root shard's knowledge about the holders of certificates.
+#[derive(Clone, Default, PartialEq, Eq, Debug)]
+pub struct KnownPeers {
+    pub nodes: BTreeMap<NodeId, Identity>,
+    pub removed: BTreeSet<Identity>,
+    pub revoked: BTreeSet<Serial>,
+}
+
+/// The name that a server's certificate must have.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum ExpectedName {
+    Exactly(Arc<str>),
+    /// Any name except that of a removed node. For first contacts.
+    Any,
+    /// For a node that an administrator is adding to the cluster.
+    AnyEvenRemoved,
+}
+
+impl Credentials {
+    /// Reads the three files in `directory`. Fails unless the certificate is valid now and has this role.
+    pub fn read(directory: &Path, role: Role) -> Result<Self, TlsError> {
+        let paths = [CERTIFICATE_FILE, KEY_FILE, AUTHORITIES_FILE].map(|name| directory.join(name));
+        let first_name = OnceLock::new();
+        let files = Followed::read(paths.into(), move |files| {
+            let loaded = Loaded::parse(files)?;
+            let holder = &loaded.facts.identity;
+            let name = first_name.get_or_init(|| holder.name().to_owned());
+            expect_holder(holder, role, Some(name.as_str())).map_err(|error| files[0].invalid(error))?;
+            Ok(loaded)
+        })?;
+        Ok(Self(Arc::new(Shared { files, peers: RwLock::default(), refusal_changes: AtomicU64::new(0) })))
+    }
+
+    /// Starts a task that reads the files again when they change. Name and role must stay the same.
+    pub fn follow(&self, context: &Context) {
+        self.0.files.follow(context);
+    }
+
+    #[cfg(test)]
+    pub(crate) fn read_again(&self) -> Result<(), TlsError> {
+        self.0.files.read_again()
+    }
+
+    pub fn certificate(&self) -> CertificateFacts {
+        self.0.files.current().facts.clone()
+    }
+
+    pub fn certified_key(&self) -> Arc<CertifiedKey> {
+        Arc::clone(&self.0.files.current().key)
+    }
+
+    /// Returns the number of trusted authorities. There are two during a rotation.
+    pub fn authority_count(&self) -> usize {
+        self.0.files.current().authorities.roots.len()
+    }
+
+    /// Returns a configuration that shows this certificate, and accepts every node of the cluster as the server.
+    pub fn client_config(&self) -> Arc<ClientConfig> {
+        Arc::clone(&self.0.files.current().client)
+    }
+
+    /// Returns a number that grows when a file changes, a certificate is revoked, or a node is removed.
+    pub fn version(&self) -> u64 {
+        self.0.files.changes() + self.0.refusal_changes.load(Ordering::Acquire)
+    }
+
+    /// Replaces the knowledge about other processes. A revoked certificate stays revoked.
+    pub fn learn(&self, mut peers: KnownPeers) {
+        let mut known = self.0.peers.write();
+        peers.revoked.extend(known.revoked.iter().cloned());
+        if peers.revoked != known.revoked || peers.removed != known.removed {
+            self.0.refusal_changes.fetch_add(1, Ordering::Release);
+        }
+        *known = peers;
+    }
+
+    /// Returns whether the node is registered under another name or role than `identity`.
+    pub fn is_other_node(&self, identity: &Identity, node: NodeId) -> bool {
+        self.0.peers.read().nodes.get(&node).is_some_and(|registered| registered != identity)
+    }
+
+    pub fn is_removed(&self, identity: &Identity) -> bool {
+        self.0.peers.read().removed.contains(identity)
+    }
+
+    /// Checks that the certificates of a client are those of an operator, and are valid now.
+    pub fn verify_operator(&self, chain: &[CertificateDer<'_>]) -> Result<Identity, Untrusted> {
+        let facts = self.0.files.current().authorities.verify_client(chain)?;
+        expect_holder(&facts.identity, Role::Operator, None)?;
+        self.refuse_revoked(&facts)?;
+        Ok(facts.identity)
+    }
+
+    /// Makes the handshake of a client. The server must have this role and this name.
+    ///
+    /// # Errors
+    /// A refused certificate gives an error of the kind `PermissionDenied`.
+    pub async fn connect(&self, socket: BoxStream, role: Role, name: &ExpectedName) -> io::Result<BoxStream> {
+        let domain = ServerName::try_from(DOMAIN).expect("the domain is a valid DNS name");
+        let handshake = TlsConnector::from(self.client_config()).connect(domain, buffered(socket));
+        let mut stream = Box::pin(handshake).await.map_err(explain)?;
+        let (_, session) = stream.get_mut();
+        session.set_buffer_limit(Some(SEND_BUFFER_BYTES));
+        let facts = facts_of(session.peer_certificates().unwrap_or_default())?;
+        let exact = if let ExpectedName::Exactly(name) = name { Some(&**name) } else { None };
+        expect_holder(&facts.identity, role, exact).and_then(|()| self.refuse_revoked(&facts)).map_err(denied)?;
+        if *name != ExpectedName::AnyEvenRemoved && self.is_removed(&facts.identity) {
+            return Err(denied(Untrusted::Removed(facts.identity)));
+        }
+        Ok(Box::new(stream))
+    }
+
+    /// Makes the handshake of a server. A revoked certificate passes the handshake, so that its holder can be told the
+    /// reason for the refusal. Use [`CertifiedPeer::check`] before every call.
+    pub async fn accept(&self, socket: BoxStream) -> io::Result<(BoxStream, CertifiedPeer)> {
+        let verified_at = AtomicU64::new(self.0.files.changes());
+        let handshake = TlsAcceptor::from(Arc::clone(&self.0.files.current().server)).accept(buffered(socket));
+        let mut stream = Box::pin(handshake).await.map_err(explain)?;
+        let (_, session) = stream.get_mut();
+        session.set_buffer_limit(Some(SEND_BUFFER_BYTES));
+        let chain = session.peer_certificates().unwrap_or_default().to_vec();
+        let peer = CertifiedPeer { credentials: self.clone(), facts: facts_of(&chain)?, chain, verified_at };
+        Ok((Box::new(stream), peer))
+    }
+
+    fn refuse_revoked(&self, facts: &CertificateFacts) -> Result<(), Untrusted> {
+        if self.0.peers.read().revoked.contains(&facts.serial) {
+            return Err(Untrusted::Revoked { holder: facts.identity.clone(), serial: facts.serial.clone() });
+        }
+        Ok(())
+    }
+}
+
+/// The client of an accepted connection.
+pub struct CertifiedPeer {
+    credentials: Credentials,
+    facts: CertificateFacts,
+    chain: Vec<CertificateDer<'static>>,
+    /// The number of file changes at the time when the chain was last verified.
+    verified_at: AtomicU64,
+}
+
+impl CertifiedPeer {
+    pub fn identity(&self) -> &Identity {
+        &self.facts.identity
+    }
+
+    /// Checks that the client is still trusted. Verifies signatures only if the files of this process have changed.
+    /// [`Untrusted::Removed`] means that all other checks have passed.
+    pub fn check(&self) -> Result<(), Untrusted> {
+        let files = &self.credentials.0.files;
+        let changes = files.changes();
+        if self.verified_at.load(Ordering::Relaxed) != changes {
+            files.current().authorities.verify_client(&self.chain)?;
+            self.verified_at.store(changes, Ordering::Relaxed);
+        }
+        if UnixTime::now().as_secs() > self.facts.expires.seconds() {
+            return Err(Untrusted::Expired);
+        }
+        self.credentials.refuse_revoked(&self.facts)?;
+        if self.credentials.is_removed(self.identity()) {
+            return Err(Untrusted::Removed(self.identity().clone()));
+        }
+        Ok(())
+    }
+}
+
+/// The content of the three files.
+struct Loaded {
+    facts: CertificateFacts,
+    key: Arc<CertifiedKey>,
+    authorities: Arc<TrustedAuthorities>,
+    client: Arc<ClientConfig>,
+    server: Arc<ServerConfig>,
+}
+
+impl Loaded {
+    fn parse(files: &[PemFile]) -> Result<Self, TlsError> {
+        let [certificate, key, authorities] = files else { unreachable!("three files are read") };
+        let key = Arc::new(certificate.with_key(key)?);
+        let authorities = Arc::new(TrustedAuthorities::parse(authorities)?);
+        let facts = authorities.verify_client(&key.cert).map_err(|error| certificate.invalid(error))?;
+        let own = Arc::new(SingleCertAndKey::from(Arc::clone(&key)));
+        let mut client = ClientConfig::builder_with_provider(provider())
+            .with_protocol_versions(&[&TLS13])
+            .expect("the provider supports TLS 1.3")
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::<TrustedAuthorities>::clone(&authorities))
+            .with_client_cert_resolver(Arc::<SingleCertAndKey>::clone(&own));
+        let mut server = ServerConfig::builder_with_provider(provider())
+            .with_protocol_versions(&[&TLS13])
+            .expect("the provider supports TLS 1.3")
+            .with_client_cert_verifier(Arc::clone(&authorities.client_verifier))
+            .with_cert_resolver(own);
+        // A resumed session would skip the verification of certificates.
+        client.resumption = Resumption::disabled();
+        server.send_tls13_tickets = 0;
+        Ok(Self { facts, key, authorities, client: Arc::new(client), server: Arc::new(server) })
+    }
+}
+
+fn facts_of(chain: &[CertificateDer<'_>]) -> io::Result<CertificateFacts> {
+    chain.first().ok_or(Untrusted::Missing).and_then(|own| CertificateFacts::parse(own)).map_err(denied)
+}
+
+fn denied(reason: Untrusted) -> io::Error {
+    io::Error::new(io::ErrorKind::PermissionDenied, reason)
+}
+
+/// Tells a failure of TLS apart from a failure of the network.
+fn explain(error: io::Error) -> io::Error {
+    error.downcast::<rustls::Error>().map_or_else(|other| other, |error| denied(error.into()))
+}

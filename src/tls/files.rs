@@ -1,0 +1,147 @@
+//! Reads certificates and keys from PEM files, and reads them again when they change.
+//!
+//! Contents are compared instead of modification times. Kubernetes replaces files by switching a symbolic link, and
+//! `cp -p` keeps the old time.
+
+use std::fmt::Display;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use cairn_runtime::select::select;
+use cairn_runtime::{Clock, Context, OnExit};
+use parking_lot::{Mutex, RwLock};
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::sign::CertifiedKey;
+
+use crate::limits::FILES_CHECK_INTERVAL;
+
+/// A file of certificates or keys cannot be used.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot use {}: {reason}", path.display())]
+pub struct TlsError {
+    path: PathBuf,
+    reason: String,
+}
+
+#[derive(PartialEq, Eq)]
+pub struct PemFile {
+    pub path: PathBuf,
+    content: Vec<u8>,
+}
+
+impl PemFile {
+    pub fn read(path: &Path) -> Result<Self, TlsError> {
+        match std::fs::read(path) {
+            Ok(content) => Ok(Self { path: path.to_owned(), content }),
+            Err(error) => Err(TlsError { path: path.to_owned(), reason: error.to_string() }),
+        }
+    }
+
+    /// Returns an error that names this file.
+    pub fn invalid(&self, reason: impl Display) -> TlsError {
+        TlsError { path: self.path.clone(), reason: reason.to_string() }
+    }
+
+    /// Returns the certificates in the file. There is at least one.
+    pub fn certificates(&self) -> Result<Vec<CertificateDer<'static>>, TlsError> {
+        let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&self.content).collect();
+        all.ok().filter(|all| !all.is_empty()).ok_or_else(|| self.invalid("expected certificates in PEM format"))
+    }
+
+    /// Combines the certificates in this file with the private key in `key_file`. Fails unless they belong together.
+    pub fn with_key(&self, key_file: &Self) -> Result<CertifiedKey, TlsError> {
+        let key = PrivateKeyDer::from_pem_slice(&key_file.content)
+            .map_err(|_| key_file.invalid("expected a private key in PEM format, without a password"))?;
+        CertifiedKey::from_der(self.certificates()?, key, &crate::provider()).map_err(|error| match error {
+            rustls::Error::InconsistentKeys(_) => {
+                key_file.invalid(format!("the key does not belong to the certificate in {}", self.path.display()))
+            }
+            rustls::Error::InvalidCertificate(_) => self.invalid(error),
+            _ => key_file.invalid(error),
+        })
+    }
+}
+
+/// A value that is made from files. Cheap to clone.
+pub struct Followed<T>(Arc<Shared<T>>);
+
+type Parse<T> = Box<dyn Fn(&[PemFile]) -> Result<T, TlsError> + Send + Sync>;
+
+struct Shared<T> {
+    parse: Parse<T>,
+    /// The files from which `value` was made.
+    files: Mutex<Vec<PemFile>>,
+    value: RwLock<Arc<T>>,
+    changes: AtomicU64,
+}
+
+impl<T> Clone for Followed<T> {
+    fn clone(&self) -> Self {
+        Self(Arc::clone(&self.0))
+    }
+}
+
+impl<T: Send + Sync + 'static> Followed<T> {
+    /// Reads the files once. `parse` gets them in the order of `paths`.
+    pub fn read(
+        paths: Vec<PathBuf>,
+        parse: impl Fn(&[PemFile]) -> Result<T, TlsError> + Send + Sync + 'static,
+    ) -> Result<Self, TlsError> {
+        let files = paths.iter().map(|path| PemFile::read(path)).collect::<Result<Vec<_>, _>>()?;
+        let value = RwLock::new(Arc::new(parse(&files)?));
+        let shared = Shared { parse: Box::new(parse), files: Mutex::new(files), value, changes: AtomicU64::new(0) };
+        Ok(Self(Arc::new(shared)))
+    }
+
+    pub fn current(&self) -> Arc<T> {
+        Arc::clone(&self.0.value.read())
+    }
+
+    /// Returns how often the value was replaced.
+    pub(crate) fn changes(&self) -> u64 {
+        self.0.changes.load(Ordering::Acquire)
+    }
+
+    /// Starts a task that replaces the value whenever the files have changed and are valid.
+    pub fn follow(&self, context: &Context) {
+        let (followed, Context { clock, tasks, .. }) = (self.clone(), context.clone());
+        context.tasks.spawn("follow certificate files", OnExit::Report, async move {
+            select(tasks.shutdown_requested(), followed.read_always(&clock)).await;
+        });
+    }
+
+    async fn read_always(&self, clock: &Clock) {
+        let mut failures = 0u64;
+        loop {
+            clock.sleep(FILES_CHECK_INTERVAL).await;
+            let followed = self.clone();
+            let Ok(Err(error)) = tokio::task::spawn_blocking(move || followed.read_again()).await else {
+                failures = 0;
+                continue;
+            };
+            failures += 1;
+            // A single failure is normal: somebody has replaced the key, and is about to replace the certificate.
+            if failures > 1 && failures.is_power_of_two() {
+                tracing::error!("{error}. The earlier certificates stay in use; repair the file before a restart");
+            }
+        }
+    }
+
+    pub(crate) fn read_again(&self) -> Result<(), TlsError> {
+        let mut known = self.0.files.lock();
+        let files = known.iter().map(|file| PemFile::read(&file.path)).collect::<Result<Vec<_>, _>>()?;
+        if files == *known {
+            return Ok(());
+        }
+        let value = Arc::new((self.0.parse)(&files)?);
+        *self.0.value.write() = value;
+        self.0.changes.fetch_add(1, Ordering::Release);
+        for (file, _) in files.iter().zip(&*known).filter(|(new, old)| new != old) {
+            tracing::info!("the new content of {} is in use", file.path.display());
+        }
+        *known = files;
+        Ok(())
+    }
+}

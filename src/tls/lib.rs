@@ -1,0 +1,51 @@
+//! TLS for the ports of clients and between processes (docs/security.md).
+//!
+//! An [`Authority`] issues certificates. Each certificate states an [`Identity`]: a name and a role. A process reads
+//! its certificate, its key and the trusted authorities into [`Credentials`], and makes handshakes with them.
+//!
+//! # Invariants
+//! X7: both ends of a connection between processes have proved their name and role. An invalid file never replaces a
+//! valid one in a running process.
+//!
+//! # Limits
+//! [`limits`].
+
+mod authority;
+mod certificate;
+mod credentials;
+mod files;
+mod https;
+pub mod limits;
+#[cfg(test)]
+mod tests;
+mod verify;
+
+use std::sync::Arc;
+
+use rustls::CipherSuite;
+use rustls::crypto::CryptoProvider;
+use tokio::io::{AsyncRead, BufReader};
+
+pub use authority::{Authority, CertificateOrder, IssueError, Issued};
+pub use certificate::{CertificateFacts, Identity, Role, Serial};
+pub use credentials::{
+    AUTHORITIES_FILE, CERTIFICATE_FILE, CertifiedPeer, Credentials, ExpectedName, KEY_FILE, KnownPeers,
+};
+pub use files::{Followed, PemFile, TlsError};
+pub use https::{
+    ADMIN_HOST_NAME, CertificateFiles, ClientCertificate, HttpsAcceptor, HttpsConnection, https_client_config,
+};
+pub use verify::Untrusted;
+
+/// Returns the algorithms of all TLS connections. AES-128-GCM comes first, because it is the fastest.
+pub fn provider() -> Arc<CryptoProvider> {
+    #[allow(deprecated, reason = "ring has no post-quantum key exchange; decision 900 accepts that")]
+    let mut provider = rustls::crypto::ring::default_provider();
+    provider.cipher_suites.sort_by_key(|suite| suite.suite() != CipherSuite::TLS13_AES_128_GCM_SHA256);
+    Arc::new(provider)
+}
+
+/// Adds a read buffer to a socket. Without it, rustls makes a system call for every 4 KiB. Writes pass through.
+pub fn buffered<S: AsyncRead>(socket: S) -> BufReader<S> {
+    BufReader::with_capacity(limits::RECEIVE_BUFFER_BYTES, socket)
+}

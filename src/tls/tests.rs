@@ -1,0 +1,113 @@
+//! Handshakes between two holders of certificates, over a pipe in memory.
+
+use std::io;
+use std::time::Duration;
+
+use tempfile::TempDir;
+
+use crate::{
+    AUTHORITIES_FILE, Authority, CERTIFICATE_FILE, CertificateOrder, CertifiedPeer, Credentials, ExpectedName,
+    Identity, IssueError, KEY_FILE, KnownPeers, Role, Serial, Untrusted,
+};
+
+struct Holder {
+    directory: TempDir,
+    credentials: Credentials,
+}
+
+impl Holder {
+    fn new(authority: &Authority, role: Role, name: &str) -> Self {
+        let directory = tempfile::tempdir().unwrap();
+        write_files(&directory, authority, &order(role, name));
+        Self { credentials: Credentials::read(directory.path(), role).unwrap(), directory }
+    }
+
+    /// Connects to `server`, which must be the metadata node `name`. Returns the client as the server sees it.
+    async fn connect(&self, server: &Self, name: Option<&str>) -> Result<CertifiedPeer, Untrusted> {
+        let name = name.map_or(ExpectedName::Any, |name| ExpectedName::Exactly(name.into()));
+        let (near, far) = tokio::io::duplex(1 << 16);
+        let connect = self.credentials.connect(Box::new(near), Role::Metadata, &name);
+        let (connected, accepted) = futures::future::join(connect, server.credentials.accept(Box::new(far))).await;
+        connected.and(accepted).map(|(_, peer)| peer).map_err(|error: io::Error| error.downcast().unwrap())
+    }
+}
+
+fn order(role: Role, name: &str) -> CertificateOrder {
+    let hosts = vec!["host.example.org".to_owned(), "10.0.0.1".to_owned()];
+    CertificateOrder { identity: Identity::new(role, name).unwrap(), hosts, lifetime: Duration::from_secs(3_600) }
+}
+
+fn write_files(directory: &TempDir, authority: &Authority, order: &CertificateOrder) {
+    let issued = authority.issue(order).unwrap();
+    std::fs::write(directory.path().join(CERTIFICATE_FILE), issued.certificate_pem).unwrap();
+    std::fs::write(directory.path().join(KEY_FILE), issued.key_pem).unwrap();
+    std::fs::write(directory.path().join(AUTHORITIES_FILE), authority.certificate_pem()).unwrap();
+}
+
+fn authority() -> Authority {
+    Authority::parse(&Authority::generate().unwrap().secret_pem()).unwrap()
+}
+
+#[tokio::test]
+async fn a_client_refuses_a_server_with_another_name_role_or_authority() {
+    let ours = authority();
+    let client = Holder::new(&ours, Role::Gateway, "gate");
+    let server = Holder::new(&ours, Role::Metadata, "one");
+    assert_eq!(client.connect(&server, Some("one")).await.unwrap().identity().name(), "gate");
+    assert!(matches!(client.connect(&server, Some("two")).await, Err(Untrusted::OtherHolder { .. })));
+    let (storage, foreign) =
+        (Holder::new(&ours, Role::Storage, "one"), Holder::new(&authority(), Role::Metadata, "one"));
+    for name in [Some("one"), None] {
+        assert!(matches!(client.connect(&storage, name).await, Err(Untrusted::OtherHolder { .. })));
+        assert!(matches!(client.connect(&foreign, name).await, Err(Untrusted::OtherAuthority)));
+    }
+}
+
+#[tokio::test]
+async fn a_client_refuses_a_removed_or_revoked_server_and_a_revocation_is_final() {
+    let ours = authority();
+    let (client, server) = (Holder::new(&ours, Role::Gateway, "gate"), Holder::new(&ours, Role::Metadata, "one"));
+    let facts = server.credentials.certificate();
+    client.credentials.learn(KnownPeers { removed: [facts.identity].into(), ..KnownPeers::default() });
+    assert!(matches!(client.connect(&server, Some("one")).await, Err(Untrusted::Removed(_))));
+    client.credentials.learn(KnownPeers { revoked: [facts.serial].into(), ..KnownPeers::default() });
+    client.credentials.learn(KnownPeers::default());
+    assert!(matches!(client.connect(&server, None).await, Err(Untrusted::Revoked { .. })));
+    assert_eq!(client.credentials.version(), 2);
+}
+
+#[tokio::test]
+async fn invalid_files_leave_the_earlier_certificate_in_use() {
+    let ours = authority();
+    let (client, server) = (Holder::new(&ours, Role::Gateway, "gate"), Holder::new(&ours, Role::Metadata, "one"));
+    let error = || server.credentials.read_again().unwrap_err().to_string();
+    let replace = |name: &str, text: &str| std::fs::write(server.directory.path().join(name), text).unwrap();
+    replace(AUTHORITIES_FILE, authority().certificate_pem());
+    assert!(error().contains("not issued by an authority in ca.crt"));
+    replace(KEY_FILE, &ours.issue(&order(Role::Metadata, "one")).unwrap().key_pem);
+    assert!(error().contains("does not belong to the certificate"));
+    replace(CERTIFICATE_FILE, "");
+    assert!(error().contains("expected certificates"));
+    write_files(&server.directory, &ours, &order(Role::Metadata, "two"));
+    assert!(error().contains("but one was expected"));
+    assert_eq!(client.connect(&server, Some("one")).await.unwrap().check(), Ok(()));
+    assert_eq!(server.credentials.version(), 0);
+}
+
+#[test]
+fn a_certificate_states_exactly_one_identity() {
+    let mut order = order(Role::Storage, "one");
+    let facts = authority().issue(&order).unwrap().facts;
+    assert_eq!((&facts.identity, &facts.hosts), (&order.identity, &order.hosts));
+    order.hosts.push("one.operator.cairn.internal".to_owned());
+    assert!(matches!(authority().issue(&order), Err(IssueError::Unusable(Untrusted::NoIdentity))));
+    for name in ["*.storage.cairn.internal", "a.b.storage.cairn.internal", "a.storagecairn.internal"] {
+        assert_eq!(Identity::from_dns_name(name), None);
+    }
+}
+
+#[test]
+fn a_serial_number_is_the_same_in_every_spelling() {
+    assert_eq!("00:0A:FF".parse::<Serial>().unwrap().to_string(), "aff");
+    assert!("storage-1".parse::<Serial>().is_err() && "".parse::<Serial>().is_err());
+}
