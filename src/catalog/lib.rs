@@ -24,6 +24,7 @@
 pub mod answer;
 pub mod apply;
 pub mod command;
+pub mod format;
 pub mod keys;
 pub mod limits;
 pub mod query;

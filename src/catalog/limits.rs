@@ -83,6 +83,12 @@ pub const BUCKETS_FORGOTTEN_MAX: usize = 512;
 /// Disks in one [`NoteDisks`](crate::command::NoteDisks).
 pub const DISKS_NOTED_MAX: usize = 1_024;
 
+/// Revoked certificates of a cluster. Every process reads the whole list every few seconds: at most 50 KB.
+pub const REVOKED_CERTIFICATES_MAX: usize = 1_024;
+
+/// Longest serial number of a certificate: 20 bytes in hexadecimal (RFC 5280).
+pub const SERIAL_BYTES_MAX: usize = 40;
+
 /// Maximum number of rows that one command writes. The worst cases are fencing every session, and overwriting a
 /// maximum-length run with another. In the second case, each blob may change a different row of placement group counts.
 pub const WRITES_PER_COMMAND_MAX: usize = 2 * BLOBS_PER_RUN_MAX + REPLIES_PER_SESSION_MAX + 512;

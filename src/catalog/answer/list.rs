@@ -5,7 +5,7 @@ use cairn_types::{ObjectKey, VersionOrder};
 
 use super::entry::{enter_bucket, just_after};
 use super::walk::{Step, Walk, raw_place};
-use crate::apply::{Halt, find_head, is_open, refuse};
+use crate::apply::{Halt, find_head, is_open, order_of_id, refuse};
 use crate::keys::{
     KeyPosition, KeyRange, ObjectRowKey, ShardContext, Table, object_range, successor, upload_key, version_key,
 };
@@ -100,6 +100,7 @@ fn listed_version(key: ObjectKey, version: VersionRow, latest: bool) -> ListedVe
         key,
         order: version.order,
         null: version.null,
+        reserved_id: version.reserved_id,
         latest,
         kind: version.kind,
         facts: version.facts,
@@ -112,7 +113,7 @@ fn listed_version(key: ObjectKey, version: VersionRow, latest: bool) -> ListedVe
 /// Works out where a version listing resumes. Returns the adjusted query and, if it resumes after a known version, the
 /// row key to start at.
 ///
-/// The position "after the null version" does not include a `VersionOrder`. If the null version has since been deleted,
+/// The id `null` and the reserved id of a multipart upload contain no order. If such a version has since been deleted,
 /// its place among the key's versions is unknown, so the listing restarts at the key's newest version. Skipping the key
 /// instead would hide its older versions from a client that lists and deletes page by page.
 fn resolve_version_position<S: CatalogRead>(
@@ -122,7 +123,7 @@ fn resolve_version_position<S: CatalogRead>(
     let ListPosition::AfterVersion(position) = &list.after else { return Ok((list.clone(), None)) };
     let key = ObjectKey::parse(position.key.clone()).ok();
     let order: Option<VersionOrder> = match (&key, position.order) {
-        (Some(_), Some(order)) => Some(order),
+        (Some(key), Some(id)) => order_of_id(state, list.bucket(), key, id)?,
         (Some(key), None) => find_head(state, list.bucket(), key)?.and_then(|head| head.null),
         (None, _) => None,
     };

@@ -2,7 +2,7 @@
 
 use super::body;
 use super::entry::enter_key;
-use crate::apply::{Halt, find_head, refuse};
+use crate::apply::{Halt, find_by_id, find_head, refuse};
 use crate::keys::{ShardContext, version_key};
 use crate::query::{Answer, LookupVersion, VersionFound, VersionTarget};
 use crate::reply::Refusal;
@@ -33,12 +33,10 @@ fn find<S: CatalogRead>(state: &S, query: &LookupVersion) -> Result<(VersionRow,
             Some(HeadRow { null: Some(order), latest, .. }) => Ok((required_row(state, &key(order))?, latest == order)),
             Some(_) | None => refuse(Refusal::NoSuchVersion),
         },
-        VersionTarget::Ordered(order) => {
-            match read_row::<VersionRow>(state, &key(*order))?.filter(|version| !version.null) {
-                Some(version) => Ok((version, is_latest(head()?, *order))),
-                None => refuse(Refusal::NoSuchVersion),
-            }
-        }
+        VersionTarget::Ordered(id) => match find_by_id(state, &query.scope, *id)? {
+            Some(version @ VersionRow { order, .. }) => Ok((version, is_latest(head()?, order))),
+            None => refuse(Refusal::NoSuchVersion),
+        },
         VersionTarget::Exact(order) => match read_row(state, &key(*order))? {
             Some(version) => Ok((version, is_latest(head()?, *order))),
             None => refuse(Refusal::NoSuchVersion),

@@ -6,8 +6,10 @@ use cairn_types::{DiskId, NodeId, SessionId};
 use super::entry::{rows, trailing_id};
 use crate::apply::Halt;
 use crate::keys::{ShardContext, Table, cluster_key, horizon_key, map_key, prefix_range, root_prefix};
-use crate::query::{Answer, ClusterState, MapsFound, MemberDisk, MemberNode, Members, OpenSessions, RegisteredSession};
-use crate::rows::{HorizonRow, MapKind, Row};
+use crate::query::{
+    Answer, ClusterState, MapsFound, MemberDisk, MemberNode, Members, OpenSessions, RegisteredSession, Roster,
+};
+use crate::rows::{ClusterRow, HorizonRow, MapKind, Row};
 use crate::state::{CatalogRead, ReadError, read_row};
 
 pub(super) fn cluster<S: CatalogRead>(state: &S) -> Result<Answer, Halt> {
@@ -25,6 +27,12 @@ pub(super) fn members<S: CatalogRead>(state: &S) -> Result<Answer, Halt> {
     let nodes = all(state, Table::Node, |id, row| MemberNode { node: NodeId(id), row, ..MemberNode::default() })?;
     let disks = all(state, Table::Disk, |id, row| MemberDisk { disk: DiskId(id), row, ..MemberDisk::default() })?;
     Ok(Answer::Members(Members { nodes, disks, ..Members::default() }))
+}
+
+pub(super) fn roster<S: CatalogRead>(state: &S) -> Result<Answer, Halt> {
+    let nodes = all(state, Table::Node, |id, row| MemberNode { node: NodeId(id), row, ..MemberNode::default() })?;
+    let revoked = read_row::<ClusterRow>(state, &cluster_key())?.unwrap_or_default().revoked.into_keys().collect();
+    Ok(Answer::Roster(Roster { nodes, revoked, ..Roster::default() }))
 }
 
 /// Lists the registered sessions.

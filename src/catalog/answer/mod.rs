@@ -18,6 +18,7 @@ mod shard;
 mod walk;
 
 use crate::apply::{Halt, refuse};
+use crate::format::format_of;
 use crate::keys::ShardContext;
 use crate::query::{Answer, Query};
 use crate::reply::Refusal;
@@ -40,6 +41,7 @@ pub fn answer(state: &impl CatalogRead, shard: &ShardContext, query: &Query) -> 
 fn of_data<S: CatalogRead>(state: &S, shard: &ShardContext, query: &Query) -> Result<Answer, Halt> {
     match query {
         Query::Session(query) => shard::session(state, shard, query),
+        Query::Format(_) => Ok(Answer::Format(format_of(state, shard.shard)?)),
         Query::LookupVersion(query) => lookup::lookup(state, shard, query),
         Query::RunBlobs(query) => blobs::run_blobs(state, shard, query),
         Query::PartRows(query) => parts::part_rows(state, shard, query),
@@ -62,12 +64,14 @@ fn of_data<S: CatalogRead>(state: &S, shard: &ShardContext, query: &Query) -> Re
 fn of_root<S: CatalogRead>(state: &S, shard: &ShardContext, query: &Query) -> Result<Answer, Halt> {
     match query {
         Query::Session(query) => shard::session(state, shard, query),
+        Query::Format(_) => Ok(Answer::Format(format_of(state, shard.shard)?)),
         Query::FindBucket(query) => buckets::find(state, query),
         Query::ListBuckets(query) => buckets::list(state, query),
         Query::DeletedBuckets(query) => buckets::deleted(state, *query),
         Query::Cluster(_) => members::cluster(state),
         Query::Maps(_) => members::maps(state),
         Query::Members(_) => members::members(state),
+        Query::Roster(_) => members::roster(state),
         Query::OpenSessions(_) => members::sessions(state, shard),
         Query::FindAccessKey(query) => identity::access_key(state, query),
         Query::FindAccount(query) => identity::account(state, query),

@@ -7,9 +7,9 @@ use cairn_types::{DiskId, Epoch, NodeId};
 use super::draft::Draft;
 use super::halt::{Halt, refuse};
 use super::{access_key, account};
-use crate::command::{InitCluster, SetMaps};
+use crate::command::{InitCluster, RevokeCertificate, SetMaps};
 use crate::keys::{account_key, cluster_key, map_key};
-use crate::limits::DOCUMENT_BYTES_MAX;
+use crate::limits::{DOCUMENT_BYTES_MAX, REVOKED_CERTIFICATES_MAX, SERIAL_BYTES_MAX};
 use crate::reply::{Refusal, Reply};
 use crate::rows::{AccessKeyRow, AccountRow, ClusterRow, MapRow};
 use crate::state::CatalogRead;
@@ -53,5 +53,23 @@ pub(super) fn set_maps<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SetMa
         }
         draft.put(key, &MapRow { epoch: epoch.next(), document: change.document.clone(), ..MapRow::default() });
     }
+    Ok(Reply::done())
+}
+
+/// Adds a certificate to the revoked ones. Expired certificates leave the list only when it is full, so that a wrong
+/// clock can rarely undo a revocation.
+pub(super) fn revoke_certificate<S: CatalogRead>(
+    draft: &mut Draft<'_, S>,
+    command: &RevokeCertificate,
+) -> Result<Reply, Halt> {
+    let Some(mut row) = draft.get::<ClusterRow>(&cluster_key())? else { return refuse(Refusal::ForeignCluster) };
+    row.revoked.entry(command.serial.clone()).or_insert(command.expires);
+    if row.revoked.len() > REVOKED_CERTIFICATES_MAX {
+        row.revoked.retain(|_, expires| expires.0 == 0 || *expires >= draft.now);
+    }
+    if row.revoked.len() > REVOKED_CERTIFICATES_MAX || !(1..=SERIAL_BYTES_MAX).contains(&command.serial.len()) {
+        return refuse(Refusal::OutOfBounds);
+    }
+    draft.put(cluster_key(), &row);
     Ok(Reply::done())
 }

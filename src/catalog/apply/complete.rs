@@ -37,6 +37,8 @@ pub(super) fn complete_upload<S: CatalogRead>(
     let version = VersionRow {
         order: edit.next_order(draft),
         null: command.versioning != VersioningMode::Enabled,
+        reserved_id: Some(upload.reserved_id)
+            .filter(|id| command.versioning == VersioningMode::Enabled && id.is_reserved_id()),
         kind: VersionKind::Object,
         facts: command.facts.clone(),
         meta: upload.meta.clone(),

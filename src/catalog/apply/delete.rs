@@ -3,7 +3,7 @@
 use super::conditions::{CurrentVersion, check_delete};
 use super::draft::Draft;
 use super::halt::Halt;
-use super::key_edit::{KeyEdit, OldBody};
+use super::key_edit::{KeyEdit, OldBody, find_by_id};
 use super::lock::{Bypass, check_removable};
 use super::publish::version_name;
 use super::share::Share;
@@ -112,11 +112,7 @@ fn find<S: CatalogRead>(
 ) -> Result<Option<VersionRow>, ReadError> {
     match &command.target {
         DeleteTarget::Latest(_) | DeleteTarget::Null(_) => null_version(draft, command, edit),
-        DeleteTarget::Ordered(order) => {
-            let version: Option<VersionRow> =
-                draft.get(&version_key(command.scope.bucket, &command.scope.key, *order))?;
-            Ok(version.filter(|version| !version.null))
-        }
+        DeleteTarget::Ordered(id) => find_by_id(draft.state, &command.scope, *id),
     }
 }
 

@@ -3,8 +3,8 @@
 use super::draft::Draft;
 use super::halt::{Halt, refuse};
 use super::{
-    access_key, account, append, buckets, cluster, complete, configuration, delete, feed, fence, garbage, identity,
-    members, multipart, publish, range, redundancy, registry, rename, replace, unroll, update,
+    access_key, account, append, buckets, cluster, complete, configuration, delete, feed, fence, format, garbage,
+    identity, members, multipart, publish, range, redundancy, registry, rename, replace, stand_in, unroll, update,
 };
 use crate::command::CommandBody;
 use crate::reply::{Refusal, Reply};
@@ -30,6 +30,8 @@ pub(super) fn run<S: CatalogRead>(draft: &mut Draft<'_, S>, body: &CommandBody) 
 fn run_data<S: CatalogRead>(draft: &mut Draft<'_, S>, body: &CommandBody) -> Result<Reply, Halt> {
     match body {
         CommandBody::Noop(_) => Ok(Reply::done()),
+        CommandBody::RaiseFormat(to) => format::raise(draft, *to),
+        CommandBody::StandIn(_) => Ok(stand_in::write_row(draft)),
         CommandBody::Fence(command) => fence::fence(draft, command),
         CommandBody::RecordGeneration(command) => members::record_generation(draft, command),
         CommandBody::ResolveBlobs(command) => fence::resolve_blobs(draft, command),
@@ -67,6 +69,8 @@ fn run_root<S: CatalogRead>(draft: &mut Draft<'_, S>, body: &CommandBody) -> Res
         CommandBody::SetDiskState(command) => members::set_disk_state(draft, command),
         CommandBody::NoteDisks(command) => members::note_disks(draft, command),
         CommandBody::HoldNode(command) => members::hold_node(draft, command),
+        CommandBody::RequireRelease(release) => format::require(draft, release),
+        CommandBody::RevokeCertificate(command) => cluster::revoke_certificate(draft, command),
         CommandBody::SetMaps(command) => cluster::set_maps(draft, command),
         CommandBody::OpenSession(command) => registry::open(draft, command),
         CommandBody::RenewSession(command) => registry::renew(draft, command),
@@ -92,6 +96,8 @@ fn applied_by(body: &CommandBody) -> AppliedBy {
         CommandBody::Noop(_)
         | CommandBody::RecordGeneration(_)
         | CommandBody::ResolveBlobs(_)
+        | CommandBody::RaiseFormat(_)
+        | CommandBody::StandIn(_)
         | CommandBody::ForgetBuckets(_) => AppliedBy::Any,
         CommandBody::Fence(_)
         | CommandBody::PublishVersion(_)
@@ -121,7 +127,9 @@ fn applied_by(body: &CommandBody) -> AppliedBy {
         | CommandBody::SetDiskState(_)
         | CommandBody::NoteDisks(_)
         | CommandBody::HoldNode(_)
+        | CommandBody::RevokeCertificate(_)
         | CommandBody::SetMaps(_)
+        | CommandBody::RequireRelease(_)
         | CommandBody::OpenSession(_)
         | CommandBody::RenewSession(_)
         | CommandBody::CloseSession(_)

@@ -5,9 +5,10 @@ use std::collections::btree_map::Entry;
 use std::ops::Range;
 
 use bytes::Bytes;
-use cairn_types::{GroupId, LogIndex, RequestNumber, SessionId, UnixMillis};
+use cairn_types::{FormatNumber, GroupId, LogIndex, RequestNumber, SessionId, UnixMillis};
 
 use crate::command::Command;
+use crate::format::format_of;
 use crate::keys::{ShardContext, garbage_key, group_counts_key};
 use crate::rows::{BlobPlace, GarbageId, GarbageRow, GroupCountsRow, Row, SessionRow};
 use crate::state::{CatalogRead, ReadError, Write, contradiction, read_row, required_row};
@@ -52,6 +53,11 @@ impl<'a, S: CatalogRead> Draft<'a, S> {
 
     pub(super) fn get<R: Row>(&self, key: &Bytes) -> Result<Option<R>, ReadError> {
         read_row(self.state, key)
+    }
+
+    /// Returns whether the shard may write the rows and fields that `format` introduced.
+    pub(super) fn has_reached(&self, format: FormatNumber) -> Result<bool, ReadError> {
+        Ok(format_of(self.state, self.shard.shard)?.format >= format)
     }
 
     /// Reads a row that must exist, because another row refers to it.

@@ -7,7 +7,7 @@
 
 use bytes::Bytes;
 use cairn_types::planted::Bug;
-use cairn_types::{BucketId, ObjectKey, VersionOrder};
+use cairn_types::{BucketId, ObjectKey, VersionId, VersionOrder};
 
 use super::conditions::CurrentVersion;
 use super::draft::Draft;
@@ -16,10 +16,12 @@ use super::lock::{Bypass, check_removable};
 use super::runs;
 use super::share::Share;
 use crate::command::KeyScope;
-use crate::keys::{Table, head_key, inline_key, marked_head_key, object_prefix, prefix_range, version_key};
+use crate::keys::{
+    Table, head_key, inline_key, marked_head_key, object_prefix, prefix_range, reserved_id_key, version_key,
+};
 use crate::rows::{
-    BodyPlace, FeedEvent, GarbageRow, HeadRow, HeadSummary, Holder, NumberSet, UploadGarbage, VersionRow,
-    VersioningMode,
+    BodyPlace, FeedEvent, GarbageRow, HeadRow, HeadSummary, Holder, NumberSet, ReservedIdRow, UploadGarbage,
+    VersionRow, VersioningMode,
 };
 use crate::state::{CatalogRead, ReadError, contradiction, decode_row, read_row};
 
@@ -81,7 +83,7 @@ impl KeyEdit {
     ) -> Result<(), Halt> {
         let replaced = self.head.as_ref().and_then(|head| head.null).filter(|_| version.null);
         self.insert(draft, share, version);
-        share.feed(draft, &self.key, (version.order, version.null), event);
+        share.feed(draft, &self.key, version, event);
         if let Some(order) = replaced {
             let row: VersionRow = draft.required(&version_key(self.bucket, &self.key, order))?;
             check_removable(&row, draft.now, Bypass::No)?;
@@ -97,7 +99,7 @@ impl KeyEdit {
         share: &mut Share,
         (version, old_body): (&VersionRow, OldBody),
     ) -> Result<(), ReadError> {
-        share.feed(draft, &self.key, (version.order, version.null), FeedEvent::Removed);
+        share.feed(draft, &self.key, version, FeedEvent::Removed);
         self.take_out(draft, share, version, old_body)
     }
 
@@ -128,6 +130,10 @@ impl KeyEdit {
 
     fn insert<S: CatalogRead>(&mut self, draft: &mut Draft<'_, S>, share: &mut Share, version: &VersionRow) {
         draft.put(version_key(self.bucket, &self.key, version.order), version);
+        if let Some(id) = version.reserved_id {
+            let row = ReservedIdRow { order: version.order, ..ReservedIdRow::default() };
+            draft.put(reserved_id_key(self.bucket, &self.key, id), &row);
+        }
         share.add(version);
         let head = self.head.get_or_insert_with(HeadRow::default);
         head.versions += 1;
@@ -163,6 +169,9 @@ impl KeyEdit {
             head.summary = HeadSummary::of(&next);
         }
         draft.delete(row_key);
+        if let Some(id) = version.reserved_id {
+            draft.delete(reserved_id_key(self.bucket, &self.key, id));
+        }
         Ok(())
     }
 
@@ -207,6 +216,30 @@ pub(crate) fn find_head(
         Some(head) => Ok(Some(head)),
         None => read_row(state, &marked_head_key(bucket, key)),
     }
+}
+
+/// Returns the version with an id other than `null`.
+pub(crate) fn find_by_id(
+    state: &impl CatalogRead,
+    scope: &KeyScope,
+    id: VersionOrder,
+) -> Result<Option<VersionRow>, ReadError> {
+    let Some(order) = order_of_id(state, scope.bucket, &scope.key, id)? else { return Ok(None) };
+    let version: Option<VersionRow> = read_row(state, &version_key(scope.bucket, &scope.key, order))?;
+    Ok(version.filter(|version| version.id() == VersionId::Ordered(id)))
+}
+
+/// Returns the order that a version id stands for; `None` for a reserved id whose version does not exist.
+pub(crate) fn order_of_id(
+    state: &impl CatalogRead,
+    bucket: BucketId,
+    key: &ObjectKey,
+    id: VersionOrder,
+) -> Result<Option<VersionOrder>, ReadError> {
+    if !id.is_reserved_id() {
+        return Ok(Some(id));
+    }
+    Ok(read_row::<ReservedIdRow>(state, &reserved_id_key(bucket, key, id))?.map(|row| row.order))
 }
 
 /// Returns the version that is next in age after the version at `row_key`. According to the head's version count, such

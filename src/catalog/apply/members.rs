@@ -9,6 +9,7 @@ use cairn_types::planted::Bug;
 use cairn_types::{ClusterId, DiskId, NodeId};
 
 use super::draft::Draft;
+use super::format::check_release;
 use super::halt::{Halt, refuse};
 use crate::command::{HoldNode, NoteDisks, RecordGeneration, RegisterDisk, RegisterNode, SetDiskState, SetNodeState};
 use crate::keys::{Table, cluster_key, disk_key, generation_key, node_key, prefix_range, root_prefix};
@@ -36,6 +37,10 @@ pub(super) fn register_node<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &
             (node, NodeRow { claim: command.claim.clone(), registered: draft.now, ..NodeRow::default() })
         }
     };
+    check_release(draft, node, &command.profile)?;
+    if row.profile.release.format != command.profile.release.format {
+        row.release_since = draft.now;
+    }
     row.profile = command.profile.clone();
     row.generation = row.generation.max(command.generation);
     draft.put(node_key(node), &row);
@@ -169,7 +174,7 @@ fn cluster_of<S: CatalogRead>(draft: &Draft<'_, S>, cluster: ClusterId, claim: &
 
 /// Returns the first row of a table that `wanted` accepts. There are few members and they rarely register, so a scan is
 /// good enough.
-fn find<S: CatalogRead, R: Row>(
+pub(super) fn find<S: CatalogRead, R: Row>(
     draft: &Draft<'_, S>,
     table: Table,
     wanted: impl Fn(&R) -> bool,

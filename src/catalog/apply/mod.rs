@@ -20,6 +20,7 @@ mod dispatch;
 mod draft;
 mod feed;
 mod fence;
+mod format;
 mod garbage;
 mod halt;
 mod identity;
@@ -36,6 +37,7 @@ mod replace;
 mod runs;
 mod session;
 mod share;
+mod stand_in;
 mod unroll;
 mod update;
 
@@ -43,7 +45,7 @@ use cairn_types::LogIndex;
 
 use self::draft::Draft;
 pub(crate) use self::halt::{Halt, refuse};
-pub(crate) use self::key_edit::find_head;
+pub(crate) use self::key_edit::{find_by_id, find_head, order_of_id};
 pub(crate) use self::multipart::{is_open, open_upload};
 pub use self::range::{context_of, range_of};
 pub(crate) use self::runs::further_pages;
@@ -67,6 +69,7 @@ pub fn apply(
     index: LogIndex,
     command: &Command,
 ) -> Result<Applied, ReadError> {
+    shard.release.check_knows(command.body.format())?;
     let admitted = match session::admit(state, shard, command)? {
         Admission::Run(row) => row,
         Admission::Answer(reply) => return Ok(Applied { writes: Vec::new(), reply: *reply }),

@@ -19,7 +19,7 @@ use crate::rows::{
     UploadRow, UploadState,
 };
 use crate::state::{CatalogRead, ReadError, read_row};
-use cairn_types::{ObjectKey, RunId, UploadId};
+use cairn_types::{ObjectKey, RunId, UploadId, VersionOrder};
 
 /// Returns an open upload. Uploads that began before the bucket was last sealed count as aborted.
 pub(crate) fn open_upload(
@@ -45,6 +45,7 @@ pub(super) fn create_upload<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &
     if draft.get::<UploadRow>(&key)?.is_some() {
         return refuse(Refusal::UploadExists);
     }
+    let begun = VersionOrder { time: draft.now.0, region: draft.shard.region, index: draft.index.0 };
     let row = UploadRow {
         initiated: draft.now,
         created: draft.index,
@@ -52,6 +53,7 @@ pub(super) fn create_upload<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &
         meta: command.meta.clone(),
         checksum: command.checksum,
         config_version: scope.config_version,
+        reserved_id: begun.to_reserved_id(),
         ..UploadRow::default()
     };
     draft.put(key, &row);

@@ -10,6 +10,7 @@ use super::draft::Draft;
 use super::halt::{Halt, refuse};
 use super::key_edit::{KeyEdit, OldBody};
 use super::share::Share;
+use super::stand_in;
 use crate::command::{PublishVersion, ReplaceMetadata};
 use crate::keys::version_key;
 use crate::reply::{Published, Refusal, Reply};
@@ -25,7 +26,7 @@ pub(super) fn publish_version<S: CatalogRead>(
     let mut edit = KeyEdit::read(draft, &command.scope, command.versioning)?;
     check_precondition(&command.precondition, edit.current())?;
     let order = edit.next_order(draft);
-    let version = VersionRow {
+    let mut version = VersionRow {
         order,
         null: command.versioning != VersioningMode::Enabled,
         kind: VersionKind::Object,
@@ -35,6 +36,7 @@ pub(super) fn publish_version<S: CatalogRead>(
         config_version: command.scope.config_version,
         ..VersionRow::default()
     };
+    stand_in::add_field(draft, &mut version)?;
     edit.publish(draft, &mut share, &version, (FeedEvent::Published, OldBody::Discard))?;
     edit.store(draft, &mut share)?;
     share.store(draft);
@@ -74,7 +76,7 @@ pub(super) fn published(version: &VersionRow) -> Reply {
     Reply::Published(version_name(version))
 }
 
-/// Returns the fields that identify a version in a reply: its order, and whether it is the null version.
+/// Returns the fields that identify a version in a reply.
 pub(super) fn version_name(version: &VersionRow) -> Published {
-    Published { order: version.order, null: version.null, ..Published::default() }
+    Published { order: version.order, null: version.null, reserved_id: version.reserved_id, ..Published::default() }
 }

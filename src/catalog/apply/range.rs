@@ -5,6 +5,7 @@ use cairn_types::{RegionNumber, ShardId};
 
 use super::draft::Draft;
 use super::halt::{Halt, refuse};
+use crate::format::Release;
 use crate::keys::{ShardContext, range_key};
 use crate::reply::{Refusal, Reply};
 use crate::rows::RangeRow;
@@ -32,8 +33,13 @@ pub fn range_of(state: &impl CatalogRead, shard: ShardId) -> Result<RangeRow, Re
 }
 
 /// Returns the properties of a shard, as of `state`.
-pub fn context_of(state: &impl CatalogRead, shard: ShardId, region: RegionNumber) -> Result<ShardContext, ReadError> {
+pub fn context_of(
+    state: &impl CatalogRead,
+    shard: ShardId,
+    region: RegionNumber,
+    release: Release,
+) -> Result<ShardContext, ReadError> {
     let range = range_of(state, shard)?.key_range();
     let range = range.ok_or_else(|| contradiction(&range_key(shard), "a position of the range is too short"))?;
-    Ok(ShardContext { shard, range, region })
+    Ok(ShardContext { shard, range, region, release })
 }

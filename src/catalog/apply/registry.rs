@@ -9,15 +9,19 @@ use cairn_types::SessionId;
 
 use super::draft::Draft;
 use super::fence::remove_session;
+use super::format::check_release;
 use super::halt::{Halt, refuse};
 use crate::command::{CloseSession, FenceSessions, OpenSession, RenewSession};
-use crate::keys::{Table, horizon_key, lease_key, prefix_range, root_prefix, session_key};
+use crate::keys::{Table, horizon_key, lease_key, node_key, prefix_range, root_prefix, session_key};
 use crate::limits::SESSIONS_MAX;
 use crate::reply::{Refusal, Reply};
-use crate::rows::{HorizonRow, LeaseRow, SessionRow};
+use crate::rows::{HorizonRow, LeaseRow, NodeRow, SessionRow};
 use crate::state::CatalogRead;
 
 pub(super) fn open<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &OpenSession) -> Result<Reply, Halt> {
+    if let Some(node) = draft.get::<NodeRow>(&node_key(command.node))? {
+        check_release(draft, command.node, &node.profile)?;
+    }
     let range = prefix_range(root_prefix(Table::Lease));
     let mut open = 0;
     for row in draft.state.scan(&range.start[..]..&range.end[..]) {

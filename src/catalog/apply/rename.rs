@@ -45,6 +45,7 @@ pub(super) fn rename_object<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &
         body: move_body(draft, scope.bucket, (&from.key, &before), (&scope.key, order))?,
         // A repeated CompleteMultipartUpload names the old key, so it must not find this version.
         upload: None,
+        reserved_id: None,
         config_version: scope.config_version,
         ..before.clone()
     };

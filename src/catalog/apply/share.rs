@@ -6,7 +6,7 @@
 //! E8: the usage counters match the stored rows exactly.
 
 use bytes::Bytes;
-use cairn_types::{BucketId, ConfigVersion, ObjectKey, VersionOrder};
+use cairn_types::{BucketId, ConfigVersion, ObjectKey};
 
 use super::draft::Draft;
 use super::halt::{Halt, refuse};
@@ -101,7 +101,7 @@ impl Share {
         &mut self,
         draft: &mut Draft<'_, S>,
         key: &ObjectKey,
-        (order, null): (VersionOrder, bool),
+        version: &VersionRow,
         event: FeedEvent,
     ) {
         let Some(feed) = self.row.feed.as_mut().filter(|feed| !feed.broken) else { return };
@@ -111,7 +111,8 @@ impl Share {
         }
         feed.rows += 1;
         let at = FeedPosition { index: draft.index, ordinal: draft.next_feed_ordinal() };
-        let row = FeedRow { key: key.clone(), order, null, event, ..FeedRow::default() };
+        let VersionRow { order, null, reserved_id, .. } = *version;
+        let row = FeedRow { key: key.clone(), order, null, reserved_id, event, ..FeedRow::default() };
         draft.put(feed_key(draft.shard.shard, self.bucket, at), &row);
     }
 }

@@ -7,7 +7,7 @@
 use super::conditions::{CurrentVersion, check_precondition};
 use super::draft::Draft;
 use super::halt::{Halt, refuse};
-use super::key_edit::find_head;
+use super::key_edit::{find_by_id, find_head};
 use super::lock::set_retention;
 use super::publish::published;
 use super::share::Share;
@@ -38,7 +38,7 @@ pub(super) fn update_version<S: CatalogRead>(draft: &mut Draft<'_, S>, command: 
     }
     version.config_version = scope.config_version;
     draft.put(version_key(scope.bucket, &scope.key, version.order), &version);
-    share.feed(draft, &scope.key, (version.order, version.null), FeedEvent::Changed);
+    share.feed(draft, &scope.key, &version, FeedEvent::Changed);
     share.store(draft);
     Ok(published(&version))
 }
@@ -56,7 +56,7 @@ fn find<S: CatalogRead>(draft: &Draft<'_, S>, command: &UpdateVersion) -> Result
             Some(order) => Ok(draft.required(&key(order))?),
             None => refuse(Refusal::NoSuchVersion),
         },
-        UpdateTarget::Ordered(order) => match draft.get::<VersionRow>(&key(*order))?.filter(|version| !version.null) {
+        UpdateTarget::Ordered(id) => match find_by_id(draft.state, scope, *id)? {
             Some(version) => Ok(version),
             None => refuse(Refusal::NoSuchVersion),
         },

@@ -1,5 +1,6 @@
 //! The list of all commands.
 
+use cairn_types::FormatNumber;
 use cairn_types::record::record_choice;
 
 use super::append::AppendObject;
@@ -13,7 +14,8 @@ use super::identity::{
     DeleteAccessKey, DeleteAccount, DeleteUser, PutAccessKey, PutAccount, PutIdentityDocument, PutUser,
 };
 use super::members::{
-    HoldNode, InitCluster, NoteDisks, RecordGeneration, RegisterDisk, RegisterNode, SetDiskState, SetMaps, SetNodeState,
+    HoldNode, InitCluster, NoteDisks, RecordGeneration, RegisterDisk, RegisterNode, RevokeCertificate, SetDiskState,
+    SetMaps, SetNodeState,
 };
 use super::multipart::{AbortUpload, CompleteUpload, CreateUpload, PublishPart};
 use super::publish::{PublishVersion, ReplaceMetadata};
@@ -21,7 +23,7 @@ use super::registry::{CloseSession, FenceSessions, OpenSession, RenewSession};
 use super::rename::RenameObject;
 use super::session::{Fence, ResolveBlobs};
 use super::update::UpdateVersion;
-use crate::rows::{Nothing, RangeRow};
+use crate::rows::{Nothing, RangeRow, ReleaseInfo};
 
 record_choice! {
     /// What a command does. Commands 1–19 go to any shard, 20–59 to data shards, 60 and up to the root shard. There are
@@ -35,6 +37,10 @@ record_choice! {
         3 => RecordGeneration(RecordGeneration),
         /// Declares that the session will no longer add certain blobs to the metadata.
         4 => ResolveBlobs(ResolveBlobs),
+        /// Raises the shard's format number. Every member must run a release that knows the new format.
+        5 => RaiseFormat(FormatNumber),
+        /// The command that the stand-in for the next release adds. Only tests send it.
+        19 => StandIn(Nothing),
         20 => PublishVersion(Box<PublishVersion>),
         /// Replaces the metadata of an object and keeps its body.
         21 => ReplaceMetadata(Box<ReplaceMetadata>),
@@ -86,12 +92,15 @@ record_choice! {
         66 => NoteDisks(NoteDisks),
         /// Announces planned maintenance on a node.
         67 => HoldNode(HoldNode),
+        68 => RevokeCertificate(RevokeCertificate),
         70 => OpenSession(OpenSession),
         71 => RenewSession(RenewSession),
         /// Ends a session whose owner is done.
         72 => CloseSession(CloseSession),
         /// Ends sessions whose leases ran out.
         73 => FenceSessions(FenceSessions),
+        /// Ends the way back to older releases. Refused while a storage node or a running gateway has an older one.
+        79 => RequireRelease(ReleaseInfo),
         /// Creates a bucket.
         80 => CreateBucket(Box<CreateBucket>),
         /// Sets or removes a sub-resource of a bucket.

@@ -150,3 +150,14 @@ record! {
         3 => pub start: Bytes,
     }
 }
+
+record! {
+    /// For the root shard: makes all processes refuse a certificate for good.
+    #[derive(Eq)]
+    pub struct RevokeCertificate {
+        /// Serial number in lower-case hexadecimal, without leading zeros.
+        1 => pub serial: String,
+        /// When the certificate expires; 0 if unknown.
+        2 => pub expires: UnixMillis,
+    }
+}

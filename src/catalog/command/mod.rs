@@ -2,8 +2,8 @@
 //!
 //! # Invariants
 //! E1: a command of a session takes effect at most once; a retry keeps its request number. The numeric tags of commands
-//! and fields are never reused. A leader proposes a command only if every member has announced a [`COMMAND_FORMAT`]
-//! that includes it.
+//! and fields are never reused. A leader proposes a command only if the shard has reached the format of the command
+//! ([`CommandBody::format`]).
 
 mod append;
 mod body;
@@ -37,8 +37,8 @@ pub use identity::{
     DeleteAccessKey, DeleteAccount, DeleteUser, PutAccessKey, PutAccount, PutIdentityDocument, PutUser, VersionCheck,
 };
 pub use members::{
-    DiskNote, HoldNode, InitCluster, MapChange, NoteDisks, RecordGeneration, RegisterDisk, RegisterNode, SetDiskState,
-    SetMaps, SetNodeState,
+    DiskNote, HoldNode, InitCluster, MapChange, NoteDisks, RecordGeneration, RegisterDisk, RegisterNode,
+    RevokeCertificate, SetDiskState, SetMaps, SetNodeState,
 };
 pub use multipart::{AbortUpload, CompleteUpload, CreateUpload, ListedPart, PublishPart};
 pub use publish::{Body, Precondition, PublishVersion, ReplaceMetadata};
@@ -47,11 +47,6 @@ pub use rename::{HttpConditions, RenameObject};
 pub use scope::KeyScope;
 pub use session::{Fence, ResolveBlobs};
 pub use update::{AclChange, RetentionChange, TagSet, UpdateTarget, UpdateVersion, VersionChange};
-
-/// The newest command format that this build can apply. A node announces it when it registers. Format 2 added updates
-/// in place, appends, renames, and the deletion of accounts. Format 3 added the replacement of blobs, and notes on
-/// missing disks and planned maintenance.
-pub const COMMAND_FORMAT: u32 = 3;
 
 record! {
     /// A command and its sender.

@@ -14,7 +14,7 @@ mod table;
 
 pub use object::{
     ObjectRowKey, head_key, inline_key, marked_head_key, object_prefix, order_suffix, part_inline_key, part_key,
-    parts_prefix, run_key, run_page_key, upload_key, version_key,
+    parts_prefix, reserved_id_key, run_key, run_page_key, upload_key, version_key,
 };
 pub(crate) use position::object_range;
 pub use position::{KeyPosition, KeyRange, ShardContext, shard_ranges, successor};
@@ -24,8 +24,9 @@ pub use root::{
     owned_bucket_key, owned_buckets_prefix, owner_prefix, root_prefix, user_key, user_key_key,
 };
 pub use shard::{
-    degraded_key, digest_key, feed_key, feed_prefix, forgotten_key, garbage_key, generation_key, group_counts_key,
-    horizon_key, label_of_degraded, range_key, replies_prefix, reply_key, session_key, shard_prefix, share_key,
+    degraded_key, digest_key, feed_key, feed_prefix, forgotten_key, format_key, garbage_key, generation_key,
+    group_counts_key, horizon_key, label_of_degraded, range_key, replies_prefix, reply_key, session_key, shard_prefix,
+    share_key,
 };
 pub use table::Table;
 

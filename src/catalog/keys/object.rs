@@ -44,6 +44,10 @@ pub fn version_key(bucket: BucketId, key: &ObjectKey, order: VersionOrder) -> By
     with_suffix(Table::Version, bucket, key, &[&order_suffix(order)])
 }
 
+pub fn reserved_id_key(bucket: BucketId, key: &ObjectKey, id: VersionOrder) -> Bytes {
+    with_suffix(Table::ReservedId, bucket, key, &[&order_suffix(id)])
+}
+
 pub fn inline_key(bucket: BucketId, key: &ObjectKey, order: VersionOrder) -> Bytes {
     with_suffix(Table::Inline, bucket, key, &[&order_suffix(order)])
 }

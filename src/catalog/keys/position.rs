@@ -7,6 +7,7 @@ use bytes::Bytes;
 use cairn_types::{BucketId, RegionNumber, ShardId};
 
 use super::table::Table;
+use crate::format::Release;
 
 /// A position in the key space of all buckets. Positions sort by bucket, then by the bytes of the key.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Debug)]
@@ -91,7 +92,7 @@ impl fmt::Display for KeyRange {
     }
 }
 
-/// The properties of a shard that are needed to apply a command. They are the same on all members.
+/// The properties of a shard that are needed to apply a command. All but `release` are the same on all members.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ShardContext {
     pub shard: ShardId,
@@ -99,6 +100,8 @@ pub struct ShardContext {
     pub range: KeyRange,
     /// Number of the cluster's region.
     pub region: RegionNumber,
+    /// The release of this member.
+    pub release: Release,
 }
 
 impl ShardContext {

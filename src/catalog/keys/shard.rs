@@ -100,3 +100,7 @@ pub fn generation_key(shard: ShardId, node: NodeId) -> Bytes {
 pub fn digest_key(shard: ShardId) -> Bytes {
     with_suffix(Table::Digest, shard, &[])
 }
+
+pub fn format_key(shard: ShardId) -> Bytes {
+    with_suffix(Table::Format, shard, &[])
+}

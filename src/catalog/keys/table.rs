@@ -20,6 +20,8 @@ pub enum Table {
     /// Parts of open uploads, and of versions created by a multipart upload or an append.
     Part = 8,
     PartInline = 9,
+    /// Versions by the id that their multipart upload reserved.
+    ReservedId = 10,
     Horizon = 32,
     /// Live sessions.
     Session = 33,
@@ -42,6 +44,10 @@ pub enum Table {
     ForgottenBuckets = 42,
     /// The range of the shard's object keys.
     Range = 48,
+    /// The shard's format number.
+    Format = 49,
+    /// Written only by the stand-in for the next release, in tests.
+    StandIn = 63,
     Cluster = 64,
     Node = 65,
     Disk = 66,
@@ -69,7 +75,7 @@ pub enum Table {
 
 impl Table {
     /// Tables about objects. The key of each row begins with the bucket id and the object key.
-    pub const OF_OBJECTS: [Self; 9] = [
+    pub const OF_OBJECTS: [Self; 10] = [
         Self::Head,
         Self::MarkedHead,
         Self::Version,
@@ -79,10 +85,11 @@ impl Table {
         Self::Upload,
         Self::Part,
         Self::PartInline,
+        Self::ReservedId,
     ];
 
     /// Tables of every shard: keys begin with a shard id.
-    pub const OF_SHARDS: [Self; 12] = [
+    pub const OF_SHARDS: [Self; 14] = [
         Self::Horizon,
         Self::Session,
         Self::Reply,
@@ -95,6 +102,8 @@ impl Table {
         Self::Digest,
         Self::ForgottenBuckets,
         Self::Range,
+        Self::Format,
+        Self::StandIn,
     ];
 
     /// Further tables of the root shard: keys begin with its shard id.

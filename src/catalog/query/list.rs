@@ -20,7 +20,7 @@ record! {
     #[derive(Eq)]
     pub struct VersionPosition {
         1 => pub key: Bytes,
-        /// Order of the version; absent means the null version.
+        /// Order or reserved id of the version; absent means the null version.
         2 => pub order: Option<VersionOrder>,
     }
 }
@@ -126,6 +126,8 @@ record! {
         6 => pub facts: BodyFacts,
         7 => pub class: StorageClass,
         8 => pub owner: CanonicalId,
+        /// The version id, if a multipart upload reserved it. Otherwise the id is made from `order`.
+        9 => pub reserved_id: Option<VersionOrder>,
     }
 }
 

@@ -69,3 +69,14 @@ record! {
         2 => pub sessions: Vec<RegisteredSession>,
     }
 }
+
+record! {
+    /// The registered nodes and the revoked certificates. Every process checks its peers against them.
+    #[derive(Eq)]
+    pub struct Roster {
+        /// Nodes, sorted by id, including removed ones.
+        1 => pub nodes: Vec<MemberNode>,
+        /// Serial numbers of revoked certificates.
+        2 => pub revoked: Vec<String>,
+    }
+}

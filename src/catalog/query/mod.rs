@@ -32,16 +32,17 @@ pub use list::{
     PagedList, UploadPage, UploadPosition, VersionPage, VersionPosition,
 };
 pub use lookup::{BodyRange, BodyStretch, LookupVersion, VersionFound, VersionTarget};
-pub use members::{ClusterState, MapsFound, MemberDisk, MemberNode, Members, OpenSessions, RegisteredSession};
+pub use members::{ClusterState, MapsFound, MemberDisk, MemberNode, Members, OpenSessions, RegisteredSession, Roster};
 pub use multipart::{GetUpload, ListParts, PartPage, PartRows, PartWithNumber};
 pub use shard::{BucketUsage, FeedPage, FollowFeed, FollowedChange, SessionStanding, SessionState, ShareFound};
 
 use crate::command::BucketScope;
 use crate::reply::Refusal;
-use crate::rows::{IdentityDocumentRow, Nothing, UploadRow, UserRow};
+use crate::rows::{FormatRow, IdentityDocumentRow, Nothing, UploadRow, UserRow};
 
 record_choice! {
-    /// A query. Queries 1–39 go to data shards, 40 and up to the root shard. Every shard answers `Session`.
+    /// A query. Queries 1–39 go to data shards, 40 and up to the root shard. Every shard answers `Session` and
+    /// `Format`.
     pub enum Query {
         /// State of a session in the shard.
         1 => Session(SessionState),
@@ -52,6 +53,8 @@ record_choice! {
         4 => PartRows(PartRows),
         5 => GetUpload(GetUpload),
         6 => ListParts(ListParts),
+        /// The shard's format number.
+        7 => Format(Nothing),
         /// Object keys whose latest version is not a delete marker.
         10 => ListObjects(ListObjects),
         11 => ListVersions(ListVersions),
@@ -84,6 +87,8 @@ record_choice! {
         52 => Members(Nothing),
         /// All registered sessions.
         53 => OpenSessions(Nothing),
+        /// All nodes, and the revoked certificates.
+        54 => Roster(Nothing),
         /// An access key with its account and user.
         60 => FindAccessKey(FindAccessKey),
         61 => FindAccount(FindAccount),
@@ -108,6 +113,7 @@ record_choice! {
         4 => Parts(PartPage),
         5 => Upload(Box<UploadRow>),
         6 => UploadParts(PartPage),
+        7 => Format(FormatRow),
         10 => Objects(ObjectPage),
         11 => Versions(VersionPage),
         12 => Uploads(UploadPage),
@@ -125,6 +131,7 @@ record_choice! {
         51 => Maps(MapsFound),
         52 => Members(Members),
         53 => OpenSessions(OpenSessions),
+        54 => Roster(Roster),
         60 => AccessKey(Box<AccessKeyFound>),
         61 => Account(Box<NamedAccount>),
         62 => User(Box<UserRow>),

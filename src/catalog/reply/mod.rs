@@ -17,13 +17,15 @@ record! {
         1 => pub order: VersionOrder,
         /// Whether the version is the null version.
         2 => pub null: bool,
+        /// The version id, if a multipart upload reserved it. Otherwise the id is made from `order`.
+        3 => pub reserved_id: Option<VersionOrder>,
     }
 }
 
 impl Published {
     /// Returns the version id that clients see.
     pub fn id(&self) -> VersionId {
-        if self.null { VersionId::Null } else { VersionId::Ordered(self.order) }
+        VersionId::of(self.order, self.null, self.reserved_id)
     }
 }
 

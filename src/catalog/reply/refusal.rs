@@ -3,7 +3,7 @@
 use std::fmt;
 
 use cairn_types::record::{record, record_choice};
-use cairn_types::{BlobId, ConfigVersion, Epoch, ErrorKind, HasKind, LogIndex};
+use cairn_types::{BlobId, ConfigVersion, Epoch, ErrorKind, FormatNumber, HasKind, LogIndex, NodeId};
 
 use crate::command::BucketScope;
 use crate::rows::{AliasKind, Nothing};
@@ -53,6 +53,10 @@ record_choice! {
         10 => OutOfBounds(Nothing),
         /// No version or part uses the blob any more: its run is garbage or gone, or another blob has replaced it.
         11 => BlobNotUsed(BlobId),
+        /// The command belongs to this format, which the shard has not reached yet.
+        12 => FormatNotReached(FormatNumber),
+        /// This node runs a release that is too old for the cluster, or for the requested format.
+        13 => ReleaseTooOld(NodeId),
 
         20 => PreconditionFailed(Nothing),
         /// The key has no version, but the request needs one.
@@ -149,6 +153,12 @@ impl fmt::Display for Refusal {
             Self::UnknownBucket(_) => "the shard does not know the bucket",
             Self::BlobNotIntroducible(blob) => return write!(f, "blob {blob} cannot be introduced"),
             Self::BlobNotUsed(blob) => return write!(f, "no version or part uses blob {blob} any more"),
+            Self::FormatNotReached(format) => {
+                return write!(f, "the command needs format {format}: run `cairn cluster upgrade finish` first");
+            }
+            Self::ReleaseTooOld(node) => {
+                return write!(f, "the release of node {} is too old: see `cairn cluster upgrade status`", node.0);
+            }
             Self::OutOfBounds(_) => "a value in the command exceeds a limit or is not valid",
             Self::PreconditionFailed(_) => "a condition does not hold",
             Self::NoSuchKey(_) => "the key has no version",
@@ -243,6 +253,8 @@ impl HasKind for Refusal {
             | Self::NoSuchEntity(_) => ErrorKind::NotFound,
             Self::PreconditionFailed(_)
             | Self::UploadExists(_)
+            | Self::FormatNotReached(_)
+            | Self::ReleaseTooOld(_)
             | Self::BucketNotEmpty(_)
             | Self::BucketOwnedByYou(_)
             | Self::BucketExists(_)

@@ -1,8 +1,12 @@
 //! The cluster, its nodes, disks and maps: rows of the root shard.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use cairn_types::record::{record, record_enum};
 use cairn_types::{CanonicalId, ClusterId, DiskId, Epoch, Generation, NodeId, RegionNumber, UnixMillis};
+
+use super::format::ReleaseInfo;
 
 record! {
     #[derive(Eq)]
@@ -21,6 +25,8 @@ record! {
         /// Identifies the cluster key that encrypts the stored secrets. A process that was started with another key
         /// must not serve requests.
         8 => pub cluster_key_id: Bytes,
+        /// Serial numbers of revoked certificates, each with the certificate's expiry; 0 if the expiry is unknown.
+        9 => pub revoked: BTreeMap<String, UnixMillis>,
     }
 }
 
@@ -38,7 +44,7 @@ record! {
     /// Facts that a node reports when it registers.
     #[derive(Eq)]
     pub struct NodeProfile {
-        /// Human-readable name.
+        /// Name in the node's certificate.
         1 => pub name: String,
         /// Address at which the other nodes reach it.
         2 => pub address: String,
@@ -46,8 +52,14 @@ record! {
         3 => pub roles: Vec<String>,
         /// Failure domain that contains the node, such as a rack or a building.
         4 => pub zone: String,
-        /// Highest command format that the node can apply.
-        5 => pub command_format: u32,
+        /// The release that the node ran when it last registered.
+        10 => pub release: ReleaseInfo,
+    }
+}
+
+impl NodeProfile {
+    pub fn has_role(&self, role: &str) -> bool {
+        self.roles.iter().any(|own| own == role)
     }
 }
 
@@ -65,6 +77,8 @@ record! {
         /// When the planned maintenance ends; 0 if none is planned. Until then, the node's missing disks are not
         /// rebuilt elsewhere.
         6 => pub held_until: UnixMillis,
+        /// When the node last changed to a release with another format.
+        10 => pub release_since: UnixMillis,
     }
 }
 

@@ -34,5 +34,7 @@ record! {
         /// Whether the version is the null version.
         3 => pub null: bool,
         4 => pub event: FeedEvent,
+        /// The version id, if a multipart upload reserved it. Otherwise the id is made from `order`.
+        5 => pub reserved_id: Option<VersionOrder>,
     }
 }

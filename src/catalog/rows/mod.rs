@@ -12,6 +12,7 @@ mod digest;
 mod encryption;
 mod etag;
 mod feed;
+mod format;
 mod garbage;
 mod group_counts;
 mod head;
@@ -43,6 +44,7 @@ pub use digest::DigestRow;
 pub use encryption::{Encryption, EncryptionMode};
 pub use etag::{ETag, ETagKind};
 pub use feed::{FeedEvent, FeedPosition, FeedRow};
+pub use format::{FormatRow, ReleaseInfo};
 pub use garbage::{BucketGarbage, GarbageId, GarbageRow, UploadGarbage};
 pub use group_counts::GroupCountsRow;
 pub use head::{HeadRow, HeadSummary};
@@ -65,6 +67,6 @@ pub use share::{FeedState, ShareRow, ShareState, Usage};
 pub use storage_class::StorageClass;
 pub use upload::{AttemptId, PartBody, PartRow, RunElsewhere, UploadRow, UploadState};
 pub use version::{
-    BodyFacts, BodyPlace, InlinePlace, ObjectMeta, ReplicationStatus, RestoreState, RunPlace, RunPlaces,
+    BodyFacts, BodyPlace, InlinePlace, ObjectMeta, ReplicationStatus, ReservedIdRow, RestoreState, RunPlace, RunPlaces,
     StandardHeaders, UploadPlace, VersionKind, VersionRow,
 };

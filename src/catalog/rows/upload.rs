@@ -1,7 +1,9 @@
 //! Multipart uploads and their parts.
 
 use cairn_types::record::{record, record_choice, record_enum};
-use cairn_types::{CanonicalId, ConfigVersion, LogIndex, ObjectKey, RequestNumber, RunId, SessionId, UnixMillis};
+use cairn_types::{
+    CanonicalId, ConfigVersion, LogIndex, ObjectKey, RequestNumber, RunId, SessionId, UnixMillis, VersionOrder,
+};
 
 use super::checksum::Checksum;
 use super::checksum::ChecksumForm;
@@ -43,6 +45,8 @@ record! {
         8 => pub part_bytes: u64,
         /// The bucket's configuration version at the time the upload was authorised.
         9 => pub config_version: ConfigVersion,
+        /// The id of the future version. It stays unused if the upload becomes the null version.
+        10 => pub reserved_id: VersionOrder,
     }
 }
 

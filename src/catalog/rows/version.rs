@@ -176,7 +176,7 @@ impl BodyPlace {
 record! {
     /// A version or delete marker. Its last-modified time is `order.time`.
     pub struct VersionRow {
-        /// Position among the versions of the key. Version ids are made from it.
+        /// Position among the versions of the key.
         1 => pub order: VersionOrder,
         /// Whether this is the null version.
         2 => pub null: bool,
@@ -190,13 +190,23 @@ record! {
         8 => pub appends: u32,
         /// The bucket's configuration version at the time the write was authorised.
         9 => pub config_version: ConfigVersion,
+        /// The version id, if a multipart upload reserved it. Otherwise the id is made from `order`.
+        10 => pub reserved_id: Option<VersionOrder>,
+    }
+}
+
+record! {
+    /// Leads from the version id that a multipart upload reserved to the version that the upload became.
+    #[derive(Eq)]
+    pub struct ReservedIdRow {
+        1 => pub order: VersionOrder,
     }
 }
 
 impl VersionRow {
     /// Returns the version id that clients see.
     pub fn id(&self) -> VersionId {
-        if self.null { VersionId::Null } else { VersionId::Ordered(self.order) }
+        VersionId::of(self.order, self.null, self.reserved_id)
     }
 
     pub fn last_modified(&self) -> UnixMillis {

@@ -4,7 +4,7 @@ use std::iter::Peekable;
 use std::ops::Range;
 
 use bytes::Bytes;
-use cairn_types::{ErrorKind, HasKind};
+use cairn_types::{ErrorKind, FormatNumber, HasKind};
 
 use crate::rows::{Row, RowError};
 
@@ -12,6 +12,9 @@ use crate::rows::{Row, RowError};
 /// command.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
+    /// The rows or a command belong to a later release.
+    #[error("this release does not know format {0}: install the release that the other metadata nodes run")]
+    UnknownFormat(FormatNumber),
     /// The row is not in memory, and this call must not block. Repeat the call on a thread that may block on disk
     /// reads.
     #[error("the row is not in memory, and this read must not wait for the disk")]
@@ -37,7 +40,7 @@ pub enum ReadError {
 impl HasKind for ReadError {
     fn kind(&self) -> ErrorKind {
         match self {
-            Self::NotCached | Self::Engine(_) => ErrorKind::Unavailable,
+            Self::NotCached | Self::Engine(_) | Self::UnknownFormat(_) => ErrorKind::Unavailable,
             Self::Corrupt { .. } | Self::Contradiction { .. } => ErrorKind::Corrupt,
         }
     }

@@ -8,7 +8,7 @@ use cairn_catalog::limits::*;
 use cairn_catalog::query::*;
 use cairn_catalog::reply::{Refusal, Reply, Stepped};
 use cairn_catalog::rows::*;
-use cairn_types::{BlobSequence, ErrorKind, GroupId, HasKind, SessionId};
+use cairn_types::{BlobSequence, ErrorKind, GroupId, HasKind, SessionId, UnixMillis};
 
 use crate::support::*;
 
@@ -238,4 +238,20 @@ fn parts_of_a_large_upload_unroll_in_steps() {
     let body = BodyRange::FromPart(99);
     let Answer::Version(found) = shard.ask(lookup("k", VersionTarget::default(), body)) else { panic!("refused") };
     assert_eq!((found.stretches[0].part, found.stretches.len()), (Some(200), 1));
+}
+
+#[test]
+fn a_full_list_of_revoked_certificates_drops_only_expired_ones() {
+    let mut root = Shard::root();
+    root.internal(CommandBody::InitCluster(Box::default()));
+    let mut revoke = |serial: usize, expires: UnixMillis| {
+        let revoke = RevokeCertificate { serial: serial.to_string(), expires, ..RevokeCertificate::default() };
+        root.internal(CommandBody::RevokeCertificate(revoke))
+    };
+    let (unknown, past, future) = (UnixMillis(0), UnixMillis(1), UnixMillis(u64::MAX));
+    revoke(0, past);
+    for serial in 1..=REVOKED_CERTIFICATES_MAX {
+        assert_eq!(revoke(serial, if serial == 1 { unknown } else { future }), Reply::done());
+    }
+    assert!(matches!(refusal(revoke(0, future)), Refusal::OutOfBounds(_)));
 }

@@ -3,6 +3,7 @@
 
 use bytes::Bytes;
 use cairn_catalog::command::Command;
+use cairn_catalog::format::Release;
 use cairn_catalog::keys::{
     KeyPosition, KeyRange, ObjectRowKey, ShardContext, Table, head_key, part_key, run_key, shard_ranges, successor,
     upload_key, version_key,
@@ -84,7 +85,7 @@ proptest! {
         prop_assert!(low.contains(bucket, key.as_bytes()) != high.contains(bucket, key.as_bytes()));
         for raw in [version_key(bucket, &key, order), head_key(bucket, &key), upload_key(bucket, &key, UploadId([0xff; 16]))] {
             for (id, range) in [(1, &low), (2, &high)] {
-                let context = ShardContext { shard: ShardId(id), range: range.clone(), region: RegionNumber(1) };
+                let context = ShardContext { shard: ShardId(id), range: range.clone(), region: RegionNumber(1), release: Release::Current };
                 let inside = shard_ranges(&context).iter().any(|range| range.contains(&raw));
                 prop_assert_eq!(inside, range.contains(bucket, key.as_bytes()));
             }
@@ -224,7 +225,8 @@ fn fragment_sets_hold_every_index() {
 fn the_rows_of_the_longest_key_lie_in_a_shard() {
     let key = ObjectKey::parse("\u{10ffff}".repeat(KEY_BYTES_MAX / 4)).expect("a key");
     let raw = head_key(BucketId(u64::MAX), &key);
-    let all = ShardContext { shard: ShardId(1), range: KeyRange::all(), region: RegionNumber(1) };
+    let all =
+        ShardContext { shard: ShardId(1), range: KeyRange::all(), region: RegionNumber(1), release: Release::Current };
     assert!(shard_ranges(&all).iter().any(|range| range.contains(&raw)));
 }
 

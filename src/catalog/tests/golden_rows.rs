@@ -149,6 +149,11 @@ fn objects(golden: &mut Golden, bucket: BucketId, key: &ObjectKey, upload: Uploa
     };
     golden.row("head", head_key(bucket, key), head.clone());
     golden.row("marked head", marked_head_key(bucket, key), head);
+    let id = order(5).to_reserved_id();
+    let reserved = VersionRow { order: order(1_000), reserved_id: Some(id), ..VersionRow::default() };
+    golden.row("version with a reserved id", version_key(bucket, key, order(1_000)), reserved);
+    let row = ReservedIdRow { order: order(1_000), ..ReservedIdRow::default() };
+    golden.row("reserved id", reserved_id_key(bucket, key, id), row);
     golden.row("version of parts", version_key(bucket, key, order(1_000)), version.clone());
     let runs = vec![RunPlace { run: RunId(blob(1)), length: 9 }];
     let body = BodyPlace::Runs(RunPlaces { runs, ..RunPlaces::default() });
@@ -201,6 +206,7 @@ fn objects(golden: &mut Golden, bucket: BucketId, key: &ObjectKey, upload: Uploa
         parts: 2,
         part_bytes: 10,
         config_version: ConfigVersion(4),
+        reserved_id: order(5).to_reserved_id(),
         ..UploadRow::default()
     };
     golden.row("upload", upload_key(bucket, key, upload), row);
@@ -321,6 +327,7 @@ fn root(golden: &mut Golden, bucket: BucketId) {
         next_node: NodeId(4),
         next_disk: DiskId(5),
         cluster_key_id: Bytes::from_static(b"key"),
+        revoked: [("a1".to_owned(), UnixMillis(6))].into(),
         ..ClusterRow::default()
     };
     golden.row("cluster", cluster_key(), cluster);
@@ -329,7 +336,7 @@ fn root(golden: &mut Golden, bucket: BucketId) {
         address: "127.0.0.1:1".into(),
         roles: vec!["metadata".into(), "storage".into()],
         zone: "z".into(),
-        command_format: 1,
+        release: ReleaseInfo::new("0.1.0", FormatNumber(1)),
         ..NodeProfile::default()
     };
     let node = NodeRow {
@@ -470,7 +477,14 @@ fn identities(golden: &mut Golden) {
     golden.row("encryption key", identity_document_key(&canonical("a"), KMS_KEY_KIND, "k"), document);
 }
 
-fn hex(bytes: &[u8]) -> String {
+fn formats(golden: &mut Golden) {
+    let required = Some(ReleaseInfo::new("0.3.0", FormatNumber(3)));
+    let row = FormatRow { format: FormatNumber(2), required, ..FormatRow::default() };
+    golden.row("format", format_key(ShardId::ROOT), row);
+    golden.row("stand-in", shard_prefix(Table::StandIn, ShardId::ROOT).into(), Nothing::default());
+}
+
+pub(crate) fn hex(bytes: &[u8]) -> String {
     bytes.iter().fold(String::new(), |mut text, byte| {
         write!(text, "{byte:02x}").expect("a String write cannot fail");
         text
@@ -485,6 +499,7 @@ fn every_kind_of_row_encodes_to_its_golden_bytes() {
     objects(&mut golden, bucket, &key, upload);
     shards(&mut golden, bucket, &key, upload);
     root(&mut golden, bucket);
+    formats(&mut golden);
     let lines = golden.0.iter().map(|(name, key, value)| format!("{name}\n  {}\n  {}\n", hex(key), hex(value)));
     let made: String = lines.collect();
     // The path is relative to the package, where cargo runs tests. An absolute path from compile time could belong to

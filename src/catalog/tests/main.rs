@@ -6,6 +6,7 @@ mod bounds;
 mod codecs;
 mod costs;
 mod format_page;
+mod formats;
 mod golden_rows;
 mod listings;
 mod model;

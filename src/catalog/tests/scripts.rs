@@ -18,8 +18,8 @@ use crate::script::parse::{Words, command, envelope, query};
 use crate::script::tidy::{describe, tidy};
 use crate::support::{BUCKET, Shard};
 
-/// Runs the commands and queries of a script and returns the results as text.
-fn play(script: &str) -> String {
+/// Runs the commands and queries of a script and returns the results as text. Shows each command to `observe`.
+pub(crate) fn play(script: &str, mut observe: impl FnMut(&Shard, &Command)) -> String {
     let mut shard = Shard::data();
     let mut out = String::new();
     for line in script.lines().map(str::trim).filter(|line| !line.is_empty()) {
@@ -50,6 +50,7 @@ fn play(script: &str) -> String {
                 let body = command(&words);
                 let command =
                     Command { session, number, request_floor: floor, proposed_at, body, ..Command::default() };
+                observe(&shard, &command);
                 shard.index = shard.index.next();
                 let applied = apply(&shard.state, &shard.context, shard.index, &command).expect("rows are readable");
                 shard.state.write(&applied.writes);
@@ -64,7 +65,7 @@ fn play(script: &str) -> String {
     out
 }
 
-fn scripts() -> Vec<PathBuf> {
+pub(crate) fn scripts() -> Vec<PathBuf> {
     // The path is relative to the package, where cargo runs tests. An absolute path from compile time could belong to
     // another checkout.
     let root = Path::new("testscripts");
@@ -84,7 +85,7 @@ fn every_script_produces_its_expected_writes_and_replies() {
     for path in scripts() {
         let text = std::fs::read_to_string(&path).expect("a script");
         let (script, expected) = text.split_once("---\n").unwrap_or((&text, ""));
-        let played = play(script);
+        let played = play(script, |_, _| {});
         let played = played.trim_end();
         if rewrite {
             std::fs::write(&path, format!("{}\n---\n{played}\n", script.trim_end())).expect("the script is writable");

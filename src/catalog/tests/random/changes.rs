@@ -59,7 +59,7 @@ impl World {
         let target = match pick {
             None => UpdateTarget::Latest(Nothing::default()),
             Some(_) if version.null => UpdateTarget::Null(Nothing::default()),
-            Some(_) => UpdateTarget::Ordered(version.order),
+            Some(_) => UpdateTarget::Ordered(version.id()),
         };
         let (scope, order) = (scope(KEYS[key]), version.order);
         let command = UpdateVersion { scope, target, precondition, object_lock, changes, ..UpdateVersion::default() };
@@ -162,7 +162,7 @@ impl World {
                     self.left_behind(from);
                 }
                 let null = self.mode != VersioningMode::Enabled;
-                self.add(to, Version { order: done.order, null, upload: None, ..before });
+                self.add(to, Version { order: done.order, null, upload: None, reserved_id: None, ..before });
             }
             (reply, expected) => panic!("{reply:?}, expected {expected:?}"),
         }

@@ -118,6 +118,7 @@ impl World {
             for entry in page.entries {
                 let version = Version {
                     order: entry.order,
+                    reserved_id: entry.reserved_id,
                     null: entry.null,
                     marker: entry.kind == VersionKind::DeleteMarker,
                     etag: entry.facts.etag.text,
@@ -229,8 +230,8 @@ impl World {
         self.shard.now += 1_000_000;
         for place in 0..KEYS.len() {
             while let Some(version) = self.pick(place, Some(0)) {
-                if version.lock.is_some_and(|lock| lock.legal_hold) {
-                    self.lift(place, version.order, version.null);
+                if version.lock.as_ref().is_some_and(|lock| lock.legal_hold) {
+                    self.lift(place, version.id(), version.null);
                 }
                 self.delete(place, Some(0), (Conditional::None, false));
             }
@@ -266,6 +267,6 @@ impl World {
 /// Returns the version with only those properties that a listing shows.
 fn listed(version: &Version) -> Version {
     let (etag, owner) = (version.etag.clone(), version.owner.clone());
-    let Version { order, null, marker, size, .. } = *version;
-    Version { order, null, marker, etag, size, owner, ..Version::default() }
+    let Version { order, reserved_id, null, marker, size, .. } = *version;
+    Version { order, reserved_id, null, marker, etag, size, owner, ..Version::default() }
 }

@@ -109,7 +109,7 @@ impl World {
     pub(crate) fn delete(&mut self, key: usize, pick: Option<u8>, (when, bypass): (Conditional, bool)) {
         let target = match (pick, self.pick(key, pick)) {
             (None, _) => DeleteTarget::Latest(Nothing::default()),
-            (Some(_), Some(version)) if !version.null => DeleteTarget::Ordered(version.order),
+            (Some(_), Some(version)) if !version.null => DeleteTarget::Ordered(version.id()),
             (Some(_), _) => DeleteTarget::Null(Nothing::default()),
         };
         let marks = pick.is_none() && self.mode != VersioningMode::Off;

@@ -84,10 +84,11 @@ impl World {
                 assert!(!wrong && !self.null_is_locked(upload.key));
                 self.uploads[place].1.done = true;
                 let null = self.mode != VersioningMode::Enabled;
-                let order = done.version.order;
+                let (order, reserved_id) = (done.version.order, done.version.reserved_id);
+                assert_eq!(reserved_id.is_none(), null);
                 self.add(
                     upload.key,
-                    Version { order, null, etag: tag, size, body, upload: Some(id), ..Version::default() },
+                    Version { order, reserved_id, null, etag: tag, size, body, upload: Some(id), ..Version::default() },
                 );
             }
             Reply::Refused(Refusal::NoSuchUpload(_)) => assert!(upload.done && made.is_none()),

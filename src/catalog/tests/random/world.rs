@@ -63,6 +63,7 @@ pub(crate) enum Piece {
 #[derive(Clone, Debug, PartialEq, Default)]
 pub(crate) struct Version {
     pub(crate) order: VersionOrder,
+    pub(crate) reserved_id: Option<VersionOrder>,
     pub(crate) null: bool,
     pub(crate) marker: bool,
     pub(crate) etag: String,
@@ -76,6 +77,10 @@ pub(crate) struct Version {
 }
 
 impl Version {
+    pub(crate) fn id(&self) -> VersionOrder {
+        self.reserved_id.unwrap_or(self.order)
+    }
+
     pub(crate) fn is_locked(&self, now: u64, bypass: bool) -> bool {
         let Some(lock) = &self.lock else { return false };
         let lasts = |retention: Retention| retention.until.0 > now;

@@ -7,8 +7,8 @@ use cairn_catalog::command::*;
 use cairn_catalog::query::*;
 use cairn_catalog::rows::*;
 use cairn_types::{
-    BlobId, BlobSequence, BucketId, CanonicalId, ConfigVersion, Generation, Label, LogIndex, NodeId, RegionNumber,
-    RequestNumber, RunId, SessionId, UnixMillis, UploadId, VersionOrder,
+    BlobId, BlobSequence, BucketId, CanonicalId, ConfigVersion, FormatNumber, Generation, Label, LogIndex, NodeId,
+    RegionNumber, RequestNumber, RunId, SessionId, UnixMillis, UploadId, VersionOrder,
 };
 
 use super::{edits, root};
@@ -83,10 +83,18 @@ impl<'a> Words<'a> {
         }
     }
 
+    pub(crate) fn release(&self) -> ReleaseInfo {
+        let of = |format| ReleaseInfo::new(format!("v{format}"), FormatNumber(format as u32));
+        self.number("format").map(of).unwrap_or_default()
+    }
+
+    /// Parses `<time>.<region>.<index>`. A `u` before the index makes it the id that an upload reserved.
     pub(crate) fn order(&self, name: &str) -> Option<VersionOrder> {
-        let mut numbers = self.text(name)?.split('.').map(|word| word.parse::<u64>().expect("a number"));
+        let text = self.text(name)?;
+        let mut numbers = text.split('.').map(|word| word.trim_start_matches('u').parse::<u64>().expect("a number"));
         let mut next = || numbers.next().expect("time.region.index");
-        Some(VersionOrder { time: next(), region: RegionNumber(next() as u16), index: next() })
+        let order = VersionOrder { time: next(), region: RegionNumber(next() as u16), index: next() };
+        Some(if text.contains('u') { order.to_reserved_id() } else { order })
     }
 
     pub(crate) fn upload(&self) -> UploadId {
@@ -182,11 +190,15 @@ pub(crate) fn command(words: &Words<'_>) -> CommandBody {
     match words.verb {
         "update" | "append" | "rename" => edits::command(words),
         "put" | "replace" | "delete" | "create" | "part" | "complete" | "abort" => of_keys(words),
-        "init" | "node" | "node-state" | "hold" | "disk" | "disk-state" | "missing" | "maps" => root::of_members(words),
+        "init" | "node" | "node-state" | "hold" | "revoke" | "disk" | "disk-state" | "missing" | "maps" => {
+            root::of_members(words)
+        }
         "bucket" | "document" | "bucket-state" | "finish" => root::of_buckets(words),
         "account" | "drop-account" | "user" | "drop-user" | "key" | "drop-key" | "identity" => {
             root::of_identities(words)
         }
+        "require" => CommandBody::RequireRelease(words.release()),
+        "raise" => CommandBody::RaiseFormat(words.release().format),
         _ => of_shards(words),
     }
 }

@@ -29,12 +29,22 @@ pub(crate) fn of_members(words: &Words<'_>) -> CommandBody {
             cluster,
             claim: words.bytes("claim"),
             node,
-            profile: NodeProfile { zone: words.text("zone").unwrap_or("").into(), ..NodeProfile::default() },
+            profile: NodeProfile {
+                zone: words.text("zone").unwrap_or("").into(),
+                roles: words.text("role").into_iter().map(Into::into).collect(),
+                release: words.release(),
+                ..NodeProfile::default()
+            },
             generation: Generation(words.number("generation").unwrap_or(1)),
             ..RegisterNode::default()
         })),
         "node-state" => CommandBody::SetNodeState(SetNodeState { node, state: NodeState::Removed }),
         "hold" => CommandBody::HoldNode(HoldNode { node, until: UnixMillis(words.number("until").unwrap_or(0)) }),
+        "revoke" => CommandBody::RevokeCertificate(RevokeCertificate {
+            serial: words.text("serial").unwrap_or("").into(),
+            expires: UnixMillis(words.number("expires").unwrap_or(0)),
+            ..RevokeCertificate::default()
+        }),
         "missing" => {
             let missing_since = UnixMillis(words.number("since").unwrap_or(0));
             let disks = words.numbers("disks").into_iter();

@@ -6,7 +6,7 @@ use cairn_catalog::rows::*;
 use cairn_catalog::state::Write;
 
 /// Fields with one of these values are omitted from the output.
-const EMPTY: [&str; 23] = [
+const EMPTY: [&str; 25] = [
     "None",
     "[]",
     "{}",
@@ -20,6 +20,8 @@ const EMPTY: [&str; 23] = [
     "PartIndex([])",
     "UnixMillis(0)",
     "LogIndex(0)",
+    "FormatNumber(0)",
+    "ReleaseInfo { }",
     "BlobSequence(0)",
     "RegionNumber(r0)",
     "RunId(w0.0)",
@@ -72,7 +74,18 @@ pub(crate) fn tidy(value: &impl std::fmt::Debug) -> String {
             text = text.replace(torn, whole);
         }
     }
-    text
+    short_reserved_ids(&text)
+}
+
+/// Writes the index of a reserved version id as `u` and the log index at which the upload began.
+fn short_reserved_ids(text: &str) -> String {
+    let short = |piece: &str| {
+        let (digits, rest) = piece.split_at_checked(19)?;
+        Some(format!("u{}{rest}", digits.parse::<u64>().ok()?.checked_sub(1 << 63)?))
+    };
+    let mut pieces = text.split(".r1.");
+    let first = pieces.next().unwrap_or_default().to_owned();
+    pieces.fold(first, |out, piece| out + ".r1." + &short(piece).unwrap_or_else(|| piece.to_owned()))
 }
 
 /// Replaces every `<open>inner<close>` by `change(inner)`.
@@ -121,12 +134,14 @@ fn describe_key(raw: &[u8]) -> String {
     let Some(parsed) = ObjectRowKey::parse(raw) else { return format!("{table:?} {}", pieces(&raw[5..])) };
     let key = String::from_utf8_lossy(parsed.key);
     let suffix = match (table, parsed.order(), parsed.upload(), parsed.part_number()) {
-        (Table::Version | Table::Inline, Some(order), ..) => format!("{}.{}.{}", order.time, order.region, order.index),
+        (Table::Version | Table::Inline | Table::ReservedId, Some(order), ..) => {
+            format!("{}.{}.{}", order.time, order.region, order.index)
+        }
         (Table::Upload, _, Some(upload), _) => format!("u{:x}", upload.0[0]),
         (Table::Part | Table::PartInline, _, Some(upload), Some(number)) => format!("u{:x} {number}", upload.0[0]),
         _ => pieces(parsed.suffix),
     };
-    format!("{table:?} {key} {suffix}").trim_end().to_owned()
+    short_reserved_ids(format!("{table:?} {key} {suffix}").trim_end())
 }
 
 /// Formats key bytes: as 8-byte or 4-byte integers where they look like integers, otherwise as text.
@@ -171,6 +186,8 @@ fn describe_value(key: &[u8], value: &bytes::Bytes) -> String {
         Table::Generation => row::<GenerationRow>(value),
         Table::ForgottenBuckets => row::<ForgottenBucketsRow>(value),
         Table::Range => row::<RangeRow>(value),
+        Table::Format => row::<FormatRow>(value),
+        Table::ReservedId => row::<ReservedIdRow>(value),
         Table::Digest => row::<DigestRow>(value),
         Table::Cluster => row::<ClusterRow>(value),
         Table::Node => row::<NodeRow>(value),
@@ -186,7 +203,7 @@ fn describe_value(key: &[u8], value: &bytes::Bytes) -> String {
         Table::AccessKey => row::<AccessKeyRow>(value),
         Table::IdentityDocument => row::<IdentityDocumentRow>(value),
         Table::AccountAlias => row::<AccountAliasRow>(value),
-        Table::UserKey => row::<Nothing>(value),
+        Table::UserKey | Table::StandIn => row::<Nothing>(value),
         Table::OwnedBucket => row::<BucketNameRow>(value),
     }
 }

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use cairn_catalog::answer::answer;
 use cairn_catalog::apply::apply;
 use cairn_catalog::command::*;
+use cairn_catalog::format::Release;
 use cairn_catalog::keys::{KeyRange, ShardContext};
 use cairn_catalog::query::*;
 use cairn_catalog::reply::{Refusal, Reply};
@@ -40,7 +41,7 @@ impl Shard {
     }
 
     pub fn new(shard: ShardId, range: KeyRange) -> Self {
-        let context = ShardContext { shard, range, region: RegionNumber(1) };
+        let context = ShardContext { shard, range, region: RegionNumber(1), release: Release::Current };
         Self { state: MemoryState::default(), context, index: LogIndex(0), now: 1_000 }
     }
 

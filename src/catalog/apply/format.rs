@@ -1,0 +1,73 @@
+//! Raises the format of a shard, and keeps processes of older releases out of the cluster.
+//!
+//! # Invariants
+//! Storage nodes register before they open a disk, and gateways open a session before they serve. The root shard orders
+//! these commands and `RequireRelease`. So an old process either prevents the end of an upgrade, or is refused.
+//! Metadata nodes must run before they can register, so the sender of `RaiseFormat` asks them directly.
+
+use cairn_types::{FormatNumber, NodeId};
+
+use super::draft::Draft;
+use super::halt::Halt;
+use super::members::find;
+use crate::format::format_of;
+use crate::keys::{Table, format_key, node_key, prefix_range, root_prefix};
+use crate::reply::{Refusal, Reply};
+use crate::rows::{FormatRow, LeaseRow, NodeProfile, NodeRow, NodeState, ReleaseInfo};
+use crate::state::{CatalogRead, ReadError, decode_row};
+
+/// Raises the format number. The number never falls. A member that does not know the format stops here.
+pub(super) fn raise<S: CatalogRead>(draft: &mut Draft<'_, S>, to: FormatNumber) -> Result<Reply, Halt> {
+    draft.shard.release.check_knows(to)?;
+    let row = format_of(draft.state, draft.shard.shard)?;
+    if to > row.format {
+        draft.put(format_key(draft.shard.shard), &FormatRow { format: to, ..row });
+    }
+    Ok(Reply::done())
+}
+
+/// Records that every process must know the format of `release` from now on.
+pub(super) fn require<S: CatalogRead>(draft: &mut Draft<'_, S>, release: &ReleaseInfo) -> Result<Reply, Halt> {
+    let row = format_of(draft.state, draft.shard.shard)?;
+    if row.required.as_ref().is_some_and(|required| required.format >= release.format) {
+        return Ok(Reply::done());
+    }
+    if let Some(node) = find_older_node(draft, release.format)? {
+        return Err(Refusal::ReleaseTooOld(node).into());
+    }
+    draft.put(format_key(draft.shard.shard), &FormatRow { required: Some(release.clone()), ..row });
+    Ok(Reply::done())
+}
+
+/// Refuses a storage node or gateway whose release is older than the required one.
+pub(super) fn check_release<S: CatalogRead>(
+    draft: &Draft<'_, S>,
+    node: NodeId,
+    profile: &NodeProfile,
+) -> Result<(), Halt> {
+    let Some(required) = format_of(draft.state, draft.shard.shard)?.required else { return Ok(()) };
+    if profile.release.format < required.format && !profile.has_role("metadata") {
+        return Err(Refusal::ReleaseTooOld(node).into());
+    }
+    Ok(())
+}
+
+/// Returns a storage node or running gateway that does not know `format`. A gateway without a session is ignored: it
+/// keeps no data, and may never come back.
+fn find_older_node<S: CatalogRead>(draft: &Draft<'_, S>, format: FormatNumber) -> Result<Option<NodeId>, ReadError> {
+    let is_older = |row: &NodeRow, role: &str| {
+        row.state != NodeState::Removed && row.profile.has_role(role) && row.profile.release.format < format
+    };
+    if let Some((node, _)) = find(draft, Table::Node, |row| is_older(row, "storage"))? {
+        return Ok(Some(NodeId(node)));
+    }
+    let leases = prefix_range(root_prefix(Table::Lease));
+    for row in draft.state.scan(&leases.start[..]..&leases.end[..]) {
+        let (key, value) = row?;
+        let LeaseRow { node, .. } = decode_row(&key, value)?;
+        if draft.get(&node_key(node))?.is_some_and(|row| is_older(&row, "gateway")) {
+            return Ok(Some(node));
+        }
+    }
+    Ok(None)
+}

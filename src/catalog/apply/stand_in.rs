@@ -1,0 +1,44 @@
+//! The field, row and command that the stand-in for the next release adds (`docs/decisions/931-stand-in-release.md`).
+//!
+//! # Invariants
+//! [`Release::Current`] behaves as if this file did not exist. It never writes the field, and it stops at the command
+//! as it stops at a command that it cannot decode.
+
+use cairn_types::record::{Reader, Record, Writer};
+
+use super::draft::Draft;
+use crate::format::{Release, STAND_IN_FORMAT};
+use crate::keys::{Table, shard_prefix};
+use crate::reply::Reply;
+use crate::rows::{Nothing, VersionRow};
+use crate::state::{CatalogRead, ReadError};
+
+/// Tag of the new field. `VersionRow` does not declare it, so it is an unknown field for all other code.
+const FIELD_TAG: u32 = 1_000;
+
+/// Adds the new field to a version, once the shard's format allows it.
+pub(super) fn add_field<S: CatalogRead>(draft: &Draft<'_, S>, version: &mut VersionRow) -> Result<(), ReadError> {
+    let release = draft.shard.release;
+    if release != Release::Current && (draft.has_reached(STAND_IN_FORMAT)? || writes_early(release)) {
+        let mut field = Writer::default();
+        field.varint_field(FIELD_TAG, draft.index.0);
+        version.merge_fields(&mut Reader::new(field.into_bytes())).expect("a version keeps unknown fields");
+    }
+    Ok(())
+}
+
+/// Applies the new command, which writes the new row.
+pub(super) fn write_row<S: CatalogRead>(draft: &mut Draft<'_, S>) -> Reply {
+    draft.put(shard_prefix(Table::StandIn, draft.shard.shard).into(), &Nothing::default());
+    Reply::done()
+}
+
+fn writes_early(release: Release) -> bool {
+    match release {
+        Release::Current => false,
+        #[cfg(debug_assertions)]
+        Release::StandIn => false,
+        #[cfg(debug_assertions)]
+        Release::StandInWritingEarly => true,
+    }
+}

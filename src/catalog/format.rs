@@ -1,0 +1,125 @@
+//! Releases and their formats. `docs/formats/changing.md` explains how to add a field, a row or a command.
+//!
+//! # Invariants
+//! E11: the writes of a command depend on the shard's format number, never on the release that applies the command.
+
+use cairn_types::{FormatNumber, ShardId};
+
+use crate::command::CommandBody;
+use crate::keys::format_key;
+use crate::rows::{FormatRow, ReleaseInfo};
+use crate::state::{CatalogRead, ReadError, read_row};
+
+/// The release that introduced each format, beginning with format 1.
+const FIRST_RELEASES: &[&str] = &["0.1.0"];
+
+/// The format of a shard whose number was never raised.
+pub const FIRST_FORMAT: FormatNumber = FormatNumber(1);
+
+/// The newest format of this release.
+pub const CURRENT_FORMAT: FormatNumber = FormatNumber(FIRST_RELEASES.len() as u32);
+
+/// The format of the stand-in for the next release. It adds one field, one row and one command.
+pub const STAND_IN_FORMAT: FormatNumber = FormatNumber(CURRENT_FORMAT.0 + 1);
+
+/// The release that a process acts as. Only builds for tests have a choice.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum Release {
+    #[default]
+    Current,
+    /// Plays the next release in tests of upgrades.
+    #[cfg(debug_assertions)]
+    StandIn,
+    /// A stand-in with a bug that the tests must find: it writes its new field before the format has risen.
+    #[cfg(debug_assertions)]
+    StandInWritingEarly,
+}
+
+impl Release {
+    /// Returns the newest format that the release can read and write.
+    pub fn format(self) -> FormatNumber {
+        if self == Self::Current { CURRENT_FORMAT } else { STAND_IN_FORMAT }
+    }
+
+    pub fn info(self) -> ReleaseInfo {
+        let suffix = if self == Self::Current { "" } else { "+stand-in" };
+        ReleaseInfo::new(format!("{}{suffix}", env!("CARGO_PKG_VERSION")), self.format())
+    }
+
+    /// Fails if `format` belongs to a later release.
+    pub fn check_knows(self, format: FormatNumber) -> Result<(), ReadError> {
+        if format > self.format() { Err(ReadError::UnknownFormat(format)) } else { Ok(()) }
+    }
+}
+
+/// Returns the release that introduced `format`; `None` if this build does not know the format.
+pub fn first_release_of(format: FormatNumber) -> Option<ReleaseInfo> {
+    let name = FIRST_RELEASES.get(format.0.checked_sub(1)? as usize)?;
+    Some(ReleaseInfo::new(*name, format))
+}
+
+/// Reads the format of a shard.
+pub fn format_of(state: &impl CatalogRead, shard: ShardId) -> Result<FormatRow, ReadError> {
+    Ok(read_row(state, &format_key(shard))?.unwrap_or(FormatRow { format: FIRST_FORMAT, ..FormatRow::default() }))
+}
+
+impl CommandBody {
+    /// Returns the format that introduced the command. A shard with an older format must never have the command in its
+    /// log, because members of the older release cannot decode it.
+    pub fn format(&self) -> FormatNumber {
+        match self {
+            Self::Noop(_)
+            | Self::Fence(_)
+            | Self::RecordGeneration(_)
+            | Self::ResolveBlobs(_)
+            | Self::PublishVersion(_)
+            | Self::ReplaceMetadata(_)
+            | Self::DeleteObject(_)
+            | Self::UpdateVersion(_)
+            | Self::AppendObject(_)
+            | Self::RenameObject(_)
+            | Self::CreateUpload(_)
+            | Self::PublishPart(_)
+            | Self::CompleteUpload(_)
+            | Self::AbortUpload(_)
+            | Self::RecordConfiguration(_)
+            | Self::SealBucket(_)
+            | Self::ForgetBuckets(_)
+            | Self::SetRange(_)
+            | Self::GarbageDone(_)
+            | Self::UnrollGarbage(_)
+            | Self::ClearDegraded(_)
+            | Self::SetFeed(_)
+            | Self::TrimFeed(_)
+            | Self::MarkDegraded(_)
+            | Self::ReplaceBlob(_)
+            | Self::InitCluster(_)
+            | Self::RegisterNode(_)
+            | Self::SetNodeState(_)
+            | Self::RegisterDisk(_)
+            | Self::SetDiskState(_)
+            | Self::SetMaps(_)
+            | Self::NoteDisks(_)
+            | Self::HoldNode(_)
+            | Self::RevokeCertificate(_)
+            | Self::OpenSession(_)
+            | Self::RenewSession(_)
+            | Self::CloseSession(_)
+            | Self::FenceSessions(_)
+            | Self::CreateBucket(_)
+            | Self::SetBucketDocument(_)
+            | Self::SetBucketState(_)
+            | Self::FinishDeleteBucket(_)
+            | Self::PutAccount(_)
+            | Self::PutUser(_)
+            | Self::DeleteUser(_)
+            | Self::PutAccessKey(_)
+            | Self::DeleteAccessKey(_)
+            | Self::PutIdentityDocument(_)
+            | Self::DeleteAccount(_)
+            | Self::RaiseFormat(_)
+            | Self::RequireRelease(_) => FIRST_FORMAT,
+            Self::StandIn(_) => STAND_IN_FORMAT,
+        }
+    }
+}
