@@ -43,8 +43,9 @@ pub use cluster::{
 pub use error::MetadataError;
 pub use log::OpenLogError;
 pub use node::{
-    HostedShard, IdentityRecord, MetadataNode, NodeIdentity, NodeParts, NodeSettings, OpenNodeError, RecoverError,
-    Recovered, RecoveredShard, StartError, StoppedMember, examine_member, give_up_members, read_identity, recover,
+    HostedShard, IdentityRecord, MemberFiles, MetadataNode, NodeIdentity, NodeParts, NodeSettings, OpenNodeError,
+    RecoverError, Recovered, RecoveredShard, RecoveredShards, StartError, StoppedMember, examine_member,
+    give_up_members, read_identity, recover, recover_shards,
 };
 pub use raft::{
     AppendAnswer, AppendCall, EntryRecord, LogIdRecord, MembershipRecord, PayloadRecord, StoredMembershipRecord,
@@ -57,7 +58,7 @@ pub use service::{
     MetadataHandler, MetadataService, NodeHealth, NodeStatus, Notice, PlaceName, RebuildProgress, Redundancy,
     RemoteMetadata, RenewAnswer, RenewCall, ReportAnswer, ReportCall, RoomNeeded, RowRecord, SERVICE_NAME,
     ServiceError, ShardStatus, SilentShards, SnapshotAnswer, SnapshotCall, SnapshotMetaRecord, StuckBlob, SubmitCall,
-    TooManyMissing, TransferCall, VoterChange, VoterNeeded,
+    TooManyMissing, TransferCall, VoterChange, VoterNeeded, identity_of, known_peers,
 };
 pub use session::{BlobTicket, OpenRead, SessionOwner, WriterSession};
 

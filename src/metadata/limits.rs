@@ -188,6 +188,9 @@ pub const HELLO_TIMEOUT: Duration = Duration::from_secs(2);
 /// Longest wait of a stopping node for its tasks.
 pub const STOP_GRACE: Duration = Duration::from_secs(10);
 
+/// Attempts of a stopping node to hand its leaderships over. The second is for a successor that stopped too.
+pub const HAND_OVER_ATTEMPTS_MAX: usize = 2;
+
 /// Number of data shards in a new cluster. Bucket ids are spread over them. The number is small because each shard runs
 /// its own timers.
 pub const DATA_SHARDS: u32 = 8;
@@ -221,6 +224,19 @@ pub const MOVES_MAX: usize = 2;
 /// How long the root's leader waits after its election before it rebalances the leaders of other shards. This lets the
 /// elections that follow a failure finish first.
 pub const LEADERS_SETTLE: Duration = Duration::from_secs(30);
+
+/// Largest registration of a node or disk. This and the next two keep a storage node from making the list of nodes
+/// and disks too long for a message. Revocations are sent with the list of nodes.
+pub(crate) const REGISTRATION_BYTES_MAX: usize = 2 << 10;
+
+/// Nodes that a storage node may register under its name. Removed nodes do not count.
+pub(crate) const NODES_PER_NAME_MAX: usize = 16;
+
+/// Disks that a storage node may register under its name. Removed disks do not count.
+pub(crate) const DISKS_PER_NAME_MAX: usize = 1_024;
+
+/// Largest id that an unknown disk may ask for. Later disks get higher ids, so enough of those must remain.
+pub(crate) const REQUESTED_DISK_ID_MAX: u64 = 1 << 24;
 
 const _: () = assert!(MEMBER_SILENCE_MAX.as_secs() >= 3 * MEMBERS_CHECK_INTERVAL.as_secs());
 const _: () = assert!(LEADERLESS_MAX.as_millis() >= 3 * ELECTION_MAX.as_millis());

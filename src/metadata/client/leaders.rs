@@ -21,6 +21,8 @@ struct LeaderState {
     /// deadline.
     was_led: bool,
     lost: Option<LeaderLoss>,
+    /// Start of the first failed attempt since a leader last answered. Unlike `lost`, it outlasts pauses between calls.
+    failing_since: Option<Instant>,
     /// The last member that failed. It may hang, so it is not asked twice in a row.
     failed: Option<NodeId>,
     /// Number of failed attempts since a leader last answered. The next call continues with the next member, so that
@@ -80,11 +82,18 @@ impl Leaders {
         state.lost = Some(LeaderLoss { first: first.map_or(asked, |first| first.min(asked)), last: asked });
         state.asked = state.asked.wrapping_add(1);
         state.failed = node;
+        state.failing_since.get_or_insert(asked);
         match error {
             ServiceError::NotLeader { hint: Some(leader) } if Some(*leader) != node => state.leader = Some(*leader),
             _ if state.leader == node => state.leader = None,
             _ => {}
         }
+    }
+
+    /// Returns whether all attempts to reach the leader have failed for longer than an election takes.
+    pub(super) fn is_leaderless(&self, shard: ShardId) -> bool {
+        let state = self.0.lock().get(&shard).copied().unwrap_or_default();
+        state.failing_since.zip(state.lost).is_some_and(|(since, lost)| lost.last >= since + LEADERLESS_MAX)
     }
 
     /// Returns the time until which a call looks for a lost leader; `None` if there is a leader, or if the cluster may
@@ -130,6 +139,17 @@ mod tests {
         leaders.failed(SHARD, Some(NodeId(1)), &ServiceError::Unreachable, much_later);
         let fresh = Attempts::new(SHARD, much_later, much_later + 10 * LEADERLESS_MAX);
         assert_eq!(leaders.search_end(SHARD, &fresh), Some(much_later + LEADERLESS_MAX));
+    }
+
+    #[test]
+    fn a_shard_counts_as_leaderless_only_after_the_time_for_an_election() {
+        let (leaders, now) = (Leaders::default(), Instant::now());
+        for (asked, expected) in [(now, false), (now + LEADERLESS_MAX / 2, false), (now + 3 * LEADERLESS_MAX, true)] {
+            leaders.failed(SHARD, Some(NodeId(1)), &ServiceError::Unreachable, asked);
+            assert_eq!(leaders.is_leaderless(SHARD), expected);
+        }
+        leaders.found(SHARD, Some(NodeId(2)));
+        assert!(!leaders.is_leaderless(SHARD));
     }
 
     #[test]

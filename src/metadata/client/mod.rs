@@ -61,6 +61,12 @@ impl MetadataClient {
         &self.0.directory
     }
 
+    /// Returns whether this client's calls have found no leader of the root shard for longer than an election takes.
+    /// Makes no call itself.
+    pub fn is_root_leaderless(&self) -> bool {
+        self.0.leaders.is_leaderless(ShardId::ROOT)
+    }
+
     /// Sends a query to the shard at `route`. A refusal is an error.
     pub async fn query(&self, route: Route<'_>, query: Query, deadline: Instant) -> Result<Answer, MetadataError> {
         self.query_at(route, query, deadline).await.map(|answered| answered.answer)

@@ -7,8 +7,10 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use cairn_catalog::command::{CommandBody, InitCluster, RegisterNode};
+use cairn_catalog::format::FIRST_FORMAT;
+use cairn_catalog::query::{Answer, Query};
 use cairn_catalog::reply::Refusal;
-use cairn_catalog::rows::{NodeProfile, RangeRow};
+use cairn_catalog::rows::{NodeProfile, Nothing, RangeRow};
 use cairn_placement::ShardMap;
 use cairn_runtime::Instant;
 use cairn_types::{ErrorKind, HasKind, NodeId, ShardId};
@@ -82,6 +84,14 @@ pub async fn create_cluster(
     for node in nodes {
         join(client, &new, &map, node, deadline).await?;
     }
+    // A new cluster begins with the newest format that all founders know. An existing cluster keeps its format.
+    let oldest = new.founders.iter().map(|founder| &founder.profile.release).min_by_key(|release| release.format);
+    if let Some(release) = oldest.filter(|release| release.format > FIRST_FORMAT)
+        && !cluster_exists(client, deadline).await?
+    {
+        client.require_release(release.clone(), deadline).await?;
+        client.raise_format(&map, release.format, deadline).await?;
+    }
     client.submit(Route::ROOT, CommandBody::InitCluster(Box::new(new.init.clone())), deadline).await?;
     for founder in &new.founders {
         register(client, &new, founder, deadline).await?;
@@ -91,6 +101,13 @@ pub async fn create_cluster(
         client.submit(Route::Shard(shard.id), CommandBody::SetRange(range), deadline).await?;
     }
     set_map(client, &map, deadline).await
+}
+
+async fn cluster_exists(client: &MetadataClient, deadline: Instant) -> Result<bool, MetadataError> {
+    match client.query(Route::ROOT, Query::Cluster(Nothing::default()), deadline).await? {
+        Answer::Cluster(state) => Ok(state.cluster.is_some()),
+        _ => Err(MetadataError::UnexpectedAnswer { shard: ShardId::ROOT }),
+    }
 }
 
 async fn join(

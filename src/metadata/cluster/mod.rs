@@ -1,6 +1,7 @@
 //! Creates a cluster, and adds or removes its metadata members. Every step may be repeated.
 
 mod create;
+mod format;
 mod members;
 
 pub use create::{CreateClusterError, Founder, NewCluster, create_cluster};

@@ -66,7 +66,7 @@ impl LogStore {
         self.shards.lock().is_empty() && self.generations.lock().is_empty()
     }
 
-    /// Returns the last known start of `node`.
+    /// Returns the record of the last time that `node` is known to have started.
     pub(crate) fn generation(&self, node: NodeId) -> Option<GenerationRecord> {
         self.generations.lock().get(&node).cloned()
     }
@@ -138,9 +138,9 @@ impl LogStore {
         self.append_in_background(record)
     }
 
-    /// Removes the entries up to `upto`. Normally nobody waits for the sync. The exception is a snapshot from the
-    /// leader that replaces entries which never arrived: without a durable purge, the next entries would seem to follow
-    /// a hole.
+    /// Removes the entries up to `upto`. Normally nobody waits for the sync. But after a snapshot from the
+    /// leader, `upto` may lie beyond the end of the log. Then the call waits: if a crash lost the purge, the log would
+    /// have a gap before the next entries.
     pub(super) async fn purge(&self, shard: ShardId, log: &ShardLog, upto: LogId) -> io::Result<()> {
         let record = head_record(PURGE, &CutHead { shard, at: Some(LogIdRecord::of(upto)) });
         let pending = {
@@ -166,7 +166,7 @@ impl LogStore {
             self.journal.append(vec![record], Reserve::Use)
         };
         pending.await.map_err(to_io)?;
-        // Appends that were in flight may have registered their files in the meantime, so clear the state again.
+        // Appends that completed during the wait may have marked their files as needed, so clear the tail again.
         log.tail.lock().forget();
         Ok(())
     }
@@ -282,7 +282,7 @@ impl LogStore {
     }
 
     /// Writes a durable checkpoint and returns its file.
-    async fn write_checkpoint(&self) -> io::Result<FileId> {
+    pub(crate) async fn write_checkpoint(&self) -> io::Result<FileId> {
         let pending = self.append_checkpoint();
         let places = pending.await.map_err(|_| io::Error::other("the journal is closed"))?.map_err(to_io)?;
         Ok(places.first().map(|place| place.position.file).unwrap_or_default())
@@ -373,8 +373,8 @@ impl ShardLog {
         self.tail.lock().last()
     }
 
-    /// Drops the entries up to `upto` from memory only. The caller then discards the old files with
-    /// [`LogStore::discard_old_files`].
+    /// Drops the entries up to `upto` from memory only. The caller then makes this durable with
+    /// [`LogStore::write_checkpoint`] or [`LogStore::discard_old_files`].
     pub(crate) fn forget_up_to(&self, upto: Option<LogId>) {
         if let Some(upto) = upto {
             self.tail.lock().purge(upto);

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use cairn_catalog::format::Release;
 use cairn_runtime::OnExit;
 use cairn_runtime::kv::Kv;
 use cairn_types::ShardId;
@@ -99,11 +100,11 @@ impl Node {
     }
 
     pub(super) fn state_parts(&self, identity: &IdentityRecord, shard: ShardId) -> StateParts {
-        state_parts(identity, shard, &self.kv)
+        state_parts(identity, shard, &self.kv, self.settings.release)
     }
 }
 
 /// Collects the parts of a shard's state on this node.
-pub(super) fn state_parts(identity: &IdentityRecord, shard: ShardId, kv: &Arc<dyn Kv>) -> StateParts {
-    StateParts { cluster: identity.cluster, shard, region: identity.region, kv: Arc::clone(kv) }
+pub(super) fn state_parts(identity: &IdentityRecord, shard: ShardId, kv: &Arc<dyn Kv>, release: Release) -> StateParts {
+    StateParts { cluster: identity.cluster, shard, region: identity.region, release, kv: Arc::clone(kv) }
 }

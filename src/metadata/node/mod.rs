@@ -20,7 +20,9 @@ mod members;
 mod open;
 mod peers;
 mod recover;
+mod recover_shards;
 mod renumber;
+mod restart;
 mod service;
 mod settings;
 mod shard;
@@ -38,7 +40,7 @@ use cairn_runtime::kv::Kv;
 use cairn_runtime::permits::ByteBudget;
 use cairn_runtime::watch;
 use cairn_runtime::{Context, Instant};
-use cairn_types::{NodeId, ShardId};
+use cairn_types::{FormatNumber, NodeId, ShardId};
 use parking_lot::{Mutex, RwLock};
 
 pub use self::errors::{OpenNodeError, StartError};
@@ -46,6 +48,7 @@ use self::identity::write_identity;
 pub use self::identity::{HostedShard, IdentityRecord, NodeIdentity, give_up_members, read_identity};
 pub use self::open::{StoppedMember, examine_member};
 pub use self::recover::{RecoverError, Recovered, RecoveredShard, recover};
+pub use self::recover_shards::{MemberFiles, RecoveredShards, recover_shards};
 pub use self::settings::NodeSettings;
 pub(crate) use self::shard::Shard;
 use self::space::LogSpace;
@@ -87,8 +90,11 @@ pub(crate) struct Node {
     started: watch::Sender<bool>,
     /// Whether the generation of this start has been recorded on the node's own disk.
     begun: AtomicBool,
+    /// Whether the node is about to stop.
+    is_leaving: AtomicBool,
     has_free_directory: AtomicBool,
     allows_one_voter: AtomicBool,
+    directory_format: Mutex<FormatNumber>,
     /// Held while the identity or a generation changes.
     changing: tokio::sync::Mutex<()>,
     leases: Leases,
@@ -145,6 +151,11 @@ impl MetadataNode {
     /// Notes whether a shard may shrink to a single voter, as in a `cairn server` with fewer than three disks.
     pub fn set_allows_one_voter(&self, is_allowed: bool) {
         self.0.allows_one_voter.store(is_allowed, Ordering::Relaxed);
+    }
+
+    /// Notes that the process has durably marked the node's directory with a format. An upgrade waits for this.
+    pub fn set_directory_format(&self, format: FormatNumber) {
+        *self.0.directory_format.lock() = format;
     }
 
     /// Durably notes members that were given up for good. If the directory of such a member turns up again, this node

@@ -144,7 +144,12 @@ impl Node {
         let known = receiving.remove(&call.shard);
         if call.piece == 0 {
             let range = call.range.key_range().ok_or(ServiceError::Invalid)?;
-            let context = ShardContext { shard: shard.id, range, region: shard.state.parts.region };
+            let context = ShardContext {
+                shard: shard.id,
+                range,
+                region: shard.state.parts.region,
+                release: self.settings.release,
+            };
             let replace = shard.state.parts.kv.begin_replace(row_ranges(&context)).await;
             return Ok(Incoming {
                 transfer: call.transfer,

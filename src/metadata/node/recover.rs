@@ -13,6 +13,7 @@
 use std::io;
 use std::sync::Arc;
 
+use cairn_catalog::format::Release;
 use cairn_journal::OnFence;
 use cairn_runtime::Context;
 use cairn_runtime::disk::Disk;
@@ -90,7 +91,12 @@ pub struct RecoveredShard {
 
 /// Makes the member in this directory the only member of each of its shards, and ends its quarantine. Its node must not
 /// be running, and the other members must never run again.
-pub async fn recover(context: &Context, disk: Arc<dyn Disk>, kv: Arc<dyn Kv>) -> Result<Recovered, RecoverError> {
+pub async fn recover(
+    context: &Context,
+    disk: Arc<dyn Disk>,
+    kv: Arc<dyn Kv>,
+    release: Release,
+) -> Result<Recovered, RecoverError> {
     let context = Context { tasks: context.tasks.child(), ..context.clone() };
     let mut identity =
         read_identity(disk.as_ref()).await.map_err(RecoverError::Identity)?.ok_or(RecoverError::NoCluster)?;
@@ -98,7 +104,7 @@ pub async fn recover(context: &Context, disk: Arc<dyn Disk>, kv: Arc<dyn Kv>) ->
     let opened = open_log(&context, Arc::clone(&disk), file_bytes, OnFence::Lift).await.map_err(RecoverError::Log)?;
     let mut survivors = Vec::new();
     for hosted in &identity.shards {
-        survivors.push(Survivor::examine(&opened.store, &identity, hosted.shard, &kv).await?);
+        survivors.push(Survivor::examine(&opened.store, &identity, hosted.shard, &kv, release).await?);
     }
     for survivor in &survivors {
         survivor.continue_alone(&opened.store, identity.node).await?;
@@ -119,21 +125,25 @@ pub async fn recover(context: &Context, disk: Arc<dyn Disk>, kv: Arc<dyn Kv>) ->
 }
 
 /// One shard of the surviving member.
-struct Survivor {
-    log: Arc<ShardLog>,
+pub(super) struct Survivor {
+    pub(super) log: Arc<ShardLog>,
     state: ShardState,
-    report: RecoveredShard,
+    /// The newest membership that this member knows.
+    pub(super) membership: Membership,
+    pub(super) report: RecoveredShard,
 }
 
 impl Survivor {
     /// Finds out which entries of a shard are kept. Changes nothing that is stored.
-    async fn examine(
+    pub(super) async fn examine(
         store: &LogStore,
         identity: &IdentityRecord,
         shard: ShardId,
         kv: &Arc<dyn Kv>,
+        release: Release,
     ) -> Result<Self, RecoverError> {
-        let state = ShardState::open(join::state_parts(identity, shard, kv)).await.map_err(RecoverError::Rows)?;
+        let state =
+            ShardState::open(join::state_parts(identity, shard, kv, release)).await.map_err(RecoverError::Rows)?;
         let progress = state.progress();
         let log = store.shard(shard);
         if progress.applied > log.last() {
@@ -147,13 +157,13 @@ impl Survivor {
         let membership = log.last_membership().unwrap_or_else(|| progress.membership.membership().clone());
         let lost_members = membership.nodes().map(|(node, _)| *node).filter(|node| *node != identity.node).collect();
         let last = LogIndex(log.last().map(|id| id.index()).unwrap_or_default());
-        Ok(Self { log, state, report: RecoveredShard { shard, last, lost_members } })
+        Ok(Self { log, state, membership, report: RecoveredShard { shard, last, lost_members } })
     }
 
     /// Applies the rest of the log, and makes `node` the only member. Then skips [`RECOVERY_GAP`] log indexes:
     /// sessions, garbage and feeds are numbered by log index, and the lost members may have used some of those indexes.
     /// In the root shard, the counters for ids and versions are advanced as well.
-    async fn continue_alone(&self, store: &LogStore, node: NodeId) -> Result<(), RecoverError> {
+    pub(super) async fn continue_alone(&self, store: &LogStore, node: NodeId) -> Result<(), RecoverError> {
         let last = self.log.last();
         let next = next_index(self.state.applied());
         self.state

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use cairn_catalog::format::Release;
 use cairn_types::MIB;
 
 use crate::limits::{FLUSH_INTERVAL, LEASE, LOG_BYTES_BEFORE_FLUSH, PROPOSED_BYTES_MAX, REPLACE_AFTER};
@@ -24,6 +25,8 @@ pub struct NodeSettings {
     pub lease: Duration,
     /// Time without a sign of life after which a voter is replaced.
     pub replace_after: Duration,
+    /// The release that the node acts as. Only tests change it.
+    pub release: Release,
 }
 
 impl Default for NodeSettings {
@@ -37,6 +40,7 @@ impl Default for NodeSettings {
             log_reserve_bytes: crate::limits::LOG_RESERVE_BYTES,
             lease: LEASE,
             replace_after: REPLACE_AFTER,
+            release: Release::Current,
         }
     }
 }

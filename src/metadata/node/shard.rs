@@ -10,12 +10,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use cairn_catalog::command::{Command, CommandBody};
-use cairn_catalog::query::Query;
-use cairn_catalog::reply::Reply;
+use cairn_catalog::format::FIRST_FORMAT;
+use cairn_catalog::query::{Answer, Query};
+use cairn_catalog::reply::{Refusal, Reply};
+use cairn_catalog::rows::{Nothing, ReleaseInfo};
 use cairn_catalog::state::ReadError;
 use cairn_runtime::{Clock, Instant};
 use cairn_types::record::{Field, Record, Writer};
-use cairn_types::{LogIndex, NodeId, ShardId, UnixMillis};
+use cairn_types::{FormatNumber, LogIndex, NodeId, ShardId, UnixMillis};
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{ClientWriteError, ForwardToLeader, InitializeError, LinearizableReadError, RaftError};
 use openraft::{Raft, ReadPolicy};
@@ -130,6 +132,9 @@ impl Shard {
         if node.space.is_used_up() || (adds_data(&command.body) && self.must_writers_wait(node)) {
             return Err(ServiceError::Busy);
         }
+        if let Some(refusal) = self.refusal_by_format(&command.body, deadline).await? {
+            return Ok(Reply::Refused(refusal));
+        }
         let proposal = encode(command, self.next_time());
         if proposal.0.len() > COMMAND_BYTES_MAX {
             return Err(ServiceError::Invalid);
@@ -141,6 +146,31 @@ impl Shard {
             Ok(Ok(written)) => Ok(written.data.0),
             Ok(Err(error)) => Err(write_error(error)),
             Err(_) => Err(ServiceError::Unknown),
+        }
+    }
+
+    /// Returns a refusal if the command would stop members of an older release. Such a command must stay out of the
+    /// log.
+    async fn refusal_by_format(&self, body: &CommandBody, deadline: Instant) -> Result<Option<Refusal>, ServiceError> {
+        if let CommandBody::RaiseFormat(format) | CommandBody::RequireRelease(ReleaseInfo { format, .. }) = body
+            && *format > self.state.parts.release.format()
+        {
+            return Ok(Some(Refusal::ReleaseTooOld(self.node)));
+        }
+        let needed = body.format();
+        if needed == FIRST_FORMAT || needed <= self.applied_format().await? {
+            return Ok(None);
+        }
+        // A new leader may still have to apply the command that raised the format.
+        self.linearize(deadline).await?;
+        Ok((needed > self.applied_format().await?).then_some(Refusal::FormatNotReached(needed)))
+    }
+
+    async fn applied_format(&self) -> Result<FormatNumber, ServiceError> {
+        match self.state.answer(Arc::new(Query::Format(Nothing::default()))).await {
+            Ok(Answer::Format(row)) => Ok(row.format),
+            Ok(_) => unreachable!("every shard answers the query for its format"),
+            Err(error) => Err(read_error(self.id, &error)),
         }
     }
 
@@ -328,7 +358,7 @@ fn linearize_error(error: RaftError<RaftTypes, LinearizableReadError<RaftTypes>>
 fn read_error(shard: ShardId, error: &ReadError) -> ServiceError {
     tracing::error!(%shard, %error, "rows of the catalog cannot be read");
     match error {
-        ReadError::NotCached | ReadError::Engine(_) => ServiceError::Unreachable,
+        ReadError::NotCached | ReadError::Engine(_) | ReadError::UnknownFormat(_) => ServiceError::Unreachable,
         ReadError::Corrupt { .. } | ReadError::Contradiction { .. } => ServiceError::Corrupt,
     }
 }

@@ -1,13 +1,15 @@
 //! Reports the status of a node and its shards.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
 
+use cairn_catalog::rows::DigestRow;
 use cairn_types::{LogIndex, NodeId, ShardId};
 use openraft::async_runtime::WatchReceiver;
 
 use super::{Node, Shard};
 use crate::raft::LogId;
-use crate::service::{MemberStatus, NodeStatus, ShardStatus};
+use crate::service::{DigestAt, MemberStatus, NodeStatus, ShardStatus};
 
 impl Node {
     pub(super) fn present_status(&self) -> NodeStatus {
@@ -16,13 +18,15 @@ impl Node {
             cluster: identity.cluster,
             node: identity.node,
             generation: identity.generation,
-            is_started: *self.started.borrow(),
+            is_started: *self.started.borrow() && !self.is_leaving.load(Ordering::Relaxed),
             quarantine: self.quarantine.lock().clone().unwrap_or_default(),
             shards: self.all_shards().iter().map(|shard| shard.present_status()).chain(self.failed_shards()).collect(),
             hosted: identity.shards.iter().map(|hosted| hosted.shard).collect(),
             peers: self.directory.addresses().iter().map(ToString::to_string).collect(),
             given_up: identity.given_up,
             is_full: self.space.is_used_up(),
+            release: self.settings.release.info(),
+            directory_format: *self.directory_format.lock(),
             ..NodeStatus::default()
         }
     }
@@ -50,6 +54,7 @@ impl Shard {
             let lag = if is_known { last.saturating_sub(matched) } else { 0 };
             MemberStatus { node, is_voter: voters.contains(&node), matched: LogIndex(matched), lag }
         };
+        let DigestRow { index: digest_index, digest } = self.state.progress().digest;
         ShardStatus {
             shard: self.id,
             leader: metrics.current_leader,
@@ -61,6 +66,7 @@ impl Shard {
             members: membership.nodes().map(|(node, _)| member(*node)).collect(),
             read_rounds: self.read_rounds(),
             digests: self.state.digests(),
+            last_digest: DigestAt { index: digest_index, digest },
             is_joint: membership.get_joint_config().len() > 1,
             ..ShardStatus::default()
         }

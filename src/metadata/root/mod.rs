@@ -44,7 +44,8 @@ pub(crate) async fn run(node: Arc<Node>) {
         if let Either::Left(()) = select(context.tasks.shutdown_requested(), pause).await {
             return;
         }
-        duties.turn().await;
+        // A stop interrupts the turn, as a crash would. The next leader begins the work again.
+        select(context.tasks.shutdown_requested(), duties.turn()).await;
     }
 }
 

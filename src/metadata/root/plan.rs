@@ -244,7 +244,7 @@ impl Survey {
         }
         let leads = |node: &NodeId| led.get(node).copied().unwrap_or_default();
         let moves = self.shards.iter().filter(|shard| shard.shard != ShardId::ROOT).filter_map(|shard| {
-            let next = shard.successors().min_by_key(leads)?;
+            let next = shard.successors().filter(|node| self.host(*node).is_up).min_by_key(leads)?;
             let difference = leads(&shard.leader?).checked_sub(leads(&next)).filter(|difference| *difference >= 2)?;
             Some((difference, shard, next))
         });

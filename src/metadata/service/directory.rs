@@ -1,11 +1,10 @@
 //! Finds metadata nodes by id.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::SocketAddr;
 use std::sync::Arc;
 
-use cairn_rpc::Transport;
-use cairn_types::NodeId;
+use cairn_rpc::{Peer, Transport};
+use cairn_types::{Address, NodeId};
 use parking_lot::RwLock;
 
 use super::{MetadataService, RemoteMetadata};
@@ -16,7 +15,7 @@ pub struct Directory(Arc<RwLock<BTreeMap<NodeId, Entry>>>);
 
 struct Entry {
     service: Arc<dyn MetadataService>,
-    address: Option<SocketAddr>,
+    peer: Option<Peer>,
 }
 
 impl Directory {
@@ -26,18 +25,18 @@ impl Directory {
 
     /// Adds a node of this process, or of a test.
     pub fn put(&self, node: NodeId, service: Arc<dyn MetadataService>) {
-        self.0.write().insert(node, Entry { service, address: None });
+        self.0.write().insert(node, Entry { service, peer: None });
     }
 
     /// Adds a remote node that is reached through `transport`. Changes nothing if the node is known at this address, or
     /// runs in this process.
-    pub fn put_remote(&self, node: NodeId, transport: &Arc<dyn Transport>, address: SocketAddr) {
+    pub fn put_remote(&self, node: NodeId, transport: &Arc<dyn Transport>, peer: Peer) {
         let mut entries = self.0.write();
-        if entries.get(&node).is_some_and(|entry| entry.address.is_none_or(|known| known == address)) {
+        if entries.get(&node).is_some_and(|entry| entry.peer.as_ref().is_none_or(|known| *known == peer)) {
             return;
         }
-        let service = Arc::new(RemoteMetadata::new(Arc::clone(transport), address));
-        entries.insert(node, Entry { service, address: Some(address) });
+        let service = Arc::new(RemoteMetadata::new(Arc::clone(transport), peer.clone()));
+        entries.insert(node, Entry { service, peer: Some(peer) });
     }
 
     pub fn remove(&self, node: NodeId) {
@@ -49,8 +48,8 @@ impl Directory {
     }
 
     /// Returns the addresses of the nodes in other processes.
-    pub fn addresses(&self) -> BTreeSet<SocketAddr> {
-        self.0.read().values().filter_map(|entry| entry.address).collect()
+    pub fn addresses(&self) -> BTreeSet<Address> {
+        self.0.read().values().filter_map(|entry| Some(entry.peer.as_ref()?.address.clone())).collect()
     }
 
     pub fn nodes(&self) -> Vec<NodeId> {

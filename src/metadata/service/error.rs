@@ -146,10 +146,9 @@ impl ServiceError {
     fn of_kind(kind: ErrorKind) -> Self {
         match kind {
             ErrorKind::Busy => Self::Busy,
-            ErrorKind::Unavailable => Self::Unreachable,
+            ErrorKind::Unavailable | ErrorKind::Denied => Self::Unreachable,
             ErrorKind::Invalid => Self::Invalid,
             ErrorKind::Corrupt => Self::Corrupt,
-            ErrorKind::Denied => Self::Foreign,
             ErrorKind::NotFound => Self::NotMember,
             ErrorKind::Conflict | ErrorKind::Unknown | ErrorKind::Bug => Self::Unknown,
         }
@@ -158,8 +157,6 @@ impl ServiceError {
 
 #[cfg(test)]
 mod tests {
-    use std::net::{Ipv4Addr, SocketAddr};
-
     use super::{CallError, ErrorKind, Failure, NodeId, ServiceError};
 
     #[test]
@@ -185,10 +182,10 @@ mod tests {
 
     #[test]
     fn a_lost_answer_makes_the_outcome_unknown_but_a_refused_connection_does_not() {
-        let peer = SocketAddr::from((Ipv4Addr::LOCALHOST, 1));
-        let lost = CallError::Lost { peer, reason: String::new() };
+        let peer: cairn_types::Address = "localhost:1".parse().unwrap();
+        let lost = CallError::Lost { peer: peer.clone(), reason: String::new() };
         assert_eq!(ServiceError::from(lost), ServiceError::Unknown);
-        assert_eq!(ServiceError::from(CallError::Deadline { peer }), ServiceError::Unknown);
+        assert_eq!(ServiceError::from(CallError::Deadline { peer: peer.clone() }), ServiceError::Unknown);
         let refused = CallError::Unreachable { peer, reason: String::new() };
         assert_eq!(ServiceError::from(refused), ServiceError::Unreachable);
         let plain = CallError::Failed(Failure::plain(ErrorKind::Busy, "full"));

@@ -4,31 +4,83 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use cairn_rpc::{Failure, Handler, Message};
+use cairn_catalog::command::CommandBody;
+use cairn_catalog::query::{Answer, Members, Query, Roster};
+use cairn_catalog::rows;
+use cairn_rpc::{Caller, Failure, Handler, Message};
 use cairn_runtime::Instant;
-use cairn_types::ErrorKind;
 use cairn_types::record::Record;
+use cairn_types::{ErrorKind, NodeId, ShardId};
 
 use super::calls::{Nothing, OldestReads, QueryCall, SubmitCall};
-use super::{MetadataService, ServiceError};
+use super::{HelloCall, MetadataService, NodeStatus, ReportCall, ServiceError, SnapshotCall, TransferCall, rights};
+use crate::raft::{AppendCall, VoteCall};
 
 /// Forwards `metadata/…` calls to a node in this process.
 pub struct MetadataHandler {
     service: Arc<dyn MetadataService>,
+    name: String,
 }
 
 impl MetadataHandler {
     pub fn new(service: Arc<dyn MetadataService>) -> Self {
-        Self { service }
+        Self { service, name: String::new() }
     }
 
-    async fn submit(&self, head: Bytes, deadline: Instant) -> Result<Bytes, Failure> {
+    /// Sets the name that the node reports in its status. Callers then expect this name in its certificate.
+    #[must_use]
+    pub fn named(self, name: String) -> Self {
+        Self { name, ..self }
+    }
+
+    async fn submit(&self, caller: &Caller, head: Bytes, deadline: Instant) -> Result<Bytes, Failure> {
         let call: SubmitCall = decode(head)?;
+        rights::check_command(caller, &call.command)?;
+        self.check_registration(caller, &call, deadline).await?;
         encode(self.service.submit(call.shard, Arc::new(call.command), deadline).await)
     }
 
-    async fn query(&self, head: Bytes, deadline: Instant) -> Result<Bytes, Failure> {
+    /// Refuses a registration in the name of another node. Reads the nodes from the shard itself, because the copy in
+    /// this process may be a few seconds old.
+    async fn check_registration(&self, caller: &Caller, call: &SubmitCall, deadline: Instant) -> Result<(), Failure> {
+        let Some(identity) = caller.identity() else { return Ok(()) };
+        match &call.command.body {
+            CommandBody::RegisterNode(register) => {
+                let roster = self.roster(call.shard, deadline).await?;
+                rights::check_node_count(caller, register, &roster)?;
+                let is_allowed = rights::may_register_node(identity, register, &roster);
+                caller.require(is_allowed, "register a node that has another name or role, or was removed")
+            }
+            CommandBody::RegisterDisk(register) => {
+                rights::check_disk(caller, register, &self.members(call.shard, deadline).await?)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    async fn roster(&self, shard: ShardId, deadline: Instant) -> Result<Roster, Failure> {
+        let answered = self.service.query(shard, Arc::new(Query::Roster(rows::Nothing::default())), deadline).await;
+        match answered.map_err(|error| Failure::from(&error))?.answer {
+            Answer::Roster(roster) => Ok(roster),
+            _ => Err(Failure::from(&ServiceError::Invalid)),
+        }
+    }
+
+    async fn members(&self, shard: ShardId, deadline: Instant) -> Result<Members, Failure> {
+        let answered = self.service.query(shard, Arc::new(Query::Members(rows::Nothing::default())), deadline).await;
+        match answered.map_err(|error| Failure::from(&error))?.answer {
+            Answer::Members(members) => Ok(members),
+            _ => Err(Failure::from(&ServiceError::Invalid)),
+        }
+    }
+
+    async fn status(&self, deadline: Instant) -> Result<Bytes, Failure> {
+        encode(self.service.status(deadline).await.map(|status| NodeStatus { name: self.name.clone(), ..status }))
+    }
+
+    async fn query(&self, caller: &Caller, head: Bytes, deadline: Instant) -> Result<Bytes, Failure> {
         let call: QueryCall = decode(head)?;
+        rights::check_query(caller, &call.query)?;
         encode(self.service.query(call.shard, Arc::new(call.query), deadline).await)
     }
 
@@ -42,6 +94,54 @@ fn decode<C: Record>(head: Bytes) -> Result<C, Failure> {
     C::decode(head).map_err(|_| Failure::from(&ServiceError::Invalid))
 }
 
+/// A call that names the node which sends it.
+trait FromNode: Record {
+    fn sender(&self) -> NodeId;
+}
+
+impl FromNode for AppendCall {
+    fn sender(&self) -> NodeId {
+        self.from
+    }
+}
+
+impl FromNode for VoteCall {
+    fn sender(&self) -> NodeId {
+        self.from
+    }
+}
+
+impl FromNode for SnapshotCall {
+    fn sender(&self) -> NodeId {
+        self.from
+    }
+}
+
+impl FromNode for TransferCall {
+    fn sender(&self) -> NodeId {
+        self.from
+    }
+}
+
+impl FromNode for HelloCall {
+    fn sender(&self) -> NodeId {
+        self.node
+    }
+}
+
+impl FromNode for ReportCall {
+    fn sender(&self) -> NodeId {
+        self.node
+    }
+}
+
+/// Decodes a call, and refuses it if it names another node than the caller as its sender.
+fn decode_own<C: FromNode>(caller: &Caller, head: Bytes) -> Result<C, Failure> {
+    let call: C = decode(head)?;
+    caller.require_node(call.sender())?;
+    Ok(call)
+}
+
 fn encode<A: Record>(result: Result<A, ServiceError>) -> Result<Bytes, Failure> {
     result.map(|answer| answer.encode()).map_err(|error| Failure::from(&error))
 }
@@ -52,22 +152,28 @@ fn done(result: Result<(), ServiceError>) -> Result<Bytes, Failure> {
 
 #[async_trait]
 impl Handler for MetadataHandler {
-    async fn handle(&self, method: &str, message: Message, deadline: Instant) -> Result<Message, Failure> {
+    async fn handle(
+        &self,
+        caller: &Caller,
+        method: &str,
+        message: Message,
+        deadline: Instant,
+    ) -> Result<Message, Failure> {
         let (service, head) = (&self.service, message.head);
         let answer = match method {
-            "submit" => self.submit(head, deadline).await,
-            "query" => self.query(head, deadline).await,
-            "append" => encode(service.append(decode(head)?, deadline).await),
-            "vote" => encode(service.vote(decode(head)?, deadline).await),
-            "pre-vote" => encode(service.pre_vote(decode(head)?, deadline).await),
-            "snapshot" => encode(service.snapshot(decode(head)?, deadline).await),
-            "transfer" => done(service.transfer(decode(head)?, deadline).await),
+            "submit" => self.submit(caller, head, deadline).await,
+            "query" => self.query(caller, head, deadline).await,
+            "append" => encode(service.append(decode_own(caller, head)?, deadline).await),
+            "vote" => encode(service.vote(decode_own(caller, head)?, deadline).await),
+            "pre-vote" => encode(service.pre_vote(decode_own(caller, head)?, deadline).await),
+            "snapshot" => encode(service.snapshot(decode_own(caller, head)?, deadline).await),
+            "transfer" => done(service.transfer(decode_own(caller, head)?, deadline).await),
             "renew" => encode(service.renew(decode(head)?, deadline).await),
             "oldest-reads" => self.oldest_reads(deadline).await,
-            "report" => encode(service.report(decode(head)?, deadline).await),
+            "report" => encode(service.report(decode_own(caller, head)?, deadline).await),
             "health" => encode(service.health(deadline).await),
-            "status" => encode(service.status(deadline).await),
-            "hello" => encode(service.hello(decode(head)?, deadline).await),
+            "status" => self.status(deadline).await,
+            "hello" => encode(service.hello(decode_own(caller, head)?, deadline).await),
             "join" => encode(service.join(decode(head)?, deadline).await),
             "host" => done(service.host(decode(head)?, deadline).await),
             "change-members" => done(service.change_members(decode(head)?, deadline).await),

@@ -31,6 +31,8 @@ record! {
         7 => pub used_bytes: u64,
         /// Number of fragments that are not deleted.
         8 => pub fragments: u64,
+        /// Whether the device has been silent for some seconds, and may still recover. `is_readable` is false then.
+        9 => pub is_hanging: bool,
     }
 }
 
@@ -168,6 +170,8 @@ record! {
         11 => pub left_bytes: u64,
         /// Number of disks that are taking over fragments of this one.
         12 => pub successors: u64,
+        /// Whether the disk is missing only because its device began to hang a short time ago.
+        13 => pub hangs_briefly: bool,
     }
 }
 

@@ -9,6 +9,7 @@ mod error;
 mod handler;
 mod health;
 mod remote;
+mod rights;
 mod status;
 
 use std::collections::BTreeMap;
@@ -35,6 +36,7 @@ pub use health::{
     VoterNeeded,
 };
 pub use remote::RemoteMetadata;
+pub use rights::{identity_of, known_peers};
 pub use status::{DigestAt, MemberStatus, NodeStatus, ShardStatus};
 
 use crate::raft::{AppendAnswer, AppendCall, VoteAnswer, VoteCall};

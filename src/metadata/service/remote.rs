@@ -1,7 +1,6 @@
 //! Client of a metadata node in another process.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -9,7 +8,7 @@ use bytes::Bytes;
 use cairn_catalog::command::Command;
 use cairn_catalog::query::Query;
 use cairn_catalog::reply::Reply;
-use cairn_rpc::{Message, Method, Transport};
+use cairn_rpc::{CallError, Message, Method, Peer, Transport};
 use cairn_runtime::Instant;
 use cairn_types::record::{Field, Record, Writer};
 use cairn_types::{LogIndex, ShardId};
@@ -25,16 +24,23 @@ use crate::raft::{AppendAnswer, AppendCall, VoteAnswer, VoteCall};
 /// Calls a node through a transport.
 pub struct RemoteMetadata {
     transport: Arc<dyn Transport>,
-    address: SocketAddr,
+    peer: Peer,
 }
 
 impl RemoteMetadata {
-    pub fn new(transport: Arc<dyn Transport>, address: SocketAddr) -> Self {
-        Self { transport, address }
+    pub fn new(transport: Arc<dyn Transport>, peer: Peer) -> Self {
+        Self { transport, peer }
+    }
+
+    /// Returns the node's status. Unlike [`MetadataService::status`], keeps the reason of a failure for people to read.
+    pub async fn probe(&self, deadline: Instant) -> Result<NodeStatus, CallError> {
+        let answer = self.transport.call(&self.peer, "metadata/status", Message::default(), deadline).await?;
+        NodeStatus::decode(answer.head)
+            .map_err(|error| CallError::Lost { peer: self.peer.address.clone(), reason: error.to_string() })
     }
 
     async fn call<A: Record>(&self, method: Method, head: Bytes, deadline: Instant) -> Result<A, ServiceError> {
-        let answer = self.transport.call(self.address, method, Message::of(head), deadline).await?;
+        let answer = self.transport.call(&self.peer, method, Message::of(head), deadline).await?;
         // The call happened, but its answer cannot be read: the outcome is unknown.
         A::decode(answer.head).map_err(|_| ServiceError::Unknown)
     }

@@ -1,7 +1,8 @@
 //! Status of a node and its shards.
 
+use cairn_catalog::rows::ReleaseInfo;
 use cairn_types::record::record;
-use cairn_types::{ClusterId, Digest128, Generation, LogIndex, NodeId, ShardId};
+use cairn_types::{ClusterId, Digest128, FormatNumber, Generation, LogIndex, NodeId, ShardId};
 
 record! {
     /// Progress of a member of a shard, as its leader sees it.
@@ -51,6 +52,8 @@ record! {
         11 => pub failure: String,
         /// Whether a change of the voters has begun and is not finished.
         12 => pub is_joint: bool,
+        /// The running digest after the last command that this member has applied.
+        20 => pub last_digest: DigestAt,
     }
 }
 
@@ -62,7 +65,8 @@ record! {
         /// The node's id; 0 while the node waits to be invited.
         2 => pub node: NodeId,
         3 => pub generation: Generation,
-        /// Whether a majority of each shard knows the node's generation, and the node's shards run.
+        /// Whether a majority of each shard knows the node's generation, and the node's shards run. False again when
+        /// the node is about to stop.
         4 => pub is_started: bool,
         /// Reason for the quarantine; empty if the node is not quarantined.
         5 => pub quarantine: String,
@@ -75,5 +79,10 @@ record! {
         9 => pub given_up: Vec<NodeId>,
         /// Whether the node refuses all entries because its device is full.
         10 => pub is_full: bool,
+        /// Name in the node's certificate.
+        11 => pub name: String,
+        20 => pub release: ReleaseInfo,
+        /// The format that the node's directory is marked with. Releases with an older format refuse the directory.
+        21 => pub directory_format: FormatNumber,
     }
 }

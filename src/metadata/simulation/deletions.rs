@@ -95,7 +95,7 @@ fn deleted_buckets_are_forgotten_even_while_a_session_that_used_them_is_open() {
         let session = cluster.session().await;
         let opened = session.id();
         let mut last = None;
-        for number in 0..100 {
+        for number in 0..5_000 {
             let bucket = cluster.bucket(&session, &format!("bucket-{number}")).await;
             delete_bucket(&session, bucket.bucket, cluster.deadline(30)).await.unwrap();
             last = Some(bucket);

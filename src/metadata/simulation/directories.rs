@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use cairn_catalog::format::Release;
 use cairn_runtime::disk::Disk;
 use cairn_runtime::sim::SimWorld;
 use cairn_types::{ClusterId, ShardId};
@@ -73,7 +74,7 @@ fn a_log_without_an_identity_file_is_refused() {
         };
         let opened = MetadataNode::open(parts, small_settings()).await;
         assert!(matches!(opened.err(), Some(OpenNodeError::LogWithoutIdentity)));
-        assert!(matches!(recover(&context, disk, kv).await, Err(RecoverError::NoCluster)));
+        assert!(matches!(recover(&context, disk, kv, Release::Current).await, Err(RecoverError::NoCluster)));
     });
 }
 

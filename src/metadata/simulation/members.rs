@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use cairn_catalog::command::{BucketScope, Precondition};
+use cairn_catalog::format::Release;
 use cairn_runtime::sim::SimWorld;
 use cairn_runtime::{Context, OnExit, TaskHandle};
 use cairn_types::planted::Bug;
@@ -450,7 +451,7 @@ fn a_member_that_has_not_copied_its_rows_is_not_recovered() {
         let context = host.restart();
         let stopped = examine_member(&context, host.disk("meta").mount()).await.unwrap().unwrap();
         assert_eq!((stopped.identity.shards.len(), stopped.copied.len()), (1, 0));
-        let refused = recover(&context, host.disk("meta").mount(), host.kv("meta").mount()).await;
+        let refused = recover(&context, host.disk("meta").mount(), host.kv("meta").mount(), Release::Current).await;
         assert!(matches!(refused, Err(RecoverError::Incomplete { .. })), "{refused:?}");
     });
 }

@@ -9,8 +9,11 @@ mod health;
 mod members;
 mod reads;
 mod recoveries;
+mod restarts;
 mod retries;
 mod sessions;
 mod storage_suite;
 mod support;
 mod threads;
+#[cfg(debug_assertions)]
+mod upgrades;

@@ -1,12 +1,17 @@
 //! One member continues alone after the others are lost.
 
 use cairn_catalog::command::{BucketScope, SetBucketDocument};
+use cairn_catalog::format::Release;
 use cairn_catalog::query::{Answer, FindBucket, Query};
+use cairn_runtime::Context;
 use cairn_runtime::sim::SimWorld;
-use cairn_types::NodeId;
+use cairn_types::{NodeId, ShardId};
 
-use super::support::{TestCluster, id, seconds};
-use crate::{Route, StartError, add_member, read_identity, remove_member, set_bucket_document};
+use super::support::{TestCluster, id, new_cluster, seconds};
+use crate::{
+    MemberFiles, RecoveredShards, Route, StartError, add_member, create_cluster, read_identity, recover_shards,
+    remove_member, set_bucket_document,
+};
 
 #[test]
 fn one_of_three_goes_on_alone_after_recovery_and_gets_new_members() {
@@ -157,4 +162,67 @@ fn a_node_passes_on_which_members_were_given_up_and_those_quarantine_themselves(
         cluster.boot(1).await;
         assert!(cluster.node(1).quarantine().is_some());
     });
+}
+
+/// Runs the recovery on the stopped nodes at `places`, and cuts their power right afterwards.
+async fn recover_shards_of(cluster: &mut TestCluster, places: &[usize]) -> RecoveredShards {
+    let files = |place: &usize| {
+        let host = &cluster.hosts[*place];
+        host.restart();
+        MemberFiles { disk: host.disk("meta").mount(), kv: host.kv("meta").mount(), release: Release::Current }
+    };
+    let recovered = recover_shards(&Context::current(), places.iter().map(files).collect()).await.unwrap();
+    for place in places {
+        cluster.crash(*place).await;
+    }
+    recovered
+}
+
+#[test]
+fn five_nodes_recover_from_the_loss_of_two_members_of_any_shard() {
+    for shard in 0..3 {
+        SimWorld::run(43, move |world| async move {
+            let mut cluster = TestCluster::vacant(&world, 5).await;
+            create_cluster(&cluster.client, new_cluster(3), cluster.deadline(60)).await.unwrap();
+            for place in 3..5 {
+                add_member(&cluster.client, id(place), cluster.deadline(60)).await.unwrap();
+            }
+            cluster.sleep(seconds(30)).await;
+            let session = cluster.session().await;
+            let mut buckets = Vec::new();
+            for number in 0..8 {
+                buckets.push(cluster.bucket(&session, &format!("bucket-{number}")).await);
+                cluster.put(&session, buckets[number], "a", "kept").await.unwrap();
+            }
+            cluster.sleep(seconds(2)).await;
+            let map = cluster.client.refresh_shard_map(cluster.deadline(10)).await.unwrap();
+            let lost = &map.members(ShardId(shard)).unwrap()[1..];
+            let survivors: Vec<usize> = (0..5).filter(|place| !lost.contains(&id(*place))).collect();
+            for place in 0..5 {
+                assert!(cluster.node(place).status().hosted.len() < 3, "no node has all shards");
+                cluster.crash(place).await;
+            }
+            assert_eq!(recover_shards_of(&mut cluster, &[0, 1, 2, 3]).await, RecoveredShards::default());
+            let recovered = recover_shards_of(&mut cluster, &survivors).await;
+            assert!(recovered.given_up.iter().eq(lost), "{recovered:?}");
+            assert!(recovered.alone.values().flatten().all(|shard| shard.lost_members == lost), "{recovered:?}");
+            assert_eq!(recover_shards_of(&mut cluster, &survivors).await, RecoveredShards::default());
+
+            for place in survivors {
+                cluster.boot(place).await;
+            }
+            cluster.sleep(seconds(10)).await;
+            for node in lost {
+                remove_member(&cluster.client, *node, cluster.deadline(120)).await.unwrap();
+            }
+            while cluster.node(cluster.leader(ShardId::ROOT).await).health_board().lacking_voters() != Some(Vec::new())
+            {
+                cluster.sleep(seconds(1)).await;
+            }
+            for bucket in buckets {
+                assert_eq!(cluster.get(bucket, "a").await.unwrap(), "kept");
+                cluster.put(&session, bucket, "b", "new").await.unwrap();
+            }
+        });
+    }
 }

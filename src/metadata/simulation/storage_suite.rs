@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use cairn_catalog::format::Release;
 use cairn_journal::OnFence;
 use cairn_runtime::sim::{self, SimDisk, SimKv};
 use cairn_runtime::{Context, sim::Random};
@@ -27,7 +28,13 @@ impl StoreBuilder<RaftTypes, ShardLogStorage, ShardMachine, (SimDisk, SimKv)> fo
         let opened = open_log(&self.context, disk.mount(), MIB, OnFence::Keep).await.unwrap();
         let shard = ShardId(1);
         let kv = engine.mount();
-        let parts = StateParts { cluster: ClusterId([1; 16]), shard, region: RegionNumber(1), kv: Arc::clone(&kv) };
+        let parts = StateParts {
+            cluster: ClusterId([1; 16]),
+            shard,
+            region: RegionNumber(1),
+            release: Release::Current,
+            kv: Arc::clone(&kv),
+        };
         let state = Arc::new(ShardState::open(parts).await.unwrap());
         let flushes = Rounds::new(self.context.tasks.clone(), move || {
             let kv = Arc::clone(&kv);

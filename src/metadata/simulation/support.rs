@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cairn_catalog::command::{Body, BucketScope, CommandBody, InitCluster, KeyScope, Precondition, PublishVersion};
+use cairn_catalog::format::Release;
 use cairn_catalog::query::{Answer, BodyRange, LookupVersion, Query, SessionState, VersionTarget};
 use cairn_catalog::reply::{Published, Reply};
 use cairn_catalog::rows::{
     AccessKeyRow, AccountRow, BodyFacts, BucketSettings, ETag, NodeProfile, Nothing, ObjectMeta, VersioningMode,
 };
-use cairn_rpc::{HttpTransport, Router, Transport, serve_http};
+use cairn_rpc::{HttpTransport, Router, Security, Transport, serve_http};
 use cairn_runtime::sim::{SimNode, SimWorld};
 use cairn_runtime::{Context, Instant, OnExit};
 use cairn_types::{BucketName, CanonicalId, ClusterId, MIB, NodeId, ObjectKey, RegionNumber, ShardId};
@@ -51,9 +52,9 @@ pub(super) fn seconds(count: u64) -> Duration {
 /// Makes a directory that reaches every host from `context`'s node.
 fn directory(context: &Context, hosts: &[SimNode]) -> Directory {
     let directory = Directory::new();
-    let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone()));
+    let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone(), Security::NONE));
     for (place, host) in hosts.iter().enumerate() {
-        directory.put_remote(id(place), &transport, SocketAddr::new(host.address(), PORT));
+        directory.put_remote(id(place), &transport, SocketAddr::new(host.address(), PORT).into());
     }
     directory
 }
@@ -104,10 +105,18 @@ impl TestCluster {
         let node = MetadataNode::open(parts, self.settings.clone()).await.unwrap();
         let listener = context.net.listen(SocketAddr::new(host.address(), PORT)).await.unwrap();
         let handler = Arc::new(MetadataHandler::new(node.service()));
-        let router = Router::default().with(SERVICE_NAME, handler);
+        let router = Router::new(Security::NONE).with(SERVICE_NAME, handler);
         context.tasks.spawn("rpc", OnExit::Ignore, serve_http(context.clone(), listener, router));
         self.nodes[place] = Some(node);
         self.tell_names(place);
+    }
+
+    /// Cuts a host's power, and starts its process again with other settings.
+    pub(super) async fn reboot_with(&mut self, place: usize, settings: NodeSettings) {
+        self.crash(place).await;
+        self.settings = settings;
+        self.boot(place).await;
+        self.node(place).started(self.deadline(60)).await.unwrap();
     }
 
     /// Cuts a host's power.
@@ -121,7 +130,7 @@ impl TestCluster {
     pub(super) async fn recover(&mut self, place: usize) -> Recovered {
         let context = self.hosts[place].restart();
         let (disk, kv) = (self.hosts[place].disk("meta"), self.hosts[place].kv("meta"));
-        let recovered = recover(&context, disk.mount(), kv.mount()).await.unwrap();
+        let recovered = recover(&context, disk.mount(), kv.mount(), Release::Current).await.unwrap();
         self.hosts[place].kill().await;
         self.boot(place).await;
         for shard in &recovered.shards {
@@ -139,9 +148,9 @@ impl TestCluster {
 
     fn tell_names(&self, place: usize) {
         let (Some(directory), Some(_)) = (&self.directories[place], &self.nodes[place]) else { return };
-        let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(self.hosts[place].context()));
+        let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(self.hosts[place].context(), Security::NONE));
         for (host, node) in &self.renamed {
-            directory.put_remote(*node, &transport, SocketAddr::new(self.hosts[*host].address(), PORT));
+            directory.put_remote(*node, &transport, SocketAddr::new(self.hosts[*host].address(), PORT).into());
         }
     }
 

@@ -5,6 +5,7 @@ use std::io;
 use std::sync::Arc;
 
 use cairn_catalog::apply::context_of;
+use cairn_catalog::format::{Release, format_of};
 use cairn_catalog::keys::{ShardContext, digest_key};
 use cairn_catalog::query::{Answer, Query};
 use cairn_catalog::rows::{DigestRow, Row};
@@ -27,6 +28,7 @@ pub(crate) struct StateParts {
     pub(crate) cluster: ClusterId,
     pub(crate) shard: ShardId,
     pub(crate) region: RegionNumber,
+    pub(crate) release: Release,
     /// The engine that all shards of the node share.
     pub(crate) kv: Arc<dyn Kv>,
 }
@@ -34,7 +36,7 @@ pub(crate) struct StateParts {
 impl StateParts {
     /// Returns the properties of the shard, as of `view`.
     pub(crate) fn context(&self, view: &impl CatalogRead) -> Result<ShardContext, ReadError> {
-        context_of(view, self.shard, self.region)
+        context_of(view, self.shard, self.region, self.release)
     }
 }
 
@@ -225,7 +227,11 @@ fn applied_row(progress: &Progress) -> AppliedRow {
     }
 }
 
+/// Reads the progress from the rows. Fails if the rows have the format of a later release.
 async fn read_progress(parts: &StateParts) -> io::Result<Progress> {
+    let StateParts { shard, release, .. } = *parts;
+    let check = move |view: &dyn KvRead| release.check_knows(format_of(&Blocking(view), shard)?.format);
+    kv::read(parts.kv.as_ref(), check).await?.map_err(io::Error::other)?;
     let (applied_key, digest_key) = (applied_key(parts.shard), digest_key(parts.shard));
     let work = move |view: &dyn KvRead| Ok::<_, io::Error>((view.get(&applied_key)?, view.get(&digest_key)?));
     let (applied, digest) = kv::read(parts.kv.as_ref(), work).await??;

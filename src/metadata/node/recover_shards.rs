@@ -1,0 +1,116 @@
+//! Recovers a cluster with more than three metadata nodes, in which no survivor has all shards. Works offline, on the
+//! directories of all survivors at once.
+//!
+//! # Invariants
+//! A shard that still has a majority stays as it is. In each other shard, the survivor with the newest log continues
+//! alone. All survivors refuse the lost nodes from then on.
+//!
+//! # Crash
+//! The lost nodes are given up first, and a log is cut only after its rows are durable. So the recovery may be repeated
+//! after a crash at any step.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use cairn_catalog::format::Release;
+use cairn_journal::OnFence;
+use cairn_runtime::Context;
+use cairn_runtime::disk::Disk;
+use cairn_runtime::kv::Kv;
+use cairn_types::{NodeId, ShardId};
+
+use super::NodeSettings;
+use super::identity::{give_up_members, read_identity};
+use super::recover::{RecoverError, RecoveredShard, Survivor};
+use crate::limits::STOP_GRACE;
+use crate::log::{LogStore, open_log};
+
+/// The files of a metadata node that is not running.
+pub struct MemberFiles {
+    pub disk: Arc<dyn Disk>,
+    pub kv: Arc<dyn Kv>,
+    /// The release that applies the rest of the log.
+    pub release: Release,
+}
+
+/// Report of [`recover_shards`]. It is empty if every shard still had a majority.
+#[derive(Default, PartialEq, Eq, Debug)]
+pub struct RecoveredShards {
+    /// The shards in which each survivor continues alone.
+    pub alone: BTreeMap<NodeId, Vec<RecoveredShard>>,
+    pub given_up: BTreeSet<NodeId>,
+}
+
+/// Gives every shard a majority among `survivors`. They must be distinct nodes of one cluster, and none of them may be
+/// quarantined.
+pub async fn recover_shards(context: &Context, survivors: Vec<MemberFiles>) -> Result<RecoveredShards, RecoverError> {
+    let context = Context { tasks: context.tasks.child(), ..context.clone() };
+    let mut nodes = Vec::new();
+    for files in survivors {
+        nodes.push(StoppedNode::open(&context, files).await?);
+    }
+    let recovered = plan(&nodes);
+    if !recovered.given_up.is_empty() {
+        let given_up: Vec<NodeId> = recovered.given_up.iter().copied().collect();
+        for node in &nodes {
+            give_up_members(&node.files.disk, &given_up).await.map_err(RecoverError::Write)?;
+        }
+    }
+    for node in &nodes {
+        for alone in recovered.alone.get(&node.id).into_iter().flatten() {
+            node.shards[&alone.shard].continue_alone(&node.log, node.id).await?;
+        }
+        // These two steps also finish an earlier recovery that crashed between them.
+        node.files.kv.flush().await.map_err(RecoverError::Rows)?;
+        node.log.write_checkpoint().await.map_err(RecoverError::Write)?;
+        node.log.close().await;
+    }
+    context.tasks.shutdown(STOP_GRACE).await;
+    Ok(recovered)
+}
+
+fn plan(nodes: &[StoppedNode]) -> RecoveredShards {
+    let mut recovered = RecoveredShards::default();
+    let shards: BTreeSet<ShardId> = nodes.iter().flat_map(|node| node.shards.keys().copied()).collect();
+    for shard in shards {
+        let copies: BTreeMap<NodeId, &Survivor> =
+            nodes.iter().filter_map(|node| Some((node.id, node.shards.get(&shard)?))).collect();
+        let (node, newest) = copies.iter().max_by_key(|(_, copy)| copy.log.last()).expect("a node has the shard");
+        let mut report = newest.report.clone();
+        report.lost_members.retain(|member| nodes.iter().all(|node| node.id != *member));
+        recovered.given_up.extend(&report.lost_members);
+        let has_majority = |voters: &BTreeSet<NodeId>| {
+            2 * voters.iter().filter(|voter| copies.contains_key(voter)).count() > voters.len()
+        };
+        if !newest.membership.get_joint_config().iter().all(has_majority) {
+            recovered.alone.entry(*node).or_default().push(report);
+        }
+    }
+    if recovered.alone.is_empty() { RecoveredShards::default() } else { recovered }
+}
+
+struct StoppedNode {
+    id: NodeId,
+    files: MemberFiles,
+    log: Arc<LogStore>,
+    /// The shards that the node has finished copying.
+    shards: BTreeMap<ShardId, Survivor>,
+}
+
+impl StoppedNode {
+    async fn open(context: &Context, files: MemberFiles) -> Result<Self, RecoverError> {
+        let identity = read_identity(files.disk.as_ref()).await.map_err(RecoverError::Identity)?;
+        let identity = identity.ok_or(RecoverError::NoCluster)?;
+        let file_bytes = NodeSettings::default().log_file_bytes;
+        let opened = open_log(context, Arc::clone(&files.disk), file_bytes, OnFence::Keep).await;
+        let log = opened.map_err(RecoverError::Log)?.store;
+        let mut shards = BTreeMap::new();
+        for hosted in &identity.shards {
+            match Survivor::examine(&log, &identity, hosted.shard, &files.kv, files.release).await {
+                Err(RecoverError::Incomplete { .. }) => {}
+                copy => drop(shards.insert(hosted.shard, copy?)),
+            }
+        }
+        Ok(Self { id: identity.node, files, log, shards })
+    }
+}

@@ -1,0 +1,213 @@
+//! The table of rights for commands and queries (docs/security.md).
+//!
+//! The matches are exhaustive, so the compiler asks for the rights of every new command and query.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use cairn_catalog::command::{Command, CommandBody, RegisterDisk, RegisterNode};
+use cairn_catalog::query::{Members, Query, Roster};
+use cairn_catalog::rows::{DiskState, NodeProfile, NodeState};
+use cairn_rpc::{Caller, Failure};
+use cairn_tls::Role::{Gateway, Metadata, Operator, Storage};
+use cairn_tls::{Identity, KnownPeers, Role, Untrusted};
+use cairn_types::record::Record;
+use cairn_types::{ErrorKind, NodeId, SessionId};
+
+use crate::limits::{DISKS_PER_NAME_MAX, NODES_PER_NAME_MAX, REGISTRATION_BYTES_MAX, REQUESTED_DISK_ID_MAX};
+
+/// Returns the roles that may send a command.
+fn senders_of_command(body: &CommandBody) -> &'static [Role] {
+    use CommandBody as Body;
+    match body {
+        Body::Noop(_)
+        | Body::Fence(_)
+        | Body::RecordGeneration(_)
+        | Body::ForgetBuckets(_)
+        | Body::NoteDisks(_)
+        | Body::FenceSessions(_) => &[Metadata],
+        // The leader of the root shard finishes the deletion of a bucket if a gateway has crashed in the middle.
+        Body::RecordConfiguration(_) | Body::SealBucket(_) | Body::SetBucketState(_) | Body::FinishDeleteBucket(_) => {
+            &[Metadata, Gateway]
+        }
+        Body::PublishVersion(_)
+        | Body::ReplaceMetadata(_)
+        | Body::DeleteObject(_)
+        | Body::UpdateVersion(_)
+        | Body::AppendObject(_)
+        | Body::RenameObject(_)
+        | Body::CreateUpload(_)
+        | Body::PublishPart(_)
+        | Body::CompleteUpload(_)
+        | Body::AbortUpload(_)
+        | Body::GarbageDone(_)
+        | Body::UnrollGarbage(_)
+        | Body::SetFeed(_)
+        | Body::TrimFeed(_)
+        | Body::ReplaceBlob(_)
+        | Body::SetNodeState(_)
+        | Body::SetDiskState(_)
+        | Body::HoldNode(_)
+        | Body::CreateBucket(_)
+        | Body::SetBucketDocument(_)
+        | Body::PutAccount(_)
+        | Body::DeleteAccount(_)
+        | Body::PutUser(_)
+        | Body::DeleteUser(_)
+        | Body::PutIdentityDocument(_)
+        | Body::StandIn(_) => &[Gateway],
+        // `cairn admin root-key` opens a session to replace an access key.
+        Body::OpenSession(_)
+        | Body::RenewSession(_)
+        | Body::CloseSession(_)
+        | Body::ResolveBlobs(_)
+        | Body::PutAccessKey(_)
+        | Body::DeleteAccessKey(_) => &[Gateway, Operator],
+        Body::MarkDegraded(_) | Body::ClearDegraded(_) => &[Storage, Gateway],
+        Body::RegisterDisk(_) => &[Storage],
+        Body::RegisterNode(_) => &Role::ALL,
+        Body::SetMaps(_) => &[Metadata, Gateway, Operator],
+        Body::InitCluster(_)
+        | Body::SetRange(_)
+        | Body::RevokeCertificate(_)
+        | Body::RaiseFormat(_)
+        | Body::RequireRelease(_) => &[Operator],
+    }
+}
+
+/// Returns the roles that may send a query.
+fn senders_of_query(query: &Query) -> &'static [Role] {
+    match query {
+        // Every process needs these to find its peers and to show the status of the cluster.
+        Query::Cluster(_)
+        | Query::Maps(_)
+        | Query::Members(_)
+        | Query::Roster(_)
+        | Query::Format(_)
+        | Query::OpenSessions(_)
+        | Query::GroupCounts(_)
+        | Query::ListGarbage(_)
+        | Query::ListDegraded(_) => &Role::ALL,
+        // A storage node compares its fragments with the metadata, and names the objects that it cannot rebuild.
+        Query::CheckBlobs(_)
+        | Query::ListRuns(_)
+        | Query::RunBlobs(_)
+        | Query::ListVersions(_)
+        | Query::LookupVersion(_) => &[Storage, Gateway],
+        Query::FindBucket(_) => &[Metadata, Storage, Gateway],
+        Query::DeletedBuckets(_) => &[Metadata],
+        Query::FindAccessKey(_) | Query::ListAccessKeys(_) => &[Gateway, Operator],
+        Query::Session(_)
+        | Query::PartRows(_)
+        | Query::GetUpload(_)
+        | Query::ListParts(_)
+        | Query::ListObjects(_)
+        | Query::ListUploads(_)
+        | Query::BucketUsage(_)
+        | Query::FollowFeed(_)
+        | Query::ListBuckets(_)
+        | Query::FindAccount(_)
+        | Query::ListAccounts(_)
+        | Query::FindUser(_)
+        | Query::ListUsers(_)
+        | Query::FindIdentityDocument(_)
+        | Query::ListIdentityDocuments(_) => &[Gateway],
+    }
+}
+
+pub(super) fn check_command(caller: &Caller, command: &Command) -> Result<(), Failure> {
+    let body = &command.body;
+    caller.require_role(senders_of_command(body), format_args!("send the command {}", VariantName(body)))?;
+    if command.session != SessionId::default() {
+        caller.require_role(&[Gateway, Operator], "use a session")?;
+    }
+    // An operator is not a node, so it opens its sessions under the id of any node.
+    let is_node = caller.identity().is_some_and(|identity| identity.role() != Operator);
+    match body {
+        CommandBody::OpenSession(open) if is_node => caller.require_node(open.node),
+        CommandBody::RecordGeneration(start) => caller.require_node(start.node),
+        CommandBody::RegisterNode(register) => {
+            caller.require(!is_node || register.node == NodeId(0), "choose the id of a node")?;
+            check_registration_size(caller, register.as_ref())
+        }
+        CommandBody::RegisterDisk(register) => check_registration_size(caller, register.as_ref()),
+        _ => Ok(()),
+    }
+}
+
+fn check_registration_size(caller: &Caller, registration: &impl Record) -> Result<(), Failure> {
+    let fits = registration.encode().len() <= REGISTRATION_BYTES_MAX;
+    caller.require(fits, format_args!("send a registration of more than {REGISTRATION_BYTES_MAX} bytes"))
+}
+
+/// Refuses a new storage node if too many nodes have its name already.
+pub(super) fn check_node_count(caller: &Caller, register: &RegisterNode, roster: &Roster) -> Result<(), Failure> {
+    let Some(identity) = caller.identity().filter(|identity| identity.role() == Storage) else { return Ok(()) };
+    let is_known = roster.nodes.iter().any(|node| node.row.claim == register.claim);
+    let present = roster.nodes.iter().filter(|node| node.row.state != NodeState::Removed);
+    let count = present.filter(|node| identity_of(&node.row.profile).as_ref() == Some(identity)).count();
+    caller
+        .require(is_known || count < NODES_PER_NAME_MAX, format_args!("register more than {NODES_PER_NAME_MAX} nodes"))
+}
+
+/// Refuses a disk for another node, and a new disk that exceeds a limit.
+pub(super) fn check_disk(caller: &Caller, register: &RegisterDisk, members: &Members) -> Result<(), Failure> {
+    let own = members.nodes.iter().filter(|node| identity_of(&node.row.profile).as_ref() == caller.identity());
+    let own: BTreeSet<NodeId> = own.map(|node| node.node).collect();
+    caller.require(own.contains(&register.node), "register a disk for another node")?;
+    if members.disks.iter().any(|disk| disk.row.claim == register.claim) {
+        return Ok(());
+    }
+    caller.require(register.disk.0 <= REQUESTED_DISK_ID_MAX, "choose such a high id for a disk")?;
+    let present = members.disks.iter().filter(|disk| disk.row.state != DiskState::Removed);
+    let count = present.filter(|disk| own.contains(&disk.row.node)).count();
+    caller.require(count < DISKS_PER_NAME_MAX, format_args!("register more than {DISKS_PER_NAME_MAX} disks"))
+}
+
+pub(super) fn check_query(caller: &Caller, query: &Query) -> Result<(), Failure> {
+    // A removed metadata node reads these to learn that it must set its state aside.
+    let tells_of_removal = matches!(query, Query::Members(_) | Query::Maps(_) | Query::Roster(_));
+    if let Some(removed) = caller.identity().filter(|_| !tells_of_removal && caller.is_removed()) {
+        return Err(Failure::plain(ErrorKind::Denied, Untrusted::Removed(removed.clone()).to_string()));
+    }
+    caller.require_role(senders_of_query(query), format_args!("send the query {}", VariantName(query)))
+}
+
+/// Returns whether the caller may register this node. A node keeps its name and role for life, so a caller cannot take
+/// over another node by presenting that node's claim.
+pub(super) fn may_register_node(caller: &Identity, register: &RegisterNode, roster: &Roster) -> bool {
+    let Some(named) = identity_of(&register.profile) else { return false };
+    let known = roster.nodes.iter().find(|node| node.row.claim == register.claim);
+    let keeps_identity = known.is_none_or(|node| identity_of(&node.row.profile).as_ref() == Some(&named));
+    // Gateways perform `cairn admin metadata add`.
+    let adds_metadata_node = caller.role() == Gateway && named.role() == Metadata && known.is_none();
+    let is_responsible = *caller == named || caller.role() == Operator || adds_metadata_node;
+    keeps_identity && is_responsible && !known_peers(roster).removed.contains(caller)
+}
+
+/// Returns the name and role that the certificate of a registered node must have.
+pub fn identity_of(profile: &NodeProfile) -> Option<Identity> {
+    let [role] = profile.roles.as_slice() else { return None };
+    Identity::new(Role::named(role)?, &profile.name).ok()
+}
+
+/// Translates the root shard's answer for the checks of certificates. A node that replaces another may have the same
+/// name. So a name counts as removed only if all nodes with that name are removed.
+pub fn known_peers(roster: &Roster) -> KnownPeers {
+    let nodes: BTreeMap<NodeId, Identity> =
+        roster.nodes.iter().filter_map(|node| Some((node.node, identity_of(&node.row.profile)?))).collect();
+    let present = roster.nodes.iter().filter(|node| node.row.state != NodeState::Removed);
+    let present: BTreeSet<&Identity> = present.filter_map(|node| nodes.get(&node.node)).collect();
+    let removed = nodes.values().filter(|identity| !present.contains(identity)).cloned().collect();
+    let revoked = roster.revoked.iter().filter_map(|serial| serial.parse().ok()).collect();
+    KnownPeers { nodes, removed, revoked }
+}
+
+/// Shows the name of an enum's variant without its content, which may hold secrets.
+struct VariantName<'a, T>(&'a T);
+
+impl<T: fmt::Debug> fmt::Display for VariantName<'_, T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(format!("{:?}", self.0).split('(').next().unwrap_or_default())
+    }
+}
