@@ -30,6 +30,7 @@ mod lead;
 mod lead_cache;
 pub mod limits;
 mod list;
+mod loss_marker;
 mod pipeline;
 mod read;
 mod recovery;

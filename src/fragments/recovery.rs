@@ -18,6 +18,7 @@ use crate::error::OpenError;
 use crate::index::Index;
 use crate::lead::{Bounds, Lead, Tombstone, kind};
 use crate::limits::BATCH_CHANGES_MAX;
+use crate::loss_marker::LossMarker;
 
 /// The index after recovery, with a report of what was done.
 pub(crate) struct CaughtUp {
@@ -28,18 +29,28 @@ pub(crate) struct CaughtUp {
 }
 
 /// Loads the index, or creates a new one, and replays the records that it lacks.
-pub(crate) async fn catch_up(journal: &Journal, disk: DiskId, kv: &Arc<dyn Kv>) -> Result<CaughtUp, OpenError> {
+pub(crate) async fn catch_up(
+    journal: &Journal,
+    disk: DiskId,
+    kv: &Arc<dyn Kv>,
+    loss_marker: &LossMarker,
+) -> Result<CaughtUp, OpenError> {
     let files: BTreeSet<FileId> = journal.files().into_iter().collect();
     let loaded = Index::load(disk, Arc::clone(kv)).await.map_err(OpenError::Index)?;
     let is_new = loaded.is_none() && files.is_empty();
     let (index, was_rebuilt) = match loaded.filter(|index| fits(index, &files)) {
         Some(index) => (index, false),
-        None => (Index::create(disk, Arc::clone(kv)).await.map_err(OpenError::Index)?, !is_new),
+        None => {
+            if !is_new {
+                loss_marker.set().await;
+            }
+            (Index::create(disk, Arc::clone(kv)).await.map_err(OpenError::Index)?, !is_new)
+        }
     };
     let mut caught_up = CaughtUp { index, damage: Vec::new(), was_rebuilt, replayed: 0 };
     caught_up.forget_gone(&files).await.map_err(OpenError::Index)?;
     for file in files {
-        caught_up.replay(journal, file).await?;
+        caught_up.replay(journal, file, loss_marker).await?;
     }
     Ok(caught_up)
 }
@@ -58,7 +69,7 @@ impl CaughtUp {
         self.index.apply(gone).await.map(drop)
     }
 
-    async fn replay(&mut self, journal: &Journal, file: FileId) -> Result<(), OpenError> {
+    async fn replay(&mut self, journal: &Journal, file: FileId, loss_marker: &LossMarker) -> Result<(), OpenError> {
         let known = self.index.tables(|tables| tables.segments.get(&file).cloned()).unwrap_or_default();
         if known.is_complete {
             return Ok(());
@@ -78,6 +89,9 @@ impl CaughtUp {
                     changes.push(Change::Damaged(file));
                     self.damage.push(damage);
                 }
+            }
+            if !self.damage.is_empty() {
+                loss_marker.set().await;
             }
             if changes.len() >= BATCH_CHANGES_MAX {
                 self.index.apply(std::mem::take(&mut changes)).await.map_err(OpenError::Index)?;

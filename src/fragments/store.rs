@@ -20,6 +20,7 @@ use crate::lead_cache::LeadCache;
 use crate::limits::{
     DELETES_PER_APPEND, INDEX_RESERVE_BYTES, LEAD_CACHE_BYTES_DEFAULT, SEGMENT_BYTES_DEFAULT, SEGMENT_BYTES_MIN,
 };
+use crate::loss_marker::LossMarker;
 use crate::pipeline::{Appends, Pipeline};
 use crate::recovery::catch_up;
 use crate::rows::content_digest;
@@ -87,6 +88,7 @@ pub struct FragmentStore {
     pub(crate) leads: Arc<LeadCache>,
     /// Held during a compaction, so that only one runs at a time.
     pub(crate) compacting: tokio::sync::Mutex<()>,
+    pub(crate) loss_marker: LossMarker,
     applier_task: Mutex<Option<TaskHandle<()>>>,
 }
 
@@ -103,9 +105,13 @@ impl FragmentStore {
         if options.segment_bytes < SEGMENT_BYTES_MIN {
             return Err(OpenError::SegmentBytes(options.segment_bytes));
         }
+        let loss_marker = LossMarker::read(Arc::clone(&directory)).await;
         let opened = Journal::open(directory, entropy, tasks, options.journal()).await;
         let (journal, found) = opened.map_err(OpenError::Segments)?;
-        let caught_up = match catch_up(&journal, options.disk, &kv).await {
+        if !found.damage.is_empty() {
+            loss_marker.set().await;
+        }
+        let caught_up = match catch_up(&journal, options.disk, &kv, &loss_marker).await {
             Ok(caught_up) => caught_up,
             Err(error) => {
                 // Close the journal: the caller may open the disk again with a new index.
@@ -120,10 +126,10 @@ impl FragmentStore {
             replayed_records: caught_up.replayed,
         };
         let leads = LeadCache::new(options.lead_cache_bytes);
-        Ok((Self::start(journal, caught_up.index, leads, tasks), recovered))
+        Ok((Self::start(journal, caught_up.index, leads, loss_marker, tasks), recovered))
     }
 
-    fn start(journal: Journal, index: Index, leads: LeadCache, tasks: &Tasks) -> Self {
+    fn start(journal: Journal, index: Index, leads: LeadCache, loss_marker: LossMarker, tasks: &Tasks) -> Self {
         let (journal, index, leads) = (Arc::new(journal), Arc::new(index), Arc::new(leads));
         let applier = Arc::new(ApplierQueue::default());
         let (sequence, bounds) = index.tables(|tables| (tables.sequence_max(), tables.bounds.bounds.clone()));
@@ -137,6 +143,7 @@ impl FragmentStore {
             pipeline,
             leads,
             compacting: tokio::sync::Mutex::default(),
+            loss_marker,
             applier_task: Mutex::new(Some(task)),
         }
     }

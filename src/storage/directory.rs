@@ -4,16 +4,17 @@
 //! Calls read the routes under a short shared lock; a new cluster map replaces all routes at once.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::sync::Arc;
 
+use async_trait::async_trait;
 use cairn_placement::ClusterMap;
-use cairn_rpc::Transport;
+use cairn_rpc::{Peer, Transport};
 use cairn_runtime::{Context, Instant};
 use cairn_types::{DiskId, Epoch, NodeId};
+use futures::future::join_all;
 use parking_lot::RwLock;
 
-use crate::limits::DOWN_RETRY;
+use crate::limits::{DOWN_RETRY, PING_WAIT_MAX};
 use crate::remote::RemoteStorage;
 use crate::service::{DiskStatus, FragmentService, FragmentServices};
 
@@ -22,12 +23,14 @@ pub struct StorageDirectory {
     transport: Arc<dyn Transport>,
     local: BTreeMap<NodeId, Arc<dyn FragmentService>>,
     routes: RwLock<Routes>,
+    /// When the nodes that seem to be down were last asked out of turn. Locked while they are being asked.
+    rechecked: futures::lock::Mutex<Option<Instant>>,
 }
 
 #[derive(Default)]
 struct Routes {
     epoch: Epoch,
-    nodes: BTreeMap<NodeId, (SocketAddr, Arc<dyn FragmentService>)>,
+    nodes: BTreeMap<NodeId, (Peer, Arc<dyn FragmentService>)>,
     disks: BTreeMap<DiskId, Route>,
 }
 
@@ -56,7 +59,13 @@ impl StorageDirectory {
         transport: Arc<dyn Transport>,
         local: BTreeMap<NodeId, Arc<dyn FragmentService>>,
     ) -> Self {
-        Self { context, transport, local, routes: RwLock::new(Routes::default()) }
+        Self {
+            context,
+            transport,
+            local,
+            routes: RwLock::new(Routes::default()),
+            rechecked: futures::lock::Mutex::default(),
+        }
     }
 
     pub(crate) fn context(&self) -> &Context {
@@ -100,18 +109,19 @@ impl StorageDirectory {
         &self,
         map: &ClusterMap,
         node: NodeId,
-        known: &mut BTreeMap<NodeId, (SocketAddr, Arc<dyn FragmentService>)>,
+        known: &mut BTreeMap<NodeId, (Peer, Arc<dyn FragmentService>)>,
     ) -> Option<Arc<dyn FragmentService>> {
         if let Some(local) = self.local.get(&node) {
             return Some(Arc::clone(local));
         }
-        let address = resolve(&map.node(node)?.storage_address)?;
+        let on_map = map.node(node)?;
+        let peer = Peer::named(on_map.storage_address.parse().ok()?, &on_map.name);
         match known.get(&node) {
-            Some((same, service)) if *same == address => Some(Arc::clone(service)),
+            Some((same, service)) if *same == peer => Some(Arc::clone(service)),
             _ => {
-                let remote = RemoteStorage::new(self.context.clone(), Arc::clone(&self.transport), address);
+                let remote = RemoteStorage::new(self.context.clone(), Arc::clone(&self.transport), peer.clone());
                 let service: Arc<dyn FragmentService> = Arc::new(remote);
-                known.insert(node, (address, Arc::clone(&service)));
+                known.insert(node, (peer, Arc::clone(&service)));
                 Some(service)
             }
         }
@@ -123,12 +133,7 @@ impl StorageDirectory {
     }
 }
 
-/// Parses an address from the cluster map. No DNS lookup is needed, because a node resolves its own host name before it
-/// registers.
-fn resolve(address: &str) -> Option<SocketAddr> {
-    address.parse().ok()
-}
-
+#[async_trait]
 impl FragmentServices for StorageDirectory {
     fn of(&self, disk: DiskId) -> Option<Arc<dyn FragmentService>> {
         self.routes.read().disks.get(&disk).map(|route| Arc::clone(&route.service))
@@ -160,6 +165,32 @@ impl FragmentServices for StorageDirectory {
         if let Some(route) = self.routes.write().disks.get_mut(&disk) {
             route.down_until = down_until;
         }
+    }
+
+    async fn recheck_down_disks(&self) {
+        let clock = &self.context.clock;
+        let called = clock.now();
+        let mut rechecked = self.rechecked.lock().await;
+        // Callers that have waited for the lock share one check.
+        if rechecked.is_some_and(|began| began >= called) {
+            return;
+        }
+        let now = *rechecked.insert(clock.now());
+        let down: BTreeMap<NodeId, Arc<dyn FragmentService>> = {
+            let routes = self.routes.read();
+            let down = routes.disks.values().filter(|route| !route.is_up(now));
+            down.map(|route| (route.node, Arc::clone(&route.service))).collect()
+        };
+        let deadline = now + PING_WAIT_MAX;
+        let mut checks = Vec::new();
+        for (node, service) in down {
+            checks.push(async move {
+                if let Ok(Ok(disks)) = clock.until(deadline, service.status(deadline)).await {
+                    self.note_disks(node, &disks);
+                }
+            });
+        }
+        join_all(checks).await;
     }
 
     fn follow(&self, map: &ClusterMap) {

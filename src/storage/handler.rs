@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use cairn_rpc::{Failure, Handler, Message};
+use cairn_rpc::{Caller, Failure, Handler, Message};
 use cairn_runtime::{Clock, Instant};
 use cairn_types::record::{FieldError, Record};
-use cairn_types::{BlobId, ErrorKind, FragmentIndex};
+use cairn_types::{BlobId, Epoch, ErrorKind, FragmentIndex, GroupId};
 use parking_lot::Mutex;
 
 use crate::error::StorageError;
-use crate::limits::{LIST_FRAGMENTS_MAX, RESERVATION_KEEP_MAX, RESERVATIONS_MAX};
+use crate::limits::{LEAVE_CHECK_INTERVAL, LIST_FRAGMENTS_MAX, RESERVATION_KEEP_MAX, RESERVATIONS_MAX};
 use crate::messages::{
     ContainsAnswer, DiskStatusRecord, FragmentName, FragmentsCall, ListAnswer, ListCall, ListedFragment, NO_PROMISE,
     NoteSweptCall, PutCall, RaiseEpochsCall, ReadAnswer, ReadCall, ReleaseCall, ReserveAnswer, ReserveCall,
@@ -38,6 +38,8 @@ pub struct StorageHandler {
 
 #[derive(Default)]
 struct Promises {
+    /// Whether the node is stopping. It then keeps its promises, and refuses everything else.
+    is_leaving: bool,
     last: u64,
     kept: BTreeMap<u64, (Instant, Reservation)>,
 }
@@ -45,6 +47,29 @@ struct Promises {
 impl StorageHandler {
     pub fn new(service: Arc<dyn FragmentService>, clock: Clock) -> Self {
         Self { service, clock, promises: Mutex::new(Promises::default()) }
+    }
+
+    /// Refuses new work from now on, as if the node were down. Returns when every fragment with reserved room has
+    /// arrived, or its reservation has expired. The caller must then let the running calls finish.
+    pub async fn leave(&self) {
+        self.promises.lock().is_leaving = true;
+        while !self.promises.lock().kept.is_empty() {
+            self.clock.sleep(LEAVE_CHECK_INTERVAL).await;
+            self.drop_expired();
+        }
+    }
+
+    /// Returns the epochs that a call would raise. Returns `None` for calls of other methods.
+    pub fn epochs_raised_by(method: &str, message: &Message) -> Result<Option<BTreeMap<GroupId, Epoch>>, Failure> {
+        if method != "raise-epochs" {
+            return Ok(None);
+        }
+        let call: RaiseEpochsCall = decode(message.head.clone())?;
+        Ok(Some(call.epochs))
+    }
+
+    fn is_leaving(&self) -> bool {
+        self.promises.lock().is_leaving
     }
 
     async fn reserve(&self, head: Bytes, deadline: Instant) -> Result<Message, Failure> {
@@ -58,16 +83,20 @@ impl StorageHandler {
         let until = now + deadline.saturating_duration_since(now) * 3 / 4;
         let room = self.service.reserve(call.disk, call.bytes, until).await.map_err(|error| to_failure(&error))?;
         let keep = Duration::from_millis(call.keep_ms).min(RESERVATION_KEEP_MAX);
-        let number = self.promise(self.clock.now() + keep, room);
+        let number = self.promise(self.clock.now() + keep, room)?;
         Ok(Message::of(ReserveAnswer { number, ..ReserveAnswer::default() }.encode()))
     }
 
-    fn promise(&self, until: Instant, room: Reservation) -> u64 {
+    fn promise(&self, until: Instant, room: Reservation) -> Result<u64, Failure> {
         let mut promises = self.promises.lock();
+        // The stop may have begun while the caller waited for room.
+        if promises.is_leaving {
+            return Err(to_failure(&StorageError::Unreachable));
+        }
         promises.last += 1;
         let number = promises.last;
         promises.kept.insert(number, (until, room));
-        number
+        Ok(number)
     }
 
     fn drop_expired(&self) {
@@ -119,6 +148,9 @@ impl StorageHandler {
     /// `reserve`.
     async fn room(&self, call: &PutCall, bytes: u64) -> Result<Reservation, StorageError> {
         if call.number == NO_PROMISE {
+            if self.is_leaving() {
+                return Err(StorageError::Unreachable);
+            }
             return self.service.reserve(call.disk, bytes, self.clock.now()).await;
         }
         let promised = self.promises.lock().kept.remove(&call.number).filter(|(_, room)| room.disk == call.disk);
@@ -195,6 +227,7 @@ impl StorageHandler {
         let disks = disks.into_iter().map(|disk| DiskStatusRecord {
             disk: disk.disk,
             is_readable: disk.is_readable,
+            is_hanging: disk.is_hanging,
             writable: disk.writable,
             is_stalled: disk.is_stalled,
             missing_bytes: disk.missing_bytes,
@@ -211,8 +244,11 @@ impl StorageHandler {
 
 #[async_trait]
 impl Handler for StorageHandler {
-    async fn handle(&self, method: &str, message: Message, deadline: Instant) -> Result<Message, Failure> {
+    async fn handle(&self, _: &Caller, method: &str, message: Message, deadline: Instant) -> Result<Message, Failure> {
         self.drop_expired();
+        if self.is_leaving() && !matches!(method, "put" | "release") {
+            return Err(to_failure(&StorageError::Unreachable));
+        }
         match method {
             "reserve" => self.reserve(message.head, deadline).await,
             "release" => self.release(message.head),

@@ -24,6 +24,7 @@ mod lost;
 mod maintenance;
 mod messages;
 mod node;
+mod probe;
 mod received;
 mod remote;
 mod scrub;

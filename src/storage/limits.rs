@@ -20,6 +20,9 @@ pub const ROOM_WITH_DATA_BYTES_MAX: u64 = 256 * KIB;
 /// After a disk refuses a fragment for lack of room, callers reserve room before every put to that disk for this long.
 pub const ROOM_SHORT_FOR: Duration = Duration::from_secs(10);
 
+/// Interval at which a stopping node checks whether all fragments with reserved room have arrived.
+pub(crate) const LEAVE_CHECK_INTERVAL: Duration = Duration::from_millis(20);
+
 /// Deadline of the call that gives unused room back.
 pub(crate) const RELEASE_WAIT_MAX: Duration = Duration::from_secs(5);
 
@@ -69,7 +72,10 @@ pub const SCRUB_RETRY: Duration = Duration::from_secs(3_600);
 /// still read in one go.
 pub const SCRUB_BURST_BYTES: u64 = MIB;
 
-/// Bytes that the scrub reads before it saves its progress. After a restart, at most this many bytes are read a second
+/// Longest delay that the scrub makes up for by leaving out pauses. This covers a single slow read.
+pub const SCRUB_CATCH_UP_MAX: Duration = Duration::from_secs(5);
+
+/// Bytes that the scrub reads before it saves its progress. After a restart, the bytes since then are read a second
 /// time.
 pub const SCRUB_SAVE_BYTES: u64 = 256 * MIB;
 
@@ -95,8 +101,12 @@ pub const PING_WAIT_MAX: Duration = Duration::from_millis(800);
 /// Time for which a device may answer reads with errors before its disk counts as missing.
 pub const READ_ERRORS_MAX: Duration = Duration::from_secs(4);
 
-/// Time for which a device may leave reads unanswered before its disk counts as missing. The limit is generous because
-/// a healthy device can stall under heavy load.
+/// Time for which a device may finish nothing before its disk counts as missing. The status must show this within 10 s,
+/// and the node's reports and the healer's turns take up to 5 s of those.
+pub const DEVICE_SILENCE_MAX: Duration = Duration::from_secs(4);
+
+/// Time for which a device may leave a read unanswered before gateways stop reading from it. The limit is generous: if
+/// all disks of a controller pause together, slow answers serve clients better than errors.
 pub const READ_STALL_MAX: Duration = Duration::from_secs(30);
 
 /// A disk counts as stalled when writes have waited for this long and none has ended. Gateways give up a late fragment

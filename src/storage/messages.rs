@@ -189,6 +189,8 @@ record! {
         9 => pub is_readable: bool,
         /// Whether writes have been waiting for the device for seconds, and none has ended.
         10 => pub is_stalled: bool,
+        /// Whether the device has finished no read or write for seconds, although a read is waiting.
+        11 => pub is_hanging: bool,
     }
 }
 

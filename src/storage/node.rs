@@ -10,25 +10,24 @@
 
 use std::any::Any;
 use std::collections::BTreeMap;
-use std::io;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
 
 use async_trait::async_trait;
 use cairn_erasure::StripeNumber;
 use cairn_erasure::limits::CELL_BYTES;
-use cairn_fragments::{DiskIdentity, Fragment, FragmentStore, GetError, PutError, SweptFloor, WriteError};
-use cairn_runtime::disk::{Disk, File, ReadMode, Space};
+use cairn_fragments::{Fragment, FragmentStore, GetError, PutError, SweptFloor, WriteError};
+use cairn_runtime::disk::{Disk, Space};
 use cairn_runtime::permits::{ByteBudget, BytePermit};
 use cairn_runtime::{Clock, Instant};
 use cairn_types::{BlobId, DiskId, Epoch, FragmentIndex, GroupId, MIB, SessionId};
-use futures::FutureExt;
-use futures::future::{BoxFuture, Shared, join};
+use futures::future::join;
 use parking_lot::{Mutex, RwLock};
 
 use crate::bandwidth::Bandwidth;
 use crate::error::StorageError;
-use crate::limits::{READ_ERRORS_MAX, READ_STALL_MAX, SPACE_WAIT_MAX};
+use crate::limits::SPACE_WAIT_MAX;
+use crate::probe::{DeviceState, Probe};
 use crate::service::{
     Cells, DiskStatus, FoundFragment, FragmentService, ListRange, PutFragment, ReadCells, Reservation, RoomGuard,
 };
@@ -64,56 +63,20 @@ struct Mounted {
     is_full: AtomicBool,
 }
 
-/// Reads from a device now and then, to find out whether it still answers.
-#[derive(Default)]
-struct Probe {
-    file: Arc<OnceLock<Arc<dyn File>>>,
-    /// The probe read in progress, and its start time. It may be queued behind client reads.
-    reading: Option<(Instant, Reading)>,
-    /// Start time of the first failed read since the last successful read.
-    errors_since: Option<Instant>,
-}
-
-/// A probe read. Resolves to `true` if the device responded without an error.
-type Reading = Shared<BoxFuture<'static, bool>>;
-
-impl Probe {
-    fn read(&mut self, directory: &Arc<dyn Disk>, now: Instant) -> Reading {
-        let (directory, known) = (Arc::clone(directory), Arc::clone(&self.file));
-        let begin = || {
-            let read = async move {
-                let file = match known.get() {
-                    Some(file) => Arc::clone(file),
-                    None => match DiskIdentity::open_file(directory.as_ref()).await {
-                        Ok(file) => Arc::clone(known.get_or_init(|| file)),
-                        Err(error) => return error.kind() == io::ErrorKind::NotFound,
-                    },
-                };
-                // Bypass the page cache, which could serve the read even if the device is dead.
-                file.read_at(0, 1, ReadMode::Direct).await.is_ok()
-            };
-            (now, read.boxed().shared())
-        };
-        self.reading.get_or_insert_with(begin).1.clone()
-    }
-
-    /// Records the outcome of the probe read; `result` is `None` if the read is still running. Returns whether the
-    /// device counts as readable.
-    fn note(&mut self, result: Option<bool>, now: Instant) -> bool {
-        // Several callers may share one read. Only the first one records its result.
-        if let Some(has_worked) = result
-            && let Some((began, _)) = self.reading.take()
-        {
-            self.errors_since = (!has_worked).then(|| self.errors_since.unwrap_or(began));
-        }
-        self.reading.as_ref().is_none_or(|(began, _)| now < *began + READ_STALL_MAX)
-            && self.errors_since.is_none_or(|since| now < since + READ_ERRORS_MAX)
-    }
-}
-
 impl Mounted {
-    /// Returns whether the device answers reads.
-    async fn is_readable(&self, clock: &Clock) -> bool {
+    /// Runs a read or write of the store. If it succeeds after a long wait, the device is busy but working. A quick
+    /// success proves nothing, because the page cache also answers for a dead device.
+    async fn watch_progress<T, E>(&self, clock: &Clock, call: impl Future<Output = Result<T, E>>) -> Result<T, E> {
+        let began = clock.now();
+        let done = call.await?;
+        let now = clock.now();
+        if now >= began + SPACE_WAIT_MAX {
+            self.probe.lock().note_progress(now);
+        }
+        Ok(done)
+    }
+
+    async fn device_state(&self, clock: &Clock) -> DeviceState {
         let reading = self.probe.lock().read(&self.directory, clock.now());
         let result = clock.within(SPACE_WAIT_MAX, reading).await.ok();
         self.probe.lock().note(result, clock.now())
@@ -200,13 +163,14 @@ impl StorageNode {
     }
 
     async fn status_of(&self, id: DiskId, disk: &Mounted) -> DiskStatus {
-        let (space, is_readable) = join(disk.space(&self.clock), disk.is_readable(&self.clock)).await;
+        let (space, device) = join(disk.space(&self.clock), disk.device_state(&self.clock)).await;
         let usage = disk.store.usage();
         let missing_bytes = disk.store.missing_bytes(space.free_bytes);
         disk.log_when_full(id, missing_bytes);
         DiskStatus {
             disk: id,
-            is_readable,
+            is_readable: device != DeviceState::Unreadable,
+            is_hanging: device == DeviceState::Hanging,
             writable: disk.store.is_writable(),
             is_stalled: disk.stall.lock().note(disk.store.appends(), self.clock.now()),
             missing_bytes,
@@ -287,7 +251,7 @@ impl FragmentService for StorageNode {
         }
         let put = async {
             let _transfer = mounted.bandwidth.begin(fragment.traffic, bytes as u64).await;
-            mounted.store.put(fragment_of(fragment)).await
+            mounted.watch_progress(&self.clock, mounted.store.put(fragment_of(fragment))).await
         };
         // After the deadline the fragment may still become durable, just as after a lost answer.
         let put = self.clock.until(deadline, put).await.map_err(|_| StorageError::Lost)?;
@@ -300,7 +264,8 @@ impl FragmentService for StorageNode {
         let first = StripeNumber(cells.first_stripe);
         let read = async {
             let _transfer = mounted.bandwidth.begin(cells.traffic, u64::from(cells.stripes) * CELL_BYTES as u64).await;
-            mounted.store.get_cells(cells.blob, cells.index, first, cells.stripes).await
+            let read = mounted.store.get_cells(cells.blob, cells.index, first, cells.stripes);
+            mounted.watch_progress(&self.clock, read).await
         };
         let read = self.clock.until(deadline, read).await.map_err(|_| StorageError::Busy)?;
         let read = read.map_err(|error| get_error(&error))?;

@@ -2,12 +2,11 @@
 
 use std::any::Any;
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use cairn_rpc::{CallClass, Message, Method, Transport};
+use cairn_rpc::{CallClass, Message, Method, Peer, Transport};
 use cairn_runtime::{Context, Instant, OnExit};
 use cairn_types::record::{FieldError, Record};
 use cairn_types::{BlobId, DiskId, Epoch, FragmentIndex, GroupId, SessionId};
@@ -28,7 +27,7 @@ use crate::wire_error::from_call;
 pub struct RemoteStorage {
     context: Context,
     transport: Arc<dyn Transport>,
-    peer: SocketAddr,
+    peer: Peer,
     /// Disks that recently had no room (memory) for a fragment sent without a reservation. Until the stored time, every
     /// put to such a disk reserves room first.
     short_of_room: Mutex<BTreeMap<DiskId, Instant>>,
@@ -36,7 +35,7 @@ pub struct RemoteStorage {
 
 impl RemoteStorage {
     /// Creates a client of the node that listens at `peer`.
-    pub fn new(context: Context, transport: Arc<dyn Transport>, peer: SocketAddr) -> Self {
+    pub fn new(context: Context, transport: Arc<dyn Transport>, peer: Peer) -> Self {
         Self { context, transport, peer, short_of_room: Mutex::default() }
     }
 
@@ -47,7 +46,7 @@ impl RemoteStorage {
         message: Message,
         deadline: Instant,
     ) -> Result<(A, Bytes), StorageError> {
-        let answer = self.transport.call_of_class(class, self.peer, method, message, deadline).await;
+        let answer = self.transport.call_of_class(class, &self.peer, method, message, deadline).await;
         let answer = answer.map_err(from_call)?;
         let head = A::decode(answer.head.clone()).map_err(unreadable_answer)?;
         Ok((head, answer.into_payload()))
@@ -90,7 +89,7 @@ impl RemoteStorage {
             used: false,
             context: self.context.clone(),
             transport: Arc::clone(&self.transport),
-            peer: self.peer,
+            peer: self.peer.clone(),
         })
     }
 
@@ -161,7 +160,7 @@ struct Promise {
     used: bool,
     context: Context,
     transport: Arc<dyn Transport>,
-    peer: SocketAddr,
+    peer: Peer,
 }
 
 impl Promise {
@@ -177,12 +176,12 @@ impl Drop for Promise {
         if self.used {
             return;
         }
-        let (transport, peer, number) = (Arc::clone(&self.transport), self.peer, self.number);
+        let (transport, peer, number) = (Arc::clone(&self.transport), self.peer.clone(), self.number);
         let deadline = self.context.clock.now() + RELEASE_WAIT_MAX;
         self.context.tasks.spawn("release room", OnExit::Ignore, async move {
             let head = ReleaseCall { number, ..ReleaseCall::default() }.encode();
             // If this call is lost, the promise expires by itself.
-            let _ = transport.call(peer, RELEASE, Message::of(head), deadline).await;
+            let _ = transport.call(&peer, RELEASE, Message::of(head), deadline).await;
         });
     }
 }
@@ -301,6 +300,7 @@ impl FragmentService for RemoteStorage {
         let status = |disk: crate::messages::DiskStatusRecord| DiskStatus {
             disk: disk.disk,
             is_readable: disk.is_readable,
+            is_hanging: disk.is_hanging,
             writable: disk.writable,
             is_stalled: disk.is_stalled,
             missing_bytes: disk.missing_bytes,

@@ -9,24 +9,26 @@
 //!
 //! # Crash
 //! After a restart, the scrub resumes from the last saved position, which is always the start of a flush (one journal
-//! write).
+//! write). The saved position never lies beyond a segment or fragment that must be read again. Only an overdue
+//! round saves a position beyond a failed segment, which is then left to the next round.
 //!
 //! # Limits
 //! The scrub uses direct I/O. Between pauses it reads at most [`SCRUB_BURST_BYTES`] plus one record. Its target rate is
 //! at least [`SCRUB_BYTES_PER_SECOND_MIN`].
 
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
 use cairn_fragments::{FragmentStore, GetError, Scrub, ScrubProgress, ScrubStep};
 use cairn_journal::Position;
-use cairn_runtime::Context;
 use cairn_runtime::select::{Either, select};
+use cairn_runtime::{Context, Instant};
 use cairn_types::{BlobId, DiskId, FragmentIndex, UnixMillis};
 
 use crate::limits::{
-    MAINTENANCE_INTERVAL, SCRUB_BURST_BYTES, SCRUB_BYTES_PER_SECOND_MIN, SCRUB_INTERVAL, SCRUB_RECHECK_PAUSE,
-    SCRUB_RETRY, SCRUB_ROUND, SCRUB_SAVE_BYTES, SCRUB_SUSPECTS_MAX,
+    MAINTENANCE_INTERVAL, SCRUB_BURST_BYTES, SCRUB_BYTES_PER_SECOND_MIN, SCRUB_CATCH_UP_MAX, SCRUB_INTERVAL,
+    SCRUB_RECHECK_PAUSE, SCRUB_RETRY, SCRUB_ROUND, SCRUB_SAVE_BYTES, SCRUB_SUSPECTS_MAX,
 };
 use crate::lost::{LostFragment, LostFragments, Noted};
 
@@ -37,8 +39,23 @@ pub(crate) struct DiskScrub {
     lost: Arc<dyn LostFragments>,
     bytes_since_pause: u64,
     bytes_since_save: u64,
-    /// Fragments that the device failed to return. They are read again before they count as lost.
-    suspects: Vec<(BlobId, FragmentIndex)>,
+    /// The time by which the bytes before the last pause should have been read.
+    schedule: Instant,
+    /// Where the scrub of each failed segment must begin again.
+    failed: BTreeSet<Position>,
+    /// The oldest first.
+    suspects: VecDeque<Suspect>,
+}
+
+/// A fragment that the device failed to return. It is read again before it counts as lost.
+#[derive(Clone, Copy)]
+struct Suspect {
+    blob: BlobId,
+    index: FragmentIndex,
+    /// A scrub that begins here finds the fragment again.
+    position: Position,
+    /// The time of the second read. Temporary failures of the device are over by then.
+    due: Instant,
 }
 
 /// Signals that the process is shutting down.
@@ -64,7 +81,17 @@ impl From<GetError> for SegmentError {
 
 impl DiskScrub {
     pub(crate) fn new(context: Context, disk: DiskId, store: Arc<FragmentStore>, lost: Arc<dyn LostFragments>) -> Self {
-        Self { context, disk, store, lost, bytes_since_pause: 0, bytes_since_save: 0, suspects: Vec::new() }
+        Self {
+            schedule: context.clock.now(),
+            context,
+            disk,
+            store,
+            lost,
+            bytes_since_pause: 0,
+            bytes_since_save: 0,
+            failed: BTreeSet::new(),
+            suspects: VecDeque::new(),
+        }
     }
 
     /// Scrubs until shutdown.
@@ -88,7 +115,7 @@ impl DiskScrub {
             progress = ScrubProgress { began: now, bytes: 0, ..progress };
         }
         let from = progress.next;
-        let mut failed = Vec::new();
+        self.schedule = self.context.clock.now();
         for segment in self.store.scrub_segments() {
             let begin = match from {
                 Some(next) if segment < next.file => continue,
@@ -96,20 +123,16 @@ impl DiskScrub {
                 _ => Position { file: segment, offset: 0 },
             };
             if !self.is_scrubbed(begin, &mut progress).await? {
-                failed.push(begin);
+                self.failed.insert(begin);
                 self.pause(MAINTENANCE_INTERVAL).await?;
             }
         }
-        // A round that left out a segment would break the promise that every byte is read within 14 days.
-        while !failed.is_empty() {
-            self.pause(SCRUB_RETRY).await?;
-            for begin in std::mem::take(&mut failed) {
-                if !self.is_scrubbed(begin, &mut progress).await? {
-                    failed.push(begin);
-                }
-            }
+        let is_complete = self.retry_failed(&mut progress).await?;
+        self.recheck_all_suspects().await?;
+        if !is_complete {
+            self.save(ScrubProgress { next: None, ..progress }).await;
+            return Ok(());
         }
-        self.recheck_suspects().await?;
         progress = ScrubProgress { next: None, ended: self.context.clock.wall(), ..progress };
         self.save(progress).await;
         tracing::info!(
@@ -119,6 +142,29 @@ impl DiskScrub {
         metrics::gauge!("cairn_scrub_last_round_seconds", "disk" => self.disk.0.to_string())
             .set(progress.ended.seconds() as f64);
         Ok(())
+    }
+
+    /// Scrubs the failed segments again and again, and returns whether all of them were read. Gives up when the next
+    /// round is due, so that one bad segment cannot keep the others from being scrubbed.
+    async fn retry_failed(&mut self, progress: &mut ScrubProgress) -> Result<bool, Stopped> {
+        while !self.failed.is_empty() {
+            self.pause(SCRUB_RETRY).await?;
+            self.recheck_due_suspects().await?;
+            for begin in self.failed.clone() {
+                if self.is_scrubbed(begin, progress).await? {
+                    self.failed.remove(&begin);
+                }
+            }
+            if self.is_overdue(progress) {
+                break;
+            }
+        }
+        Ok(std::mem::take(&mut self.failed).is_empty())
+    }
+
+    /// Returns whether the next round should have begun.
+    fn is_overdue(&self, progress: &ScrubProgress) -> bool {
+        Duration::from_millis(self.context.clock.wall().0.abs_diff(progress.began.0)) >= SCRUB_INTERVAL
     }
 
     /// Scrubs a segment. Returns `false` if the attempt failed and must be retried.
@@ -144,14 +190,14 @@ impl DiskScrub {
         while let Some(step) = scrub.next().await? {
             match step {
                 ScrubStep::Good { bytes } => self.count(bytes, &scrub, progress).await?,
-                found => self.found(found).await?,
+                found => self.found(found, scrub.next_flush()).await?,
             }
         }
         Ok(())
     }
 
     /// Handles damage: reports a lost fragment, remembers an unreadable one as suspect, and logs everything else.
-    async fn found(&mut self, found: ScrubStep) -> Result<(), Stopped> {
+    async fn found(&mut self, found: ScrubStep, position: Position) -> Result<(), Stopped> {
         match found {
             ScrubStep::Good { .. } => {}
             ScrubStep::BadFragment { label, blob, index } => {
@@ -159,9 +205,10 @@ impl DiskScrub {
                 self.report(&lost).await?;
             }
             ScrubStep::Unreadable { blob, index } => {
-                self.suspects.push((blob, index));
+                let due = self.context.clock.now() + SCRUB_RECHECK_PAUSE;
+                self.suspects.push_back(Suspect { blob, index, position, due });
                 if self.suspects.len() >= SCRUB_SUSPECTS_MAX {
-                    self.recheck_suspects().await?;
+                    self.recheck_all_suspects().await?;
                 }
             }
             ScrubStep::Damage(damage) => {
@@ -172,14 +219,19 @@ impl DiskScrub {
         Ok(())
     }
 
-    /// Waits for temporary device failures to clear, then reads the suspect fragments again. Reports the fragments that
-    /// turn out to be lost.
-    async fn recheck_suspects(&mut self) -> Result<(), Stopped> {
-        let suspects = std::mem::take(&mut self.suspects);
-        if !suspects.is_empty() {
+    async fn recheck_all_suspects(&mut self) -> Result<(), Stopped> {
+        if !self.suspects.is_empty() {
             self.pause(SCRUB_RECHECK_PAUSE).await?;
         }
-        for (blob, index) in suspects {
+        self.recheck_due_suspects().await
+    }
+
+    /// Reads the suspect fragments whose time has come. Reports the fragments that turn out to be lost.
+    async fn recheck_due_suspects(&mut self) -> Result<(), Stopped> {
+        while let Some(Suspect { blob, index, due, .. }) = self.suspects.front().copied()
+            && due <= self.context.clock.now()
+        {
+            self.suspects.pop_front();
             match self.store.read_again(blob, index).await {
                 Ok(Some(ScrubStep::BadFragment { label, blob, index })) => {
                     self.report(&LostFragment { disk: self.disk, label, blob, index }).await?;
@@ -204,13 +256,17 @@ impl DiskScrub {
         self.bytes_since_pause += bytes;
         self.bytes_since_save += bytes;
         if self.bytes_since_save >= SCRUB_SAVE_BYTES {
+            self.recheck_due_suspects().await?;
             self.save(*progress).await;
         }
         if self.bytes_since_pause >= SCRUB_BURST_BYTES {
             let usage = self.store.usage();
-            let pause = pause_for(self.bytes_since_pause, usage.live_bytes + usage.dead_bytes);
+            self.schedule += time_for(self.bytes_since_pause, usage.live_bytes + usage.dead_bytes);
             self.bytes_since_pause = 0;
-            self.pause(pause).await?;
+            let now = self.context.clock.now();
+            // After a long delay, catching up without pauses would take the disk away from clients.
+            self.schedule += now.saturating_duration_since(self.schedule).saturating_sub(SCRUB_CATCH_UP_MAX);
+            self.pause(self.schedule.saturating_duration_since(now)).await?;
         }
         Ok(())
     }
@@ -226,6 +282,10 @@ impl DiskScrub {
 
     async fn save(&mut self, progress: ScrubProgress) {
         self.bytes_since_save = 0;
+        // If every restart went back to a failing segment, a process that restarts often would never end the round.
+        let failed = self.failed.first().copied().filter(|_| !self.is_overdue(&progress));
+        let unfinished = self.suspects.iter().map(|suspect| suspect.position).chain(failed);
+        let progress = ScrubProgress { next: unfinished.chain(progress.next).min(), ..progress };
         if let Err(error) = self.store.set_scrub_progress(progress).await {
             tracing::warn!(disk = %self.disk, %error, "progress of the scrub could not be saved");
         }
@@ -247,8 +307,8 @@ fn until_due(progress: ScrubProgress, now: UnixMillis) -> Duration {
     SCRUB_INTERVAL.saturating_sub(Duration::from_millis(now.0 - progress.began.0))
 }
 
-/// Returns the pause after reading `bytes` from a disk that holds `held` bytes.
-fn pause_for(bytes: u64, held: u64) -> Duration {
+/// Returns the time for reading `bytes` and pausing afterwards, on a disk that holds `held` bytes.
+fn time_for(bytes: u64, held: u64) -> Duration {
     let per_second = (held / SCRUB_ROUND.as_secs()).max(SCRUB_BYTES_PER_SECOND_MIN);
     Duration::from_millis(bytes.saturating_mul(1_000) / per_second)
 }

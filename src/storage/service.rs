@@ -122,8 +122,10 @@ pub struct FoundFragment {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct DiskStatus {
     pub disk: DiskId,
-    /// Whether the device answers reads. If not, the disk counts as missing.
+    /// Whether the device answers reads. If not, gateways avoid the disk.
     pub is_readable: bool,
+    /// Whether the device has finished no read or write for seconds, although a read is waiting.
+    pub is_hanging: bool,
     /// Whether the disk takes writes; a fenced disk still serves reads.
     pub writable: bool,
     /// Whether writes have been waiting for the device for seconds, and none has ended.
@@ -144,6 +146,11 @@ pub struct DiskStatus {
 }
 
 impl DiskStatus {
+    /// Returns whether the device fails or hangs. The disk then counts as missing.
+    pub fn has_failed(&self) -> bool {
+        !self.is_readable || self.is_hanging
+    }
+
     /// Returns whether the disk takes new fragments now. A fenced, stalled or full disk does not.
     pub fn takes_writes(&self) -> bool {
         self.writable && !self.is_stalled && self.missing_bytes == 0
@@ -226,6 +233,7 @@ pub trait FragmentService: Send + Sync + 'static {
 }
 
 /// Finds the service that has a disk: the local node, or a client of another node.
+#[async_trait]
 pub trait FragmentServices: Send + Sync + 'static {
     /// Returns the service that has the disk; `None` if the disk is not on the map.
     fn of(&self, disk: DiskId) -> Option<Arc<dyn FragmentService>>;
@@ -243,6 +251,10 @@ pub trait FragmentServices: Send + Sync + 'static {
 
     /// Notes whether a call to the disk worked, so that later choices use or avoid the disk.
     fn note(&self, disk: DiskId, worked: bool);
+
+    /// Asks the nodes of the disks that count as down whether the disks are back. An implementation that
+    /// always knows the present state has nothing to do.
+    async fn recheck_down_disks(&self) {}
 
     /// Switches to `map`, unless it is older than the current cluster map.
     fn follow(&self, map: &ClusterMap);

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use cairn_erasure::{BlobEncoder, StripeNumber, cell_digest};
 use cairn_fragments::{FragmentStore, StoreOptions};
 use cairn_placement::{ClusterMap, Disk, DiskState, Node, NodeState};
-use cairn_rpc::{CallError, HttpTransport, Message, Method, Router, Transport, serve_http};
+use cairn_rpc::{CallError, HttpTransport, Message, Method, Peer, Router, Security, Transport, serve_http};
 use cairn_runtime::sim::{SimNode, SimWorld};
 use cairn_runtime::{Context, Instant, OnExit};
 use cairn_types::{
@@ -74,17 +74,21 @@ async fn storage_node(host: &SimNode) -> Arc<StorageNode> {
 /// test's host.
 async fn remote(world: &SimWorld) -> (SimNode, Arc<dyn FragmentService>, Arc<dyn FragmentService>) {
     let host = world.add_node("storage");
-    let node = storage_node(&host).await;
+    let service: Arc<dyn FragmentService> = storage_node(&host).await;
+    let client = serve(&host, Arc::new(StorageHandler::new(Arc::clone(&service), host.context().clock))).await;
+    (host, service, client)
+}
+
+/// Serves `handler` on `host`, and returns a client that connects from the test's host.
+async fn serve(host: &SimNode, handler: Arc<StorageHandler>) -> Arc<dyn FragmentService> {
     let context = host.context();
     let listener = context.net.listen(SocketAddr::new(host.address(), PORT)).await.unwrap();
-    let service: Arc<dyn FragmentService> = node;
-    let handler = StorageHandler::new(Arc::clone(&service), context.clock.clone());
-    let router = Router::default().with("storage", Arc::new(handler));
+    let router = Router::new(Security::NONE).with("storage", handler);
     context.tasks.spawn("rpc", OnExit::Ignore, serve_http(context.clone(), listener, router));
     let here = Context::current();
-    let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(here.clone()));
-    let client = RemoteStorage::new(here, transport, SocketAddr::new(host.address(), PORT));
-    (host, service, Arc::new(client))
+    let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(here.clone(), Security::NONE));
+    let client = RemoteStorage::new(here, transport, SocketAddr::new(host.address(), PORT).into());
+    Arc::new(client)
 }
 
 fn after(millis: u64) -> Instant {
@@ -95,6 +99,39 @@ async fn put(service: &Arc<dyn FragmentService>, fragment: PutFragment) -> Resul
     let bytes = fragment.payload.iter().map(Bytes::len).sum::<usize>() as u64;
     let room = service.reserve(DISK, bytes, after(1_000)).await?;
     service.put(room, fragment, after(5_000)).await
+}
+
+#[test]
+fn a_leaving_node_stores_promised_fragments_and_takes_no_others() {
+    SimWorld::run(31, |world| async move {
+        let host = world.add_node("storage");
+        let handler = Arc::new(StorageHandler::new(storage_node(&host).await, host.context().clock));
+        let client = serve(&host, Arc::clone(&handler)).await;
+        let room = client.reserve(DISK, LONG, after(60_000)).await.unwrap();
+
+        let (clock, patience) = (Context::current().clock, Duration::from_secs(5));
+        let mut leaving = std::pin::pin!(handler.leave());
+        assert!(clock.within(patience, &mut leaving).await.is_err(), "a promise is open");
+        assert_eq!(client.reserve(DISK, LONG, after(1_000)).await.err(), Some(StorageError::Unreachable));
+        assert_eq!(put(&client, fragment(1, 0, 10)).await, Err(StorageError::Unreachable));
+        client.put(room, fragment(2, 0, 500_000), after(5_000)).await.unwrap();
+        clock.within(patience, leaving).await.unwrap();
+    });
+}
+
+#[test]
+fn a_recheck_finds_a_returned_disk_before_the_next_ping() {
+    SimWorld::run(32, |world| async move {
+        let (host, ..) = remote(&world).await;
+        let here = Context::current();
+        let directory =
+            StorageDirectory::new(here.clone(), Arc::new(HttpTransport::new(here, Security::NONE)), BTreeMap::new());
+        directory.follow(&map(SocketAddr::new(host.address(), PORT)));
+        directory.note(DISK, false);
+        assert!(!directory.takes_writes(DISK));
+        directory.recheck_down_disks().await;
+        assert!(directory.takes_writes(DISK));
+    });
 }
 
 async fn stores_reads_and_deletes(service: &Arc<dyn FragmentService>) {
@@ -238,8 +275,9 @@ fn a_node_reports_its_status_while_calls_wait_for_a_disk() {
 /// Creates a client of the node on `host` that records the methods it calls.
 fn recording_client(host: &SimNode) -> (Arc<dyn FragmentService>, Arc<Mutex<Vec<Method>>>) {
     let (here, methods) = (Context::current(), Arc::default());
-    let transport = RecordingTransport { inner: HttpTransport::new(here.clone()), methods: Arc::clone(&methods) };
-    let client = RemoteStorage::new(here, Arc::new(transport), SocketAddr::new(host.address(), PORT));
+    let transport =
+        RecordingTransport { inner: HttpTransport::new(here.clone(), Security::NONE), methods: Arc::clone(&methods) };
+    let client = RemoteStorage::new(here, Arc::new(transport), SocketAddr::new(host.address(), PORT).into());
     (Arc::new(client), methods)
 }
 
@@ -252,7 +290,7 @@ struct RecordingTransport {
 impl Transport for RecordingTransport {
     async fn call(
         &self,
-        peer: SocketAddr,
+        peer: &Peer,
         method: Method,
         message: Message,
         deadline: Instant,
@@ -308,7 +346,7 @@ fn a_node_that_went_away_is_noticed_and_so_is_its_return() {
     SimWorld::run(5, |world| async move {
         let (host, ..) = remote(&world).await;
         let context = Context::current();
-        let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone()));
+        let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone(), Security::NONE));
         let directory = Arc::new(StorageDirectory::new(context.clone(), transport, BTreeMap::new()));
         assert!(!directory.is_up(DISK), "nothing is known yet");
         directory.follow(&map(SocketAddr::new(host.address(), PORT)));
@@ -334,7 +372,7 @@ fn one_missed_ping_does_not_mark_a_node_as_down() {
     SimWorld::run(7, |world| async move {
         let (host, ..) = remote(&world).await;
         let gateway = world.add_node("gateway");
-        let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(gateway.context()));
+        let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(gateway.context(), Security::NONE));
         let directory = StorageDirectory::new(gateway.context(), transport, BTreeMap::new());
         directory.follow(&map(SocketAddr::new(host.address(), PORT)));
         let mut late = BTreeSet::new();
@@ -355,7 +393,7 @@ fn a_disk_missing_from_the_node_status_counts_as_down() {
     SimWorld::run(8, |world| async move {
         let (host, ..) = remote(&world).await;
         let context = Context::current();
-        let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone()));
+        let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone(), Security::NONE));
         let directory = StorageDirectory::new(context.clone(), transport, BTreeMap::new());
         let mut map = map(SocketAddr::new(host.address(), PORT));
         map.put_disk(Disk { id: DiskId(9), node: NodeId(1), state: DiskState::Active, ..Disk::default() });
@@ -371,7 +409,7 @@ fn a_full_disk_reports_its_missing_bytes_and_serves_only_reads() {
     SimWorld::run(9, |world| async move {
         let (host, _, client) = remote(&world).await;
         let context = Context::current();
-        let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone()));
+        let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone(), Security::NONE));
         let directory = StorageDirectory::new(context.clone(), transport, BTreeMap::new());
         directory.follow(&map(SocketAddr::new(host.address(), PORT)));
         put(&client, fragment(1, 0, 100_000)).await.unwrap();
@@ -396,7 +434,7 @@ fn a_disk_that_failed_a_call_is_tried_again_after_a_while() {
         let host = world.add_node("local");
         let node: Arc<dyn FragmentService> = storage_node(&host).await;
         let context = Context::current();
-        let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone()));
+        let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone(), Security::NONE));
         let local = BTreeMap::from([(NodeId(1), node)]);
         let directory = StorageDirectory::new(context.clone(), transport, local);
         directory.follow(&map(SocketAddr::new(host.address(), PORT)));
@@ -415,7 +453,7 @@ fn a_stalled_disk_gets_no_writes_until_it_has_recovered_and_does_not_delay_its_n
     SimWorld::run(10, |world| async move {
         let (host, _, client) = remote(&world).await;
         let context = Context::current();
-        let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone()));
+        let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone(), Security::NONE));
         let directory = Arc::new(StorageDirectory::new(context.clone(), transport, BTreeMap::new()));
         directory.follow(&map(SocketAddr::new(host.address(), PORT)));
         directory.watch();
@@ -424,6 +462,7 @@ fn a_stalled_disk_gets_no_writes_until_it_has_recovered_and_does_not_delay_its_n
         put(&client, fragment(1, 0, 1_000)).await.unwrap_err();
         context.clock.sleep(WRITE_STALL_MAX).await;
         assert_eq!((directory.is_up(DISK), directory.takes_writes(DISK)), (true, false));
+        assert!(client.status(after(1_000)).await.unwrap()[0].is_hanging);
         device.set_latency(Duration::ZERO..Duration::from_millis(1));
         context.clock.sleep(5 * WRITE_STALL_MAX).await;
         assert!(directory.takes_writes(DISK));

@@ -62,7 +62,7 @@ fn from_failure(failure: Failure) -> StorageError {
 fn of_kind(kind: ErrorKind, text: String) -> StorageError {
     match kind {
         ErrorKind::Busy => StorageError::Busy,
-        ErrorKind::Unavailable => StorageError::Unreachable,
+        ErrorKind::Unavailable | ErrorKind::Denied => StorageError::Unreachable,
         ErrorKind::Unknown => StorageError::Lost,
         _ => StorageError::Invalid(text),
     }

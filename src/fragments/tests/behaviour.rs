@@ -598,3 +598,22 @@ fn reads_work_without_a_lead_cache() {
         assert_eq!(read.await.expect_err("the device fails").kind(), ErrorKind::Unavailable);
     });
 }
+
+#[test]
+fn a_disk_remembers_its_rebuilt_index_until_its_losses_are_known() {
+    sim(1, || async {
+        let (disk, kv) = devices();
+        let store = open(&disk, &kv).await;
+        store.put(fragment(blob(1, 1), 1_000)).await.expect("stored");
+        assert!(!store.may_have_unknown_losses());
+        store.close().await.expect("closes");
+        kv.wipe();
+        let rebuilt = restart(store, &disk, &kv).await;
+        // The new index is durable, so the next start finds nothing wrong with it.
+        rebuilt.close().await.expect("closes");
+        let store = restart(rebuilt, &disk, &kv).await;
+        assert!(store.may_have_unknown_losses());
+        store.note_losses_known().await;
+        assert!(!reopen(store, &disk, &kv).await.may_have_unknown_losses());
+    });
+}

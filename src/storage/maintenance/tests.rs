@@ -7,6 +7,7 @@ use cairn_journal::FileId;
 use cairn_runtime::sim::{SimDisk, SimKv, SimWorld};
 use cairn_runtime::{Context, OnExit};
 use cairn_types::{BlobId, DiskId, FragmentIndex, MIB};
+use metrics_exporter_prometheus::PrometheusBuilder;
 
 use super::{DiskCompaction, Maintenance, Turn};
 use crate::lost::{LostFragment, LostFragments, Noted};
@@ -36,7 +37,9 @@ impl LostFragments for NothingLost {
 }
 
 #[test]
-fn an_unreadable_segment_does_not_block_compaction_of_others() {
+fn an_unreadable_segment_is_reported_and_does_not_block_compaction_of_others() {
+    let recorder = PrometheusBuilder::new().build_recorder();
+    let (_recording, recorded) = (metrics::set_default_local_recorder(&recorder), recorder.handle());
     SimWorld::run(1, |world| async move {
         world.set_time_limit(2 * crate::limits::COMPACTION_RETRY);
         let (disk, kv) = (SimDisk::new("disk", 7), SimKv::new());
@@ -55,6 +58,8 @@ fn an_unreadable_segment_does_not_block_compaction_of_others() {
         let left: Vec<FileId> = store.segments().iter().map(|segment| segment.segment).collect();
         assert!(left.contains(&FileId(1)), "segment 1 still holds a live fragment");
         assert!(!left.contains(&FileId(2)), "the other segments are freed: {left:?}");
+        let page = recorded.render();
+        assert!(page.contains("cairn_compaction_failures_total{disk=\"4\"} 1\n"), "{page}");
         // The broken segment is skipped for a while, and then tried again.
         assert_eq!(compaction.next().await, None);
         context.clock.sleep(crate::limits::COMPACTION_RETRY).await;

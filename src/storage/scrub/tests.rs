@@ -8,8 +8,8 @@ use cairn_types::{BlobId, DiskId, GIB, MIB};
 use parking_lot::Mutex;
 
 use super::{
-    DiskScrub, Duration, LostFragment, LostFragments, Noted, SCRUB_BURST_BYTES, SCRUB_INTERVAL, SCRUB_ROUND,
-    ScrubProgress, UnixMillis, pause_for, until_due,
+    DiskScrub, Duration, LostFragment, LostFragments, Noted, Position, SCRUB_BURST_BYTES, SCRUB_INTERVAL, SCRUB_ROUND,
+    ScrubProgress, UnixMillis, time_for, until_due,
 };
 use crate::Maintenance;
 use crate::node::{MountedDisk, fragment_of};
@@ -21,7 +21,7 @@ const DISK: DiskId = DiskId(4);
 fn the_pauses_of_a_round_fit_its_time_limit_for_any_disk_size() {
     for held in [0, GIB, 16 << 40, 100 << 40] {
         let pauses = u32::try_from(held / SCRUB_BURST_BYTES).unwrap();
-        assert!(pause_for(SCRUB_BURST_BYTES, held) * pauses <= SCRUB_ROUND, "{held}");
+        assert!(time_for(SCRUB_BURST_BYTES, held) * pauses <= SCRUB_ROUND, "{held}");
     }
 }
 
@@ -104,7 +104,7 @@ fn a_scrub_round_resumes_after_a_restart() {
         }
         let segments = store.scrub_segments();
         assert!(segments.len() > 2);
-        let next = cairn_journal::Position { file: segments[1], offset: 0 };
+        let next = Position { file: segments[1], offset: 0 };
         let began = Context::current().clock.wall();
         store
             .set_scrub_progress(ScrubProgress { next: Some(next), began, bytes: 9, ..ScrubProgress::default() })
@@ -161,5 +161,69 @@ fn a_fragment_that_cannot_be_read_is_lost_only_if_the_error_lasts() {
         let broken =
             scrub_with_fault(|disk| disk.break_sector("segments/0000000000000001.journal", 500_000).unwrap()).await;
         assert_eq!(broken, (vec![fragment(2, 0, 1).blob], vec![true, false, true]));
+    });
+}
+
+/// Returns the scrub of a disk with 9 MB in three segments.
+async fn scrub_of(disk: &SimDisk, kv: &SimKv) -> DiskScrub {
+    let store = open(disk, kv).await;
+    for sequence in 1..=30 {
+        store.put(fragment_of(fragment(sequence, 0, 600_000))).await.unwrap();
+    }
+    DiskScrub::new(Context::current(), DISK, store, Arc::new(Recorder::default()))
+}
+
+#[test]
+fn the_saved_position_stays_before_everything_that_must_be_read_again() {
+    SimWorld::run(4, |_| async {
+        let disk = SimDisk::new("disk", 7);
+        let mut scrub = scrub_of(&disk, &SimKv::new()).await;
+        let starts: Vec<_> = scrub.store.scrub_segments().iter().map(|&file| Position { file, offset: 0 }).collect();
+        disk.break_sector("segments/0000000000000001.journal", 500_000).unwrap();
+        scrub.failed.insert(starts[1]);
+        let mut progress = ScrubProgress { began: scrub.context.clock.wall(), ..ScrubProgress::default() };
+        for begin in [starts[0], starts[2]] {
+            assert!(scrub.segment(begin, &mut progress).await.is_ok());
+        }
+        scrub.save(progress).await;
+        let saved = scrub.store.scrub_progress().next.unwrap();
+        assert!(saved <= Position { offset: 500_000, ..starts[0] }, "{saved:?} is beyond the broken sector");
+        assert!(scrub.recheck_all_suspects().await.is_ok());
+        scrub.save(progress).await;
+        assert_eq!(scrub.store.scrub_progress().next, Some(starts[1]));
+        progress.began = UnixMillis(progress.began.0.abs_diff(2_000 * SCRUB_INTERVAL.as_secs()));
+        scrub.save(progress).await;
+        assert_eq!(scrub.store.scrub_progress().next, progress.next, "an overdue round does not go back");
+    });
+}
+
+#[test]
+fn a_segment_that_keeps_failing_does_not_hold_up_the_next_round() {
+    SimWorld::run(5, |world| async move {
+        world.set_time_limit(2 * SCRUB_INTERVAL);
+        let (disk, kv) = (SimDisk::new("disk", 7), SimKv::new());
+        let mut scrub = scrub_of(&disk, &kv).await;
+        // The scrub finds a rotten fragment, and cannot mark it in the index.
+        disk.flip_bit("segments/0000000000000001.journal", 100_000, 3).unwrap();
+        kv.fail_writes(u32::MAX);
+        let clock = Context::current().clock;
+        let began = clock.now();
+        assert!(scrub.round(clock.wall()).await.is_ok());
+        assert!(clock.now() >= began + SCRUB_INTERVAL, "the segment is tried until the next round is due");
+        assert_eq!(until_due(scrub.store.scrub_progress(), clock.wall()), Duration::ZERO);
+    });
+}
+
+#[test]
+fn the_time_for_reading_shortens_the_pauses() {
+    SimWorld::run(6, |_| async {
+        let disk = SimDisk::new("disk", 7);
+        let mut scrub = scrub_of(&disk, &SimKv::new()).await;
+        disk.set_latency(Duration::from_millis(200)..Duration::from_millis(201));
+        let clock = Context::current().clock;
+        let began = clock.now();
+        assert!(scrub.round(clock.wall()).await.is_ok());
+        let (took, planned) = (clock.now() - began, time_for(scrub.store.scrub_progress().bytes, 0));
+        assert!(took.abs_diff(planned) < Duration::from_secs(1), "{took:?} instead of {planned:?}");
     });
 }

@@ -1,0 +1,61 @@
+//! Remembers across restarts that a disk may have lost fragments and cannot tell which ones.
+//!
+//! After a segment has vanished, the rebuilt index looks healthy. Only a comparison with the metadata finds the lost
+//! fragments, and the process may crash before that comparison ends.
+//!
+//! # Crash
+//! The marker is an empty file. It is durable before the index changes.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use cairn_runtime::disk::Disk;
+
+use crate::store::FragmentStore;
+
+const NAME: &str = "unverified";
+
+pub(crate) struct LossMarker {
+    directory: Arc<dyn Disk>,
+    is_set: AtomicBool,
+}
+
+impl LossMarker {
+    pub(crate) async fn read(directory: Arc<dyn Disk>) -> Self {
+        let is_absent = directory.open(NAME).await.is_err_and(|error| error.kind() == io::ErrorKind::NotFound);
+        Self { directory, is_set: AtomicBool::new(!is_absent) }
+    }
+
+    /// Sets the marker. A failure is only logged, because a disk that cannot write must still open and serve reads.
+    pub(crate) async fn set(&self) {
+        if self.is_set.swap(true, Ordering::Relaxed) {
+            return;
+        }
+        let store = async {
+            self.directory.create(NAME, 0).await?;
+            self.directory.sync_names().await
+        };
+        if let Err(error) = store.await {
+            tracing::warn!(
+                directory = self.directory.label(), %error,
+                "cannot record that the disk may have lost fragments: run `cairn admin heal verify` after a restart"
+            );
+        }
+    }
+}
+
+impl FragmentStore {
+    /// Returns whether this or an earlier start has rebuilt the index or found damage, and the disk has not been
+    /// compared with the metadata since.
+    pub fn may_have_unknown_losses(&self) -> bool {
+        self.loss_marker.is_set.load(Ordering::Relaxed)
+    }
+
+    /// Records that the metadata knows all fragments that the disk has lost.
+    pub async fn note_losses_known(&self) {
+        self.loss_marker.is_set.store(false, Ordering::Relaxed);
+        // If the file stays, the next start merely compares once more.
+        let _ = self.loss_marker.directory.remove(NAME).await;
+    }
+}

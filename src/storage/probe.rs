@@ -1,0 +1,138 @@
+//! Finds out whether a device still answers, by reading one sector in each status call.
+//!
+//! The read waits in the same queue as the reads of clients, so a busy device may take many seconds. The device counts
+//! as hanging only if it finishes nothing else during that time.
+
+use std::io;
+use std::sync::{Arc, OnceLock};
+
+use cairn_fragments::DiskIdentity;
+use cairn_runtime::Instant;
+use cairn_runtime::disk::{Disk, File, ReadMode};
+use futures::FutureExt;
+use futures::future::{BoxFuture, Shared};
+
+use crate::limits::{DEVICE_SILENCE_MAX, READ_ERRORS_MAX, READ_STALL_MAX};
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum DeviceState {
+    Working,
+    /// The device has finished nothing for [`DEVICE_SILENCE_MAX`].
+    Hanging,
+    /// Reads have failed for [`READ_ERRORS_MAX`], or one has waited for [`READ_STALL_MAX`].
+    Unreadable,
+}
+
+#[derive(Default)]
+pub(crate) struct Probe {
+    file: Arc<OnceLock<Arc<dyn File>>>,
+    /// The probe read in progress, and its start time.
+    reading: Option<(Instant, Reading)>,
+    /// Start time of the first failed read since the last successful read.
+    errors_since: Option<Instant>,
+    /// When the device last finished a read or write other than the probe read.
+    last_progress: Option<Instant>,
+}
+
+/// A probe read. Resolves to `true` if the device responded without an error.
+type Reading = Shared<BoxFuture<'static, bool>>;
+
+impl Probe {
+    /// Returns the probe read in progress, or begins a new one.
+    pub(crate) fn read(&mut self, directory: &Arc<dyn Disk>, now: Instant) -> Reading {
+        let (directory, known) = (Arc::clone(directory), Arc::clone(&self.file));
+        let begin = || {
+            let read = async move {
+                let file = match known.get() {
+                    Some(file) => Arc::clone(file),
+                    None => match DiskIdentity::open_file(directory.as_ref()).await {
+                        Ok(file) => Arc::clone(known.get_or_init(|| file)),
+                        Err(error) => return error.kind() == io::ErrorKind::NotFound,
+                    },
+                };
+                // Bypass the page cache, which could serve the read even if the device is dead.
+                file.read_at(0, 1, ReadMode::Direct).await.is_ok()
+            };
+            (now, read.boxed().shared())
+        };
+        self.reading.get_or_insert_with(begin).1.clone()
+    }
+
+    /// Records that the device has finished some other read or write.
+    pub(crate) fn note_progress(&mut self, now: Instant) {
+        self.last_progress = Some(now);
+    }
+
+    /// Records the outcome of the probe read; `result` is `None` if the read is still running.
+    pub(crate) fn note(&mut self, result: Option<bool>, now: Instant) -> DeviceState {
+        // Several callers may share one read. Only the first one records its result.
+        if let Some(has_worked) = result
+            && let Some((began, _)) = self.reading.take()
+        {
+            self.errors_since = (!has_worked).then(|| self.errors_since.unwrap_or(began));
+        }
+        let waiting_since = self.reading.as_ref().map_or(now, |(began, _)| *began);
+        let silent_since = self.last_progress.map_or(waiting_since, |progress| progress.max(waiting_since));
+        let keeps_failing = self.errors_since.is_some_and(|since| now >= since + READ_ERRORS_MAX);
+        if keeps_failing || now >= waiting_since + READ_STALL_MAX {
+            DeviceState::Unreadable
+        } else if now >= silent_since + DEVICE_SILENCE_MAX {
+            DeviceState::Hanging
+        } else {
+            DeviceState::Working
+        }
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::disallowed_methods, reason = "any moment will do: nothing here waits")]
+mod tests {
+    use std::time::Duration;
+
+    use cairn_runtime::sim::SimDisk;
+
+    use super::DeviceState::{self, Hanging, Unreadable, Working};
+    use super::{Instant, Probe};
+
+    struct Case {
+        probe: Probe,
+        start: Instant,
+    }
+
+    impl Case {
+        fn new() -> Self {
+            Self { probe: Probe::default(), start: Instant::now() }
+        }
+
+        /// Uses the probe as a status call does.
+        fn state_at(&mut self, second: u64, result: Option<bool>) -> DeviceState {
+            let now = self.start + Duration::from_secs(second);
+            drop(self.probe.read(&SimDisk::new("disk", 1).mount(), now));
+            self.probe.note(result, now)
+        }
+    }
+
+    #[test]
+    fn a_silent_device_hangs_after_four_seconds_and_works_again_with_its_first_answer() {
+        let mut case = Case::new();
+        let states = [0, 3, 4, 29, 30].map(|second| case.state_at(second, None));
+        assert_eq!(states, [Working, Working, Hanging, Hanging, Unreadable]);
+        assert_eq!(case.state_at(31, Some(true)), Working);
+    }
+
+    #[test]
+    fn a_busy_device_does_not_hang_while_it_finishes_other_work() {
+        let mut case = Case::new();
+        case.state_at(0, None);
+        case.probe.note_progress(case.start + Duration::from_secs(3));
+        assert_eq!([6, 7].map(|second| case.state_at(second, None)), [Working, Hanging]);
+    }
+
+    #[test]
+    fn read_errors_make_a_device_unreadable_only_if_they_last() {
+        let mut case = Case::new();
+        assert_eq!([case.state_at(0, Some(false)), case.state_at(2, Some(true))], [Working; 2]);
+        assert_eq!([4, 7, 8].map(|second| case.state_at(second, Some(false))), [Working, Working, Unreadable]);
+        assert_eq!([case.state_at(9, None), case.state_at(10, Some(true))], [Unreadable, Working]);
+    }
+}
