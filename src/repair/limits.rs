@@ -113,6 +113,10 @@ pub const COUNTS_WAIT_MAX: Duration = Duration::from_secs(5);
 /// restart of their node.
 pub const REBUILD_AFTER_DEFAULT: Duration = Duration::from_secs(15 * 60);
 
+/// Time for which a disk may refuse writes before other disks take over the places that it is filling. A move discards
+/// the work done so far, and most stalled or full disks recover within seconds.
+pub const WRITES_REFUSED_MAX: Duration = Duration::from_secs(60);
+
 /// No place moves while more than 1/N of all disks are missing, where N is this value.
 pub const MISSING_DISKS_MAX_DIVISOR: usize = 3;
 

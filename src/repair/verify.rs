@@ -9,7 +9,7 @@ use std::sync::Arc;
 use cairn_catalog::query::{Answer, BlobCheck, BlobState, CheckBlobs, ListRuns, Query};
 use cairn_catalog::rows::BlobPlace;
 use cairn_runtime::Instant;
-use cairn_storage::{LostFragment, LostFragments};
+use cairn_storage::{LostFragment, LostFragments, Noted};
 use cairn_types::{DiskId, Label, ShardId};
 
 use crate::collector::Collector;
@@ -33,6 +33,8 @@ pub struct VerifiedRedundancy {
     pub can_lose: BTreeMap<u8, u64>,
     /// Disks that did not answer. Their fragments count as lost.
     pub disks_down: BTreeSet<DiskId>,
+    /// Number of lost fragments that could not be recorded in the catalog.
+    pub unrecorded: u64,
 }
 
 impl Collector {
@@ -109,7 +111,8 @@ async fn count(
     for ((label, blob, can_lose), _) in endangered.into_iter().zip(is_used).filter(|(_, is_used)| *is_used) {
         for (disk, index) in round.places.whole_places(BlobGroup::from(&blob)) {
             if !(present.contains(&(blob.blob, index)) || blob.missing.contains(index) || down.contains(&disk)) {
-                marks.note(&LostFragment { disk, label: label.clone(), blob: blob.blob, index }).await;
+                let noted = marks.note(&LostFragment { disk, label: label.clone(), blob: blob.blob, index }).await;
+                verified.unrecorded += u64::from(noted == Noted::Later);
             }
         }
         match can_lose {

@@ -85,7 +85,7 @@ fn the_most_endangered_places_come_first() {
     ];
     let places = with_missing_disks(&map, &[], &counts).places;
     let order: Vec<_> = places.iter().map(|place| (place.group.0, place.index.get(), place.can_lose)).collect();
-    // Nothing can be done for the blobs that are missing three fragments, unless the disks find them again.
+    // Blobs that are missing three fragments cannot be rebuilt, so they do not make their places more urgent.
     assert_eq!(order, [(2, 2, 0), (2, 3, 0), (4, 1, 1), (1, 1, 1), (3, 5, 2), (4, 0, 2), (4, 2, 2)]);
 }
 

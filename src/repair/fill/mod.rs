@@ -148,7 +148,8 @@ impl Filler {
 fn disk_report(status: &DiskStatus) -> DiskReport {
     DiskReport {
         disk: status.disk,
-        is_readable: status.is_readable,
+        is_readable: !status.has_failed(),
+        is_hanging: status.is_hanging,
         takes_writes: status.takes_writes(),
         is_fenced: !status.writable,
         capacity_bytes: status.capacity_bytes,

@@ -200,8 +200,8 @@ impl Place<'_> {
             }
             pass.lacking += lacking.iter().filter(|lacking| self.is_older(&lacking.blob)).count() as u64;
             let restored = self.restore_all(lacking, &mut pass).await?;
-            pass.is_interrupted =
-                restored > 0 && self.peers.clock.now() >= turn_end && self.work.must_give_way(self.name);
+            let now = self.peers.clock.now();
+            pass.is_interrupted = restored > 0 && now >= turn_end && self.work.must_give_way(self.name, now);
         }
         pass.silent = lists.silent;
         Ok(pass)

@@ -45,7 +45,7 @@ enum State {
     Waiting,
     /// A task works on the place.
     Active,
-    /// A task works on the place, after an earlier attempt has ended.
+    /// A task works on the place, after an earlier attempt has ended, and has not restored a fragment yet.
     Retrying,
     /// The last attempt ended with [`Filled::NotYet`]. The next one begins at this time.
     Paused(Instant),
@@ -109,10 +109,13 @@ impl Work {
     }
 
     /// Returns whether the task of `place` is needed for a more endangered place, or the place got another disk.
-    pub(super) fn must_give_way(&self, place: PlaceName) -> bool {
+    pub(super) fn must_give_way(&self, place: PlaceName, now: Instant) -> bool {
         let content = self.0.lock();
-        let has_work =
-            |other: &&PlaceName| matches!(content.states[*other], State::Waiting | State::Active | State::Retrying);
+        let mut free_retries = content.count(State::Retrying)..RETRIES_AT_ONCE;
+        let has_work = |other: &&PlaceName| match content.states[*other] {
+            State::Waiting | State::Active | State::Retrying => true,
+            State::Paused(until) | State::Whole(until) => until <= now && free_retries.next().is_some(),
+        };
         !content.order.iter().filter(has_work).take(FILLS_AT_ONCE).any(|other| *other == place)
     }
 
@@ -125,6 +128,9 @@ impl Work {
     pub(super) fn restored(&self, place: PlaceName, bytes: u64) {
         let mut content = self.0.lock();
         content.rebuilt_bytes += bytes;
+        if let Some(state @ State::Retrying) = content.states.get_mut(&place) {
+            *state = State::Active;
+        }
         if let Some(left) = content.left.get_mut(&place) {
             *left = Left { blobs: left.blobs.saturating_sub(1), bytes: left.bytes.saturating_sub(bytes) };
         }
@@ -219,7 +225,7 @@ mod tests {
         work.set_places((1..=4).map(place).collect());
         while work.take(now).is_some() {}
         work.set_places([9, 1, 2, 3, 4].map(place).into());
-        assert_eq!([1, 2, 3, 4].map(|group| work.must_give_way(place(group))), [false, false, false, true]);
+        assert_eq!([1, 2, 3, 4].map(|group| work.must_give_way(place(group), now)), [false, false, false, true]);
         work.end(place(4), Filled::Interrupted, now);
         assert_eq!([work.take(now), work.take(now)], [Some(place(9)), Some(place(4))]);
     }
@@ -256,5 +262,22 @@ mod tests {
         work.end(place(1), Filled::Whole, now);
         assert!(whole(&work).is_empty(), "the place was reassigned in epoch 6");
         assert_eq!(work.take(now), Some(later));
+    }
+
+    #[test]
+    fn an_endangered_place_interrupts_others_when_its_pause_is_over() {
+        let (work, start) = (Work::default(), Instant::now());
+        work.set_places((1..=5).map(place).collect());
+        (2..=5).for_each(|group| work.end(place(group), Filled::NotYet, start));
+        let now = start + FILL_RETRY;
+        work.end(place(1), Filled::NotYet, now);
+        while let Some(taken) = work.take(now) {
+            work.restored(taken, 1);
+        }
+        let giving_way = |now| [2, 3, 4, 5].map(|group| work.must_give_way(place(group), now));
+        assert_eq!(giving_way(now), [false; 4]);
+        assert_eq!(giving_way(now + FILL_RETRY), [false, false, false, true]);
+        work.end(place(5), Filled::Interrupted, now + FILL_RETRY);
+        assert_eq!(work.take(now + FILL_RETRY), Some(place(1)));
     }
 }

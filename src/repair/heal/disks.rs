@@ -10,7 +10,7 @@ use cairn_placement::DiskLoad;
 use cairn_runtime::Instant;
 use cairn_types::{DiskId, NodeId, UnixMillis};
 
-use crate::limits::MISSING_DISKS_MAX_DIVISOR;
+use crate::limits::{MISSING_DISKS_MAX_DIVISOR, WRITES_REFUSED_MAX};
 
 /// Whether a disk is available.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -23,11 +23,16 @@ pub(super) enum Presence {
     Missing,
 }
 
+/// The time since which each full, stalled or fenced disk has refused writes. The healer keeps it between its turns.
+#[derive(Default)]
+pub(super) struct WriteRefusals(BTreeMap<DiskId, Instant>);
+
 /// The state of the cluster's disks, combined from their rows in the root shard and the latest reports.
 pub(super) struct Disks<'a> {
     members: &'a Members,
     reports: &'a Reports,
     removed_nodes: BTreeSet<NodeId>,
+    refusing_for_long: BTreeSet<DiskId>,
     now: Instant,
     wall: UnixMillis,
 }
@@ -36,7 +41,20 @@ impl<'a> Disks<'a> {
     pub(super) fn new(members: &'a Members, reports: &'a Reports, now: Instant, wall: UnixMillis) -> Self {
         let removed = members.nodes.iter().filter(|node| node.row.state == NodeState::Removed);
         let removed_nodes = removed.map(|node| node.node).collect();
-        Self { members, reports, removed_nodes, now, wall }
+        Self { members, reports, removed_nodes, refusing_for_long: BTreeSet::new(), now, wall }
+    }
+
+    /// Brings `refusals` up to date, and finds the disks that have refused writes for [`WRITES_REFUSED_MAX`].
+    pub(super) fn with_refusals(self, refusals: &mut WriteRefusals) -> Self {
+        let reports = self.reports.nodes.values().flat_map(|received| &received.report.disks);
+        let refusing = reports.filter(|report| !report.takes_writes).map(|report| report.disk);
+        refusals.0 = refusing.map(|disk| (disk, refusals.0.get(&disk).copied().unwrap_or(self.now))).collect();
+        let for_long = refusals.0.iter().filter(|(_, since)| self.now >= **since + WRITES_REFUSED_MAX);
+        Self { refusing_for_long: for_long.map(|(disk, _)| *disk).collect(), ..self }
+    }
+
+    pub(super) fn keeps_refusing_writes(&self, disk: DiskId) -> bool {
+        self.refusing_for_long.contains(&disk) && !self.is_missing(disk)
     }
 
     fn all(&self) -> impl Iterator<Item = &'a MemberDisk> {
@@ -73,6 +91,11 @@ impl<'a> Disks<'a> {
 
     pub(super) fn is_missing(&self, disk: DiskId) -> bool {
         self.presence(disk) == Presence::Missing
+    }
+
+    /// Returns whether a disk is missing only because its device hangs. A long hang is reported as a failure.
+    pub(super) fn hangs_briefly(&self, disk: DiskId) -> bool {
+        self.report(disk).is_some_and(|report| report.is_hanging)
     }
 
     /// Returns the time at which a disk went missing or was fenced, or `None` if the disk is working.

@@ -76,6 +76,7 @@ impl Summary<'_> {
             places_not_whole: places.iter().filter(|(_, is_whole)| !is_whole).count() as u64,
             left_bytes: places.iter().filter_map(|(name, _)| self.left.get(name)).sum(),
             successors: self.successors(disk.disk),
+            hangs_briefly: self.disks.hangs_briefly(disk.disk),
             ..DiskHealth::default()
         }
     }

@@ -23,7 +23,7 @@ use cairn_runtime::{Context, Instant, OnExit};
 use cairn_types::{GroupCount, ShardId};
 use futures::future::join_all;
 
-use self::disks::Disks;
+use self::disks::{Disks, WriteRefusals};
 use self::health::Summary;
 use self::plan::{plan, work};
 use self::progress::{Rate, left_bytes};
@@ -88,19 +88,26 @@ impl Healer {
 
     async fn run(self) {
         let mut rate = Rate::default();
+        let mut refusals = WriteRefusals::default();
         loop {
             self.context.clock.sleep(HEAL_INTERVAL).await;
             let Some(board) = (self.leading_board)() else {
                 rate = Rate::default();
+                refusals = WriteRefusals::default();
                 continue;
             };
-            if let Err(error) = self.turn(&board, &mut rate).await {
+            if let Err(error) = self.turn(&board, &mut rate, &mut refusals).await {
                 tracing::warn!(%error, "could not plan the healing; it is tried again");
             }
         }
     }
 
-    async fn turn(&self, board: &HealthBoard, rate: &mut Rate) -> Result<(), MetadataError> {
+    async fn turn(
+        &self,
+        board: &HealthBoard,
+        rate: &mut Rate,
+        refusals: &mut WriteRefusals,
+    ) -> Result<(), MetadataError> {
         let deadline = self.context.clock.now() + HEAL_TURN_MAX;
         // Read the map before the node and disk rows. Otherwise `take_members` could overwrite states in the map with
         // older ones.
@@ -112,7 +119,7 @@ impl Healer {
         // Read the reports last. Otherwise they could look stale just because a shard was slow to answer.
         let Some(reports) = board.reports() else { return Ok(()) };
         let (now, wall) = (self.context.clock.now(), self.context.clock.wall());
-        let disks = Disks::new(&members, &reports, now, wall);
+        let disks = Disks::new(&members, &reports, now, wall).with_refusals(refusals);
         if disks.any_unknown() {
             // A new leader waits until it knows the state of every disk. It publishes no summary until then, because it
             // might wrongly report that no blobs are in danger.

@@ -3,9 +3,9 @@
 //!
 //! # Rules
 //! A place moves if its disk is draining or removed, or has been missing or fenced for too long. It moves at once if
-//! its disk is missing and blobs of the group cannot afford to lose another fragment, or if the disk stops taking
-//! writes while it fills the place. When no such move is needed and no blob is in danger, places move to make the disks
-//! equally full. While more than a third of all disks are missing, nothing moves.
+//! its disk is missing and blobs of the group cannot afford to lose another fragment, or if the disk has refused
+//! writes for a minute while it fills the place. When no such move is needed and no blob is in danger, places move to
+//! make the disks equally full. While more than a third of all disks are missing, nothing moves.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -97,13 +97,14 @@ fn move_places(
     let most = MOVES_PER_TURN_MAX.min(PLACES_FILLING_MAX.saturating_sub(filling));
     let must_leave = |group: &PlacementGroup, disk: DiskId| {
         let is_held = || map.node_of(disk).is_some_and(|node| disks.is_held(node.id));
-        // If a disk stops taking writes while it fills a place, for example because it is full, the place moves to
+        // If a disk keeps refusing writes while it fills a place, for example because it is full, the place moves to
         // another disk.
         let is_stalled = || {
             let present = |filling: &Filling| group.disks[usize::from(filling.index)] == disk;
-            group.filling.iter().any(present) && loads.get(&disk).is_some_and(|load| !load.takes_writes)
+            group.filling.iter().any(present) && disks.keeps_refusing_writes(disk)
         };
-        leaving.contains(&disk) || is_stalled() || (exposed.contains(&group.id) && disks.is_missing(disk) && !is_held())
+        let is_gone = || disks.is_missing(disk) && !disks.hangs_briefly(disk);
+        leaving.contains(&disk) || is_stalled() || (exposed.contains(&group.id) && is_gone() && !is_held())
     };
     let Evacuation { moves, stuck } = evacuate(map, &loads, counts, &must_leave, most);
     let is_calm = moves.is_empty() && stuck.is_empty();

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use cairn_runtime::sim::SimDisk;
 use cairn_runtime::{Context, Instant};
 use cairn_storage::{
     Cells, DiskStatus, FoundFragment, FragmentService, ListRange, PutFragment, ReadCells, Reservation, StorageError,
@@ -31,6 +32,8 @@ pub(super) enum Behavior {
     DamagesReads,
     /// The disk reports that a sync has failed.
     Fenced,
+    /// The disk reports that its writes are stalled, and stores nothing.
+    Stalled,
     /// The disk needs a second for each fragment that it writes.
     Slow,
     /// The device fails when it reads a fragment back.
@@ -39,14 +42,15 @@ pub(super) enum Behavior {
 
 pub(super) struct Faulty {
     inner: Arc<dyn FragmentService>,
+    pub(super) device: SimDisk,
     pub(super) behavior: Mutex<Behavior>,
     /// Whether the disk can read its fragments back.
     pub(super) reads_back: Mutex<bool>,
 }
 
 impl Faulty {
-    pub(super) fn new(inner: Arc<dyn FragmentService>) -> Self {
-        Self { inner, behavior: Mutex::new(Behavior::Fine), reads_back: Mutex::new(true) }
+    pub(super) fn new(inner: Arc<dyn FragmentService>, device: SimDisk) -> Self {
+        Self { inner, device, behavior: Mutex::new(Behavior::Fine), reads_back: Mutex::new(true) }
     }
 
     fn up(&self) -> Result<Behavior, StorageError> {
@@ -72,6 +76,9 @@ impl FragmentService for Faulty {
     async fn put(&self, room: Reservation, mut fragment: PutFragment, deadline: Instant) -> Result<(), StorageError> {
         if self.up()? == Behavior::DamagesWrites {
             fragment.payload = fragment.payload.iter().map(damaged).collect();
+        }
+        if self.up()? == Behavior::Stalled {
+            return Err(StorageError::Busy);
         }
         if self.up()? == Behavior::Slow {
             Context::current().clock.sleep(Duration::from_secs(1)).await;
@@ -161,6 +168,13 @@ impl FragmentService for Faulty {
 
     async fn status(&self, deadline: Instant) -> Result<Vec<DiskStatus>, StorageError> {
         let writable = self.up()? != Behavior::Fenced;
-        Ok(self.inner.status(deadline).await?.into_iter().map(|disk| DiskStatus { writable, ..disk }).collect())
+        let is_stalled = self.up()? == Behavior::Stalled;
+        Ok(self
+            .inner
+            .status(deadline)
+            .await?
+            .into_iter()
+            .map(|disk| DiskStatus { writable, is_stalled, ..disk })
+            .collect())
     }
 }

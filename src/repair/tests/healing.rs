@@ -1,6 +1,7 @@
 //! Lost fragments are rebuilt: the healer plans, the storage nodes fill their places.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use cairn_catalog::command::{CommandBody, RegisterDisk, RegisterNode, SetDiskState};
@@ -182,5 +183,23 @@ fn a_fenced_disk_is_emptied_unless_it_takes_writes_again_in_time() {
         assert_eq!(cluster.endangered().await, EndangeredBlobs::default(), "a fenced disk serves reads");
         cluster.sleep(2 * MINUTE).await;
         assert_eq!(cluster.blobs_on(4).await.len(), 3);
+    });
+}
+
+#[test]
+fn a_device_that_hangs_is_shown_within_ten_seconds() {
+    on_cluster(8, |cluster| async move {
+        cluster.put("a", 3).await;
+        cluster.heal().await;
+        let device = &cluster.disks.0[&DiskId(2)].device;
+        // Each hang begins at another moment between two reports.
+        for round in 0..8 {
+            cluster.context.clock.sleep(Duration::from_millis(20_000 + 300 * round)).await;
+            assert_eq!(cluster.endangered().await, EndangeredBlobs::default());
+            device.set_latency(Duration::from_secs(15)..Duration::from_secs(16));
+            cluster.sleep(10).await;
+            assert_eq!(cluster.endangered().await.by_spare_fragments, [(1, 3)].into(), "round {round}");
+            device.set_latency(Duration::ZERO..Duration::from_millis(1));
+        }
     });
 }

@@ -275,3 +275,22 @@ fn blobs_stay_unreadable_in_the_count_after_all_their_disks_were_removed() {
         assert_eq!(cluster.endangered().await.unreadable, 5);
     });
 }
+
+#[test]
+fn a_place_that_is_being_filled_leaves_its_disk_only_after_a_long_stall() {
+    on_cluster(45, |cluster| async move {
+        cluster.put("a", 200).await;
+        cluster.heal().await;
+        cluster.set_behavior(4, Behavior::Slow);
+        cluster.empty_disk_2().await;
+        cluster.sleep(10).await;
+        // No other disk could take the place, so the healer asks for one as soon as it wants to move the place.
+        for behavior in [Behavior::Stalled, Behavior::Slow, Behavior::Stalled] {
+            cluster.set_behavior(4, behavior);
+            cluster.sleep(40).await;
+            assert_eq!(cluster.health().await.notices, []);
+        }
+        cluster.sleep(30).await;
+        assert_ne!(cluster.health().await.notices, []);
+    });
+}

@@ -370,13 +370,14 @@ async fn metadata(context: &Context, deadline: Instant) -> (MetadataClient, Meta
 }
 
 async fn storage(context: &Context, disk: DiskId) -> Arc<Faulty> {
-    let directory = SimDisk::new(format!("disk {disk}"), disk.0).mount();
+    let device = SimDisk::new(format!("disk {disk}"), disk.0);
+    let directory = device.mount();
     let options = StoreOptions { segment_bytes: MIB, index_reserve_bytes: MIB, ..StoreOptions::new(disk) };
     let kv = SimKv::new().mount();
     let opened =
         FragmentStore::open(Arc::clone(&directory), kv, context.entropy.clone(), &context.tasks, options).await;
     let mounted = MountedDisk { id: disk, store: Arc::new(opened.unwrap().0), directory };
-    Arc::new(Faulty::new(Arc::new(StorageNode::new(context.clock.clone(), vec![mounted], 32 * MIB))))
+    Arc::new(Faulty::new(Arc::new(StorageNode::new(context.clock.clone(), vec![mounted], 32 * MIB)), device))
 }
 
 async fn open_session(client: &MetadataClient, deadline: Instant) -> WriterSession {
