@@ -1,24 +1,25 @@
 //! The key that encrypts secrets before the catalog stores them.
 //!
 //! # Invariants
-//! X5: a secret is stored encrypted and bound to its access key, so it cannot be decrypted if it is moved to another
-//! row. [`ClusterKey`] has no `Debug` and is wiped from memory when dropped. `docs/formats/secrets.md` describes the
-//! format.
+//! X5: a secret is stored encrypted and bound to its access key, account and user. So it cannot be decrypted if it is
+//! moved to another row, or if its row is given to another owner. [`ClusterKey`] has no `Debug` and is wiped from
+//! memory when dropped. `docs/formats/secrets.md` describes the format.
 
 use std::fmt;
 
 use aes_gcm::aead::{Aead, KeyInit, Payload};
 use aes_gcm::{Aes256Gcm, Key};
 use bytes::Bytes;
+use cairn_catalog::rows::AccessKeyRow;
 use cairn_encryption::WrappingKey;
 use cairn_runtime::Entropy;
 use cairn_s3::auth::SecretKey;
-use cairn_types::{ErrorKind, HasKind};
+use cairn_types::{CanonicalId, ErrorKind, HasKind};
 use sha2::{Digest, Sha256};
 use zeroize::Zeroizing;
 
 /// The version of the format; the first byte of a wrapped secret.
-const VERSION: u8 = 1;
+const VERSION: u8 = 2;
 const KEY_ID_BYTES: usize = 8;
 const NONCE_BYTES: usize = 12;
 const HEAD_BYTES: usize = 1 + KEY_ID_BYTES + NONCE_BYTES;
@@ -29,6 +30,31 @@ pub struct ClusterKey {
     id: [u8; KEY_ID_BYTES],
     wrapping: WrappingKey,
     entropy: Entropy,
+}
+
+/// The access key that a secret belongs to, and the owner of that key.
+#[derive(Clone, Copy)]
+pub struct SecretOwner<'a> {
+    pub access_key: &'a str,
+    pub account: &'a CanonicalId,
+    /// Empty for a key of the account itself.
+    pub user: &'a str,
+}
+
+impl<'a> SecretOwner<'a> {
+    /// Describes a key of the account itself.
+    pub fn of_account(access_key: &'a str, account: &'a CanonicalId) -> Self {
+        Self { access_key, account, user: "" }
+    }
+
+    pub fn of_row(access_key: &'a str, row: &'a AccessKeyRow) -> Self {
+        Self { access_key, account: &row.account, user: &row.user }
+    }
+
+    fn associated_data(self) -> Vec<u8> {
+        let names = [self.access_key, &self.account.digits, self.user];
+        names.iter().flat_map(|name| (name.len() as u32).to_be_bytes().into_iter().chain(name.bytes())).collect()
+    }
 }
 
 /// The text is not a cluster key. The error never shows the text.
@@ -44,7 +70,7 @@ pub enum UnwrapError {
     Form,
     #[error("the secret was wrapped with another cluster key")]
     OtherKey,
-    #[error("the secret is damaged or belongs to another access key")]
+    #[error("the secret is damaged or belongs to another access key, account or user")]
     Damaged,
 }
 
@@ -77,9 +103,9 @@ impl ClusterKey {
     }
 
     /// Encrypts the secret of an access key.
-    pub fn wrap(&self, access_key_id: &str, secret: &SecretKey) -> Bytes {
+    pub fn wrap(&self, owner: SecretOwner<'_>, secret: &SecretKey) -> Bytes {
         let nonce = self.entropy.bytes::<NONCE_BYTES>();
-        let payload = Payload { msg: secret.expose().as_bytes(), aad: access_key_id.as_bytes() };
+        let payload = Payload { msg: secret.expose().as_bytes(), aad: &owner.associated_data() };
         let sealed = self.cipher.encrypt(&nonce.into(), payload).expect("a secret is far below AES-GCM's bound");
         let mut wrapped = Vec::with_capacity(HEAD_BYTES + sealed.len());
         wrapped.push(VERSION);
@@ -90,7 +116,7 @@ impl ClusterKey {
     }
 
     /// Decrypts the secret of an access key.
-    pub fn unwrap(&self, access_key_id: &str, wrapped: &[u8]) -> Result<SecretKey, UnwrapError> {
+    pub fn unwrap(&self, owner: SecretOwner<'_>, wrapped: &[u8]) -> Result<SecretKey, UnwrapError> {
         let (version, rest) = wrapped.split_first().ok_or(UnwrapError::Form)?;
         let (id, rest) = rest.split_first_chunk::<KEY_ID_BYTES>().ok_or(UnwrapError::Form)?;
         let (nonce, sealed) = rest.split_first_chunk::<NONCE_BYTES>().ok_or(UnwrapError::Form)?;
@@ -100,7 +126,7 @@ impl ClusterKey {
         if *id != self.id {
             return Err(UnwrapError::OtherKey);
         }
-        let payload = Payload { msg: sealed, aad: access_key_id.as_bytes() };
+        let payload = Payload { msg: sealed, aad: &owner.associated_data() };
         let opened = self.cipher.decrypt(&(*nonce).into(), payload).map_err(|_| UnwrapError::Damaged)?;
         String::from_utf8(opened).map(SecretKey::new).map_err(|_| UnwrapError::Damaged)
     }
@@ -125,24 +151,34 @@ impl fmt::Display for ClusterKey {
 mod tests {
     use cairn_runtime::sim;
     use cairn_s3::auth::SecretKey;
+    use cairn_types::CanonicalId;
 
-    use super::{ClusterKey, UnwrapError};
+    use super::{ClusterKey, SecretOwner, UnwrapError};
 
     const TEXT: &str = "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f";
 
     #[test]
-    fn a_secret_decrypts_only_for_its_own_access_key() {
+    fn a_secret_decrypts_only_for_its_own_access_key_account_and_user() {
         sim::run(1, |context| async move {
             let key = ClusterKey::parse(TEXT, context.entropy.clone()).unwrap();
+            let account = CanonicalId { digits: "c0ffee".to_owned() };
+            let owner = SecretOwner { access_key: "AKIA", account: &account, user: "ann" };
             let other = ClusterKey::parse(&ClusterKey::generate(&context.entropy), context.entropy.clone()).unwrap();
-            let wrapped = key.wrap("AKIA", &SecretKey::new("secret".to_owned()));
+            let wrapped = key.wrap(owner, &SecretKey::new("secret".to_owned()));
             assert_eq!(
-                key.unwrap("AKIA", &wrapped).ok().map(|secret| secret.expose().to_owned()),
+                key.unwrap(owner, &wrapped).ok().map(|secret| secret.expose().to_owned()),
                 Some("secret".into())
             );
-            assert_eq!(key.unwrap("AKIB", &wrapped).err(), Some(UnwrapError::Damaged));
-            assert_eq!(other.unwrap("AKIA", &wrapped).err(), Some(UnwrapError::OtherKey));
-            assert_ne!(wrapped, key.wrap("AKIA", &SecretKey::new("secret".to_owned())), "every nonce is new");
+            for stranger in [
+                SecretOwner { access_key: "AKIB", ..owner },
+                SecretOwner { account: &CanonicalId { digits: "beef".to_owned() }, ..owner },
+                SecretOwner { user: "", ..owner },
+                SecretOwner { account: &CanonicalId { digits: "c0ffeea".to_owned() }, user: "nn", ..owner },
+            ] {
+                assert_eq!(key.unwrap(stranger, &wrapped).err(), Some(UnwrapError::Damaged));
+            }
+            assert_eq!(other.unwrap(owner, &wrapped).err(), Some(UnwrapError::OtherKey));
+            assert_ne!(wrapped, key.wrap(owner, &SecretKey::new("secret".to_owned())), "every nonce is new");
         });
     }
 
@@ -150,12 +186,14 @@ mod tests {
     fn every_changed_byte_is_noticed() {
         sim::run(2, |context| async move {
             let key = ClusterKey::parse(TEXT, context.entropy.clone()).unwrap();
-            let wrapped = key.wrap("AKIA", &SecretKey::new("secret".to_owned()));
+            let account = CanonicalId { digits: "c0ffee".to_owned() };
+            let owner = SecretOwner { access_key: "AKIA", account: &account, user: "ann" };
+            let wrapped = key.wrap(owner, &SecretKey::new("secret".to_owned()));
             for place in 0..wrapped.len() {
                 let mut changed = wrapped.to_vec();
                 changed[place] ^= 1;
-                assert!(key.unwrap("AKIA", &changed).is_err(), "byte {place}");
-                assert!(key.unwrap("AKIA", &wrapped[..place]).is_err(), "cut at {place}");
+                assert!(key.unwrap(owner, &changed).is_err(), "byte {place}");
+                assert!(key.unwrap(owner, &wrapped[..place]).is_err(), "cut at {place}");
             }
         });
     }
@@ -164,8 +202,10 @@ mod tests {
     fn the_format_of_wrapped_secrets_never_changes() {
         sim::run(3, |context| async move {
             let key = ClusterKey::parse(TEXT, context.entropy.clone()).unwrap();
+            let account = CanonicalId { digits: "c0ffee".to_owned() };
+            let owner = SecretOwner { access_key: "AKIA", account: &account, user: "ann" };
             let stored = hex::decode(include_str!("golden/wrapped_secret.hex").trim()).unwrap();
-            let secret = key.unwrap("AKIAIOSFODNN7EXAMPLE", &stored).ok().map(|secret| secret.expose().to_owned());
+            let secret = key.unwrap(owner, &stored).ok().map(|secret| secret.expose().to_owned());
             assert_eq!(secret.as_deref(), Some("wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY"));
         });
     }

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::task::{Context as PollContext, Poll};
+use std::time::Duration;
 
 use cairn_runtime::Clock;
 use futures::task::AtomicWaker;
@@ -140,6 +141,17 @@ impl Connection {
     pub(crate) fn begin_request(&self) -> Busy {
         self.state.idle_since.store(BUSY, Ordering::Relaxed);
         Busy { connections: self.connections.clone(), state: Arc::clone(&self.state) }
+    }
+
+    /// Waits until the connection has been idle for at least `duration`, counted from this call.
+    pub(crate) async fn until_idle_for(&self, duration: Duration) {
+        loop {
+            let before = self.state.idle_since.load(Ordering::Relaxed);
+            self.connections.0.clock.sleep(duration).await;
+            if before != BUSY && before == self.state.idle_since.load(Ordering::Relaxed) {
+                return;
+            }
+        }
     }
 
     /// Waits until the connection must make room for another.

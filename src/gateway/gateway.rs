@@ -1,12 +1,14 @@
 //! The gateway object that the process builds, starts and stops.
 
+use std::net::IpAddr;
+use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use cairn_metadata::MetadataClient;
 use cairn_objects::Objects;
-use cairn_runtime::net::Listener;
-use cairn_runtime::select::{Either3, select, select3};
-use cairn_runtime::watch;
+use cairn_runtime::net::{BoxStream, Listener};
+use cairn_runtime::select::{Either, Either3, select, select3};
 use cairn_runtime::{Context, OnExit};
 use cairn_s3::auth::SigningKeyCache;
 use futures::FutureExt;
@@ -16,16 +18,18 @@ use hyper::body::Incoming;
 use crate::account_names::AccountNames;
 use crate::buckets::Buckets;
 use crate::cluster_key::ClusterKey;
-use crate::connections::Connections;
-use crate::encryption::{ConnectionSecurity, Vault};
+use crate::connections::{Connection, Connections};
+use crate::encryption::Vault;
+use crate::entrance::Entered;
 use crate::http1::{Guarded, serve_connection};
 use crate::identity::Identities;
 use crate::kms::{BuiltInKeys, KeyCatalog, delete_due_keys};
+use crate::leaving::Leaving;
 use crate::limits::ACCEPT_PAUSE;
 use crate::metrics::Metrics;
 use crate::pipeline::{DocumentMemory, HttpDate, RefusalLog, RequestIdSource, answer};
 use crate::renames::Renames;
-use crate::settings::{GatewaySettings, InsecureSseC};
+use crate::settings::GatewaySettings;
 
 pub struct Components {
     pub context: Context,
@@ -57,7 +61,7 @@ struct Core {
     metrics: Metrics,
     refusal_log: RefusalLog,
     connections: Connections,
-    stop: watch::Sender<bool>,
+    leaving: Leaving,
 }
 
 impl Gateway {
@@ -88,7 +92,7 @@ impl Gateway {
             metrics: Metrics::default(),
             refusal_log: RefusalLog::default(),
             connections: Connections::new(context.clock.clone(), settings.connections_max),
-            stop: watch::Sender::new(false),
+            leaving: Leaving::new(context.clock.clone()),
             context,
             objects,
             settings,
@@ -104,13 +108,14 @@ impl Gateway {
         self.accept_until_stop(listener.as_ref()).await;
         // Close the listener first: the operating system then refuses clients that still wait to be accepted.
         drop(listener);
-        self.0.stop.send_replace(true);
+        self.stop(Duration::ZERO);
         self.finish().await;
     }
 
-    /// Ends every [`Gateway::serve`] once the requests under way have their answers.
-    pub fn stop(&self) {
-        self.0.stop.send_replace(true);
+    /// Ends every [`Gateway::serve`] once the requests under way have their answers. New connections are still
+    /// accepted during `delay`, which gives load balancers the time to notice the stop.
+    pub fn stop(&self, delay: Duration) {
+        self.0.leaving.begin(delay);
     }
 
     /// Returns the number of open connections.
@@ -120,40 +125,20 @@ impl Gateway {
 
     async fn accept_until_stop(&self, listener: &dyn Listener) {
         let tasks = &self.0.context.tasks;
-        let security = self.security_of(listener);
-        let mut stop = self.0.stop.subscribe();
+        let mut stopped = pin!(self.0.leaving.until_listener_may_close(listener));
         loop {
             let accept = async {
                 let accepted = listener.accept().await?;
                 Ok::<_, std::io::Error>((accepted, self.0.connections.open().await))
             };
-            let stopped = async {
-                // The wait cannot fail: `self` holds the sender.
-                let _ = stop.wait_for(|stop| *stop).await;
-            };
-            match select3(stopped, tasks.shutdown_requested(), accept).await {
+            match select3(&mut stopped, tasks.shutdown_requested(), accept).await {
                 Either3::First(()) | Either3::Second(()) => return,
                 Either3::Third(Ok(((stream, peer), connection))) => {
-                    let (gateway, mut stop) = (self.clone(), self.0.stop.subscribe());
-                    tasks.spawn("s3 connection", OnExit::Ignore, async move {
-                        let clock = gateway.0.context.clock.clone();
-                        let handler = |link, mut request: Request<Incoming>| {
-                            let busy = connection.begin_request();
-                            request.extensions_mut().insert(security);
-                            request.extensions_mut().insert(busy.unauthenticated_sender());
-                            let answered = answer(gateway.clone(), (link, peer.ip()), request);
-                            answered.map(|response| response.map(|body| Guarded::new(body, busy)))
-                        };
-                        let gateway_stops = async {
-                            // The wait fails only if the gateway was dropped. The connection should stop in that case
-                            // too.
-                            let _ = stop.wait_for(|stop| *stop).await;
-                        };
-                        let stopped = async {
-                            select(gateway_stops, connection.told_to_end()).await;
-                        };
-                        serve_connection(clock, stream, stopped, handler).await;
-                    });
+                    tasks.spawn(
+                        "s3 connection",
+                        OnExit::Ignore,
+                        self.clone().serve_peer(stream, peer.ip(), connection),
+                    );
                 }
                 Either3::Third(Err(error)) => {
                     tracing::warn!(%error, "a connection could not be accepted; trying again");
@@ -163,14 +148,26 @@ impl Gateway {
         }
     }
 
-    /// Decides whether clients of a listener may send encryption keys of their own (SSE-C). The listener has no TLS, so
-    /// by default SSE-C is allowed only on the loopback interface.
-    fn security_of(&self, listener: &dyn Listener) -> ConnectionSecurity {
-        let is_loopback = listener.local_address().is_ok_and(|address| address.ip().is_loopback());
-        match (self.0.settings.insecure_sse_c, is_loopback) {
-            (InsecureSseC::Always, _) | (InsecureSseC::OnLoopback, true) => ConnectionSecurity::Secure,
-            (InsecureSseC::OnLoopback, false) | (InsecureSseC::Never, _) => ConnectionSecurity::Insecure,
-        }
+    /// Makes the handshakes of an accepted connection, then answers its requests.
+    async fn serve_peer(self, stream: BoxStream, peer: IpAddr, connection: Connection) {
+        let (clock, entrance, leaving) = (&self.0.context.clock, &self.0.settings.entrance, &self.0.leaving);
+        let Entered { stream, client } =
+            match select(entrance.enter(clock, stream, peer), connection.told_to_end()).await {
+                Either::Left(Ok(entered)) => entered,
+                Either::Left(Err(error)) => return self.0.refusal_log.log_connection(clock.now(), peer, &error),
+                Either::Right(()) => return,
+            };
+        let handler = |link, mut request: Request<Incoming>| {
+            let busy = connection.begin_request();
+            request.extensions_mut().insert(busy.unauthenticated_sender());
+            let client = entrance.proxies.client_of(client, request.headers());
+            let answered = answer(self.clone(), link, client, request);
+            answered.map(|response| leaving.mark_last(response).map(|body| Guarded::new(body, busy)))
+        };
+        let stopped = async {
+            select(leaving.until_connection_may_close(&connection), connection.told_to_end()).await;
+        };
+        serve_connection(clock.clone(), stream, stopped, handler).await;
     }
 
     async fn finish(&self) {

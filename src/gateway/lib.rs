@@ -20,7 +20,7 @@
 //!
 //! # Not here
 //! The syntax of requests and answers (`cairn-s3`), access decisions (`cairn-policy`), bytes and versions
-//! (`cairn-objects`), and the listeners for metrics and administration.
+//! (`cairn-objects`), and the pages for health, metrics and status.
 
 mod account_names;
 pub mod admin;
@@ -28,6 +28,7 @@ mod buckets;
 mod cluster_key;
 mod connections;
 mod encryption;
+mod entrance;
 #[cfg(test)]
 mod fake_root;
 mod gateway;
@@ -35,12 +36,14 @@ mod handlers;
 mod http1;
 mod identity;
 mod kms;
+mod leaving;
 pub mod limits;
 mod metrics;
 mod pipeline;
 mod renames;
 mod settings;
 
-pub use cluster_key::{ClusterKey, ClusterKeyError, UnwrapError};
+pub use cluster_key::{ClusterKey, ClusterKeyError, SecretOwner, UnwrapError};
+pub use entrance::{Entrance, ProxyReport, TrustedProxies};
 pub use gateway::{Components, Gateway};
 pub use settings::{EncryptAll, GatewaySettings, GatewaySettingsError, InsecureSseC};

@@ -19,6 +19,14 @@ const HEADER_SEPARATOR_BYTES: usize = 4;
 /// Read buffer of one connection in hyper: large enough to read a body in few calls.
 pub const READ_BUFFER_BYTES_MAX: usize = 256 * KIB as usize;
 
+/// Longest time from accepting a connection to the end of its PROXY header and TLS handshake. Enough for two round
+/// trips in which packets are lost.
+pub const HANDSHAKE_MAX: Duration = Duration::from_secs(10);
+/// Longest PROXY header of version 2, without its fixed part. Load balancers send a few hundred bytes at most.
+pub const PROXY_HEADER_BYTES_MAX: usize = 4 * KIB as usize;
+/// Maximum number of open connections of the admin port. Each may hold a request of 256 KiB, which makes 64 MiB.
+pub const ADMIN_CONNECTIONS_MAX: usize = 256;
+
 /// How long a connection may be idle between two requests.
 pub const IDLE_MAX: Duration = Duration::from_secs(75);
 /// Longest time from the first byte of a request head to its last.
@@ -45,6 +53,10 @@ pub const IDLE_SEARCH_PAUSE: Duration = Duration::from_millis(100);
 /// Pause after `accept` fails. The usual cause is running out of file descriptors, so an immediate retry would fail
 /// too.
 pub const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+
+/// Time for which a stopping gateway accepts connections whose TCP handshake has already begun. It is much longer than
+/// a round trip to a load balancer, and shorter than the second after which a client repeats an attempt to connect.
+pub const LAST_ACCEPT_WAIT: Duration = Duration::from_millis(250);
 
 /// How long a request may wait for the catalog.
 pub const CATALOG_WAIT_MAX: Duration = Duration::from_secs(30);

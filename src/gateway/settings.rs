@@ -3,6 +3,7 @@
 use cairn_s3::address::{AddressStyles, Addressing, AddressingError};
 use cairn_s3::auth::{AuthSettings, SigV2};
 
+use crate::entrance::Entrance;
 use crate::limits::CONNECTIONS_DEFAULT;
 
 #[derive(Clone, Debug)]
@@ -13,6 +14,7 @@ pub struct GatewaySettings {
     pub(crate) connections_max: usize,
     pub(crate) encrypt_all: EncryptAll,
     pub(crate) insecure_sse_c: InsecureSseC,
+    pub(crate) entrance: Entrance,
 }
 
 /// Whether to encrypt objects if neither the request nor the bucket asks for it.
@@ -24,12 +26,12 @@ pub enum EncryptAll {
     Off,
 }
 
-/// Which listeners accept customer-provided encryption keys (SSE-C) without TLS.
+/// Which clients may send customer-provided encryption keys (SSE-C) without TLS.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub enum InsecureSseC {
-    /// All listeners.
+    /// All clients.
     Always,
-    /// Listeners on the loopback interface.
+    /// Clients with a loopback address.
     #[default]
     OnLoopback,
     Never,
@@ -59,6 +61,7 @@ impl GatewaySettings {
             connections_max: CONNECTIONS_DEFAULT,
             encrypt_all: EncryptAll::default(),
             insecure_sse_c: InsecureSseC::default(),
+            entrance: Entrance::default(),
         })
     }
 
@@ -88,6 +91,13 @@ impl GatewaySettings {
     #[must_use]
     pub fn with_insecure_sse_c(mut self, insecure_sse_c: InsecureSseC) -> Self {
         self.insecure_sse_c = insecure_sse_c;
+        self
+    }
+
+    /// Sets the certificates of the S3 port, and the proxies in front of it.
+    #[must_use]
+    pub fn with_entrance(mut self, entrance: Entrance) -> Self {
+        self.entrance = entrance;
         self
     }
 

@@ -36,6 +36,9 @@ pub struct AppendObject {
     pub meta: ObjectMeta,
     /// The client's checksum of the new bytes, already verified.
     pub checksum: Option<VerifiedChecksum>,
+    /// The version for which the caller's rights were checked, or the default value if there was no object. An append
+    /// to any other version fails with [`PutError::SourceChanged`]. `None` allows every version.
+    pub decided: Option<VersionOrder>,
 }
 
 /// An object after an append.
@@ -58,6 +61,10 @@ impl Objects {
         let mut tries = 1;
         loop {
             let source = self.find_existing(bucket, &append.key).await?;
+            let order = source.as_ref().map(|source| source.order).unwrap_or_default();
+            if append.decided.is_some_and(|decided| decided != order) {
+                return Err(PutError::SourceChanged);
+            }
             match self.append_to(bucket, &append, source.as_ref(), staged).await {
                 Err(PutError::SourceChanged) if tries < APPEND_TRIES_MAX => tries += 1,
                 result => return result,

@@ -26,6 +26,8 @@ pub enum Fact {
     SourceIp,
     /// Whether the request came over TLS.
     SecureTransport,
+    /// The version of TLS that the client used, such as 1.3.
+    TlsVersion,
     CurrentTime,
     /// The current time in seconds since 1970.
     EpochTime,
@@ -113,6 +115,7 @@ const KEYS: &[(&str, Fact)] = &[
     ("s3:max-keys", Fact::MaxKeys),
     ("s3:versionid", Fact::VersionId),
     ("s3:signatureversion", Fact::SignatureVersion),
+    ("s3:tlsversion", Fact::TlsVersion),
     ("s3:authtype", Fact::AuthType),
     ("s3:signatureage", Fact::SignatureAge),
     ("s3:existingobjecttag", Fact::ExistingObjectTag),
@@ -225,7 +228,6 @@ mod tests {
             "s3:ExistingObjectTag",
             "s3:ExistingObjectTag/",
             "s3:x-amz-ac1",
-            "s3:TlsVersion",
             "s3:LocationConstraint",
             "aws:ResourceAccount",
             "iam:PassedToService",

@@ -9,8 +9,8 @@
 //! See [`limits`]. The time of a decision is bounded by the size of the policies, even for hostile patterns.
 //!
 //! # Not here
-//! Authenticating the caller and reading ACLs and configurations from XML (`cairn-s3`), looking up owners and providing
-//! the values of condition keys (`cairn-gateway`).
+//! `cairn-s3` authenticates the caller and reads ACLs and configurations from XML. `cairn-gateway` looks up owners and
+//! provides the values of condition keys.
 
 mod acl;
 mod action;

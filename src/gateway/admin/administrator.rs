@@ -2,12 +2,11 @@
 
 use std::sync::Arc;
 
-use cairn_catalog::query::FindAccount;
 use cairn_policy::Principal;
 use cairn_s3::auth::{AuthScheme, Claim, ClaimContext, Service};
 use cairn_s3::payload::BodyProof;
 use cairn_s3::{RequestHead, S3Error, S3ErrorCode};
-use cairn_types::CanonicalId;
+use http::header::AUTHORIZATION;
 use http::request::Parts;
 use sha2::{Digest, Sha256};
 
@@ -15,20 +14,37 @@ use super::SERVICE;
 use super::api::AdminApi;
 use super::disk_control::DiskControl;
 use super::error::AdminError;
+use super::names::AccountReference;
+use super::operator::ShownCertificate;
 use crate::gateway::Gateway;
+use crate::kms::ROOT_ACCOUNT;
 
 /// An authenticated administrator. All operations need this value, so nobody else can perform them.
 pub(super) struct Administrator {
     pub(super) gateway: Gateway,
     pub(super) disks: Arc<dyn DiskControl>,
-    pub(super) account: CanonicalId,
-    /// The id of the access key that signed the request.
-    pub(super) access_key: String,
+    /// The account that operations are about, unless they name another.
+    pub(super) own_account: AccountReference,
+    /// Names the access key or the certificate that came with the request, for the log.
+    pub(super) credential: String,
 }
 
 impl Administrator {
-    /// Verifies that a request, including its body, is signed with a key of an account that may administer the cluster.
+    /// Verifies that a request came with an operator's certificate or with an administrator's signature.
     pub(super) async fn prove(api: &AdminApi, parts: &Parts, body: &[u8]) -> Result<Self, AdminError> {
+        match parts.extensions.get() {
+            Some(ShownCertificate::Operator { name }) => {
+                Ok(Self::new(api, ROOT_ACCOUNT, format!("the certificate of {name}")))
+            }
+            Some(ShownCertificate::Refused { reason }) if !parts.headers.contains_key(AUTHORIZATION) => {
+                Err(denied(reason))
+            }
+            Some(ShownCertificate::Refused { .. }) | None => Self::verify_signature(api, parts, body).await,
+        }
+    }
+
+    /// Verifies that a request, including its body, is signed with a key of an account that may administer the cluster.
+    async fn verify_signature(api: &AdminApi, parts: &Parts, body: &[u8]) -> Result<Self, AdminError> {
         let gateway = &api.gateway;
         let head = RequestHead::new(&parts.method, &parts.uri, &parts.headers);
         let body_sha256: [u8; 32] = Sha256::digest(body).into();
@@ -53,15 +69,15 @@ impl Administrator {
         }
         match identity.principal() {
             Principal::Account { id, .. } if identity.administers() => {
-                Ok(Self { gateway: gateway.clone(), disks: Arc::clone(&api.disks), account: id.clone(), access_key })
+                Ok(Self::new(api, &id.digits, format!("access key {access_key}")))
             }
             _ => Err(denied("the access key is not an administrator's")),
         }
     }
 
-    /// Returns the query for the administrator's own account.
-    pub(super) fn own_account(&self) -> FindAccount {
-        FindAccount { id: self.account.clone(), ..FindAccount::default() }
+    fn new(api: &AdminApi, account: &str, credential: String) -> Self {
+        let own_account = AccountReference::parse(account).expect("the name or id of an existing account is valid");
+        Self { gateway: api.gateway.clone(), disks: Arc::clone(&api.disks), own_account, credential }
     }
 }
 

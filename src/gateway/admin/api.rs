@@ -4,11 +4,11 @@ use std::future::Future;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use http::header::CONTENT_TYPE;
 use http::request::Parts;
-use http::{Method, Request, StatusCode};
-use http_body::Body;
-use http_body_util::{BodyExt, Limited};
+use http::{HeaderValue, Method, Request, Response, StatusCode};
 
+use super::PATH_PREFIX;
 use super::account::{CreateAccount, DeleteAccount, ListAccounts, SetAccountState, ShowAccount};
 use super::administrator::Administrator;
 use super::disk::{AddDisk, AdmitDisk, DrainDisk, RemoveDisk, ReplaceDisk};
@@ -23,7 +23,6 @@ use super::node::{AdmitNode, DrainNode, HoldNode, RemoveNode};
 use super::operation::Operation;
 use super::policy::{AttachPolicy, CreatePolicy, DeletePolicy, DetachPolicy, ListPolicies, ShowPolicy};
 use super::user::{CreateUser, DeleteUser, ListUsers, ShowUser};
-use super::{PATH_PREFIX, REQUEST_BYTES_MAX, REQUEST_WAIT_MAX};
 use crate::gateway::Gateway;
 
 /// The admin API of a gateway. Clones are cheap.
@@ -37,6 +36,15 @@ pub struct AdminApi {
 pub struct AdminAnswer {
     pub status: StatusCode,
     pub body: Vec<u8>,
+}
+
+impl From<AdminAnswer> for Response<Bytes> {
+    fn from(answer: AdminAnswer) -> Self {
+        let mut response = Self::new(answer.body.into());
+        *response.status_mut() = answer.status;
+        response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+        response
+    }
 }
 
 /// The server's side of an [`Operation`].
@@ -57,63 +65,48 @@ impl AdminApi {
         Self { gateway, disks }
     }
 
-    pub async fn answer<B>(&self, request: Request<B>) -> AdminAnswer
-    where
-        B: Body<Data = Bytes> + Send,
-        B::Error: Into<Box<dyn std::error::Error + Send + Sync>>,
-    {
+    /// Checks that an administrator sent a request that only reads, such as a request for the status.
+    ///
+    /// # Errors
+    /// Returns the answer to send if the request is refused.
+    pub async fn require_administrator(&self, request: Request<Bytes>) -> Result<(), AdminAnswer> {
         let (parts, body) = request.into_parts();
-        let result = match self.read(body).await {
-            Ok(body) => self.perform(&parts, &body).await,
-            Err(error) => Err(self.refused(&parts, error)),
-        };
-        match result {
+        Administrator::prove(self, &parts, &body).await.map(drop).map_err(|error| failed(&self.refused(&parts, error)))
+    }
+
+    pub async fn answer(&self, request: Request<Bytes>) -> AdminAnswer {
+        let (parts, body) = request.into_parts();
+        match self.perform(&parts, &body).await {
             Ok(body) => AdminAnswer { status: StatusCode::OK, body },
             Err(error) => failed(&error),
         }
     }
 
-    /// Runs `job` on the request's body if an administrator signed the request. Used for operations that are performed
+    /// Runs `job` on the request's body if an administrator sent the request. Used for operations that are performed
     /// outside this module. The body is logged with the outcome, so it must not hold a secret.
     ///
     /// # Errors
     /// Returns the error response to send if the request is refused.
-    pub async fn run_job<B, T, F>(
+    pub async fn run_job<T, F>(
         &self,
-        request: Request<B>,
+        request: Request<Bytes>,
         job: impl FnOnce(Bytes) -> F,
     ) -> Result<Result<T, String>, AdminAnswer>
     where
         F: Future<Output = Result<T, String>>,
-        B: Body<Data = Bytes> + Send,
-        B::Error: Into<Box<dyn std::error::Error + Send + Sync>>,
     {
         let (parts, body) = request.into_parts();
         let refuse = |error| failed(&self.refused(&parts, error));
-        let body = self.read(body).await.map_err(refuse)?;
         let by = Administrator::prove(self, &parts, &body).await.map_err(refuse)?;
         let operation = parts.uri.path().trim_start_matches(PATH_PREFIX);
-        let (about, access_key) = (String::from_utf8_lossy(&body).into_owned(), by.access_key);
-        tracing::info!(operation, about, access_key, "administrative operation begins");
+        let (about, credential) = (String::from_utf8_lossy(&body).into_owned(), by.credential);
+        tracing::info!(operation, about, credential, "administrative operation begins");
         let done = job(body).await;
         match &done {
-            Ok(_) => tracing::info!(operation, about, access_key, "administrative operation done"),
-            Err(error) => tracing::info!(operation, about, access_key, error, "administrative operation failed"),
+            Ok(_) => tracing::info!(operation, about, credential, "administrative operation done"),
+            Err(error) => tracing::info!(operation, about, credential, error, "administrative operation failed"),
         }
         Ok(done)
-    }
-
-    /// Reads a whole body, subject to a size limit and a timeout.
-    async fn read<B>(&self, body: B) -> Result<Bytes, AdminError>
-    where
-        B: Body<Data = Bytes> + Send,
-        B::Error: Into<Box<dyn std::error::Error + Send + Sync>>,
-    {
-        let whole = Limited::new(body, REQUEST_BYTES_MAX).collect();
-        match self.gateway.context().clock.within(REQUEST_WAIT_MAX, whole).await {
-            Ok(Ok(body)) => Ok(body.to_bytes()),
-            Ok(Err(_)) | Err(_) => Err(AdminError::BadBody),
-        }
     }
 
     async fn perform(&self, parts: &Parts, body: &[u8]) -> Result<Vec<u8>, AdminError> {
@@ -174,12 +167,12 @@ impl AdminApi {
     }
 }
 
-fn failed(error: &AdminError) -> AdminAnswer {
+pub(super) fn failed(error: &AdminError) -> AdminAnswer {
     AdminAnswer { status: error.status(), body: to_json(&error.failure()) }
 }
 
 async fn perform<O: Perform>(by: &Administrator, body: &[u8]) -> Result<Vec<u8>, AdminError> {
-    let (path, access_key) = (O::PATH, &by.access_key);
+    let (path, credential) = (O::PATH, &by.credential);
     let operation: Result<O, AdminError> = serde_json::from_slice(body).map_err(AdminError::Malformed);
     let about = operation.as_ref().map(O::about).unwrap_or_default();
     let done = match operation {
@@ -189,11 +182,11 @@ async fn perform<O: Perform>(by: &Administrator, body: &[u8]) -> Result<Vec<u8>,
     match &done {
         Ok(answer) => {
             let created_key = O::created_key(answer);
-            tracing::info!(operation = path, about, created_key, access_key, "administrative operation done");
+            tracing::info!(operation = path, about, created_key, credential, "administrative operation done");
         }
         Err(error) => {
             let error = error.to_string();
-            tracing::info!(operation = path, about, access_key, error, "administrative operation refused");
+            tracing::info!(operation = path, about, credential, error, "administrative operation refused");
         }
     }
     done.map(|answer| to_json(&answer))
@@ -216,7 +209,6 @@ mod tests {
     use cairn_runtime::{Instant, sim};
     use cairn_types::DiskId;
     use http::{Request, StatusCode};
-    use http_body_util::Full;
     use parking_lot::Mutex;
     use tracing::field::{Field, Visit};
     use tracing::span::{Attributes, Id, Record};
@@ -295,7 +287,7 @@ mod tests {
             let log = Log::default();
             let _guard = tracing::subscriber::set_default(log.clone());
             for _ in 0..100 {
-                let request = Request::post(TARGET).header("host", "127.0.0.1:9001").body(Full::<Bytes>::default());
+                let request = Request::post(TARGET).header("host", "127.0.0.1:9001").body(Bytes::new());
                 assert_eq!(api.answer(request.expect("a request")).await.status, StatusCode::FORBIDDEN);
             }
             let logged = log.0.lock();

@@ -39,14 +39,11 @@ impl Administrator {
 
     /// Looks up the given account, or the administrator's own account if `reference` is `None`.
     pub(super) async fn account(&self, reference: Option<&AccountReference>) -> Result<NamedAccount, AdminError> {
-        let (query, name) = match reference {
-            Some(reference) => (reference.query(), reference.to_string()),
-            None => (self.own_account(), self.account.to_string()),
-        };
-        match self.ask(Query::FindAccount(query)).await {
+        let reference = reference.unwrap_or(&self.own_account);
+        match self.ask(Query::FindAccount(reference.query())).await {
             Ok(Answer::Account(found)) => Ok(*found),
             Ok(_) => Err(AdminError::Catalog(UNEXPECTED)),
-            Err(error) => Err(AdminError::of(error, Entity::Account(name))),
+            Err(error) => Err(AdminError::of(error, Entity::Account(reference.to_string()))),
         }
     }
 

@@ -15,6 +15,7 @@ use super::api::Perform;
 use super::disk_control::{DiskAction, DiskOrder};
 use super::error::{AdminError, Entity};
 use super::operation::{Nothing, Operation};
+use super::redundancy::Loss;
 
 /// Creates a new disk in an empty directory of a running node.
 #[derive(Serialize, Deserialize)]
@@ -74,6 +75,14 @@ pub struct DiskAdded {
     pub directory: String,
 }
 
+#[derive(Serialize, Deserialize)]
+pub struct DiskReplaced {
+    #[serde(flatten)]
+    pub new: DiskAdded,
+    /// Bytes that the cluster has to rebuild; `None` if the rebuilding has not been planned yet.
+    pub left_bytes: Option<u64>,
+}
+
 impl Operation for AddDisk {
     const PATH: &'static str = "disk/add";
     type Answer = DiskAdded;
@@ -81,7 +90,7 @@ impl Operation for AddDisk {
 
 impl Operation for ReplaceDisk {
     const PATH: &'static str = "disk/replace";
-    type Answer = DiskAdded;
+    type Answer = DiskReplaced;
 }
 
 impl Operation for RemoveDisk {
@@ -130,17 +139,17 @@ impl Perform for ReplaceDisk {
         format!("{}, may lose {} blobs", entity(self.disk), self.lose)
     }
 
-    async fn perform(self, by: &Administrator) -> Result<DiskAdded, AdminError> {
+    async fn perform(self, by: &Administrator) -> Result<DiskReplaced, AdminError> {
         let members = by.members().await?;
         let old = find(&members, self.disk)?;
         let site = Site::of(by, &members, old)?;
         if let (DiskState::Removed, Some(new)) = (old.row.state, site.disk_in(&members)) {
-            return Ok(site.added(new));
+            return Ok(DiskReplaced { new: site.added(new), left_bytes: by.left_to_rebuild(old.disk).await });
         }
         site.order(DiskAction::CheckEmpty { needs_mount: old.row.is_mount_point && !self.unmounted }).await?;
         accept_loss(by, &BTreeSet::from([old.disk]), self.lose).await?;
         set_state(by, old.disk, DiskState::Removed, "replaced").await?;
-        site.add().await
+        Ok(DiskReplaced { new: site.add().await?, left_bytes: by.left_to_rebuild(old.disk).await })
     }
 }
 
@@ -156,7 +165,7 @@ impl Perform for RemoveDisk {
             return Ok(Nothing {});
         }
         let (_, line) = health_of(by, disk).await?;
-        let is_there = line.missing_since.is_none();
+        let is_there = line.missing_since.is_none() || line.hangs_briefly;
         if is_there && is_in_use(&line) {
             let advice = match disk.row.state {
                 DiskState::Draining => "wait until it is drained. `cairn admin heal status` shows the progress",
@@ -274,10 +283,14 @@ pub(super) fn is_in_use(disk: &DiskHealth) -> bool {
 
 /// Fails if removing `disks` would lose more than `accepted` blobs.
 pub(super) async fn accept_loss(by: &Administrator, disks: &BTreeSet<DiskId>, accepted: u64) -> Result<(), AdminError> {
-    let lost = by.lost_without(disks).await?;
-    if lost > accepted {
+    let Loss { blobs, recoverable } = by.lost_without(disks).await?;
+    if blobs > accepted {
+        let hope = match recoverable {
+            0 => String::new(),
+            _ => format!(" (the return of other missing disks would save {recoverable})"),
+        };
         return Err(AdminError::Refused(format!(
-            "{lost} blobs would be lost for good: to accept that, pass --lose {lost}"
+            "{blobs} blobs would be lost for good{hope}: to accept that, pass --lose {blobs}"
         )));
     }
     Ok(())
@@ -296,7 +309,7 @@ async fn health_of(by: &Administrator, disk: &MemberDisk) -> Result<(Health, Dis
 }
 
 async fn set_state(by: &Administrator, disk: DiskId, state: DiskState, verb: &str) -> Result<(), AdminError> {
-    let reason = format!("{verb} with access key {}", by.access_key);
+    let reason = format!("{verb} with {}", by.credential);
     let set = SetDiskState { disk, state, reason, ..SetDiskState::default() };
     by.submit(CommandBody::SetDiskState(set)).await.map(drop).map_err(|error| AdminError::of(error, entity(disk.0)))
 }

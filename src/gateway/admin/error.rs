@@ -30,11 +30,14 @@ pub(super) enum AdminError {
     #[error("{0}")]
     Denied(String),
     /// The access key could not be looked up, so it is unknown whether the caller is an administrator.
-    #[error("the access key cannot be looked up now: try again later")]
+    #[error(
+        "the access key cannot be looked up in the metadata now: try again later. /metrics shows the state of the \
+         cluster without a key, and so does `cairn admin status` with an operator's certificate"
+    )]
     KeyLookupFailed(S3Error),
     #[error("there is no operation {0}")]
     NoSuchOperation(String),
-    #[error("the request body is incomplete, too slow, or longer than {REQUEST_BYTES_MAX} bytes")]
+    #[error("the request body is incomplete, or longer than {REQUEST_BYTES_MAX} bytes")]
     BadBody,
     /// The body cannot be parsed as the operation's parameters.
     #[error("the request body is not valid: {0}")]

@@ -14,6 +14,7 @@ use super::error::{AdminError, Entity};
 use super::key_pair::{KeyPair, ShownSecret};
 use super::names::{AccountReference, UserName};
 use super::operation::{Nothing, Operation, State};
+use crate::cluster_key::SecretOwner;
 
 /// Creates an access key for a user, or for the account itself.
 #[derive(Serialize, Deserialize)]
@@ -125,10 +126,11 @@ fn some_name(user: &str) -> Option<String> {
 pub(super) async fn add_key(by: &Administrator, account: &CanonicalId, user: &str) -> Result<KeyPair, AdminError> {
     let context = by.gateway.context();
     let pair = KeyPair::generate(&context.entropy);
+    let owner = SecretOwner { access_key: &pair.access_key, account, user };
     let row = AccessKeyRow {
         account: account.clone(),
         user: user.to_owned(),
-        wrapped_secret: by.gateway.cluster_key().wrap(&pair.access_key, &pair.secret),
+        wrapped_secret: by.gateway.cluster_key().wrap(owner, &pair.secret),
         state: AccessKeyState::Active,
         created: context.clock.wall(),
         ..AccessKeyRow::default()

@@ -1,7 +1,7 @@
 //! The admin API: accounts, users, keys, policies, disks and nodes, changed over HTTP by an administrator.
 //!
 //! An operation is `POST /admin/v1/NOUN/VERB` with its parameters as a JSON document. `cairn admin NOUN VERB` uses the
-//! same words, and the same types for requests and answers. The binary owns the listener and hands requests to
+//! same words, and the same types for requests and answers. The binary takes requests from [`AdminPort`] and hands them to
 //! [`AdminApi::answer`].
 //!
 //! Many requests have an optional `account`; `None` means the administrator's own. Lists come in pages ordered by name:
@@ -10,8 +10,9 @@
 //! # Invariants
 //! Every request must prove that an administrator sent it, before anything is read or changed. It needs a SigV4
 //! signature in the `Authorization` header. The signature must be for the service [`SERVICE`] and must cover the body.
-//! All other requests get 403, even if the operation does not exist. X5: a secret is sent only once, in the answer to
-//! its creation. It is stored encrypted with the cluster key.
+//! An operator's certificate replaces the signature, and acts for the root account. All other requests get 403, even if
+//! the operation does not exist. X5: a secret is sent only once, in the answer to its creation. It is stored encrypted
+//! with the cluster key.
 //!
 //! # Cancel safety
 //! A command that was sent takes effect even if the client disconnects.
@@ -20,7 +21,7 @@
 //! [`REQUEST_BYTES_MAX`] for a request body, [`LISTED_MAX`] entries in an answer.
 //!
 //! # Not here
-//! Health, metrics and status: these need no signature, and every process has them.
+//! The pages for health, metrics and status: the binary builds them.
 
 use std::time::Duration;
 
@@ -37,7 +38,9 @@ mod kms;
 mod names;
 mod node;
 mod operation;
+mod operator;
 mod policy;
+mod port;
 mod redundancy;
 mod user;
 
@@ -45,7 +48,7 @@ pub use account::{
     AccountCreated, AccountInfo, AccountList, CreateAccount, DeleteAccount, ListAccounts, SetAccountState, ShowAccount,
 };
 pub use api::{AdminAnswer, AdminApi};
-pub use disk::{AddDisk, AdmitDisk, DiskAdded, DrainDisk, RemoveDisk, ReplaceDisk};
+pub use disk::{AddDisk, AdmitDisk, DiskAdded, DiskReplaced, DrainDisk, RemoveDisk, ReplaceDisk};
 pub use disk_control::{DiskAction, DiskControl, DiskOrder};
 pub use error::AdminFailure;
 pub use key::{CreateKey, DeleteKey, KeyCreated, KeyInfo, KeyList, ListKeys, SetKeyState};
@@ -59,10 +62,12 @@ pub use names::{
 };
 pub use node::{AdmitNode, DrainNode, HoldNode, RemoveNode};
 pub use operation::{Nothing, Operation, State};
+pub use operator::require_operator;
 pub use policy::{
     AttachPolicy, CreatePolicy, DeletePolicy, DetachPolicy, ListPolicies, PolicyInfo, PolicyLine, PolicyList,
     ShowPolicy,
 };
+pub use port::AdminPort;
 pub use user::{CreateUser, DeleteUser, ListUsers, ShowUser, UserInfo, UserList};
 
 /// The service name in the credential scope of a signature. It differs from `s3`, so an S3 signature is not valid for
@@ -75,7 +80,7 @@ pub const REQUEST_BYTES_MAX: usize = 256 << 10;
 /// Maximum number of entries in one answer.
 pub const LISTED_MAX: u32 = 1_000;
 
-/// Longest time for a request body to arrive.
+/// Longest time for a whole request to arrive.
 const REQUEST_WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// The common prefix of all operation paths. `NOUN/VERB` follows it.

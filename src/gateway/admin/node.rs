@@ -150,7 +150,7 @@ impl Perform for RemoveNode {
             return Ok(Nothing {});
         }
         let disks = disks_of(&health, member.node);
-        if disks.iter().any(|disk| disk.missing_since.is_none() && is_in_use(disk)) {
+        if disks.iter().any(|disk| (disk.missing_since.is_none() || disk.hangs_briefly) && is_in_use(disk)) {
             return Err(AdminError::Refused(format!("disks of node {} are in use: drain it first", self.node)));
         }
         if by.metadata_nodes().await?.contains(&member.node) {

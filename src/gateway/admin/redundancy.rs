@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use cairn_catalog::query::{Answer, MemberNode, Members, Query};
 use cairn_catalog::rows::{self, Nothing};
-use cairn_metadata::{DiskHealth, Health, MetadataError};
-use cairn_placement::{ClusterMap, DiskState, FailureDomain, NodeState, danger, fitting_target};
+use cairn_metadata::{DiskHealth, Health, MetadataError, Redundancy};
+use cairn_placement::{ClusterMap, DiskState, FailureDomain, NodeState, fitting_target};
 use cairn_runtime::Instant;
-use cairn_types::{DiskId, ErrorKind, GIB, Geometry, HasKind, NodeId, ShardId};
+use cairn_types::{DiskId, ErrorKind, GIB, Geometry, GroupCount, HasKind, NodeId, ShardId};
 
 use super::administrator::Administrator;
 use super::catalog::UNEXPECTED;
@@ -20,6 +20,18 @@ const REPORT_WAIT_MAX: Duration = Duration::from_secs(20);
 
 /// Pause between two reads of the cluster's health summary.
 const SUMMARY_PAUSE: Duration = Duration::from_millis(500);
+
+/// Longest wait for the healer to plan the rebuilding of a replaced disk. It usually takes 4 s at most.
+const PLAN_WAIT_MAX: Duration = Duration::from_secs(8);
+
+/// The blobs that the removal of some disks would lose.
+#[derive(Default, PartialEq, Eq, Debug)]
+pub(super) struct Loss {
+    /// Blobs that have a fragment on these disks, and too few fragments on the other working disks.
+    pub(super) blobs: u64,
+    /// How many of these blobs could be read again if all other missing disks returned.
+    pub(super) recoverable: u64,
+}
 
 impl Administrator {
     /// Returns the cluster's health summary. First waits until each of `nodes` has either reported or has a disk marked
@@ -46,9 +58,26 @@ impl Administrator {
         }
     }
 
-    /// Returns how many blobs would be lost permanently if `disks` were removed. Assumes that any other disk that is
-    /// down will come back.
-    pub(super) async fn lost_without(&self, disks: &BTreeSet<DiskId>) -> Result<u64, AdminError> {
+    /// Waits until other disks have taken over the places of a removed disk. Returns how many bytes the cluster then
+    /// has to rebuild, or `None` if that is not known in time.
+    pub(super) async fn left_to_rebuild(&self, removed: DiskId) -> Option<u64> {
+        let clock = &self.gateway.context().clock;
+        let deadline = clock.now() + PLAN_WAIT_MAX;
+        while clock.now() < deadline {
+            let health = self.gateway.metadata().health(deadline).await.ok()?;
+            let is_planned = health.disks.iter().any(|disk| disk.disk == removed && disk.places == 0);
+            if is_planned && matches!(health.redundancy, Redundancy::Known(_)) {
+                return Some(health.rebuild.map_or(0, |rebuild| rebuild.left_bytes));
+            }
+            clock.sleep(SUMMARY_PAUSE).await;
+        }
+        None
+    }
+
+    /// Counts the blobs that would be lost if `disks` were removed. Other missing disks may never come back, so their
+    /// fragments count as lost too.
+    pub(super) async fn lost_without(&self, disks: &BTreeSet<DiskId>) -> Result<Loss, AdminError> {
+        let health = self.health(&BTreeSet::new()).await?;
         let metadata = self.gateway.metadata();
         let deadline = self.deadline();
         let map = self.present_map().await?;
@@ -56,11 +85,8 @@ impl Administrator {
         for shard in &metadata.shard_map(deadline).await.map_err(AdminError::Catalog)?.shards {
             counts.extend(metadata.group_counts(shard.id, deadline).await.map_err(AdminError::Catalog)?);
         }
-        let unreadable = |missing: &dyn Fn(DiskId) -> bool| {
-            let danger = danger(&map, missing, &counts).ok_or(MetadataError::Unavailable { shard: ShardId::ROOT });
-            danger.map(|danger| danger.unreadable).map_err(AdminError::Catalog)
-        };
-        Ok(unreadable(&|disk| disks.contains(&disk))?.saturating_sub(unreadable(&|_| false)?))
+        let outdated_map = AdminError::Catalog(MetadataError::Unavailable { shard: ShardId::ROOT });
+        loss(&map, disks, &counts, &missing_disks(&health)).ok_or(outdated_map)
     }
 
     /// Refuses to empty the disks of `owner` if the rest of the cluster has no room for their data, or too few failure
@@ -81,6 +107,7 @@ impl Administrator {
             Some(_) if narrower => None,
             Some(_) => missing_domains(&map),
         };
+        let reason = reason.or_else(|| needs_missing_disk(&map, &missing_disks(health)));
         let reason = reason.or_else(|| missing_room(owner, leaving, &health.disks, &map));
         reason.map_or(Ok(()), |reason| Err(AdminError::Refused(reason)))
     }
@@ -138,6 +165,49 @@ impl Administrator {
     }
 }
 
+fn missing_disks(health: &Health) -> BTreeSet<DiskId> {
+    health.disks.iter().filter(|disk| disk.missing_since.is_some()).map(|disk| disk.disk).collect()
+}
+
+/// Counts the blobs that are lost with the disks in `leaving`. Returns `None` if the map lacks a group of `counts`.
+fn loss(
+    map: &ClusterMap,
+    leaving: &BTreeSet<DiskId>,
+    counts: &[GroupCount],
+    missing: &BTreeSet<DiskId>,
+) -> Option<Loss> {
+    let mut loss = Loss::default();
+    for count in counts {
+        let group = map.group(count.group)?;
+        let stored = group.geometry.indexes().filter(|index| !count.missing.contains(*index));
+        let mut holders = stored.flat_map(|index| group.holders(index, group.epoch));
+        let is_readable_without = |is_absent: &dyn Fn(DiskId) -> bool| {
+            map.lost_places(group, is_absent).union(count.missing).count() <= group.geometry.parity()
+        };
+        if holders.any(|disk| leaving.contains(&disk) && !map.is_gone(disk))
+            && !is_readable_without(&|disk| leaving.contains(&disk) || missing.contains(&disk))
+        {
+            loss.blobs += count.blobs;
+            loss.recoverable += if is_readable_without(&|disk| leaving.contains(&disk)) { count.blobs } else { 0 };
+        }
+    }
+    Some(loss)
+}
+
+/// Explains why a drain could only finish with a disk that is missing; `None` if the working disks are enough.
+fn needs_missing_disk(map: &ClusterMap, missing: &BTreeSet<DiskId>) -> Option<String> {
+    let first = missing.iter().find(|disk| map.takes_writes(**disk))?;
+    let mut working = map.clone();
+    if missing_domains(map).is_some() {
+        // The operator has accepted a narrower geometry.
+        working.target = fitting_target(map)?;
+    }
+    working.disks.retain(|disk| !missing.contains(&disk.id));
+    missing_domains(&working).map(|_| {
+        format!("too few working disks would be left, because disk {} is missing: mount, replace or remove it", first.0)
+    })
+}
+
 /// Explains why the active disks of `map` have no room for the data of `leaving`; `None` if they have.
 fn missing_room(owner: &Entity, leaving: &[&DiskHealth], all: &[DiskHealth], map: &ClusterMap) -> Option<String> {
     let others = || all.iter().filter(|disk| disk.takes_writes && map.takes_writes(disk.disk));
@@ -190,11 +260,12 @@ pub(super) fn gib(bytes: u64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use cairn_placement::{Disk, Node, Target};
+    use cairn_placement::{Disk, Node, PlacementGroup, Target};
     use cairn_types::Geometry;
 
     use super::{
-        ClusterMap, DiskHealth, DiskId, DiskState, Entity, FailureDomain, GIB, NodeId, missing_domains, missing_room,
+        ClusterMap, DiskHealth, DiskId, DiskState, Entity, FailureDomain, GIB, GroupCount, Loss, NodeId, loss,
+        missing_domains, missing_room, needs_missing_disk,
     };
 
     /// Returns a map with one disk in each node. Disk 4 is being drained.
@@ -231,5 +302,31 @@ mod tests {
             "disk 4 holds 90.0 GiB, the others have room for 60.0 GiB: add a disk first"
         );
         assert!(reason(6, 70).unwrap().contains("the narrower geometry takes 140.0 GiB more"));
+    }
+
+    #[test]
+    fn a_drain_does_not_count_on_a_missing_disk() {
+        let reason = |nodes, missing| needs_missing_disk(&map(nodes), &[DiskId(missing)].into());
+        assert!(reason(7, 2).unwrap().contains("because disk 2 is missing"));
+        assert_eq!(reason(8, 2), None);
+        assert_eq!(reason(7, 4), None, "the missing disk is the one that leaves");
+        assert_eq!(reason(6, 2), None, "four working disks are enough for the narrower 2 + 2");
+        assert!(reason(5, 2).is_some());
+    }
+
+    #[test]
+    fn a_removal_counts_every_blob_that_the_other_working_disks_cannot_rebuild() {
+        let mut map = map(7);
+        let disks = (1..=6).map(DiskId).collect();
+        map.put_group(PlacementGroup { geometry: map.target.geometry, disks, ..PlacementGroup::default() });
+        let lost = |map: &ClusterMap, leaving, missing: &[u64]| {
+            let counts = [GroupCount { blobs: 516, ..GroupCount::default() }];
+            loss(map, &[DiskId(leaving)].into(), &counts, &missing.iter().copied().map(DiskId).collect()).unwrap()
+        };
+        assert_eq!(lost(&map, 4, &[4, 5]), Loss::default());
+        assert_eq!(lost(&map, 4, &[4, 5, 6]), Loss { blobs: 516, recoverable: 516 });
+        assert_eq!(lost(&map, 7, &[4, 5, 6]), Loss::default(), "disk 7 has no fragment of these blobs");
+        map.disks[..3].iter_mut().for_each(|disk| disk.state = DiskState::Gone);
+        assert_eq!(lost(&map, 4, &[]), Loss { blobs: 516, recoverable: 0 }, "`disk admit` could still save them");
     }
 }

@@ -39,7 +39,7 @@ pub(crate) struct Bucket {
 }
 
 impl Bucket {
-    pub(super) fn of(found: BucketFound) -> Self {
+    pub(crate) fn of(found: BucketFound) -> Self {
         let BucketFound { bucket, row, documents, .. } = found;
         let encryption = encryption_of(&documents);
         let retention = retention_of(&row.settings, &documents);
@@ -87,7 +87,7 @@ impl Bucket {
                     tracing::error!(
                         error = error.to_string(),
                         bucket = self.access.names().name.as_str(),
-                        "the CORS rules of a bucket cannot be read and are ignored; set them again"
+                        "the CORS rules of a bucket cannot be read, so no other origin is allowed; set them again"
                     );
                 })
                 .ok()

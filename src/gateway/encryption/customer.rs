@@ -6,21 +6,22 @@ use cairn_s3::encryption::CustomerKey;
 use cairn_s3::operation::Operation;
 use cairn_s3::{S3Error, S3ErrorCode};
 
-/// Whether a connection is private enough for customers' keys.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum ConnectionSecurity {
-    Secure,
-    /// The key could be intercepted in transit.
-    Insecure,
-}
+use crate::entrance::Client;
+use crate::settings::InsecureSseC;
 
 /// Refuses a customer's key that came over an insecure connection.
-pub(crate) fn refuse_insecure(operation: &Operation, security: ConnectionSecurity) -> Result<(), S3Error> {
-    match security {
-        ConnectionSecurity::Insecure if operation.has_customer_key() => Err(invalid(
+pub(crate) fn refuse_insecure(operation: &Operation, client: Client, setting: InsecureSseC) -> Result<(), S3Error> {
+    let allows_plain_http = match setting {
+        InsecureSseC::Always => true,
+        InsecureSseC::OnLoopback => client.address.is_loopback(),
+        InsecureSseC::Never => false,
+    };
+    if client.uses_tls() || allows_plain_http || !operation.has_customer_key() {
+        Ok(())
+    } else {
+        Err(invalid(
             "Requests specifying Server Side Encryption with Customer provided keys must be made over a secure connection.",
-        )),
-        ConnectionSecurity::Insecure | ConnectionSecurity::Secure => Ok(()),
+        ))
     }
 }
 

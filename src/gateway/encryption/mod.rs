@@ -14,6 +14,6 @@ mod repeated;
 mod vault;
 
 pub(crate) use choice::{ChosenEncryption, KeyOwners, choose};
-pub(crate) use customer::{ConnectionSecurity, check_customer_key, check_part_key, refuse_insecure};
+pub(crate) use customer::{check_customer_key, check_part_key, refuse_insecure};
 pub(crate) use repeated::check_repeated;
 pub(crate) use vault::{NewEncryption, Vault, shown};

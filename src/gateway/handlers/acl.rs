@@ -1,5 +1,7 @@
 //! Translates ACLs between requests, stored rows and answers.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use cairn_catalog::rows::ObjectMeta;
 use cairn_policy::{
@@ -121,6 +123,32 @@ impl ResolvedAcl {
         }
         Ok(Some(acl))
     }
+}
+
+/// Returns the headers with which an upload would ask for the ACL of this object: `x-amz-acl` if a canned ACL fits,
+/// otherwise `x-amz-grant-*`. A private object needs no header.
+pub(super) fn acl_headers(bucket: &BucketAccess, meta: &ObjectMeta) -> Result<Vec<(&'static str, String)>, S3Error> {
+    let acl = meta.acl.clone().map(Acl::decode).transpose().map_err(|_| S3Error::new(S3ErrorCode::AccessDenied))?;
+    let Some(acl) = acl.filter(|acl| acl.grants_others(&meta.owner)) else { return Ok(Vec::new()) };
+    let target = AclTarget::Object { owner: &meta.owner, bucket_owner: &bucket.owner };
+    if let Some(canned) = CannedAcl::ALL.iter().find(|canned| canned.acl(target).is_ok_and(|other| other == acl)) {
+        return Ok(vec![("x-amz-acl", canned.as_str().to_owned())]);
+    }
+    let mut grantees = BTreeMap::<_, Vec<_>>::new();
+    for grant in &acl.grants {
+        let header = match grant.permission {
+            KeptPermission::Read => "x-amz-grant-read",
+            KeptPermission::Write => "x-amz-grant-write",
+            KeptPermission::ReadAcp => "x-amz-grant-read-acp",
+            KeptPermission::WriteAcp => "x-amz-grant-write-acp",
+            KeptPermission::FullControl => "x-amz-grant-full-control",
+        };
+        grantees.entry(header).or_default().push(match &grant.grantee {
+            KeptGrantee::Account(account) => format!("id={account}"),
+            KeptGrantee::Group(group) => format!("uri={}", group.uri()),
+        });
+    }
+    Ok(grantees.into_iter().map(|(header, grantees)| (header, grantees.join(","))).collect())
 }
 
 /// Converts an ACL into its response form. If `acl` is `None`, the result has one grant: full control for the owner.

@@ -2,11 +2,12 @@
 
 use cairn_catalog::query::BodyRange;
 use cairn_catalog::rows::{Nothing, ObjectMeta, VersioningMode};
-use cairn_objects::{AppendObject, ObjectRead, wire_algorithm};
+use cairn_objects::{AppendObject, ObjectRead, PutError, wire_algorithm};
 use cairn_policy::Acl;
 use cairn_s3::operation::PutObject;
 use cairn_s3::response::PutObjectOutput;
 use cairn_s3::{S3Error, S3ErrorCode};
+use cairn_types::ObjectKey;
 use cairn_types::record::Record;
 
 use super::acl::ResolvedAcl;
@@ -16,7 +17,7 @@ use super::new_object::with_settings;
 use super::rows::{etag, meta, object_checksum, precondition, shown_id, with_condition};
 use crate::pipeline::{
     Answer, AuthorisedBucket, BodyChecks, Exchange, Payload, Refused, StagedBody, bucket_has_versioning,
-    object_lock_off, retry_on_bucket_change,
+    object_lock_off,
 };
 
 /// `PUT /b/k` with an offset: appends bytes to an object, and returns after they are durable and visible.
@@ -32,31 +33,35 @@ pub(crate) async fn append_object(
     if !put.settings.lock.is_none() {
         return Err(object_lock_off());
     }
-    let existing = find_existing(exchange, bucket, (&put, offset)).await?;
+    let mut existing = find_existing(exchange, bucket, &put.key, offset).await?;
     if new_encryption(exchange, bucket, &put.settings.encryption).await?.is_some() {
         return Err(encrypted());
     }
     let (writer, given) = (exchange.writer(), ResolvedAcl::of(exchange, &put.settings.acl).await?);
     let mut meta = with_settings(meta(&writer, put.headers, put.user_metadata), put.tags, &put.settings);
     given.stamp(&bucket.bucket().access, &writer, &mut meta)?;
-    if let Some(existing) = &existing {
-        let stored = &existing.version().meta;
-        bucket.require_with_stored(&stored.tags, ignored_headers(&meta, stored)).await?;
-    }
+    check_stored_attributes(bucket, &meta, existing.as_ref()).await?;
     // The appended bytes must be measured with the object's checksum algorithm.
     let required_algorithm =
-        existing.and_then(|found| wire_algorithm(found.version().facts.checksums.first()?.algorithm));
+        existing.as_ref().and_then(|found| wire_algorithm(found.version().facts.checksums.first()?.algorithm));
     let checks = BodyChecks { content_md5: put.content_md5, checksum: put.checksum, required_algorithm };
     let target = (bucket.pin(), &put.key, whole_seal(None));
     let StagedBody { staged, checksum } = payload.stage(&exchange.gateway, target, checks).await?;
-    let append = AppendObject { key: put.key, precondition: precondition(&put.precondition), offset, meta, checksum };
-    let objects = exchange.gateway.objects();
-    let appended = retry_on_bucket_change!(bucket, |view| async {
-        let mut append = append.clone();
+    let precondition = precondition(&put.precondition);
+    let mut append = AppendObject { key: put.key, precondition, offset, meta, checksum, decided: None };
+    let appended = loop {
+        append.decided = Some(existing.map(|found| found.version().order).unwrap_or_default());
+        let refused = match exchange.gateway.objects().append(&bucket.view(), append.clone(), &staged).await {
+            Ok(appended) => break appended,
+            Err(PutError::SourceChanged) => Refused::Version,
+            Err(error) => error.into(),
+        };
+        bucket.prepare_retry(refused).await.map_err(|error| with_condition(error, &put.precondition))?;
+        // The object or the bucket's configuration has changed while the body arrived.
+        existing = find_existing(exchange, bucket, &append.key, offset).await?;
         given.stamp(&bucket.bucket().access, &writer, &mut append.meta)?;
-        objects.append(&view, append, &staged).await.map_err(Refused::from)
-    });
-    let appended = appended.map_err(|error| with_condition(error, &put.precondition))?;
+        check_stored_attributes(bucket, &append.meta, existing.as_ref()).await?;
+    };
     // The checksum also covers the earlier bytes, and a CRC reveals a short body.
     let shows_checksum = offset == 0 || bucket.may_read_written(&append.key).await;
     let output = PutObjectOutput {
@@ -67,6 +72,18 @@ pub(crate) async fn append_object(
     let mut response = output.into_response();
     response.head.show_object_size(appended.facts.size);
     Ok(response.into())
+}
+
+/// Checks that policies also allow the append with the tags and the ACL that the existing object keeps.
+async fn check_stored_attributes(
+    bucket: &AuthorisedBucket,
+    requested: &ObjectMeta,
+    existing: Option<&ObjectRead>,
+) -> Result<(), S3Error> {
+    let Some(existing) = existing else { return Ok(()) };
+    let stored = &existing.version().meta;
+    // A copy of `bucket` takes the stored values, because the next attempt may find another object.
+    bucket.clone().require_with_stored(&stored.tags, ignored_headers(requested, stored)).await
 }
 
 /// Returns the error for an append to an encrypted object. Each body has its own key, so the appended bytes would need
@@ -93,10 +110,11 @@ fn ignored_headers(requested: &ObjectMeta, stored: &ObjectMeta) -> Vec<&'static 
 async fn find_existing(
     exchange: &Exchange,
     bucket: &mut AuthorisedBucket,
-    (put, offset): (&PutObject, u64),
+    key: &ObjectKey,
+    offset: u64,
 ) -> Result<Option<ObjectRead>, S3Error> {
     let body = BodyRange::Nothing(Nothing::default());
-    match find_object(exchange, bucket, (&put.key, None), body).await {
+    match find_object(exchange, bucket, (key, None), body).await {
         Ok(found) if found.size() != offset => Err(S3ErrorCode::InvalidWriteOffset.into()),
         Ok(found) if found.version().meta.encryption.is_some() => Err(encrypted()),
         Ok(found) => Ok(Some(found)),

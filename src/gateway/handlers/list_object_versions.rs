@@ -44,7 +44,7 @@ fn begin(list: &ListObjectVersions) -> RowPosition {
 }
 
 fn entry(listed: ListedVersion, owners: &Owners) -> VersionEntry {
-    let version_id = if listed.null { VersionId::Null } else { VersionId::Ordered(listed.order) };
+    let version_id = VersionId::of(listed.order, listed.null, listed.reserved_id);
     let (is_latest, last_modified) = (listed.latest, UnixMillis(listed.order.time));
     let (key, owner) = (listed.key.as_str().to_owned(), Some(owners.show(&listed.owner)));
     if listed.kind == VersionKind::DeleteMarker {

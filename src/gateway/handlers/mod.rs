@@ -66,7 +66,7 @@ pub(crate) use list_parts::list_parts;
 pub(crate) use object_acl::{get_object_acl, put_object_acl};
 pub(crate) use object_lock::{get_object_lock_setting, put_object_legal_hold, put_object_retention};
 pub(crate) use object_tagging::{delete_object_tagging, get_object_tagging, put_object_tagging};
-pub(crate) use post_object::{PostedPlace, post_object};
+pub(crate) use post_object::post_object;
 pub(crate) use preflight::preflight;
 pub(crate) use put_object::put_object;
 pub(crate) use rename_object::rename_object;

@@ -326,7 +326,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Gate<S> {
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut PollContext<'_>) -> Poll<io::Result<()>> {
-        ready!(Pin::new(&mut self.stream).poll_shutdown(context))?;
+        // TLS writes a closing message, so this step can wait for the client too.
+        let closed = Pin::new(&mut self.stream).poll_shutdown(context);
+        ready!(self.poll_written(context, closed))?;
         if self.link.lingers() {
             ready!(self.poll_linger(context));
         }

@@ -11,7 +11,7 @@ use cairn_s3::auth::SecretKey;
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::{ErrorKind, HasKind, UnixMillis};
 
-use crate::cluster_key::{ClusterKey, UnwrapError};
+use crate::cluster_key::{ClusterKey, SecretOwner, UnwrapError};
 
 /// Why an existing key cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -49,7 +49,7 @@ pub(crate) struct Identity {
 
 impl Identity {
     pub(super) fn open(id: &str, found: AccessKeyFound, key: &ClusterKey) -> Result<Self, OpenError> {
-        let secret = key.unwrap(id, &found.key.wrapped_secret)?;
+        let secret = key.unwrap(SecretOwner::of_row(id, &found.key), &found.key.wrapped_secret)?;
         // All policies must compile. Ignoring a broken one could grant more access than intended.
         let policies = found.policies.iter().map(compile).collect::<Result<_, _>>()?;
         let tags = found.user.as_ref().map(|user| user.tags.clone()).unwrap_or_default();

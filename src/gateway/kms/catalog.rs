@@ -18,7 +18,7 @@ use crate::cluster_key::ClusterKey;
 use crate::limits::{CATALOG_WAIT_MAX, KEY_SHARES_MAX, KEY_VERSIONS_MAX};
 
 /// The KMS keys of all accounts are stored under this account, so that one listing finds them all.
-const ROOT_ACCOUNT: &str = "root";
+pub(crate) const ROOT_ACCOUNT: &str = "root";
 
 /// Creates, changes and finds keys.
 pub(crate) struct KeyCatalog {

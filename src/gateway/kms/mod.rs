@@ -18,7 +18,7 @@ mod key_name;
 mod service;
 
 pub(crate) use built_in::BuiltInKeys;
-pub(crate) use catalog::{FoundKey, KeyCatalog};
+pub(crate) use catalog::{FoundKey, KeyCatalog, ROOT_ACCOUNT};
 pub(crate) use deletion::delete_due_keys;
 pub(crate) use error::KeyError;
 pub(crate) use key_name::{KeyId, KeyName};

@@ -216,6 +216,21 @@ impl AuthorisedBucket {
         self.authorise().await
     }
 
+    /// Checks `rights` as if the request had sent `tags` and `headers`. Later decisions are not affected.
+    ///
+    /// # Errors
+    /// `AccessDenied`
+    pub(crate) async fn check_as_if_sent(
+        &self,
+        rights: Vec<Right>,
+        tags: &[(String, String)],
+        headers: Vec<(&'static str, String)>,
+    ) -> Result<(), S3Error> {
+        let mut imagined = Self { rights, ..self.clone() };
+        Arc::make_mut(&mut imagined.exchange.circumstances).body.stored_headers = headers;
+        imagined.require_with_stored(tags, Vec::new()).await
+    }
+
     /// Checks the rights for one object of a multi-object request, such as one key of `DeleteObjects`. Returns a copy
     /// of `self` that is authorised for `rights` only.
     ///

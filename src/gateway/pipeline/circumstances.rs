@@ -3,7 +3,6 @@
 //! A value is computed only when a policy asks for it, because most requests never evaluate a condition.
 
 use std::cell::OnceCell;
-use std::net::IpAddr;
 use std::sync::Arc;
 
 use cairn_policy::{ConditionKey, Fact, RequestContext, Value, Values};
@@ -17,6 +16,7 @@ use cairn_types::{AccountId, UnixMillis, VersionId};
 use http::HeaderMap;
 use http::request::Parts;
 
+use crate::entrance::Client;
 use crate::kms::KeyId;
 
 const DAY_MS: u64 = 86_400_000;
@@ -25,8 +25,7 @@ const DAY_MS: u64 = 86_400_000;
 #[derive(Clone)]
 pub(crate) struct Circumstances {
     pub(super) parts: Arc<Parts>,
-    /// The peer address of the connection. Headers such as `X-Forwarded-For` are ignored, since clients can forge them.
-    pub(super) peer: IpAddr,
+    pub(super) client: Client,
     pub(super) now: UnixMillis,
     /// `None` for a request without a signature.
     pub(super) signature: Option<SignatureFacts>,
@@ -45,6 +44,8 @@ pub(crate) struct BodyConditionValues {
     pub(crate) form: Option<HeaderMap>,
     /// Prefixes of headers whose values will not be stored. Conditions treat these headers as absent.
     pub(crate) ignored_headers: Vec<&'static str>,
+    /// Attributes of a stored object, written as headers. Conditions treat these headers as sent.
+    pub(crate) stored_headers: Vec<(&'static str, String)>,
 }
 
 /// The facts for one decision: those of the request, and those of the resource.
@@ -77,6 +78,9 @@ impl Circumstances {
     fn header(&self, name: &'static str) -> Option<String> {
         if self.body.ignored_headers.iter().any(|start| name.starts_with(start)) {
             return None;
+        }
+        if let Some((_, value)) = self.body.stored_headers.iter().find(|(stored, _)| *stored == name) {
+            return Some(value.clone());
         }
         match &self.body.form {
             Some(headers) if name.starts_with("x-amz-") => {
@@ -164,9 +168,10 @@ impl RequestContext for Context<'_> {
             Fact::ExistingObjectTag => Values::of(value_of(self.object_tags, tag)),
             Fact::RequestObjectTag => Values::of(self.new_tags().and_then(|tags| value_of(tags, tag))),
             Fact::RequestObjectTagKeys => self.tag_keys(),
-            Fact::SourceIp => Values::One(Value::Address(request.peer)),
-            // The gateway does not support TLS, and cannot know whether a proxy in front of it used TLS.
-            Fact::SecureTransport | Fact::IsService => Values::One(Value::Bool(false)),
+            Fact::SourceIp => Values::One(Value::Address(request.client.address)),
+            Fact::SecureTransport => Values::One(Value::Bool(request.client.uses_tls())),
+            Fact::TlsVersion => Values::of(request.client.tls_version().map(|version| version.as_str())),
+            Fact::IsService => Values::One(Value::Bool(false)),
             Fact::CurrentTime => Values::One(Value::Time(request.now)),
             Fact::EpochTime => Values::One(Value::Number(request.now.0 / 1_000)),
             Fact::Prefix => Values::of(self.prefix.map(str::to_owned).or_else(|| request.head().parameter("prefix"))),

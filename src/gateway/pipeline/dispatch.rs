@@ -1,6 +1,5 @@
 //! Takes a parsed request through authentication and authorisation to its handler.
 
-use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
 
 use cairn_policy::{BucketRef, Resource};
@@ -29,7 +28,8 @@ use super::payload::Payload;
 use super::request_id::RequestId;
 use super::ruling::rule_on_account;
 use crate::buckets::QualifiedName;
-use crate::encryption::{ConnectionSecurity, refuse_insecure};
+use crate::encryption::refuse_insecure;
+use crate::entrance::Client;
 use crate::gateway::Gateway;
 use crate::handlers;
 use crate::http1::RequestBody;
@@ -49,7 +49,8 @@ const STS: &[&str] = &["sts"];
 )]
 pub(super) fn serve(
     gateway: &Gateway,
-    (parts, peer): (&Arc<Parts>, IpAddr),
+    parts: &Arc<Parts>,
+    client: Client,
     body: &mut RequestBody,
     parsed: Result<S3Request, S3Error>,
     (request_id, resolved): (RequestId, &OnceLock<ResolvedCaller>),
@@ -57,9 +58,8 @@ pub(super) fn serve(
     async move {
         let head = RequestHead::new(&parts.method, &parts.uri, &parts.headers);
         request_host(&head)?;
-        let security = parts.extensions.get().copied().unwrap_or(ConnectionSecurity::Insecure);
         let namespace = parsed.as_ref().ok().and_then(|request| request.namespace.clone());
-        let incoming = IncomingRequest { gateway, parts, peer, request_id, namespace, resolved };
+        let incoming = IncomingRequest { gateway, parts, client, request_id, namespace, resolved };
         match &parsed {
             Ok(S3Request { operation: Operation::Sts, .. }) => {
                 return Box::pin(serve_sts(&incoming, &head, body)).await;
@@ -71,7 +71,7 @@ pub(super) fn serve(
             }
             Ok(S3Request { operation: Operation::PostObject(post), expected_bucket_owner, .. }) => {
                 let form = (post, *expected_bucket_owner);
-                return Box::pin(serve_form(&incoming, (&head, security), body, form)).await;
+                return Box::pin(serve_form(&incoming, &head, body, form)).await;
             }
             // Browsers never sign a preflight, even if the URL is presigned. Skip authentication.
             Err(error) if *head.method == Method::OPTIONS => return Err(error.clone()),
@@ -82,7 +82,7 @@ pub(super) fn serve(
             body.trust_sender();
         }
         let S3Request { operation, expected_bucket_owner, is_requester_paying, .. } = parsed?;
-        refuse_insecure(&operation, security)?;
+        refuse_insecure(&operation, client, gateway.settings().insecure_sse_c)?;
         let mut exchange = Exchange { is_paying: is_requester_paying, ..incoming.exchange(caller, signature) };
         let mut unread = UnreadBody { body, headers: &parts.headers, proof, early: None };
         if let Some(read_values) = early_condition_values(&operation) {
@@ -110,7 +110,7 @@ pub(super) fn serve(
 pub(super) struct IncomingRequest<'a> {
     pub(super) gateway: &'a Gateway,
     parts: &'a Arc<Parts>,
-    peer: IpAddr,
+    pub(super) client: Client,
     request_id: RequestId,
     /// The namespace that the request names, if any.
     namespace: Option<Namespace>,
@@ -130,7 +130,7 @@ impl IncomingRequest<'_> {
         let clock = &self.gateway.context().clock;
         let circumstances = Circumstances {
             parts: Arc::clone(self.parts),
-            peer: self.peer,
+            client: self.client,
             now: clock.wall(),
             signature,
             body: BodyConditionValues::default(),

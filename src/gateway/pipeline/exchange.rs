@@ -96,7 +96,7 @@ impl Exchange {
 
     /// Returns the URL that the request was sent to, which is also a link to the object.
     pub(crate) fn url(&self) -> Result<String, S3Error> {
-        request_url(&self.circumstances.head())
+        request_url(&self.circumstances.head(), &self.circumstances.client.scheme())
     }
 
     /// Returns the account that owns the objects that this request writes.

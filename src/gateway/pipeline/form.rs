@@ -23,7 +23,7 @@ use super::document::Sender;
 use super::exchange::{Caller, Exchange};
 use super::form_file::FormFile;
 use super::payload::Payload;
-use crate::encryption::{ConnectionSecurity, refuse_insecure};
+use crate::encryption::refuse_insecure;
 use crate::gateway::Gateway;
 use crate::handlers;
 use crate::http1::RequestBody;
@@ -32,7 +32,7 @@ use crate::limits::DOCUMENT_WAIT_MAX;
 /// Answers `POST /b`: reads the fields, authenticates and authorises their sender, then stores the file like a PUT.
 pub(super) async fn serve_form(
     incoming: &IncomingRequest<'_>,
-    (head, security): (&RequestHead<'_>, ConnectionSecurity),
+    head: &RequestHead<'_>,
     body: &mut RequestBody,
     (post, expected_owner): (&PostObject, Option<AccountId>),
 ) -> Result<Answer, S3Error> {
@@ -58,13 +58,13 @@ pub(super) async fn serve_form(
         ..BodyConditionValues::default()
     };
     let operation = Operation::PutObject(posted.put);
-    refuse_insecure(&operation, security)?;
+    refuse_insecure(&operation, incoming.client, gateway.settings().insecure_sse_c)?;
     let bucket = authorise(&exchange, &operation, expected_owner).await?;
     match (operation, bucket) {
         (Operation::PutObject(put), Some(mut bucket)) => {
-            let (is_charged, place) = (bucket.is_charged(), handlers::PostedPlace::of(head)?);
+            let is_charged = bucket.is_charged();
             let (put, file) = ((put, posted.success), Payload::of_form(file.under(policy)));
-            let answer = handlers::post_object(&exchange, &mut bucket, put, file, place).await?;
+            let answer = handlers::post_object(&exchange, &mut bucket, put, file).await?;
             Ok(if is_charged { answer.charged() } else { answer })
         }
         // A `PutObject` always has a bucket.

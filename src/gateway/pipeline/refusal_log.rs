@@ -4,6 +4,7 @@
 //! X5: the access key id is the only part of the query string or `Authorization` header that is logged.
 //! L2: a flood of refusals does not flood the log. The next line that is logged says how many lines were suppressed.
 
+use std::io;
 use std::net::IpAddr;
 
 use cairn_runtime::Instant;
@@ -15,12 +16,13 @@ use parking_lot::Mutex;
 
 use super::exchange::Caller;
 use super::request_id::RequestId;
+use crate::entrance::Client;
 use crate::gateway::Gateway;
 use crate::limits::{ACCESS_KEY_BYTES_MAX, REFUSALS_LOGGED_EVERY, REFUSALS_LOGGED_MAX};
 
 pub(super) struct RefusedRequest<'a> {
     pub(super) request_id: &'a RequestId,
-    pub(super) peer: IpAddr,
+    pub(super) client: Client,
     pub(super) error: &'a S3Error,
     /// `None` if the head could not be read.
     pub(super) head: Option<RequestHead<'a>>,
@@ -60,9 +62,21 @@ pub(crate) struct RefusalLog {
     failed: Mutex<Window>,
     /// For the admin port. A flood on one port must not hide refusals on the other.
     administrative: Mutex<Window>,
+    connections: Mutex<Window>,
 }
 
 impl RefusalLog {
+    /// Logs a connection that failed before its first request, unless the line would exceed the limit.
+    pub(crate) fn log_connection(&self, now: Instant, from: IpAddr, error: &io::Error) {
+        // Load balancers check a port by connecting and leaving.
+        if matches!(error.kind(), io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset) {
+            return;
+        }
+        let Some(left_out) = self.connections.lock().admit(now) else { return };
+        let left_out = (left_out > 0).then_some(left_out);
+        tracing::info!(%from, error = error.to_string(), left_out, "connection refused");
+    }
+
     /// Applies the rate limit to a log line about a refused admin request. Returns `None` to suppress the line.
     /// Otherwise returns how many lines were suppressed since the last logged line.
     pub(crate) fn admit_administrative(&self, now: Instant) -> Option<u64> {
@@ -106,7 +120,7 @@ pub(super) fn log_refusal(gateway: &Gateway, request: &RefusedRequest<'_>) {
     let (bucket, key) = place(gateway, request.head.as_ref());
     let (bucket, key) = (bucket.as_ref().map(BucketName::as_str), key.as_ref().map(ObjectKey::as_str));
     let (method, operation) = (request.head.map(|head| head.method.as_str()), request.operation);
-    let (code, request_id, from) = (request.error.code.as_str(), request.request_id.as_str(), request.peer);
+    let (code, request_id, from) = (request.error.code.as_str(), request.request_id.as_str(), request.client.address);
     let by = asker(request.caller, request.head.as_ref());
     let left_out = (left_out > 0).then_some(left_out);
     match severity {

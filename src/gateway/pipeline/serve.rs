@@ -1,7 +1,6 @@
 //! The entry point for requests from hyper. Runs the pipeline and adds the common response headers. Also counts and
 //! logs requests, and decides whether the connection stays open.
 
-use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
 
 use cairn_s3::operation::{Operation, S3Request};
@@ -21,6 +20,7 @@ use super::dispatch::serve;
 use super::refusal_log::{RefusedRequest, log_refusal};
 use super::request_id::RequestId;
 use crate::connections::UnauthenticatedSender;
+use crate::entrance::Client;
 use crate::gateway::Gateway;
 use crate::http1::{Link, RequestBody, ResponseBody};
 use crate::metrics::Finished;
@@ -33,7 +33,8 @@ const CLOSE: HeaderValue = HeaderValue::from_static("close");
 /// Answers one request. Errors of all later steps arrive here and become S3 error documents.
 pub(crate) async fn answer(
     gateway: Gateway,
-    (link, peer): (Arc<Link>, IpAddr),
+    link: Arc<Link>,
+    client: Client,
     request: Request<Incoming>,
 ) -> Response<ResponseBody> {
     let number = link.next();
@@ -46,7 +47,7 @@ pub(crate) async fn answer(
         let (head, operation, caller) = (None, None, None);
         log_refusal(
             &gateway,
-            &RefusedRequest { request_id: &request_id, peer, error: &error, head, operation, caller },
+            &RefusedRequest { request_id: &request_id, client, error: &error, head, operation, caller },
         );
         let answer = refuse(&gateway, &parts, &request_id, &error, false);
         return finish(&gateway, answer, &request_id, Ending::Close);
@@ -66,14 +67,14 @@ pub(crate) async fn answer(
     let in_flight = gateway.metrics().begin(operation);
     let began = gateway.context().clock.now();
     let resolved = OnceLock::new();
-    let served = serve(&gateway, (&parts, peer), &mut body, parsed, (request_id, &resolved)).instrument(span).await;
+    let served = serve(&gateway, &parts, client, &mut body, parsed, (request_id, &resolved)).instrument(span).await;
     let resolved = resolved.into_inner();
     let mut answer = served.unwrap_or_else(|error| {
         let caller = resolved.as_ref().map(|resolved| &resolved.caller);
         let (head, operation) = (Some(head), Some(operation));
         log_refusal(
             &gateway,
-            &RefusedRequest { request_id: &request_id, peer, error: &error, head, operation, caller },
+            &RefusedRequest { request_id: &request_id, client, error: &error, head, operation, caller },
         );
         refuse(&gateway, &parts, &request_id, &error, is_sts)
     });

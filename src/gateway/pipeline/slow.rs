@@ -77,7 +77,7 @@ fn log_late_refusal(exchange: &Exchange, error: &S3Error) {
     let circumstances = &exchange.circumstances;
     let request = RefusedRequest {
         request_id: &exchange.request_id,
-        peer: circumstances.peer,
+        client: circumstances.client,
         error,
         head: Some(circumstances.head()),
         operation: None,

@@ -20,6 +20,7 @@ use cairn_types::{BucketId, BucketName, CanonicalId, NodeId, VersionOrder};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
 
 use super::answer;
+use crate::entrance::Client;
 use crate::fake_root::FakeRoot;
 use crate::gateway::Gateway;
 use crate::http1::serve_connection;
@@ -101,8 +102,8 @@ async fn send(context: &Context, gateway: &Gateway, head: &str, body: &str) -> S
     let (mut client, server) = duplex(1 << 20);
     let (clock, gateway) = (context.clock.clone(), gateway.clone());
     context.tasks.spawn("connection", OnExit::Ignore, async move {
-        let peer = IpAddr::V4(Ipv4Addr::LOCALHOST);
-        let handler = |link, request| answer(gateway.clone(), (link, peer), request);
+        let peer = Client::plain(IpAddr::V4(Ipv4Addr::LOCALHOST));
+        let handler = |link, request| answer(gateway.clone(), link, peer, request);
         serve_connection(clock, Box::new(server), pending::<()>(), handler).await;
     });
     let length = body.len();

@@ -19,7 +19,7 @@ pub(super) struct Intake<'a, S> {
     length: Option<u64>,
     /// Bytes received from the client.
     taken: u64,
-    /// Bytes to be stored, after encryption if any, including those in `ahead`.
+    /// Bytes of output produced so far (encrypted, if the body is). Includes those that still wait in `ahead`.
     given: u64,
     encryptor: Option<Encryptor>,
     /// Pieces to be stored that were produced but not used yet.

@@ -62,6 +62,10 @@ impl Core {
             return Ok(group);
         }
         let table = self.placement.refresh(&self.context).await.map_err(BlobError::Maps)?;
+        if tried.is_empty() {
+            // In a rolling restart, the next node may stop before this process has noticed that the last one is back.
+            self.services.recheck_down_disks().await;
+        }
         self.choose_from(&table, tried).ok_or(BlobError::NoPlacement)
     }
 

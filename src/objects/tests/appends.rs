@@ -20,7 +20,14 @@ async fn append_if(
     body: &[u8],
 ) -> Result<Appended, PutError> {
     let staged = cluster.stage(name, body).await.unwrap();
-    let append = AppendObject { key: key(name), precondition, offset: offset as u64, meta: meta(), checksum: None };
+    let append = AppendObject {
+        key: key(name),
+        precondition,
+        offset: offset as u64,
+        meta: meta(),
+        checksum: None,
+        decided: None,
+    };
     cluster.objects.append(&cluster.bucket, append, &staged).await
 }
 
@@ -82,7 +89,8 @@ fn an_append_not_at_the_end_is_refused_and_changes_nothing() {
         let versioned = BucketView { versioning: VersioningMode::Enabled, ..cluster.bucket };
         let staged = cluster.stage("key", b"more").await.unwrap();
         let (offset, precondition) = (BLOB as u64, Precondition::Exists(Nothing::default()));
-        let wanted = AppendObject { key: key("key"), precondition, offset, meta: meta(), checksum: None };
+        let wanted =
+            AppendObject { key: key("key"), precondition, offset, meta: meta(), checksum: None, decided: None };
         let refused = cluster.objects.append(&versioned, wanted, &staged).await;
         assert_eq!(refused, Err(PutError::VersionedBucket));
         assert!(cluster.get("key").await.unwrap() == first);
@@ -126,6 +134,7 @@ fn an_append_updates_a_crc_and_drops_a_sha256() {
                 offset: 70,
                 meta: meta(),
                 checksum: Some(sum(&second)),
+                decided: None,
             };
             let grown = cluster.objects.append(&cluster.bucket, append, &staged).await.unwrap();
             let expected = row.map(|row| (row, sum(&[first.clone(), second.clone()].concat()).value));

@@ -11,6 +11,7 @@ use futures::future::join_all;
 use futures::{Stream, stream};
 
 use super::support::{BLOB, Plan, body, on_cluster_with, put};
+use crate::limits::STAGE_BYTES_DEFAULT;
 
 #[test]
 fn uploads_do_not_deadlock_on_room_or_memory() {
@@ -62,12 +63,12 @@ fn trickle(clock: Clock, piece: usize) -> impl Stream<Item = Result<Bytes, Infal
 
 #[test]
 fn slow_uploads_leave_memory_for_a_fast_one() {
-    // A sixth of the default memory, for a sixth of 500 uploads.
-    let plan = Plan { stage_bytes: 64 * MIB, blob_bytes: 16 * MIB, ..Plan::of(6) };
-    for piece in [1_500, 40_000] {
+    // The faster uploads are scaled down to a sixth, like their memory: 500 of them would store more than 1 GiB.
+    for (uploads, piece, stage_bytes) in [(500, 1_500, STAGE_BYTES_DEFAULT), (83, 40_000, STAGE_BYTES_DEFAULT / 6)] {
+        let plan = Plan { stage_bytes, blob_bytes: 16 * MIB, ..Plan::of(6) };
         on_cluster_with(plan, |cluster| async move {
             let (cluster, clock) = (&cluster, &cluster.context.clock);
-            let slow = (0..83).map(|number| {
+            let slow = (0..uploads).map(|number| {
                 let target = cluster.target(&format!("slow {number}"), Some(1 << 30));
                 cluster.objects.stage(target, trickle(clock.clone(), piece))
             });

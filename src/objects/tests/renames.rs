@@ -35,6 +35,7 @@ async fn append(cluster: &Cluster, name: &str, offset: usize, bytes: &[u8]) {
         offset: offset as u64,
         meta: meta(),
         checksum: None,
+        decided: None,
     };
     cluster.objects.append(&cluster.bucket, append, &staged).await.unwrap();
 }

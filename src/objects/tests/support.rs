@@ -19,7 +19,7 @@ use cairn_metadata::{
     SessionOwner, WriterSession, create_bucket, create_cluster,
 };
 use cairn_placement::{ClusterMap, Disk, DiskState, Node, NodeState, growth};
-use cairn_rpc::{CallError, Message, Method, Transport};
+use cairn_rpc::{CallError, Message, Method, Peer, Transport};
 use cairn_runtime::sim::{SimDisk, SimKv, SimWorld};
 use cairn_runtime::{Context, Instant};
 use cairn_storage::{FragmentService, FragmentServices, ListRange, MountedDisk, StorageDirectory, StorageNode};
@@ -68,8 +68,8 @@ struct NoTransport;
 
 #[async_trait::async_trait]
 impl Transport for NoTransport {
-    async fn call(&self, peer: std::net::SocketAddr, _: Method, _: Message, _: Instant) -> Result<Message, CallError> {
-        Err(CallError::Unreachable { peer, reason: "a test has no network".into() })
+    async fn call(&self, peer: &Peer, _: Method, _: Message, _: Instant) -> Result<Message, CallError> {
+        Err(CallError::Unreachable { peer: peer.address.clone(), reason: "a test has no network".into() })
     }
 }
 

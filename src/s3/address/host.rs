@@ -2,6 +2,7 @@
 
 use http::HeaderMap;
 use http::header::HOST;
+use http::uri::Scheme;
 
 use crate::error::{S3Error, S3ErrorCode};
 use crate::head::RequestHead;
@@ -20,12 +21,7 @@ pub fn request_host<'a>(head: &RequestHead<'a>) -> Result<&'a str, S3Error> {
 }
 
 /// Returns the URL to which a request was sent, without its query.
-///
-/// A proxy in front of this server may terminate TLS and say so in `X-Forwarded-Proto`. A client can send this header
-/// too, but it only changes the link in the client's own response.
-pub fn request_url(head: &RequestHead<'_>) -> Result<String, S3Error> {
-    let is_https = head.headers.get("x-forwarded-proto").is_some_and(|scheme| scheme.as_bytes() == b"https");
-    let scheme = if is_https { "https" } else { "http" };
+pub fn request_url(head: &RequestHead<'_>, scheme: &Scheme) -> Result<String, S3Error> {
     Ok(format!("{scheme}://{}{}", request_host(head)?, head.path))
 }
 
@@ -50,16 +46,16 @@ fn refused(message: &'static str) -> S3Error {
 mod tests {
     use http::{HeaderMap, HeaderValue, Method, Uri};
 
-    use super::{RequestHead, request_url};
+    use super::{RequestHead, Scheme, request_url};
 
     #[test]
     fn the_url_is_the_one_that_the_client_used() {
         let uri: Uri = "/b/a%2Fb?uploadId=1".parse().expect("a target");
         let mut headers = HeaderMap::new();
         headers.insert("host", HeaderValue::from_static("s3.example.org:9000"));
-        let url = |headers: &HeaderMap| request_url(&RequestHead::new(&Method::POST, &uri, headers)).expect("a host");
-        assert_eq!(url(&headers), "http://s3.example.org:9000/b/a%2Fb");
         headers.insert("x-forwarded-proto", HeaderValue::from_static("https"));
-        assert_eq!(url(&headers), "https://s3.example.org:9000/b/a%2Fb");
+        let url = |scheme| request_url(&RequestHead::new(&Method::POST, &uri, &headers), &scheme).expect("a host");
+        assert_eq!(url(Scheme::HTTP), "http://s3.example.org:9000/b/a%2Fb");
+        assert_eq!(url(Scheme::HTTPS), "https://s3.example.org:9000/b/a%2Fb");
     }
 }

@@ -19,11 +19,11 @@ use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::BucketSettings;
 use cairn_metadata::{MetadataError, set_bucket_document};
 use cairn_objects::BucketRefusal;
-use cairn_s3::S3Error;
 use cairn_s3::operation::{
     BucketConfiguration, DeleteBucketConfiguration, GetBucketConfiguration, PutBucketConfiguration, UnsetAnswer,
 };
 use cairn_s3::response::Response;
+use cairn_s3::{S3Error, S3ErrorCode};
 use http::StatusCode;
 
 use crate::pipeline::{Answer, AuthorisedBucket, Exchange, Refused, catalog_failed, retry_on_bucket_change};
@@ -77,7 +77,7 @@ pub(crate) fn get_bucket_configuration(
     let bucket = bucket.bucket();
     let shown = match get.kind {
         BucketConfiguration::ObjectLock => object_lock::shown(bucket),
-        BucketConfiguration::OwnershipControls => ownership::shown(bucket),
+        BucketConfiguration::OwnershipControls => ownership::shown(bucket)?,
         BucketConfiguration::Policy => policy::shown(bucket),
         BucketConfiguration::PolicyStatus => policy::shown_status(bucket),
         BucketConfiguration::Versioning => Some(versioning::shown(bucket)),
@@ -88,6 +88,12 @@ pub(crate) fn get_bucket_configuration(
         (None, UnsetAnswer::Document(document)) => Ok(Response::xml(StatusCode::OK, document).into()),
         (None, UnsetAnswer::Error(error)) => Err(error),
     }
+}
+
+/// Returns the error for a request that needs a stored document which this gateway cannot read.
+fn unreadable_document(kind: BucketConfiguration) -> S3Error {
+    let message = format!("The bucket's stored {} configuration cannot be read. Set it again.", kind.parameter());
+    S3Error::with_message(S3ErrorCode::InternalError, message)
 }
 
 /// `PUT /b?x`: returns once every shard rejects requests that were authorised under the old configuration.
@@ -178,5 +184,21 @@ pub(super) async fn apply(
             Err(Refused::Bucket(BucketRefusal::Stale(current)))
         }
         Err(error) => Err(Refused::Answer(catalog_failed(&error))),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_catalog::query::BucketFound;
+
+    use super::{Bytes, S3ErrorCode, ownership, tagging};
+    use crate::buckets::Bucket;
+
+    #[test]
+    fn an_unreadable_document_is_neither_shown_as_unset_nor_blamed_on_the_client() {
+        let documents = ["ownershipControls", "tagging"].map(|name| (name.to_owned(), Bytes::from("<Newer/>")));
+        let bucket = Bucket::of(BucketFound { documents: documents.into(), ..BucketFound::default() });
+        assert_eq!(ownership::shown(&bucket).err().map(|error| error.code), Some(S3ErrorCode::InternalError));
+        assert_eq!(tagging::pairs(&bucket).err().map(|error| error.code), Some(S3ErrorCode::InternalError));
     }
 }

@@ -8,15 +8,17 @@ use cairn_s3::operation::{BucketConfiguration, ObjectOwnership};
 use cairn_s3::response::{GetBucketOwnershipControlsOutput, Response};
 use cairn_s3::{S3Error, S3ErrorCode};
 
-use super::Change;
+use super::{Change, unreadable_document};
 use crate::buckets::Bucket;
 
-pub(super) fn shown(bucket: &Bucket) -> Option<Response> {
+pub(super) fn shown(bucket: &Bucket) -> Result<Option<Response>, S3Error> {
     use ObjectOwnership::{BucketOwnerEnforced, BucketOwnerPreferred, ObjectWriter};
-    let stored = bucket.document(BucketConfiguration::OwnershipControls.parameter())?;
+    let kind = BucketConfiguration::OwnershipControls;
+    let Some(stored) = bucket.document(kind.parameter()) else { return Ok(None) };
     let all = [BucketOwnerEnforced, BucketOwnerPreferred, ObjectWriter];
-    let object_ownership = all.into_iter().find(|known| known.as_str().as_bytes() == &stored[..])?;
-    Some(GetBucketOwnershipControlsOutput { object_ownership }.into_response())
+    let known = all.into_iter().find(|known| known.as_str().as_bytes() == &stored[..]);
+    let object_ownership = known.ok_or_else(|| unreadable_document(kind))?;
+    Ok(Some(GetBucketOwnershipControlsOutput { object_ownership }.into_response()))
 }
 
 /// Sets the rule.

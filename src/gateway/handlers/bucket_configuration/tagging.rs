@@ -7,7 +7,7 @@ use cairn_s3::response::Response;
 use cairn_s3::tagging::{TagHolder, TagSet};
 use http::StatusCode;
 
-use super::{Change, apply};
+use super::{Change, apply, unreadable_document};
 use crate::buckets::Bucket;
 use crate::pipeline::{Answer, AuthorisedBucket, Exchange, retry_on_bucket_change};
 
@@ -74,7 +74,7 @@ async fn edit(
     Ok(Response::empty(StatusCode::NO_CONTENT).into())
 }
 
-fn pairs(bucket: &Bucket) -> Result<Vec<(String, String)>, S3Error> {
+pub(super) fn pairs(bucket: &Bucket) -> Result<Vec<(String, String)>, S3Error> {
     let Some(document) = bucket.document(KIND.parameter()) else { return Ok(Vec::new()) };
-    TagSet::parse_document(TagHolder::Bucket, document).map(TagSet::into_pairs)
+    TagSet::parse_document(TagHolder::Bucket, document).map(TagSet::into_pairs).map_err(|_| unreadable_document(KIND))
 }

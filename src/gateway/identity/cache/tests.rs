@@ -14,7 +14,7 @@ use cairn_s3::auth::SecretKey;
 use cairn_types::UnixMillis;
 
 use super::Identities;
-use crate::cluster_key::ClusterKey;
+use crate::cluster_key::{ClusterKey, SecretOwner};
 use crate::fake_root::FakeRoot;
 
 const KEY: &str = "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f";
@@ -24,7 +24,7 @@ fn key(context: &Context) -> Arc<ClusterKey> {
 }
 
 fn wrapped(context: &Context) -> Bytes {
-    key(context).wrap("AK", &SecretKey::new("secret".to_owned()))
+    key(context).wrap(SecretOwner::of_row("AK", &AccessKeyRow::default()), &SecretKey::new("secret".to_owned()))
 }
 
 /// Returns the query handler for a fake root shard with one access key, `AK`.
@@ -156,7 +156,8 @@ fn an_unknown_key_is_looked_up_once_in_five_seconds() {
 fn a_secret_wrapped_with_another_cluster_key_is_an_internal_error() {
     sim::run(5, |context| async move {
         let other = ClusterKey::parse(&ClusterKey::generate(&context.entropy), context.entropy.clone()).unwrap();
-        let wrapped_secret = other.wrap("AK", &SecretKey::new("secret".to_owned()));
+        let wrapped_secret =
+            other.wrap(SecretOwner::of_row("AK", &AccessKeyRow::default()), &SecretKey::new("secret".to_owned()));
         let root = FakeRoot::new(knows(AccessKeyRow { wrapped_secret, ..AccessKeyRow::default() }));
         let identities = Identities::new(context.clone(), root.client(&context), key(&context));
         assert_eq!(code(&identities).await, Some(S3ErrorCode::InternalError));

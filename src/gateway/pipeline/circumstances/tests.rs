@@ -11,6 +11,7 @@ use cairn_types::{AccountId, UnixMillis, VersionId};
 use http::Request;
 
 use super::{BodyConditionValues, Circumstances, Context};
+use crate::entrance::Client;
 
 const NOW: UnixMillis = UnixMillis(1_795_132_800_000);
 
@@ -20,7 +21,7 @@ fn circumstances(target: &str, headers: &[(&str, &str)]) -> Circumstances {
     let (parts, ()) = builder.body(()).expect("a request").into_parts();
     Circumstances {
         parts: Arc::new(parts),
-        peer: [192, 0, 2, 7].into(),
+        client: Client::plain([192, 0, 2, 7].into()),
         now: NOW,
         signature: Some(SignatureFacts {
             scheme: AuthScheme::QueryV4,

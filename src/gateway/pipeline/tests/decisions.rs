@@ -20,6 +20,8 @@ use super::super::circumstances::{BodyConditionValues, Circumstances};
 use super::super::dispatch::authorise;
 use super::super::exchange::{Caller, Exchange};
 use super::{Photos, owner, version};
+use crate::cluster_key::SecretOwner;
+use crate::entrance::Client;
 use crate::gateway::Gateway;
 use crate::handlers;
 use crate::limits::CATALOG_WAIT_MAX;
@@ -42,7 +44,7 @@ fn exchange(gateway: &Gateway, caller: Caller) -> Exchange {
     let clock = &gateway.context().clock;
     let circumstances = Circumstances {
         parts: Arc::new(parts),
-        peer: Ipv4Addr::LOCALHOST.into(),
+        client: Client::plain(Ipv4Addr::LOCALHOST.into()),
         now: clock.wall(),
         signature: None,
         body: BodyConditionValues::default(),
@@ -64,12 +66,13 @@ fn exchange(gateway: &Gateway, caller: Caller) -> Exchange {
 async fn known(context: &Context, photos: Photos, policy: Option<&'static str>) -> Exchange {
     let root = photos.root();
     let gateway = root.gateway(context).await;
-    let key = AccessKeyRow {
+    let mut key = AccessKeyRow {
         account: owner(),
         user: policy.map(|_| "ann".to_owned()).unwrap_or_default(),
-        wrapped_secret: gateway.cluster_key().wrap("AK", &SecretKey::new("secret".to_owned())),
         ..AccessKeyRow::default()
     };
+    key.wrapped_secret =
+        gateway.cluster_key().wrap(SecretOwner::of_row("AK", &key), &SecretKey::new("secret".to_owned()));
     let user = policy.map(|_| UserRow::default());
     let policies = policy.map(|text| Bytes::from_static(text.as_bytes())).into_iter().collect();
     let knows = Photos { key: Some(AccessKeyFound { key, user, policies, ..AccessKeyFound::default() }), ..photos };

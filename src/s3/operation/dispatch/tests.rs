@@ -166,7 +166,7 @@ fn unknown_headers_are_ignored_and_reported() {
 }
 
 #[test]
-fn ids_of_other_stores_name_nothing_that_exists() {
+fn ids_in_a_foreign_format_are_treated_as_unknown_ids() {
     let foreign = "3sL4kqtJlcpXroDTDmJrmSpXd3dIbrHY";
     let Operation::GetObject(read) = operation("GET", &format!("/bkt/k?versionId={foreign}"), NONE) else { panic!() };
     assert!(read.version_id.is_some());
