@@ -27,6 +27,8 @@ pub enum BenchCommand {
     Table(TableArguments),
     /// Start a server, take disks away and add one, and measure how it heals.
     Healing(HealingArguments),
+    /// Measure the same loads with and without TLS, for S3 and between processes.
+    Tls(TlsArguments),
     /// Measure the best rates of this machine's cores and disk.
     Floor(FloorArguments),
 }
@@ -133,4 +135,21 @@ pub struct HealingArguments {
     /// Number of objects of 4 MiB to store first. The time left can only be judged if a rebuild takes 15 s or more.
     #[arg(long, default_value_t = 3_500)]
     pub objects: u64,
+}
+
+/// Measure the same loads with and without TLS, for S3 and between processes.
+#[derive(Args)]
+pub struct TlsArguments {
+    /// Directory in which the servers' data is created and then removed. Use a real disk.
+    #[arg(long)]
+    pub dir: PathBuf,
+    /// The server's binary. By default, the running one.
+    #[arg(long)]
+    pub binary: Option<PathBuf>,
+    /// A binary that was built with the cargo feature `measure-without-tls`, and so has no TLS between processes.
+    #[arg(long)]
+    pub binary_without_tls: PathBuf,
+    /// Seconds for each of the 16 rows.
+    #[arg(long, default_value_t = 6, value_parser = clap::value_parser!(u64).range(1..))]
+    pub seconds: u64,
 }

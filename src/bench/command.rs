@@ -31,6 +31,7 @@ pub fn run(arguments: BenchArguments) -> Result<()> {
         BenchCommand::Run(arguments) => run_one(&arguments),
         BenchCommand::Table(arguments) => run_table(&arguments),
         BenchCommand::Healing(arguments) => crate::healing::run(&arguments),
+        BenchCommand::Tls(arguments) => crate::tls_cost::run(&arguments),
         BenchCommand::Floor(arguments) => run_floor(&arguments),
     }
 }
@@ -166,7 +167,7 @@ fn run_floor(arguments: &FloorArguments) -> Result<()> {
     Ok(())
 }
 
-fn fail_on_errors(rows: &[Row]) -> Result<()> {
+pub(crate) fn fail_on_errors(rows: &[Row]) -> Result<()> {
     let failed = |outcome: &Outcome| outcome.errors + outcome.missed;
     let faults: Vec<String> = rows
         .iter()

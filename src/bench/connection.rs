@@ -7,8 +7,8 @@
 
 use anyhow::{Context, Result, bail};
 use bytes::{Buf, Bytes, BytesMut};
+use cairn_runtime::net::BoxStream;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 
 use crate::endpoint::Endpoint;
 use crate::limits::{HEAD_BYTES_MAX, KEPT_BODY_BYTES_MAX, READ_BYTES};
@@ -39,20 +39,20 @@ pub(crate) struct Answer {
 
 /// A connection that opens on first use and reopens after an error.
 pub(crate) struct Connection {
-    address: String,
+    endpoint: Endpoint,
     socket: Option<Socket>,
 }
 
 impl Connection {
     /// Creates a connection to this endpoint without opening it.
     pub(crate) fn new(endpoint: &Endpoint) -> Self {
-        Self { address: endpoint.address(), socket: None }
+        Self { endpoint: endpoint.clone(), socket: None }
     }
 
-    /// Opens the connection, so that the first exchange does not include the TCP handshake.
+    /// Opens the connection, so that the first exchange does not include a handshake.
     pub(crate) async fn open(&mut self) -> Result<()> {
         if self.socket.is_none() {
-            self.socket = Some(Socket::connect(&self.address).await?);
+            self.socket = Some(Socket::connect(&self.endpoint).await?);
         }
         Ok(())
     }
@@ -62,6 +62,7 @@ impl Connection {
         self.open().await?;
         let mut socket = self.socket.take().context("the connection was just opened")?;
         socket.stream.write_all_buf(&mut request).await.context("could not send the request")?;
+        socket.stream.flush().await.context("could not send the request")?;
         let head = socket.final_head().await?;
         let mut kept = Vec::new();
         let keeps = handling == BodyHandling::Keep || head.status >= 300;
@@ -82,15 +83,15 @@ impl Connection {
 
 /// An open socket, and the bytes that were read from it but not used yet.
 struct Socket {
-    stream: TcpStream,
+    stream: BoxStream,
     ahead: BytesMut,
     scratch: Vec<u8>,
 }
 
 impl Socket {
-    async fn connect(address: &str) -> Result<Self> {
-        let stream = TcpStream::connect(address).await.with_context(|| format!("could not connect to {address}"))?;
-        stream.set_nodelay(true)?;
+    async fn connect(endpoint: &Endpoint) -> Result<Self> {
+        let stream =
+            endpoint.connect().await.with_context(|| format!("could not connect to {}", endpoint.address()))?;
         Ok(Self { stream, ahead: BytesMut::with_capacity(READ_BYTES), scratch: Vec::new() })
     }
 

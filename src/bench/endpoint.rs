@@ -1,17 +1,35 @@
 //! The address of the server.
 
+use std::path::PathBuf;
 use std::str::FromStr;
 
 use anyhow::{Context, bail};
+use cairn_runtime::net::BoxStream;
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
 
-/// Host and port of an `http://` endpoint.
+/// Host and port of an endpoint.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Endpoint {
     host: String,
     port: u16,
+    /// PEM file of the authority that has issued the server's certificate. `None` for plain HTTP.
+    ca_file: Option<PathBuf>,
 }
 
 impl Endpoint {
+    pub(crate) fn with_tls(self, ca_file: PathBuf) -> Self {
+        Self { ca_file: Some(ca_file), ..self }
+    }
+
+    pub(crate) async fn connect(&self) -> anyhow::Result<BoxStream> {
+        let stream = TcpStream::connect(self.address()).await?;
+        stream.set_nodelay(true)?;
+        let Some(ca_file) = &self.ca_file else { return Ok(Box::new(stream)) };
+        let connector = TlsConnector::from(cairn_tls::https_client_config(ca_file)?);
+        Ok(Box::new(connector.connect(self.host.clone().try_into()?, cairn_tls::buffered(stream)).await?))
+    }
+
     /// Returns `host:port`, to connect to.
     pub fn address(&self) -> String {
         format!("{}:{}", self.host, self.port)
@@ -28,7 +46,7 @@ impl FromStr for Endpoint {
 
     fn from_str(text: &str) -> anyhow::Result<Self> {
         let Some(rest) = text.strip_prefix("http://") else {
-            bail!("{text:?} is not an http:// endpoint; cairn bench does not support TLS");
+            bail!("{text:?} is not an http:// endpoint; only `cairn bench tls` uses TLS");
         };
         let authority = rest.trim_end_matches('/');
         if authority.is_empty() || authority.contains('/') {
@@ -40,7 +58,7 @@ impl FromStr for Endpoint {
             }
             None => (authority, 80),
         };
-        Ok(Self { host: host.to_owned(), port })
+        Ok(Self { host: host.to_owned(), port, ca_file: None })
     }
 }
 

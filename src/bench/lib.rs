@@ -42,11 +42,14 @@ mod signature;
 mod size;
 mod table;
 mod target;
+mod tls_cost;
 
 #[cfg(test)]
 mod tests;
 
-pub use arguments::{BenchArguments, BenchCommand, FloorArguments, HealingArguments, RunArguments, TableArguments};
+pub use arguments::{
+    BenchArguments, BenchCommand, FloorArguments, HealingArguments, RunArguments, TableArguments, TlsArguments,
+};
 pub use command::run;
 pub use drive::drive;
 pub use endpoint::Endpoint;

@@ -1,4 +1,4 @@
-//! Runs a `cairn server` on several directories, for the tables.
+//! Runs a `cairn server` on several directories, or a cluster of processes, for the tables.
 
 use std::fs;
 use std::net::TcpListener;
@@ -7,6 +7,7 @@ use std::process::{Child, Command, Stdio};
 
 use anyhow::{Context, Result, bail};
 use cairn_s3::auth::SecretKey;
+use cairn_tls::CertificateFiles;
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::endpoint::Endpoint;
@@ -20,7 +21,7 @@ const BUCKET: &str = "benchmark";
 
 /// A running server. Stopped when dropped.
 pub(crate) struct ServerProcess {
-    child: Child,
+    process: Process,
     binary: PathBuf,
     endpoint: Endpoint,
     admin: Endpoint,
@@ -29,37 +30,37 @@ pub(crate) struct ServerProcess {
 impl ServerProcess {
     /// Starts `binary server` on `disks` directories below `directory` and waits until it is ready.
     pub(crate) fn start(binary: &Path, directory: &Path, disks: usize) -> Result<Self> {
+        Self::start_with(binary, directory, disks, None)
+    }
+
+    /// Like [`Self::start`]. With a certificate, the S3 port speaks TLS.
+    pub(crate) fn start_with(
+        binary: &Path,
+        directory: &Path,
+        disks: usize,
+        certificate: Option<&CertificateFiles>,
+    ) -> Result<Self> {
         let (listen, admin) = (free_address()?, free_address()?);
-        let log = fs::File::create(directory.join("server.log"))?;
         let disks = format!("{}/disk{{1...{disks}}}", directory.display());
         let mut command = Command::new(binary);
         command.args(["server", "--data", &disks, "--listen", &listen, "--admin-listen", &admin]);
-        command.env("CAIRN_ROOT_ACCESS_KEY", ACCESS_KEY).env("CAIRN_ROOT_SECRET_KEY", SECRET_KEY);
-        command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
-        let child = command.spawn().with_context(|| format!("could not start {}", binary.display()))?;
+        if let Some(CertificateFiles { chain, key }) = certificate {
+            command.arg("--tls-certificate").arg(chain).arg("--tls-key").arg(key);
+        }
         let (endpoint, admin) = (format!("http://{listen}").parse()?, format!("http://{admin}").parse()?);
-        let mut server = Self { child, binary: binary.to_owned(), endpoint, admin };
-        server
-            .wait_until_ready()
-            .with_context(|| format!("the server did not start; its log ends with: {}", end_of_log(directory)))?;
-        Ok(server)
+        let process = Process::start(command, directory, || http_get(&admin, "/health/ready").is_ok())?;
+        Ok(Self { process, binary: binary.to_owned(), endpoint, admin })
     }
 
     /// Returns the server's address, root key and bucket.
     pub(crate) fn target(&self) -> Target {
-        Target {
-            endpoint: self.endpoint.clone(),
-            bucket: BUCKET.to_owned(),
-            region: "us-east-1".to_owned(),
-            access_key: ACCESS_KEY.to_owned(),
-            secret_key: SecretKey::new(SECRET_KEY.to_owned()),
-        }
+        target_at(self.endpoint.clone())
     }
 
     /// Returns a probe that reads the server's resource usage.
     pub(crate) fn probe(&self) -> Result<ServerProbe> {
         let metrics = format!("http://{}/metrics", self.admin.address()).parse()?;
-        Ok(ServerProbe { pid: Some(self.child.id()), metrics: Some(metrics) })
+        Ok(ServerProbe { pid: Some(self.process.child.id()), metrics: Some(metrics) })
     }
 
     /// Returns a page of the admin listener.
@@ -67,25 +68,81 @@ impl ServerProcess {
         http_get(&self.admin, path)
     }
 
-    /// Runs `cairn admin` with `words` against the server.
-    pub(crate) fn administer(&self, words: &[&str]) -> Result<()> {
+    /// Runs `cairn admin` with `words` against the server, and returns the output.
+    pub(crate) fn administer(&self, words: &[&str]) -> Result<String> {
         let mut command = Command::new(&self.binary);
         command.arg("admin").args(words).args(["--endpoint", &format!("http://{}", self.admin.address())]);
+        command.env_remove("CAIRN_CERTIFICATES");
         let output =
             command.env("CAIRN_ROOT_ACCESS_KEY", ACCESS_KEY).env("CAIRN_ROOT_SECRET_KEY", SECRET_KEY).output()?;
         if !output.status.success() {
             bail!("`cairn admin {}` failed: {}", words.join(" "), String::from_utf8_lossy(&output.stderr));
         }
-        Ok(())
+        Ok(String::from_utf8(output.stdout)?)
     }
+}
 
-    fn wait_until_ready(&mut self) -> Result<()> {
-        wait_until(START_TIMEOUT, || {
-            if let Some(status) = self.child.try_wait()? {
-                bail!("the server process ended with {status}");
-            }
-            Ok(http_get(&self.admin, "/health/ready").is_ok())
+/// A running cluster of three metadata nodes, six storage nodes and one gateway. Stopped when dropped.
+pub(crate) struct ClusterProcesses {
+    _supervisor: Process,
+    pub(crate) target: Target,
+    /// One probe for each process.
+    pub(crate) probes: Vec<ServerProbe>,
+}
+
+impl ClusterProcesses {
+    /// Starts `binary cluster up` below `directory` and waits until it is ready.
+    pub(crate) fn start(binary: &Path, directory: &Path) -> Result<Self> {
+        #[derive(serde::Deserialize)]
+        struct ClusterFile {
+            endpoints: [String; 1],
+            processes: Vec<ProcessEntry>,
+        }
+        #[derive(serde::Deserialize)]
+        struct ProcessEntry {
+            pid: u32,
+        }
+
+        let state = directory.join("cluster");
+        let mut command = Command::new(binary);
+        command.args(["cluster", "up", "--metadata", "3", "--storage", "6", "--gateways", "1", "--dir"]).arg(&state);
+        let supervisor = Process::start(command, directory, || end_of_log(directory).contains("S3 is served"))?;
+        let ClusterFile { endpoints: [endpoint], processes } =
+            serde_json::from_slice(&fs::read(state.join("cluster.json"))?)?;
+        let probes = processes.iter().map(|entry| ServerProbe { pid: Some(entry.pid), metrics: None }).collect();
+        Ok(Self { _supervisor: supervisor, target: target_at(endpoint.parse()?), probes })
+    }
+}
+
+fn target_at(endpoint: Endpoint) -> Target {
+    Target {
+        endpoint,
+        bucket: BUCKET.to_owned(),
+        region: "us-east-1".to_owned(),
+        access_key: ACCESS_KEY.to_owned(),
+        secret_key: SecretKey::new(SECRET_KEY.to_owned()),
+    }
+}
+
+/// A child process that is stopped when dropped.
+struct Process {
+    child: Child,
+}
+
+impl Process {
+    /// Starts `command` with the root key pair and with a log in `directory`. Waits until `is_ready` returns true.
+    fn start(mut command: Command, directory: &Path, is_ready: impl Fn() -> bool) -> Result<Self> {
+        let log = fs::File::create(directory.join("server.log"))?;
+        command.env("CAIRN_ROOT_ACCESS_KEY", ACCESS_KEY).env("CAIRN_ROOT_SECRET_KEY", SECRET_KEY);
+        command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
+        let child = command.spawn().with_context(|| format!("could not start {}", command.get_program().display()))?;
+        let mut process = Self { child };
+        wait_until(START_TIMEOUT, || match process.child.try_wait()? {
+            Some(status) => bail!("the server process ended with {status}"),
+            None => Ok(is_ready()),
         })
+        .with_context(|| format!("the server did not start; its log ends with: {}", end_of_log(directory)))?;
+        Ok(process)
     }
 
     fn stop(&mut self) -> Result<()> {
@@ -98,7 +155,7 @@ impl ServerProcess {
     }
 }
 
-impl Drop for ServerProcess {
+impl Drop for Process {
     fn drop(&mut self) {
         if let Err(error) = self.stop() {
             eprintln!("the server did not stop ({error:#}); killing it");

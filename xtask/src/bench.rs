@@ -2,26 +2,46 @@
 //! tables; this file only builds the binary and chooses a directory.
 
 use std::fs;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 
+use crate::command;
 use crate::places::Places;
 use crate::run::{Profile, binary};
 
-/// Builds the binary and prints the standard table, then that of healing. With `arguments`, prints only the standard
-/// table and passes them on.
+/// Builds the binary and prints the standard table, then those of healing and of TLS. With `arguments`, prints only the
+/// standard table and passes them on.
 pub(crate) fn bench(places: &Places, arguments: &[String]) -> Result<()> {
     let binary = binary(places, Profile::Release)?;
     // Avoid /tmp: on many machines it is an in-memory file system, where syncs cost nothing and would distort the
     // results.
     let directory = places.cache.join("bench");
     fs::create_dir_all(&directory).with_context(|| format!("cannot create {}", directory.display()))?;
-    let tables: &[&str] = if arguments.is_empty() { &["table", "healing"] } else { &["table"] };
-    for table in tables {
-        let status = Command::new(&binary).args(["bench", table, "--dir"]).arg(&directory).args(arguments).status();
-        let status = status.with_context(|| format!("cannot start {}", binary.display()))?;
-        ensure!(status.success(), "`cairn bench {table}` ended with {status}");
+    measure(&binary, "table", &directory, arguments)?;
+    if !arguments.is_empty() {
+        return Ok(());
     }
+    measure(&binary, "healing", &directory, &[])?;
+    let without_tls = binary_without_tls(places, &binary)?.display().to_string();
+    measure(&binary, "tls", &directory, &["--binary-without-tls".to_owned(), without_tls])
+}
+
+fn measure(binary: &Path, table: &str, directory: &Path, arguments: &[String]) -> Result<()> {
+    let status = Command::new(binary).args(["bench", table, "--dir"]).arg(directory).args(arguments).status();
+    let status = status.with_context(|| format!("cannot start {}", binary.display()))?;
+    ensure!(status.success(), "`cairn bench {table}` ended with {status}");
     Ok(())
+}
+
+/// Builds a second binary, without TLS between processes, and returns its path.
+fn binary_without_tls(places: &Places, release: &Path) -> Result<PathBuf> {
+    let build = ["build", "--release", "--package", "cairn", "--features", "measure-without-tls"];
+    command::run(command::cargo(places).args(build))?;
+    // cargo has replaced the normal binary. Copy the new one away, and let cargo put the normal one back.
+    let copy = release.with_file_name("cairn-without-tls");
+    let copied = fs::copy(release, &copy).with_context(|| format!("cannot write {}", copy.display()));
+    binary(places, Profile::Release)?;
+    copied.map(|_| copy)
 }

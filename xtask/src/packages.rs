@@ -44,10 +44,11 @@ pub(crate) fn jemalloc() -> Option<(&'static str, PathBuf)> {
     (std::env::var_os(OWN_JEMALLOC).is_none() && library.is_file()).then_some((OWN_JEMALLOC, library))
 }
 
-/// Installs Python with the packages that a virtual environment needs.
+/// Installs Python with the packages that a virtual environment needs, and `xz`, which the client suites call.
 pub(crate) fn ensure_python() -> Result<()> {
     let packages = &["python3", "python3-venv"];
-    install(&[Need { name: "python with venv", is_met: has_python(), packages }])
+    let xz = Need { name: "xz", is_met: succeeds(Command::new("xz").arg("--version")), packages: &["xz-utils"] };
+    install(&[Need { name: "python with venv", is_met: has_python(), packages }, xz])
 }
 
 fn has_python() -> bool {

@@ -1,4 +1,4 @@
-//! Measures how fast one core computes digests and parity, with the code that Cairn itself uses.
+//! Measures how fast one core computes digests, parity and ciphertext, with the code that Cairn itself uses.
 
 use std::hint::black_box;
 use std::time::{Duration, Instant};
@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use cairn_types::Geometry;
 use md5::{Digest, Md5};
+use ring::aead::{AES_128_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use sha2::Sha256;
 
 use crate::random::Random;
@@ -13,6 +14,7 @@ use crate::random::Random;
 /// Large enough to make the cost of a call negligible, small enough for the caches.
 const BUFFER_BYTES: usize = 1 << 20;
 const CELL_BYTES: usize = 64 << 10;
+const TLS_RECORD_BYTES: usize = 16 << 10;
 
 /// Measures MD5 throughput in GB/s.
 pub(super) fn md5(time: Duration) -> f64 {
@@ -40,6 +42,19 @@ pub(super) fn reed_solomon(time: Duration) -> Result<f64> {
         codec.encode(black_box(&data), &mut [&mut first, &mut second]);
         black_box((&first, &second));
     }))
+}
+
+/// Measures AES-128-GCM throughput in GB/s, for pieces of the size of a TLS record.
+pub(crate) fn aes_gcm(time: Duration) -> f64 {
+    let key = LessSafeKey::new(UnboundKey::new(&AES_128_GCM, &[1; 16]).expect("the key has 128 bits"));
+    let mut data = Random::new(1).bytes(BUFFER_BYTES);
+    rate(time, BUFFER_BYTES, || {
+        for record in data.chunks_mut(TLS_RECORD_BYTES) {
+            // The data is not secret, so the nonce may repeat.
+            let tag = key.seal_in_place_separate_tag(Nonce::assume_unique_for_key([0; 12]), Aad::empty(), record);
+            black_box(&tag);
+        }
+    })
 }
 
 fn rate(time: Duration, bytes: usize, mut work: impl FnMut()) -> f64 {

@@ -10,6 +10,8 @@ use std::time::Duration;
 use anyhow::Result;
 use serde::Serialize;
 
+pub(crate) use cores::aes_gcm;
+
 /// The peak rates of the machine. CPU rates are for one core. 1 GB is 10^9 bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize)]
 pub struct Floor {

@@ -35,7 +35,7 @@ pub(super) struct Disk {
 
 impl Page {
     fn of(server: &ServerProcess) -> Result<Self> {
-        let mut page: Self = serde_json::from_str(&server.page("/admin/v1/heal")?)?;
+        let mut page: Self = serde_json::from_str(&server.administer(&["heal", "status", "--json"])?)?;
         page.disks.retain(|disk| disk.state != "removed");
         Ok(page)
     }

@@ -98,7 +98,7 @@ fn list_rows(plan: &Plan) -> [Load; 4] {
     ]
 }
 
-fn row(plan: &Plan, name: &str, workload: Workload, size: ByteSize, keys: KeySet) -> Load {
+pub(crate) fn row(plan: &Plan, name: &str, workload: Workload, size: ByteSize, keys: KeySet) -> Load {
     Load {
         name: name.to_owned(),
         workload,
