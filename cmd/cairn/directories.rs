@@ -6,6 +6,8 @@
 //! metadata/    log and identity of the metadata member that lives here, if any
 //! rows/        state of that member
 //! peers        in a metadata node: the last known addresses of the other metadata nodes, one on each line
+//! revoked      in a metadata node: the serial numbers of revoked certificates, one on each line
+//! format       the format number of the data, and a release that knows it (see `release.rs`)
 //! claim        16 random bytes by which the cluster recognises the directory, also before it is a disk
 //! node         16 random bytes by which the cluster recognises the process; all its directories have a copy
 //! added        the directories that `cairn admin disk add` gave to the process, one on each line
@@ -14,9 +16,9 @@
 use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::io::{ErrorKind, Write as _};
-use std::net::SocketAddr;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
+use std::str::FromStr;
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result};
@@ -24,7 +26,8 @@ use bytes::Bytes;
 use cairn_runtime::Entropy;
 use cairn_runtime::disk::Disk;
 use cairn_runtime::production::RealDisk;
-use cairn_types::NodeId;
+use cairn_tls::Serial;
+use cairn_types::{Address, NodeId};
 
 use crate::credentials;
 
@@ -34,6 +37,7 @@ pub(crate) const METADATA: &str = "metadata";
 pub(crate) const ROWS: &str = "rows";
 
 const PEERS: &str = "peers";
+const REVOKED: &str = "revoked";
 const CLAIM: &str = "claim";
 const NODE: &str = "node";
 const ADDED: &str = "added";
@@ -67,9 +71,26 @@ pub(crate) fn has_metadata(directory: &Path) -> Result<bool> {
 }
 
 /// Returns the addresses at which a metadata node last knew its peers.
-pub(crate) fn known_peers(directory: &Path) -> Result<BTreeSet<SocketAddr>> {
-    let path = directory.join(PEERS);
-    let bytes = match std::fs::read(&path) {
+pub(crate) fn known_peers(directory: &Path) -> Result<BTreeSet<Address>> {
+    read_lines(&directory.join(PEERS))
+}
+
+/// Returns the revoked certificates that a metadata node knew of before its restart.
+pub(crate) fn known_revocations(directory: &Path) -> Result<BTreeSet<Serial>> {
+    read_lines(&directory.join(REVOKED))
+}
+
+/// Adds to the stored revocations. None is dropped, because the root shard may forget some in a recovery.
+pub(crate) fn keep_revocations(directory: &Path, serials: &[String]) -> Result<()> {
+    let path = directory.join(REVOKED);
+    let mut all: BTreeSet<String> = read_lines(&path)?;
+    all.extend(serials.iter().cloned());
+    credentials::write_private(&path, &Vec::from_iter(all).join("\n"))
+}
+
+/// Parses each line of a file, and skips damaged lines. A missing file counts as empty.
+fn read_lines<T: FromStr + Ord>(path: &Path) -> Result<BTreeSet<T>> {
+    let bytes = match std::fs::read(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
         bytes => bytes.with_context(|| format!("cannot read {}", path.display()))?,
     };
@@ -77,7 +98,7 @@ pub(crate) fn known_peers(directory: &Path) -> Result<BTreeSet<SocketAddr>> {
 }
 
 /// Writes the addresses of a metadata node's peers, so that the node finds them when all its first contacts are gone.
-pub(crate) fn keep_peers(directory: &Path, peers: &BTreeSet<SocketAddr>) -> Result<()> {
+pub(crate) fn keep_peers(directory: &Path, peers: &BTreeSet<Address>) -> Result<()> {
     if known_peers(directory)? == *peers {
         return Ok(());
     }

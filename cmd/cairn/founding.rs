@@ -8,7 +8,7 @@ use bytes::Bytes;
 use cairn_catalog::command::InitCluster;
 use cairn_catalog::query::{ListGarbage, Query};
 use cairn_catalog::rows::{AccessKeyRow, AccessKeyState, AccountRow, ClusterRow, NodeProfile};
-use cairn_gateway::ClusterKey;
+use cairn_gateway::{ClusterKey, SecretOwner};
 use cairn_metadata::{Founder, MetadataClient, NewCluster, Route, create_cluster, limits::DATA_SHARDS};
 use cairn_placement::ShardInfo;
 use cairn_runtime::{Context, Entropy, Instant};
@@ -107,7 +107,7 @@ fn init_command(context: &Context, founding: &Founding<'_>) -> InitCluster {
     let secret = SecretKey::new(founding.root.secret_key.clone());
     let access_key = AccessKeyRow {
         account: root_account.clone(),
-        wrapped_secret: founding.key.wrap(&founding.root.access_key, &secret),
+        wrapped_secret: founding.key.wrap(SecretOwner::of_account(&founding.root.access_key, &root_account), &secret),
         state: AccessKeyState::Active,
         created: now,
         ..AccessKeyRow::default()

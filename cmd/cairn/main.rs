@@ -11,6 +11,7 @@ mod credentials;
 mod directories;
 mod examples;
 mod founding;
+mod release;
 mod roles;
 mod root_key;
 mod telemetry;

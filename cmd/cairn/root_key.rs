@@ -6,7 +6,7 @@ use cairn_catalog::limits::{ACCESS_KEYS_PER_USER_MAX, ACTIVE_KEYS_PER_USER_MAX};
 use cairn_catalog::query::{Answer, FindAccessKey, ListAccessKeys, Query};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{AccessKeyRow, AccessKeyState};
-use cairn_gateway::ClusterKey;
+use cairn_gateway::{ClusterKey, SecretOwner};
 use cairn_metadata::{MetadataClient, MetadataError, Route, SessionOwner, WriterSession};
 use cairn_runtime::{Context, Instant};
 use cairn_s3::auth::SecretKey;
@@ -25,7 +25,7 @@ pub(crate) async fn is_valid(
     let find = FindAccessKey { id: pair.access_key.clone(), ..FindAccessKey::default() };
     match client.query(Route::ROOT, Query::FindAccessKey(find), deadline).await {
         Ok(Answer::AccessKey(found)) => {
-            let secret = key.unwrap(&pair.access_key, &found.key.wrapped_secret);
+            let secret = key.unwrap(SecretOwner::of_row(&pair.access_key, &found.key), &found.key.wrapped_secret);
             Ok(found.key.state == AccessKeyState::Active
                 && secret.is_ok_and(|secret| secret.expose() == pair.secret_key))
         }
@@ -85,7 +85,8 @@ async fn put(
     }
     let row = AccessKeyRow {
         account: account.clone(),
-        wrapped_secret: key.wrap(&pair.access_key, &SecretKey::new(pair.secret_key.clone())),
+        wrapped_secret: key
+            .wrap(SecretOwner::of_account(&pair.access_key, account), &SecretKey::new(pair.secret_key.clone())),
         state: AccessKeyState::Active,
         created: context.clock.wall(),
         ..AccessKeyRow::default()

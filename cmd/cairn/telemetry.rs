@@ -7,6 +7,8 @@ use tracing_subscriber::fmt::format::FmtSpan;
 /// Starts to write logs to standard error.
 pub(crate) fn start(level: &str, json: bool) -> Result<()> {
     let filter = EnvFilter::try_new(level).with_context(|| format!("log-level: {level:?} is not valid"))?;
+    // That module logs an error for each call that reaches a member during a normal stop. Callers get the error too.
+    let filter = filter.add_directive("openraft::raft::raft_inner=off".parse().expect("the directive is valid"));
     let builder =
         tracing_subscriber::fmt().with_env_filter(filter).with_span_events(FmtSpan::NONE).with_writer(std::io::stderr);
     let started = if json { builder.json().try_init() } else { builder.with_ansi(false).try_init() };

@@ -1,15 +1,17 @@
 //! Arguments that several admin commands share.
 
+use std::path::PathBuf;
+
 use anyhow::Result;
 use cairn_gateway::admin::{AccountReference, NameError, UserName};
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 
+use crate::cluster::certificates_argument;
+
 pub(super) fn endpoint_argument() -> Arg {
-    Arg::new("endpoint")
-        .long("endpoint")
-        .env("CAIRN_ADMIN_ENDPOINT")
-        .default_value("http://127.0.0.1:9001")
-        .help("URL of the admin listener of a gateway or `cairn server`. `status`, `heal` and lists of disks and nodes work with any process")
+    Arg::new("endpoint").long("endpoint").env("CAIRN_ADMIN_ENDPOINT").default_value("http://127.0.0.1:9001").help(
+        "URL of the admin listener of a gateway or `cairn server`. With --certificates, any process shows the status",
+    )
 }
 
 pub(super) fn json_argument() -> Arg {
@@ -18,7 +20,18 @@ pub(super) fn json_argument() -> Arg {
 
 /// Returns a command that sends requests to an admin listener.
 pub(super) fn api_command(name: &'static str, about: &'static str) -> Command {
-    Command::new(name).about(about).arg(endpoint_argument()).arg(json_argument())
+    let ca_file = Arg::new("ca-file")
+        .long("ca-file")
+        .env("CAIRN_ADMIN_CA_FILE")
+        .value_name("FILE")
+        .value_parser(value_parser!(PathBuf))
+        .help("PEM file of the certificate authorities to trust for an https:// endpoint [default: the system's]");
+    Command::new(name).about(about).args([
+        endpoint_argument(),
+        ca_file,
+        certificates_argument().required(false),
+        json_argument(),
+    ])
 }
 
 pub(super) fn name_argument(help: &'static str) -> Arg {

@@ -1,22 +1,17 @@
-//! `cairn admin status`. It needs no signature and can ask any process.
+//! `cairn admin status`
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Result, bail};
 
-use super::http::{Request, exchange};
 use super::problems::problems;
+use super::show::OutputFormat;
+use super::signed_client::SignedClient;
 use super::status::StatusPage;
 use super::text::text;
 
 /// Prints the status of the cluster, and returns it.
-pub(crate) fn status(endpoint: &str, json: bool) -> Result<StatusPage> {
-    let body = ask(endpoint, "/admin/v1/status")?;
-    let page = serde_json::from_str(&body)
-        .context("cannot read the answer: does the server run the same version as this command?")?;
-    if json {
-        println!("{body}");
-    } else {
-        print!("{}", text(&page));
-    }
+pub(super) fn status(client: &SignedClient, output: OutputFormat) -> Result<StatusPage> {
+    let page = status_page(client)?;
+    output.print(&page, text)?;
     Ok(page)
 }
 
@@ -30,16 +25,6 @@ pub(crate) fn check(page: &StatusPage) -> Result<()> {
 }
 
 /// Returns the status of the cluster.
-pub(super) fn status_page(endpoint: &str) -> Result<StatusPage> {
-    serde_json::from_str(&ask(endpoint, "/admin/v1/status")?)
-        .context("cannot read the answer: does the server run the same version as this command?")
-}
-
-/// Sends a request to an admin listener, and returns the body of the answer.
-pub(super) fn ask(endpoint: &str, path: &str) -> Result<String> {
-    let answer = exchange(endpoint, &Request { method: "GET", path, headers: Vec::new(), body: b"" })?;
-    if answer.status != 200 {
-        bail!("{endpoint} refuses the request with {}: {}", answer.line, answer.body.trim_end());
-    }
-    Ok(answer.body)
+pub(super) fn status_page(client: &SignedClient) -> Result<StatusPage> {
+    client.page("status")
 }

@@ -36,8 +36,8 @@ pub(super) fn command() -> Command {
 }
 
 /// Prints all disks that were not removed.
-pub(super) fn list(endpoint: &str, output: OutputFormat) -> Result<()> {
-    let mut disks = heal::page(endpoint)?.disks;
+pub(super) fn list(client: &SignedClient, output: OutputFormat) -> Result<()> {
+    let mut disks = heal::page(client)?.disks;
     disks.retain(|disk| disk.state != "removed");
     output.print(&disks, |disks| {
         let row = |disk: &DiskSummary| {
@@ -87,8 +87,12 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
     match verb {
         "replace" => {
             let replace = ReplaceDisk { disk, unmounted: matches.get_flag("unmounted"), lose: number("lose") };
-            output.print(&client.call(&replace)?, |new| {
-                format!("{} replaces disk {disk}; `cairn admin heal status` shows what is left to rebuild\n", name(new))
+            output.print(&client.call(&replace)?, |replaced| {
+                let left = match replaced.left_bytes {
+                    Some(bytes) => format!("{} GiB left to rebuild", gib(bytes)),
+                    None => "rebuilding has not begun: see `cairn admin heal status`".to_owned(),
+                };
+                format!("{} replaces disk {disk}; {left}\n", name(&replaced.new))
             })
         }
         "drain" => output.print(&client.call(&DrainDisk { disk, narrower: matches.get_flag("narrower") })?, |_| {

@@ -3,20 +3,18 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use anyhow::{Context as _, Result};
+use anyhow::Result;
 use cairn_catalog::rows;
 use cairn_gateway::admin::Operation;
 use cairn_metadata::{DiskHealth, Health, NodeHealth, Notice, Redundancy};
 use cairn_placement::FailureDomain;
 use cairn_types::{MIB, UnixMillis};
-use clap::{ArgMatches, Command};
+use clap::Command;
 use serde::{Deserialize, Serialize};
 
 use super::arguments::api_command;
-use super::client::ask;
 use super::show::{OutputFormat, gib};
 use super::signed_client::SignedClient;
-use super::{endpoint, output, signed};
 
 /// The summary from the healer (the component that plans rebuilds), in the form that `--json` prints.
 #[derive(Serialize, Deserialize, Default, Debug)]
@@ -89,14 +87,6 @@ struct StuckLine {
     version: Option<String>,
     blob: String,
     reason: String,
-}
-
-impl HealPage {
-    /// Returns the page for an unsigned request, which must not learn the names of objects.
-    pub(super) fn without_names(self) -> Self {
-        let stuck = self.stuck.into_iter().map(|line| StuckLine { bucket: None, key: None, version: None, ..line });
-        Self { stuck: stuck.collect(), ..self }
-    }
 }
 
 impl From<&Health> for HealPage {
@@ -230,30 +220,12 @@ pub(super) fn command() -> Command {
 }
 
 /// Returns the healer's summary.
-pub(super) fn page(endpoint: &str) -> Result<HealPage> {
-    serde_json::from_str(&ask(endpoint, "/admin/v1/heal")?)
-        .context("cannot read the answer: does the server run the same version as this command?")
+pub(super) fn page(client: &SignedClient) -> Result<HealPage> {
+    client.page("heal")
 }
 
-/// Asks for the summary with the names of the objects that cannot be rebuilt.
-#[derive(Serialize, Deserialize)]
-pub(super) struct NamedStatus {}
-
-impl Operation for NamedStatus {
-    const PATH: &'static str = "heal/status";
-    type Answer = HealPage;
-}
-
-/// Prints the summary. An administrator's key is needed only to name the objects that cannot be rebuilt.
-pub(super) fn status(matches: &ArgMatches) -> Result<()> {
-    let page = page(endpoint(matches))?;
-    if !page.stuck.is_empty() {
-        match signed(matches, |client, output| output.print(&client.call(&NamedStatus {})?, text)) {
-            Ok(()) => return Ok(()),
-            Err(error) => eprintln!("the names of damaged objects are left out: {error:#}"),
-        }
-    }
-    output(matches).print(&page, text)
+pub(super) fn status(client: &SignedClient, output: OutputFormat) -> Result<()> {
+    output.print(&page(client)?, text)
 }
 
 /// Compares all blobs with the fragments on the disks.

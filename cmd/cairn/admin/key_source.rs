@@ -26,7 +26,7 @@ pub(super) fn from_environment() -> Result<Administrator> {
     }
     bail!(
         "this command needs an administrator's key: set CAIRN_ADMIN_ACCESS_KEY and CAIRN_ADMIN_SECRET_KEY, or export \
-         the two variables of the file root-credentials"
+         the two variables of the file root-credentials. In a cluster of many processes, --certificates works too"
     )
 }
 

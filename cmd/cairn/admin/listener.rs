@@ -1,33 +1,29 @@
 //! The admin listener: health checks, metrics, status and the admin API.
 //!
-//! Requests for paths under `/admin/v1/` must be signed by an administrator, except for `status` and `heal`, which only
-//! read and name no object. The signature is needed even on 127.0.0.1: web pages in an operator's browser can send
-//! requests to this port too.
+//! Only health and metrics are open. All other requests need an administrator's signature or an operator's certificate,
+//! even on 127.0.0.1: web pages in an operator's browser can send requests to this port too.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
-use std::os::fd::AsFd as _;
-use std::sync::Arc;
+use std::future::ready;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use anyhow::{Context as _, Result};
-use axum::extract::{Request, State};
-use axum::http::{Method, StatusCode, header};
-use axum::response::{IntoResponse, Response};
-use axum::routing::{any, get};
 use bytes::Bytes;
-use cairn_gateway::admin::{AdminAnswer, AdminApi, Operation, PATH_PREFIX};
+use cairn_gateway::admin::{AdminAnswer, AdminApi, AdminPort, PATH_PREFIX, require_operator};
+use cairn_metadata::MetadataClient;
 use cairn_runtime::select::{Either, select};
 use cairn_runtime::{Clock, Context, Instant, OnExit};
+use cairn_tls::{Credentials, HttpsAcceptor};
 use futures::TryFutureExt;
 use futures::future::BoxFuture;
+use http::{HeaderValue, Method, Request, Response, StatusCode, header};
 use metrics_exporter_prometheus::PrometheusHandle;
-use tokio::net::TcpListener;
 use tokio::sync::Mutex;
 
 use super::exposition::ClusterMetrics;
-use super::heal::NamedStatus;
 use super::status::{StatusPage, StatusSource};
+use crate::config::Common;
 
 /// Whether the process is ready to serve requests, as reported by `/health/ready`. Clones share the state.
 #[derive(Clone, Default)]
@@ -37,6 +33,7 @@ pub(crate) struct Readiness(Arc<Flags>);
 struct Flags {
     started: AtomicBool,
     waits_for_cluster: AtomicBool,
+    metadata: OnceLock<MetadataClient>,
 }
 
 impl Readiness {
@@ -50,15 +47,22 @@ impl Readiness {
         self.0.waits_for_cluster.store(waits, Ordering::SeqCst);
     }
 
+    /// Reports the process as not ready while `client` finds no leader of the root shard. This costs no extra call,
+    /// because every role calls the root shard every few seconds anyway.
+    pub(crate) fn depend_on(&self, client: MetadataClient) {
+        self.0.metadata.get_or_init(|| client);
+    }
+
     fn get(&self) -> bool {
-        self.0.started.load(Ordering::SeqCst) && !self.0.waits_for_cluster.load(Ordering::SeqCst)
+        self.0.started.load(Ordering::SeqCst)
+            && !self.0.waits_for_cluster.load(Ordering::SeqCst)
+            && !self.0.metadata.get().is_some_and(MetadataClient::is_root_leaderless)
     }
 }
 
 /// An admin operation that involves more than the catalog, such as garbage collection. Takes and returns JSON.
 pub(crate) type Job = Arc<dyn Fn(Bytes) -> BoxFuture<'static, Result<serde_json::Value>> + Send + Sync>;
 
-#[derive(Clone)]
 pub(crate) struct AdminListener {
     pub(crate) readiness: Readiness,
     pub(crate) status: Arc<dyn StatusSource>,
@@ -70,72 +74,121 @@ pub(crate) struct AdminListener {
 }
 
 impl AdminListener {
-    /// Binds the address. Roles do this before they change anything on disk.
-    pub(crate) async fn bind(address: SocketAddr) -> Result<TcpListener> {
-        TcpListener::bind(address).await.with_context(|| format!("cannot listen on {address}"))
+    /// Reads the port's certificates and binds its address. Roles do this before they change anything on disk.
+    pub(crate) async fn bind(
+        context: &Context,
+        common: &Common,
+        credentials: Option<Credentials>,
+    ) -> Result<Arc<AdminPort>> {
+        let tls =
+            HttpsAcceptor::start(context, &common.admin_certificates, credentials).context("admin-tls-certificate")?;
+        let address = common.admin_listen;
+        let listener = context.net.listen(address).await.with_context(|| format!("cannot listen on {address}"))?;
+        Ok(Arc::new(AdminPort::new(context.clock.clone(), listener, tls)))
     }
 
     /// Runs a step of the start that may take long. Meanwhile the process counts as live, and all other requests get
     /// 503 with `reason`.
     pub(crate) async fn refuse_during<T>(
-        listener: &TcpListener,
+        context: &Context,
+        port: &Arc<AdminPort>,
         reason: &'static str,
         step: impl Future<Output = Result<T>>,
     ) -> Result<T> {
-        let listener = TcpListener::from_std(listener.as_fd().try_clone_to_owned()?.into())?;
-        let answer = move |status| (status, [(header::CONNECTION, "close")], reason);
-        let router = axum::Router::new()
-            .route("/health/live", get(async move || answer(StatusCode::OK)))
-            .fallback(async move || answer(StatusCode::SERVICE_UNAVAILABLE));
-        match select(step, axum::serve(listener, router).into_future()).await {
-            Either::Left(result) => result,
-            Either::Right(ended) => anyhow::bail!("the admin listener has stopped: {ended:?}"),
-        }
+        let refuse = move |request: Request<Bytes>| {
+            let status =
+                if request.uri().path() == "/health/live" { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+            ready(text(status, reason))
+        };
+        let Either::Left(result) = select(step, port.serve(&context.tasks, refuse)).await;
+        result
     }
 
     /// Serves requests until the process exits, so that health checks keep working during shutdown.
-    pub(crate) fn start(mut self, context: &Context, listener: TcpListener) {
-        // Every process shows metrics of its own. Gateways add the metrics of the whole cluster.
-        let cluster = ClusterMetrics::new(context.clock.clone(), Arc::clone(&self.status));
-        let cluster = self.api.as_ref().map(|_| Arc::new(cluster));
-        let own = self.metrics.clone();
-        let metrics = async move || match cluster {
-            Some(cluster) => own.render() + &cluster.text().await,
-            None => own.render(),
-        };
-        let pages = Arc::new(StatusPages {
-            clock: context.clock.clone(),
-            source: Arc::clone(&self.status),
-            last: Mutex::default(),
-        });
-        let status = async move || pages.answer().await;
-        self.jobs.insert(NamedStatus::PATH, heal_with_names(Arc::clone(&self.status)));
-        let router = axum::Router::new()
-            .route("/health/live", get(async || StatusCode::OK))
-            .route("/health/ready", get(ready))
-            .route("/metrics", get(metrics))
-            .route("/admin/v1/status", get(status))
-            .route("/admin/v1/heal", get(heal))
-            .route("/admin/v1/{*operation}", any(administer))
-            .with_state(self);
+    pub(crate) fn start(self, context: &Context, port: Arc<AdminPort>) {
+        let (clock, source) = (context.clock.clone(), Arc::clone(&self.status));
+        let cluster_metrics = self.api.as_ref().map(|_| ClusterMetrics::new(clock.clone(), Arc::clone(&source)));
+        let status_pages = StatusPages { clock, source, last: Mutex::default() };
+        let routes = Arc::new(Routes { listener: self, cluster_metrics, status_pages });
         let tasks = context.tasks.clone();
         context.tasks.spawn("admin listener", OnExit::Ignore, async move {
-            let serving = axum::serve(listener, router).into_future();
-            if let Either::Right(Err(error)) = select(tasks.shutdown_requested(), serving).await {
-                tracing::error!(
-                    %error,
-                    "the admin listener has stopped: health checks and admin commands fail until this process is restarted"
-                );
-            }
+            let answer = move |request| Arc::clone(&routes).answer(request).unwrap_or_else(Response::from);
+            select(tasks.shutdown_requested(), port.serve(&tasks, answer)).await;
         });
     }
 }
 
-async fn ready(State(listener): State<AdminListener>) -> StatusCode {
-    if listener.readiness.get() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE }
+/// Finds the answer for each path. `docs/security.md` has the same list.
+struct Routes {
+    listener: AdminListener,
+    /// Every process shows metrics of its own. Gateways add the metrics of the whole cluster.
+    cluster_metrics: Option<ClusterMetrics>,
+    status_pages: StatusPages,
 }
 
-/// Builds one status page at a time: anybody may ask for a page, and each page scans the cluster.
+impl Routes {
+    async fn answer(self: Arc<Self>, request: Request<Bytes>) -> Result<Response<Bytes>, AdminAnswer> {
+        if !matches!(*request.method(), Method::GET | Method::HEAD) {
+            return self.administer(request).await;
+        }
+        match request.uri().path() {
+            "/health/live" => Ok(text(StatusCode::OK, "")),
+            "/health/ready" if self.listener.readiness.get() => Ok(text(StatusCode::OK, "")),
+            "/health/ready" => Ok(text(StatusCode::SERVICE_UNAVAILABLE, "")),
+            "/metrics" => Ok(text(StatusCode::OK, self.metrics().await)),
+            "/admin/v1/status" => {
+                self.authenticate(request).await?;
+                Ok(self.status_pages.answer().await)
+            }
+            "/admin/v1/heal" => {
+                self.authenticate(request).await?;
+                Ok(self.heal().await)
+            }
+            _ => self.administer(request).await,
+        }
+    }
+
+    async fn authenticate(&self, request: Request<Bytes>) -> Result<(), AdminAnswer> {
+        match &self.listener.api {
+            Some(api) => api.require_administrator(request).await,
+            None => require_operator(&request),
+        }
+    }
+
+    async fn metrics(&self) -> String {
+        let own = self.listener.metrics.render();
+        match &self.cluster_metrics {
+            Some(cluster) => own + &cluster.text().await,
+            None => own,
+        }
+    }
+
+    async fn heal(&self) -> Response<Bytes> {
+        match self.listener.status.heal().await {
+            Ok(page) => json(&page),
+            Err(error) => text(StatusCode::SERVICE_UNAVAILABLE, format!("the metadata does not answer: {error}\n")),
+        }
+    }
+
+    /// Hands a request to the admin API, which authenticates the sender.
+    async fn administer(&self, request: Request<Bytes>) -> Result<Response<Bytes>, AdminAnswer> {
+        let Some(api) = &self.listener.api else {
+            require_operator(&request)?;
+            return Ok(text(StatusCode::NOT_FOUND, "this process has no admin API: ask a gateway or `cairn server`\n"));
+        };
+        let path = request.uri().path().strip_prefix(PATH_PREFIX).unwrap_or_default();
+        let Some(job) = self.listener.jobs.get(path).filter(|_| request.method() == Method::POST).cloned() else {
+            return Ok(api.answer(request).await.into());
+        };
+        let run = |body| job(body).map_err(|error| format!("{error:#}"));
+        Ok(match api.run_job(request, run).await? {
+            Ok(result) => json(&result),
+            Err(error) => text(StatusCode::SERVICE_UNAVAILABLE, format!("{error}\n")),
+        })
+    }
+}
+
+/// Builds one status page at a time, because each page scans the cluster.
 struct StatusPages {
     clock: Clock,
     source: Arc<dyn StatusSource>,
@@ -145,7 +198,7 @@ struct StatusPages {
 
 impl StatusPages {
     /// Answers with a page whose scan began after this call. Waiting requests share the next page.
-    async fn answer(&self) -> Response {
+    async fn answer(&self) -> Response<Bytes> {
         let asked = self.clock.now();
         let mut last = self.last.lock().await;
         if let Some((began, page)) = &*last
@@ -160,45 +213,14 @@ impl StatusPages {
     }
 }
 
-/// Returns the job that shows the healer's summary to an administrator.
-fn heal_with_names(source: Arc<dyn StatusSource>) -> Job {
-    Arc::new(move |_| {
-        let source = Arc::clone(&source);
-        Box::pin(async move { Ok(serde_json::to_value(source.heal().await.context("the metadata does not answer")?)?) })
-    })
+fn text(status: StatusCode, body: impl Into<Bytes>) -> Response<Bytes> {
+    let mut response = Response::new(body.into());
+    *response.status_mut() = status;
+    response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8"));
+    response
 }
 
-async fn heal(State(listener): State<AdminListener>) -> Response {
-    match listener.status.heal().await {
-        Ok(page) => json(&page.without_names()),
-        Err(error) => {
-            (StatusCode::SERVICE_UNAVAILABLE, format!("the metadata does not answer: {error}\n")).into_response()
-        }
-    }
-}
-
-async fn administer(State(listener): State<AdminListener>, request: Request) -> Response {
-    let Some(api) = listener.api else {
-        return (StatusCode::NOT_FOUND, "this process has no admin API: ask a gateway or `cairn server`\n")
-            .into_response();
-    };
-    let path = request.uri().path().strip_prefix(PATH_PREFIX).unwrap_or_default();
-    let Some(job) = listener.jobs.get(path).filter(|_| request.method() == Method::POST).cloned() else {
-        return answered(api.answer(request).await);
-    };
-    let run = |body| job(body).map_err(|error| format!("{error:#}"));
-    match api.run_job(request, run).await {
-        Ok(Ok(result)) => json(&result),
-        Ok(Err(error)) => (StatusCode::SERVICE_UNAVAILABLE, format!("{error}\n")).into_response(),
-        Err(refusal) => answered(refusal),
-    }
-}
-
-fn answered(answer: AdminAnswer) -> Response {
-    (answer.status, [(header::CONTENT_TYPE, "application/json")], answer.body).into_response()
-}
-
-fn json(value: &impl serde::Serialize) -> Response {
+fn json(value: &impl serde::Serialize) -> Response<Bytes> {
     let body = serde_json::to_vec(value).expect("strings and numbers always serialise");
-    ([(header::CONTENT_TYPE, "application/json")], body).into_response()
+    AdminAnswer { status: StatusCode::OK, body }.into()
 }

@@ -56,8 +56,8 @@ struct MetadataNodeLine {
 }
 
 /// Prints each metadata node and how many shards it serves.
-pub(super) fn list(endpoint: &str, output: OutputFormat) -> Result<()> {
-    let page = status_page(endpoint)?;
+pub(super) fn list(client: &SignedClient, output: OutputFormat) -> Result<()> {
+    let page = status_page(client)?;
     let (mut members, mut leads): (BTreeMap<u64, u64>, BTreeMap<u64, u64>) = Default::default();
     for shard in &page.shards {
         shard.members.iter().for_each(|member| *members.entry(member.node).or_default() += 1);

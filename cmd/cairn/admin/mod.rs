@@ -33,6 +33,7 @@ use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 
 use arguments::api_command;
 use show::OutputFormat;
+pub(crate) use show::table;
 use signed_client::SignedClient;
 
 use crate::{config, roles};
@@ -43,7 +44,7 @@ pub(crate) use metrics::start_metrics;
 pub(crate) use status::{DiskLine, GroupCounts, MemberLine, NodeLine, ShardLine, StatusPage, StatusSource};
 
 const KEY_HELP: &str = "\
-The commands collect, heal verify, account, user, key, policy, kms, disk and node need an administrator's access key. Set
+Commands with --endpoint need an operator's certificate (--certificates) or an administrator's access key. Set
 CAIRN_ADMIN_ACCESS_KEY and CAIRN_ADMIN_SECRET_KEY. Without them, CAIRN_ROOT_ACCESS_KEY and
 CAIRN_ROOT_SECRET_KEY are used. Each variable may have _FILE at the end of its name, and then names a file
 that contains the value.";
@@ -117,20 +118,20 @@ fn check_argument() -> Arg {
 
 pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
     match matches.subcommand().expect("clap requires a subcommand") {
-        ("status", matches) => {
-            let page = client::status(endpoint(matches), matches.get_flag("json"))?;
+        ("status", matches) => signed(matches, |client, output| {
+            let page = client::status(client, output)?;
             if matches.get_flag("check") { client::check(&page) } else { Ok(()) }
-        }
+        }),
         ("heal", matches) => match matches.subcommand().expect("clap requires a subcommand") {
             ("verify", matches) => signed(matches, heal::verify),
-            (_, matches) => heal::status(matches),
+            (_, matches) => signed(matches, heal::status),
         },
         ("collect", matches) => signed(matches, collect::run),
         ("metadata", matches) => {
             let (verb, matches) = matches.subcommand().expect("clap requires a subcommand");
             let member = || *matches.get_one::<u64>("member").expect("clap requires it");
             match verb {
-                "list" => metadata::list(endpoint(matches), output(matches)),
+                "list" => signed(matches, metadata::list),
                 "add" => signed(matches, |client, output| metadata::add(client, output, matches)),
                 "remove" if !matches.contains_id("data") => {
                     signed(matches, |client, output| metadata::remove(client, output, member()))
@@ -142,17 +143,14 @@ pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
         ("root-key", matches) => root_key::run(matches),
         (noun, matches) => {
             let (verb, matches) = matches.subcommand().expect("clap requires a subcommand");
-            match (noun, verb) {
-                ("disk", "list") => return disk::list(endpoint(matches), output(matches)),
-                ("node", "list") => return node::list(endpoint(matches), output(matches)),
-                _ => {}
-            }
             signed(matches, |client, output| match noun {
                 "account" => account::run(client, output, verb, matches),
                 "user" => user::run(client, output, verb, matches),
                 "key" => key::run(client, output, verb, matches),
                 "policy" => policy::run(client, output, verb, matches),
                 "kms" => kms::run(client, output, verb, matches),
+                "disk" if verb == "list" => disk::list(client, output),
+                "node" if verb == "list" => node::list(client, output),
                 "disk" => disk::run(client, output, verb, matches),
                 "node" => node::run(client, output, verb, matches),
                 other => unreachable!("clap knows no admin {other}"),
@@ -161,13 +159,10 @@ pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
     }
 }
 
-/// Runs a command whose requests must be signed with the key of an administrator.
+/// Runs a command whose requests need an administrator's key or an operator's certificate.
 fn signed(matches: &ArgMatches, command: impl FnOnce(&SignedClient, OutputFormat) -> Result<()>) -> Result<()> {
     let output = output(matches);
-    let administrator = key_source::from_environment()?;
-    roles::run_client(async |context| {
-        command(&SignedClient::new(endpoint(matches), administrator, context.clock), output)
-    })
+    roles::run_client(async |context| command(&SignedClient::of(matches, context.clock)?, output))
 }
 
 /// Returns the directories in the argument `--data`.
@@ -178,10 +173,6 @@ fn data(matches: &ArgMatches) -> Result<Vec<PathBuf>> {
 
 fn output(matches: &ArgMatches) -> OutputFormat {
     if matches.get_flag("json") { OutputFormat::Json } else { OutputFormat::Text }
-}
-
-fn endpoint(matches: &ArgMatches) -> &str {
-    matches.get_one::<String>("endpoint").expect("endpoint has a default")
 }
 
 #[cfg(test)]

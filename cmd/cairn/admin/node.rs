@@ -35,8 +35,8 @@ pub(super) fn command() -> Command {
 }
 
 /// Prints all nodes that were not removed.
-pub(super) fn list(endpoint: &str, output: OutputFormat) -> Result<()> {
-    let mut nodes = heal::page(endpoint)?.nodes;
+pub(super) fn list(client: &SignedClient, output: OutputFormat) -> Result<()> {
+    let mut nodes = heal::page(client)?.nodes;
     nodes.retain(|node| node.state != "removed");
     output.print(&nodes, |nodes| {
         let state = |node: &NodeSummary| match node.held_minutes {

@@ -72,7 +72,12 @@ fn problem(kind: ProblemKind, text: String) -> Problem {
 }
 
 fn of_node(line: &NodeLine) -> Option<Problem> {
-    let text = || format!("node {} ({}) does not answer: start it, or check its network", line.node, line.name);
+    let text = || {
+        format!(
+            "node {} ({}) does not answer: start it, or check its network and its certificate",
+            line.node, line.name
+        )
+    };
     (!line.up).then(|| problem(ProblemKind::NodeDown, text()))
 }
 
@@ -205,7 +210,10 @@ mod tests {
         let found = problems(&page);
         let kinds: Vec<ProblemKind> = found.iter().map(|problem| problem.kind).collect();
         assert_eq!(kinds, ProblemKind::ALL[..8]);
-        assert_eq!(found[0].text, "node 7 (storage-3) does not answer: start it, or check its network");
+        assert_eq!(
+            found[0].text,
+            "node 7 (storage-3) does not answer: start it, or check its network and its certificate"
+        );
         assert_eq!(found[4].text, "disk 5 on node 1 is full: it takes no new data until 2.0 GiB more are free");
     }
 

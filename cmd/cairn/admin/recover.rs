@@ -3,25 +3,29 @@
 //!
 //! These steps are never automatic. Recovery loses any change that was stored only on the missing members, and only a
 //! person can know that those members will not return. At the next start the remaining member leads all shards, and new
-//! members are added.
+//! members are added. If several members remain, each shard without a majority continues on its own survivor.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result, bail, ensure};
 use cairn_metadata::limits::DATA_SHARDS;
-use cairn_metadata::{examine_member, give_up_members, recover as recover_directory};
+use cairn_metadata::{
+    MemberFiles, RecoveredShard, examine_member, give_up_members, recover as recover_directory, recover_shards,
+};
 use cairn_runtime::Context;
 use cairn_runtime::production::{KvBudget, KvProfile, OpenDiskError, RocksKv};
-use cairn_types::{NodeId, ShardId};
+use cairn_types::{ClusterId, NodeId, ShardId};
 
 use crate::directories;
+use crate::release::{self, WrongRelease};
 use crate::roles;
 
 #[derive(Debug)]
 struct Member {
     data_directory: PathBuf,
+    cluster: ClusterId,
     node: NodeId,
     /// Shards that the member has finished copying.
     shards: Vec<ShardId>,
@@ -29,30 +33,59 @@ struct Member {
     quarantine: Option<String>,
 }
 
+impl Member {
+    fn has_all_shards(&self) -> bool {
+        self.shards.len() > DATA_SHARDS as usize
+    }
+}
+
 /// Finds the metadata member that can continue alone, recovers its directory, and prints which changes are lost.
 pub(crate) fn recover(data: &[PathBuf]) -> Result<()> {
     roles::run_client(async |context| {
         let members = members(&context, data).await?;
+        if let Some(survivors) = partial_survivors(&members)? {
+            return recover_each_shard(&context, &survivors).await;
+        }
         let data_directory = &survivor(&members)?.data_directory;
-        let disk = directories::open(data_directory, directories::METADATA)?;
-        let rows = directories::engine(data_directory, directories::ROWS);
-        let kv = RocksKv::open(&rows, KvProfile::Metadata, &KvBudget::new(16 << 20, 16 << 20))?;
-        let recovered = recover_directory(&context, disk, Arc::new(kv)).await;
+        let MemberFiles { disk, kv, release } = open_files(data_directory)?;
+        let recovered = recover_directory(&context, disk, kv, release).await;
         let recovered = recovered.with_context(|| format!("cannot recover {}", data_directory.display()))?;
         println!("metadata member {} of cluster {} continues alone", recovered.node, recovered.cluster);
         recovered.faults.iter().for_each(|fault| println!("its log was damaged: {fault}"));
-        for shard in &recovered.shards {
-            let lost: Vec<String> = shard.lost_members.iter().map(ToString::to_string).collect();
-            println!(
-                "  shard {}: changes up to log entry {} are kept; later ones that only member {} had stored are lost",
-                shard.shard,
-                shard.last,
-                lost.join(" and ")
-            );
-        }
+        recovered.shards.iter().for_each(print_shard);
         println!("start the server again: it adds new metadata members");
         Ok(())
     })
+}
+
+async fn recover_each_shard(context: &Context, survivors: &[&Member]) -> Result<()> {
+    let files = survivors.iter().map(|member| open_files(&member.data_directory)).collect::<Result<_>>()?;
+    let recovered = recover_shards(context, files).await.context("the recovery is unfinished: run it again")?;
+    ensure!(!recovered.alone.is_empty(), "a majority of each shard is here: just start");
+    for (node, shards) in &recovered.alone {
+        println!("metadata member {node} continues alone in these shards:");
+        shards.iter().for_each(print_shard);
+    }
+    println!("start the nodes of all these directories again, and then remove the lost nodes:");
+    recovered.given_up.iter().for_each(|node| println!("  cairn admin metadata remove {}", node.0));
+    Ok(())
+}
+
+fn open_files(data_directory: &Path) -> Result<MemberFiles> {
+    let disk = directories::open(data_directory, directories::METADATA)?;
+    let rows = directories::engine(data_directory, directories::ROWS);
+    let kv = RocksKv::open(&rows, KvProfile::Metadata, &KvBudget::new(16 << 20, 16 << 20))?;
+    Ok(MemberFiles { disk, kv: Arc::new(kv), release: release::own() })
+}
+
+fn print_shard(shard: &RecoveredShard) {
+    let lost: Vec<String> = shard.lost_members.iter().map(ToString::to_string).collect();
+    println!(
+        "  shard {}: changes up to log entry {} are kept; later ones that only member {} had stored are lost",
+        shard.shard,
+        shard.last,
+        lost.join(" and ")
+    );
 }
 
 /// Marks `member` as given up in the directories of all other members. They reject it from now on, and the server
@@ -77,6 +110,7 @@ async fn members(context: &Context, data: &[PathBuf]) -> Result<Vec<Member>> {
         match member(context, data_directory).await {
             Ok(member) => members.extend(member),
             Err(error) if matches!(error.downcast_ref(), Some(OpenDiskError::InUse { .. })) => return Err(error),
+            Err(error) if error.is::<WrongRelease>() => return Err(error),
             Err(error) => println!("the metadata in {} cannot be read: {error:#}", data_directory.display()),
         }
     }
@@ -93,6 +127,7 @@ fn with_added_directories(data: &[PathBuf]) -> BTreeSet<PathBuf> {
 }
 
 async fn member(context: &Context, data_directory: &Path) -> Result<Option<Member>> {
+    release::check_directory(data_directory)?;
     if !directories::has_metadata(data_directory)? {
         return Ok(None);
     }
@@ -100,6 +135,7 @@ async fn member(context: &Context, data_directory: &Path) -> Result<Option<Membe
     let stopped = examine_member(context, disk).await?;
     Ok(stopped.map(|stopped| Member {
         data_directory: data_directory.to_owned(),
+        cluster: stopped.identity.cluster,
         node: stopped.identity.node,
         shards: stopped.copied,
         given_up: stopped.identity.given_up,
@@ -113,20 +149,44 @@ fn not_given_up(members: &[Member]) -> Vec<&Member> {
     members.iter().filter(|member| !given_up.contains(&member.node)).collect()
 }
 
+/// Returns the undamaged members if their shards must be combined, and `None` if [`survivor`] decides. Fails if a
+/// shard is missing.
+fn partial_survivors(members: &[Member]) -> Result<Option<Vec<&Member>>> {
+    let mut present = not_given_up(members);
+    if present.is_empty() || (present.iter().any(|member| member.has_all_shards()) && !should_combine(&present)) {
+        return Ok(None);
+    }
+    present.retain(|member| member.quarantine.is_none());
+    let nodes: BTreeSet<NodeId> = present.iter().map(|member| member.node).collect();
+    ensure!(
+        nodes.len() == present.len() && present.iter().all(|member| member.cluster == present[0].cluster),
+        "these directories hold one node twice, or nodes of different clusters: correct --data"
+    );
+    let shards: BTreeSet<&ShardId> = present.iter().flat_map(|member| &member.shards).collect();
+    ensure!(
+        shards.len() > DATA_SHARDS as usize,
+        "the undamaged members here have only {} of {} shards: name the directories of all remaining metadata nodes \
+         with --data, or bring a missing node back",
+        shards.len(),
+        DATA_SHARDS + 1
+    );
+    Ok(Some(present))
+}
+
+/// Returns whether several undamaged members have all shards between them, and at most one has all by itself. That
+/// member may lag behind the others, so it must not continue alone.
+fn should_combine(present: &[&Member]) -> bool {
+    let usable = || present.iter().filter(|member| member.quarantine.is_none() && !member.shards.is_empty());
+    let shards: BTreeSet<&ShardId> = usable().flat_map(|member| &member.shards).collect();
+    let complete = usable().filter(|member| member.has_all_shards()).count();
+    usable().count() >= 2 && complete <= 1 && shards.len() > DATA_SHARDS as usize
+}
+
 /// Chooses the member that continues alone. Normally this is the only usable member that has all shards. A damaged
 /// member is chosen only if it is the sole candidate.
 fn survivor(members: &[Member]) -> Result<&Member> {
     let present = not_given_up(members);
-    let (candidates, partial): (Vec<&Member>, Vec<&Member>) =
-        present.iter().partition(|member| member.shards.len() > DATA_SHARDS as usize);
-    if let ([], Some(one)) = (candidates.as_slice(), partial.first()) {
-        bail!(
-            "metadata member {} has only {} of {} shards, so it cannot continue alone: bring a missing node back",
-            one.node.0,
-            one.shards.len(),
-            DATA_SHARDS + 1
-        );
-    }
+    let candidates: Vec<&Member> = present.iter().copied().filter(|member| member.has_all_shards()).collect();
     let copies = |shard| present.iter().filter(|one| one.quarantine.is_none() && one.shards.contains(shard)).count();
     let usable: Vec<&Member> = candidates.iter().copied().filter(|member| member.quarantine.is_none()).collect();
     match (usable.as_slice(), candidates.as_slice()) {
@@ -168,12 +228,13 @@ fn remaining_members(members: &[Member], member: NodeId) -> Result<Vec<&Member>>
 
 #[cfg(test)]
 mod tests {
-    use super::{Member, NodeId, ShardId, remaining_members, survivor};
+    use super::{ClusterId, Member, NodeId, ShardId, partial_survivors, remaining_members, survivor};
 
     fn member(node: u64, quarantine: Option<&str>) -> Member {
         let data_directory = format!("/d{node}").into();
         Member {
             data_directory,
+            cluster: ClusterId::default(),
             node: NodeId(node),
             shards: (0..9).map(ShardId).collect(),
             given_up: Vec::new(),
@@ -194,9 +255,19 @@ mod tests {
     }
 
     #[test]
-    fn a_member_that_lacks_shards_does_not_go_on_alone() {
-        let refused = survivor(&[Member { shards: (0..6).map(ShardId).collect(), ..member(1, None) }]).unwrap_err();
-        assert!(refused.to_string().contains("has only 6 of 9 shards"));
+    fn members_that_lack_shards_go_on_only_if_they_have_all_shards_between_them() {
+        let first = || Member { shards: (0..6).map(ShardId).collect(), ..member(1, None) };
+        let rest = |member| Member { shards: (4..9).map(ShardId).collect(), ..member };
+        let refusal = |members: &[Member]| partial_survivors(members).unwrap_err().to_string();
+        assert!(refusal(&[first()]).contains("only 6 of 9 shards"));
+        assert!(refusal(&[first(), rest(member(2, Some("damaged")))]).contains("only 6 of 9 shards"));
+        assert!(refusal(&[first(), rest(member(1, None))]).contains("one node twice"));
+        assert_eq!(partial_survivors(&[first(), rest(member(2, None))]).unwrap().unwrap().len(), 2);
+        let combined = |members: &[Member]| partial_survivors(members).unwrap().map(|survivors| survivors.len());
+        assert_eq!(combined(&[first(), member(2, None)]), Some(2), "the member with all shards may lag");
+        assert_eq!(combined(&[first(), rest(member(2, None)), member(3, Some("damaged"))]), Some(2));
+        assert_eq!(combined(&[member(2, None)]), None);
+        assert_eq!(combined(&[first(), member(3, Some("damaged"))]), None);
     }
 
     #[test]

@@ -28,6 +28,7 @@ pub(super) fn command() -> Command {
         .about("Makes a new key pair for the root account and shows it. Needs the cluster key")
         .arg(data)
         .arg(cluster::metadata_argument().required(false))
+        .arg(cluster::certificates_argument().required(false))
         .arg(founding::cluster_key_argument())
         .arg(json_argument())
 }
@@ -40,14 +41,14 @@ pub(super) fn run(matches: &ArgMatches) -> Result<()> {
     let pair = credentials::generate(&roles::entropy());
     let retired = roles::run_client(async |context| {
         if given.is_empty() {
-            let addresses = cluster::metadata_of(matches);
-            if addresses.is_empty() {
+            if !matches.contains_id("metadata") {
                 bail!("give --data for a stopped `cairn server`, or --metadata for running metadata nodes");
             }
             let key = source
                 .context("the cluster key is missing: name its file with --cluster-key-file")?
                 .read(&context.entropy)?;
-            return give(&context, &cluster::client(&context, &addresses)?, &key, &pair).await;
+            let client = cluster::Contacts::of(matches)?.client(&context).await?;
+            return give(&context, &client, &key, &pair).await;
         }
         let data = config::directories(&given)?;
         let source = source.or_else(|| founding::known_cluster_key(&data));

@@ -33,7 +33,7 @@ pub(super) fn fields(fields: &[(&str, &str)]) -> String {
 }
 
 /// Formats aligned columns under a line of titles.
-pub(super) fn table<const COLUMNS: usize>(titles: [&str; COLUMNS], rows: &[[String; COLUMNS]]) -> String {
+pub(crate) fn table<const COLUMNS: usize>(titles: [&str; COLUMNS], rows: &[[String; COLUMNS]]) -> String {
     let mut widths = titles.map(str::len);
     for row in rows {
         for (width, cell) in widths.iter_mut().zip(row) {

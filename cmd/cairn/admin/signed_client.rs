@@ -1,57 +1,80 @@
-//! Calls the admin API with requests that are signed by an administrator.
+//! Calls the admin API with requests that carry an administrator's signature or an operator's certificate.
+
+use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, bail};
-use axum::http::{HeaderMap, HeaderValue, Method};
 use cairn_gateway::admin::{AdminFailure, Operation, PATH_PREFIX, SERVICE};
 use cairn_runtime::Clock;
 use cairn_s3::auth::SecretKey;
 use cairn_s3::auth::sign::{Signer, UnsignedRequest};
 use cairn_s3::payload::PayloadMode;
+use cairn_tls::{Credentials, Role};
+use clap::ArgMatches;
+use http::{HeaderMap, HeaderValue, Method};
+use serde::de::DeserializeOwned;
 use sha2::{Digest, Sha256};
 
-use super::http::{Request, exchange, host};
-use super::key_source::Administrator;
+use super::arguments::required;
+use super::http::{Endpoint, Request, exchange};
+use super::key_source::{self, Administrator};
 
 /// Region used to sign requests. Every admin listener accepts it, regardless of the cluster's real region.
 const REGION: &str = "us-east-1";
 
 pub(super) struct SignedClient {
-    endpoint: String,
-    signer: Signer,
+    endpoint: Endpoint,
+    /// `None` if the connection shows an operator's certificate instead.
+    signer: Option<Signer>,
     clock: Clock,
 }
 
 impl SignedClient {
-    pub(super) fn new(endpoint: &str, administrator: Administrator, clock: Clock) -> Self {
-        let Administrator { access_key, secret_key } = administrator;
+    /// Uses the operator's certificate if the command names one, and otherwise the key pair in the environment.
+    pub(super) fn of(matches: &ArgMatches, clock: Clock) -> Result<Self> {
+        let url = required(matches, "endpoint");
+        if let Some(folder) = matches.get_one::<PathBuf>("certificates") {
+            let endpoint = Endpoint::for_operator(url, &Credentials::read(folder, Role::Operator)?)?;
+            return Ok(Self { endpoint, signer: None, clock });
+        }
+        let Administrator { access_key, secret_key } = key_source::from_environment()?;
         let signer = Signer::new(access_key, SecretKey::new(secret_key), REGION.to_owned()).with_service(SERVICE);
-        Self { endpoint: endpoint.to_owned(), signer, clock }
+        Ok(Self { endpoint: Endpoint::new(url, matches.get_one("ca-file"))?, signer: Some(signer), clock })
     }
 
     pub(super) fn call<O: Operation>(&self, operation: &O) -> Result<O::Answer> {
-        let body = serde_json::to_vec(operation).context("cannot write the request")?;
-        let path = format!("{PATH_PREFIX}{}", O::PATH);
-        let headers = self.sign(&path, &body)?;
-        let answer = exchange(&self.endpoint, &Request { method: "POST", path: &path, headers, body: &body })?;
+        self.send(&Method::POST, O::PATH, &serde_json::to_vec(operation).context("cannot write the request")?)
+    }
+
+    /// Returns the page `status` or `heal`.
+    pub(super) fn page<T: DeserializeOwned>(&self, name: &str) -> Result<T> {
+        self.send(&Method::GET, name, b"")
+    }
+
+    fn send<T: DeserializeOwned>(&self, method: &Method, name: &str, body: &[u8]) -> Result<T> {
+        let path = format!("{PATH_PREFIX}{name}");
+        let headers = self.sign(method, &path, body)?;
+        let answer = exchange(&self.endpoint, &Request { method: method.as_str(), path: &path, headers, body })?;
         if answer.status == 200 {
             return serde_json::from_str(&answer.body)
                 .context("cannot read the answer: does the server run the same version as this command?");
         }
         match serde_json::from_str::<AdminFailure>(&answer.body) {
             Ok(failure) => bail!("{}: {}", failure.code, failure.message),
-            Err(_) => bail!("{} refuses the request with {}: {}", self.endpoint, answer.line, answer.body.trim_end()),
+            Err(_) => {
+                bail!("{} refuses the request with {}: {}", self.endpoint.url, answer.line, answer.body.trim_end())
+            }
         }
     }
 
-    fn sign(&self, path: &str, body: &[u8]) -> Result<Vec<(String, String)>> {
+    fn sign(&self, method: &Method, path: &str, body: &[u8]) -> Result<Vec<(String, String)>> {
+        let Some(signer) = &self.signer else { return Ok(Vec::new()) };
         let mut headers = HeaderMap::new();
-        headers.insert("host", HeaderValue::from_str(host(&self.endpoint)).context("the endpoint is not a valid URL")?);
+        headers
+            .insert("host", HeaderValue::from_str(&self.endpoint.address).context("the endpoint is not a valid URL")?);
         headers.insert("content-type", HeaderValue::from_static("application/json"));
-        let request = UnsignedRequest { method: &Method::POST, path, query: None };
+        let request = UnsignedRequest { method, path, query: None };
         let payload = PayloadMode::Signed(Sha256::digest(body).into());
-        self.signer
-            .sign_headers(request, &mut headers, payload, self.clock.wall())
-            .context("cannot sign the request")?;
+        signer.sign_headers(request, &mut headers, payload, self.clock.wall()).context("cannot sign the request")?;
         headers.remove("host");
         let text = |value: &HeaderValue| {
             value.to_str().map(str::to_owned).context("a header contains characters that are not text")

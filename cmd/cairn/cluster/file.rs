@@ -5,12 +5,16 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result};
 use serde::{Deserialize, Serialize};
 
+use super::Contacts;
+
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
 pub(crate) struct ClusterFile {
     pub(crate) region: String,
     /// URLs at which S3 is served.
     pub(crate) endpoints: Vec<String>,
     pub(crate) root_credentials_file: PathBuf,
+    /// The directory to pass as `--certificates`.
+    pub(crate) operator_certificates: PathBuf,
     pub(crate) processes: Vec<ProcessEntry>,
     /// True until the cluster is fully initialised. Stays true if initialisation crashes.
     #[serde(default)]
@@ -83,6 +87,10 @@ impl ClusterFile {
         self.processes.iter_mut().find(|process| process.name == name)
     }
 
+    pub(crate) fn contacts(&self) -> Contacts {
+        Contacts { metadata: self.addresses("metadata"), certificates: self.operator_certificates.clone() }
+    }
+
     pub(crate) fn addresses(&self, role: &str) -> Vec<String> {
         self.processes.iter().filter(|process| process.role == role).map(|process| process.address.clone()).collect()
     }
@@ -100,6 +108,7 @@ mod tests {
             region: "eu-1".into(),
             endpoints: vec!["http://127.0.0.1:1".into()],
             root_credentials_file: directory.path().join("root-credentials"),
+            operator_certificates: directory.path().join("operator"),
             processes: Vec::new(),
             is_unfinished: true,
         };

@@ -7,19 +7,20 @@
 //! If `init` crashes, running it again completes the setup. On a fully initialised cluster, `init` changes nothing.
 
 use std::collections::BTreeSet;
-use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
 use bytes::Bytes;
-use cairn_metadata::{Directory, MetadataClient, MetadataService, NodeStatus, RemoteMetadata};
-use cairn_rpc::{GrpcTransport, Transport};
+use cairn_catalog::rows::NodeProfile;
+use cairn_metadata::{Directory, MetadataClient, NodeStatus, RemoteMetadata};
+use cairn_rpc::{CallError, Peer, Transport};
 use cairn_runtime::{Context, Instant};
-use cairn_types::{ClusterId, NodeId};
-use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
+use cairn_types::{Address, ClusterId, ErrorKind, NodeId};
+use clap::{Arg, ArgMatches, Command, value_parser};
 
+use super::contacts::{Contacts, certificates_argument, metadata_argument};
 use crate::config::{RootPairSource, Secret};
 use crate::credentials::{self, RootPair};
 use crate::founding::{self, ClusterKeySource, FounderNode, Founding};
@@ -41,8 +42,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 
 /// The parameters for creating a cluster from running metadata nodes.
 pub(crate) struct InitRequest<'a> {
-    /// Addresses of the metadata nodes.
-    pub(crate) metadata: Vec<String>,
+    pub(crate) contacts: Contacts,
     pub(crate) region: String,
     /// The root key pair.
     pub(crate) pair: &'a RootPair,
@@ -52,7 +52,7 @@ pub(crate) struct InitRequest<'a> {
 pub(crate) fn command() -> Command {
     Command::new("init")
         .about("Makes a cluster of new metadata nodes. Waits for nodes that are not up yet")
-        .arg(metadata_argument())
+        .args([metadata_argument(), certificates_argument()])
         .arg(
             Arg::new("region").long("region").env("CAIRN_REGION").default_value("us-east-1").help("name of the region"),
         )
@@ -70,29 +70,16 @@ pub(crate) fn command() -> Command {
 }
 
 pub(crate) fn grow_command() -> Command {
-    Command::new("grow").about("Takes new disks of storage nodes into use").arg(metadata_argument()).arg(
-        Arg::new("disks")
-            .long("disks")
-            .default_value("1")
-            .value_parser(value_parser!(usize))
-            .help("number of disks in the whole cluster to wait for"),
-    )
-}
-
-/// The argument `--metadata`: addresses of the metadata nodes.
-pub(crate) fn metadata_argument() -> Arg {
-    Arg::new("metadata")
-        .long("metadata")
-        .env("CAIRN_METADATA")
-        .value_delimiter(',')
-        .action(ArgAction::Append)
-        .required(true)
-        .help("address:port of every metadata node")
-}
-
-/// Returns the addresses in the argument `--metadata`.
-pub(crate) fn metadata_of(matches: &ArgMatches) -> Vec<String> {
-    matches.get_many::<String>("metadata").into_iter().flatten().cloned().collect()
+    Command::new("grow")
+        .about("Takes new disks of storage nodes into use")
+        .args([metadata_argument(), certificates_argument()])
+        .arg(
+            Arg::new("disks")
+                .long("disks")
+                .default_value("1")
+                .value_parser(value_parser!(usize))
+                .help("number of disks in the whole cluster to wait for"),
+        )
 }
 
 pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
@@ -109,7 +96,7 @@ pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
     let unfinished = directory.join(UNFINISHED_FOLDER);
     let pair = given.map_or_else(|| find_or_generate_pair(&unfinished), Ok)?;
     let region = matches.get_one::<String>("region").expect("it has a default").clone();
-    let request = InitRequest { metadata: metadata_of(matches), region, pair: &pair, cluster_key: &key };
+    let request = InitRequest { contacts: Contacts::of(matches)?, region, pair: &pair, cluster_key: &key };
     if let Initialised::AlreadyExists(cluster) = initialise(&request)? {
         bail!(
             "the metadata nodes already belong to cluster {cluster}, and nothing was changed. If its root key pair is \
@@ -149,7 +136,7 @@ pub(crate) fn root_pair_source() -> RootPairSource {
 }
 
 pub(crate) fn run_grow(matches: &ArgMatches) -> Result<()> {
-    grow(&metadata_of(matches), *matches.get_one::<usize>("disks").expect("it has a default"))
+    grow(&Contacts::of(matches)?, *matches.get_one::<usize>("disks").expect("it has a default"))
 }
 
 /// The result of [`initialise`].
@@ -165,16 +152,20 @@ pub(crate) fn initialise(request: &InitRequest<'_>) -> Result<Initialised> {
     let key = request.cluster_key.read(&roles::entropy())?;
     roles::run_client(async |context| {
         let deadline = context.clock.now() + NODES_WAIT_MAX;
-        let transport: Arc<dyn Transport> = Arc::new(GrpcTransport::new(context.clone()));
-        let mut waiting = Vec::new();
-        for address in addresses(&request.metadata)? {
-            waiting.push((address, answer(&context, &transport, address, deadline).await?));
+        let transport = request.contacts.trust(&context)?.metadata_transport();
+        let mut waiting: Vec<(Address, NodeStatus)> = Vec::new();
+        for address in request.contacts.addresses()? {
+            let status = answer(&context, &transport, &address, deadline).await?;
+            if let Some((other, _)) = waiting.iter().find(|(_, other)| other.name == status.name) {
+                bail!("{other} and {address} both have the name {}: give each node its own certificate", status.name);
+            }
+            waiting.push((address, status));
         }
         let deadline = context.clock.now() + INIT_WAIT_MAX;
         let directory = Directory::new();
         let founders = founders(&waiting);
         for (founder, (address, _)) in founders.iter().zip(&waiting) {
-            directory.put_remote(founder.node, &transport, *address);
+            directory.put_remote(founder.node, &transport, Peer::named(address.clone(), &founder.profile.name));
         }
         let client = MetadataClient::new(context.clone(), directory);
         let begun = waiting.iter().find(|(_, status)| status.node != NodeId(0)).map(|(_, status)| status.cluster);
@@ -197,15 +188,18 @@ pub(crate) fn initialise(request: &InitRequest<'_>) -> Result<Initialised> {
 async fn answer(
     context: &Context,
     transport: &Arc<dyn Transport>,
-    address: SocketAddr,
+    address: &Address,
     deadline: Instant,
 ) -> Result<NodeStatus> {
-    let service = RemoteMetadata::new(Arc::clone(transport), address);
+    let service = RemoteMetadata::new(Arc::clone(transport), Peer::contact(address.clone()));
     let mut progress = Progress::default();
     loop {
         let until = (context.clock.now() + ANSWER_WAIT_MAX).min(deadline);
-        match service.status(until).await {
+        match service.probe(until).await {
             Ok(status) => return Ok(status),
+            Err(CallError::Failed(failure)) if failure.kind == ErrorKind::Denied => {
+                bail!("cannot call {address}: {failure}")
+            }
             Err(error) if context.clock.now() >= deadline => {
                 return Err(error).with_context(|| format!("metadata node {address} does not answer"));
             }
@@ -216,12 +210,13 @@ async fn answer(
 }
 
 /// Assigns node ids to the first members of the cluster. A node that has an id from an earlier attempt keeps it.
-fn founders(waiting: &[(SocketAddr, NodeStatus)]) -> Vec<FounderNode> {
+fn founders(waiting: &[(Address, NodeStatus)]) -> Vec<FounderNode> {
     let taken: BTreeSet<NodeId> = waiting.iter().map(|(_, status)| status.node).collect();
     let mut free = (1..).map(NodeId).filter(|node| !taken.contains(node));
-    let founder = |(address, status): &(SocketAddr, NodeStatus)| {
+    let founder = |(address, status): &(Address, NodeStatus)| {
         let node = if status.node == NodeId(0) { free.next().expect("the range is endless") } else { status.node };
-        let profile = register::profile(&format!("metadata {address}"), address.to_string(), &["metadata"], "");
+        let profile = register::profile(&status.name, address.to_string(), &["metadata"], "");
+        let profile = NodeProfile { release: status.release.clone(), ..profile };
         // Not random: a repeated attempt must register the same node, even at another address.
         let claim = Bytes::from(format!("founder {}", node.0));
         FounderNode { node, profile, claim }
@@ -230,10 +225,10 @@ fn founders(waiting: &[(SocketAddr, NodeStatus)]) -> Vec<FounderNode> {
 }
 
 /// Waits until `disks` disks are registered, and then puts all registered disks into service.
-pub(crate) fn grow(metadata: &[String], disks: usize) -> Result<()> {
+pub(crate) fn grow(contacts: &Contacts, disks: usize) -> Result<()> {
     roles::run_client(async |context| {
         let deadline = context.clock.now() + INIT_WAIT_MAX;
-        let client = client(&context, metadata)?;
+        let client = contacts.client(&context).await?;
         let mut progress = Progress::default();
         loop {
             let until = (context.clock.now() + ANSWER_WAIT_MAX).min(deadline);
@@ -246,7 +241,7 @@ pub(crate) fn grow(metadata: &[String], disks: usize) -> Result<()> {
                 }
                 Err(error) if is_late => return Err(error),
                 Ok(registered) => progress.say(format!("waiting for disks: {registered} of {disks} are registered")),
-                Err(_) => progress.say(format!("waiting for the metadata at {}", metadata.join(", "))),
+                Err(_) => progress.say(format!("waiting for the metadata at {}", contacts.metadata.join(", "))),
             }
             context.clock.sleep(PAUSE).await;
         }
@@ -269,28 +264,13 @@ impl Progress {
     }
 }
 
-/// Returns a client of the metadata nodes at these addresses.
-pub(crate) fn client(context: &Context, metadata: &[String]) -> Result<MetadataClient> {
-    let directory = Directory::new();
-    let transport: Arc<dyn Transport> = Arc::new(GrpcTransport::new(context.clone()));
-    roles::find(context, transport, addresses(metadata)?, None, directory.clone());
-    Ok(MetadataClient::new(context.clone(), directory))
-}
-
-fn addresses(list: &[String]) -> Result<Vec<SocketAddr>> {
-    let parse = |text: &String| {
-        text.parse().with_context(|| format!("{text:?} is not an address with a port, such as 10.0.0.1:7000"))
-    };
-    list.iter().map(parse).collect()
-}
-
 #[cfg(test)]
 mod tests {
-    use super::{NodeId, NodeStatus, SocketAddr, founders};
+    use super::{Address, NodeId, NodeStatus, founders};
 
     #[test]
     fn a_node_keeps_its_id_from_an_earlier_attempt() {
-        let address = |port: u16| SocketAddr::from(([127, 0, 0, 1], port));
+        let address = |port: u16| format!("localhost:{port}").parse::<Address>().unwrap();
         let status = |node| NodeStatus { node: NodeId(node), ..NodeStatus::default() };
         let ids = |nodes: [u64; 3]| {
             let waiting: Vec<_> = (1..).map(address).zip(nodes.map(status)).collect();

@@ -6,9 +6,11 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 use cairn_runtime::Entropy;
+use cairn_tls::Role;
 use clap::ArgMatches;
 use clap::parser::ValueSource;
 
+use super::cert_directory::{CertificateDirectory, OPERATOR};
 use super::file::{ClusterFile, ProcessEntry};
 use crate::credentials::{self, ROOT_PAIR_FILE, RootPair};
 use crate::founding;
@@ -59,8 +61,11 @@ impl Shape {
 /// Name of the file with the cluster key.
 const CLUSTER_KEY_FILE: &str = "cluster-key";
 
-/// Lays out a new cluster in `directory`: keys, configurations, empty data directories. If an earlier attempt was
-/// interrupted, its keys are kept.
+/// Name of the folder with the certificate authority and all certificates.
+const CERTIFICATES: &str = "certificates";
+
+/// Lays out a new cluster in `directory`: keys, certificates, configurations, empty data directories. If an earlier
+/// attempt was interrupted, its keys are kept.
 pub(crate) fn lay_out(
     directory: &Path,
     shape: &Shape,
@@ -77,17 +82,24 @@ pub(crate) fn lay_out(
         (given, _) => credentials::write(directory, &given.unwrap_or_else(|| credentials::generate(entropy)))?,
     };
     founding::ensure_cluster_key(&cluster_key_file(directory), entropy)?;
+    let certificates = CertificateDirectory::create(&directory.join(CERTIFICATES))?;
     let mut ports = Ports { entropy, held: Vec::new() };
     let mut processes = Vec::new();
-    for (role, count) in [("metadata", shape.metadata), ("storage", shape.storage), ("gateway", shape.gateways)] {
+    for (role, count) in
+        [(Role::Metadata, shape.metadata), (Role::Storage, shape.storage), (Role::Gateway, shape.gateways)]
+    {
         for number in 1..=count {
-            processes.push(entry(directory, role, number, &mut ports)?);
+            let process = entry(directory, role.name(), number, &mut ports)?;
+            certificates.issue_if_missing(role, &process.name)?;
+            processes.push(process);
         }
     }
     let gateways = processes.iter().filter(|process: &&ProcessEntry| process.role == "gateway");
     let endpoints = gateways.map(|process| format!("http://{}", process.address)).collect();
     let region = shape.region.clone();
-    let file = ClusterFile { region, endpoints, root_credentials_file, processes, is_unfinished: true };
+    let operator_certificates = certificates.folder_of(OPERATOR);
+    let file =
+        ClusterFile { region, endpoints, root_credentials_file, operator_certificates, processes, is_unfinished: true };
     file.processes.iter().try_for_each(|process| write_config(directory, process, &file))?;
     Ok(file)
 }
@@ -123,10 +135,15 @@ fn entry(directory: &Path, role: &str, number: u16, ports: &mut Ports<'_>) -> Re
 
 fn write_config(directory: &Path, process: &ProcessEntry, file: &ClusterFile) -> Result<()> {
     let metadata = file.addresses("metadata");
-    let mut text =
-        format!("name = {:?}\nmetadata = {metadata:?}\nadmin-listen = {:?}\n", process.name, process.admin_address);
+    let certificates = directory.join(CERTIFICATES).join(&process.name);
+    let mut text = format!(
+        "certificates = {certificates:?}\nmetadata = {metadata:?}\nadmin-listen = {:?}\n",
+        process.admin_address
+    );
     if process.role == "gateway" {
         text += &format!("listen = {:?}\ncluster-key-file = {:?}\n", process.address, cluster_key_file(directory));
+        // A trial cluster has no load balancer to wait for.
+        text += "stop-delay = \"0s\"\n";
     } else {
         text += &format!("node-listen = {:?}\ndata = {:?}\n", process.address, process.data);
     }

@@ -1,10 +1,14 @@
 //! `cairn cluster`: creates clusters, and runs a cluster of many processes on this machine.
 
+mod cert;
+mod cert_directory;
+mod contacts;
 mod file;
 mod init;
 mod layout;
 mod process;
 mod up;
+mod upgrade;
 
 use std::path::PathBuf;
 
@@ -13,7 +17,7 @@ use clap::{Arg, ArgMatches, Command, value_parser};
 
 pub(crate) use process::supervisor_ended;
 
-pub(crate) use init::{client, metadata_argument, metadata_of};
+pub(crate) use contacts::{Contacts, certificates_argument, metadata_argument};
 
 pub(crate) fn command() -> Command {
     let directory = || {
@@ -65,8 +69,10 @@ pub(crate) fn command() -> Command {
                         .help("name of the process in cluster.json, such as storage-3"),
                 ),
         )
+        .subcommand(cert::command())
         .subcommand(init::command())
         .subcommand(init::grow_command())
+        .subcommand(upgrade::command())
 }
 
 pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
@@ -77,8 +83,10 @@ pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
             let names: Vec<String> = matches.get_many("name").into_iter().flatten().cloned().collect();
             up::start(&directory(matches), &names)
         }
+        ("cert", matches) => cert::run(matches),
         ("init", matches) => init::run(matches),
         ("grow", matches) => init::run_grow(matches),
+        ("upgrade", matches) => upgrade::run(matches),
         (other, _) => unreachable!("clap knows no cluster {other}"),
     }
 }

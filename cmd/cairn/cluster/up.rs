@@ -100,7 +100,7 @@ impl Supervisor<'_> {
         self.start_role("storage", "/health/ready")?;
         // Run this step on every start, in case an earlier start was interrupted before reaching it. The step is
         // idempotent.
-        init::grow(&self.file.addresses("metadata"), self.file.addresses("storage").len())?;
+        init::grow(&self.file.contacts(), self.file.addresses("storage").len())?;
         self.start_role("gateway", "/health/ready")?;
         self.announce();
         signals.wait(1);
@@ -112,7 +112,7 @@ impl Supervisor<'_> {
             .context("the file root-credentials is missing: empty the directory to make a new cluster")?;
         // Either result is fine: an earlier attempt may already have created the cluster.
         let _made: Initialised = initialise(&InitRequest {
-            metadata: self.file.addresses("metadata"),
+            contacts: self.file.contacts(),
             region: self.file.region.clone(),
             pair: &pair,
             cluster_key: &ClusterKeySource::File(cluster_key_file(self.directory)),
@@ -137,6 +137,7 @@ impl Supervisor<'_> {
     fn announce(&self) {
         println!("S3 is served at {}", self.file.endpoints.join(" and "));
         println!("the root key pair is in {}", self.file.root_credentials_file.display());
+        println!("the operator's certificate is in {}", self.file.operator_certificates.display());
         println!("the processes are listed in {}", ClusterFile::path(self.directory).display());
         println!("press Ctrl-C to stop the cluster");
     }

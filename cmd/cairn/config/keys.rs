@@ -26,6 +26,14 @@ const fn secret(key: Key) -> Key {
     Key { secret: true, ..key }
 }
 
+/// The default depends on the role: gateways usually stand behind a load balancer, `cairn server` rarely does.
+const STOP_DELAY: Key = one(
+    "stop-delay",
+    S3,
+    "duration",
+    "time for which a stopping process still accepts connections, so that load balancers notice the stop first",
+);
+
 /// The keys, in the order of the documentation.
 const KEYS: &[Key] = &[
     many(
@@ -39,7 +47,13 @@ const KEYS: &[Key] = &[
         "node-listen",
         &[Role::Metadata, Role::Storage],
         "address:port",
-        "address at which the other processes of the cluster reach this one; they use it as written here",
+        "address on which this node listens for the other processes of the cluster",
+    ),
+    one(
+        "node-advertise",
+        &[Role::Metadata, Role::Storage],
+        "host:port",
+        "DNS name or IP address at which the other processes reach this node; by default `node-listen`",
     ),
     with_default(
         "127.0.0.1:9001",
@@ -48,10 +62,15 @@ const KEYS: &[Key] = &[
     many(
         "metadata",
         NODES,
-        "address:port",
+        "host:port",
         "first contacts: metadata nodes through which this process finds all others; one that is up is enough",
     ),
-    one("name", NODES, "text", "name of this process in `cairn admin status`; each gateway needs a name of its own"),
+    one(
+        "certificates",
+        NODES,
+        "directory",
+        "directory with tls.crt, tls.key and ca.crt of this process; the certificate gives the process its name",
+    ),
     with_default(
         "",
         one(
@@ -68,6 +87,44 @@ const KEYS: &[Key] = &[
             &[Role::Server],
             "1 to 32 of a-z 0-9 -",
             "name of the region, which clients see and sign for; it cannot change after the cluster is made",
+        ),
+    ),
+    with_default(
+        "true",
+        one(
+            "create-cluster",
+            &[Role::Server],
+            "true or false",
+            "whether a new cluster is made if all data directories are empty; set it to false after the first start",
+        ),
+    ),
+    many(
+        "tls-certificate",
+        S3,
+        "PEM files",
+        "certificates of the S3 port, which then speaks only TLS; the client's host name chooses among them",
+    ),
+    many("tls-key", S3, "PEM files", "private keys for `tls-certificate`, in the same order"),
+    many(
+        "admin-tls-certificate",
+        ALL,
+        "PEM files",
+        "certificates of the admin port; `cairn server` needs one if `admin-listen` is not a loopback address",
+    ),
+    many("admin-tls-key", ALL, "PEM files", "private keys for `admin-tls-certificate`, in the same order"),
+    many(
+        "trusted-proxies",
+        S3,
+        "addresses or networks, such as 10.0.5.0/24",
+        "proxies that may tell the S3 port the address of a client, and whether the client uses TLS",
+    ),
+    with_default(
+        "false",
+        one(
+            "proxy-protocol",
+            S3,
+            "true or false",
+            "whether trusted proxies send a PROXY header (version 1 or 2) instead of X-Forwarded-For and -Proto",
         ),
     ),
     many("domain", S3, "host names", "domain below which each bucket has a host name of its own (BUCKET.DOMAIN)"),
@@ -177,6 +234,15 @@ const KEYS: &[Key] = &[
             "time for which a missing disk is waited for, before others take over its data; set it alike on all nodes",
         ),
     ),
+    with_default(
+        "24h",
+        one(
+            "finish-upgrade-after",
+            &[Role::Server],
+            "duration",
+            "time after the first start of a new release during which the old release can come back",
+        ),
+    ),
     one(
         "metadata-memory",
         &[Role::Server, Role::Metadata],
@@ -192,13 +258,15 @@ const KEYS: &[Key] = &[
             "wait for a missing metadata member before a free node or disk takes over; set it alike on all nodes",
         ),
     ),
+    with_default("5s", Key { roles: &[Role::Gateway], ..STOP_DELAY }),
+    with_default("0s", Key { roles: &[Role::Server], ..STOP_DELAY }),
     with_default(
-        "15s",
+        "5min",
         one(
             "stop-timeout",
             ALL,
             "duration",
-            "longest time for a graceful stop; requests that still run after it are cut off",
+            "longest time for a graceful stop, including `stop-delay`; requests that still run after it are cut off",
         ),
     ),
     with_default(

@@ -187,14 +187,17 @@ mod tests {
 
     #[test]
     fn all_faults_of_a_file_are_reported_at_once() {
-        let (_, faults) =
-            resolve_gateway(Flags::new(), &[], "lissten = 'x'\nlisten = 1.5\nsegment-size = '1GiB'\nname = ['a']");
+        let (_, faults) = resolve_gateway(
+            Flags::new(),
+            &[],
+            "lissten = 'x'\nlisten = 1.5\nsegment-size = '1GiB'\ncertificates = ['a']",
+        );
         assert_eq!(
             faults.list(),
             [
+                "certificates: takes one value, not a list",
                 "lissten: unknown key; did you mean listen?",
                 "listen: must be a text, a number or true or false, not a float",
-                "name: takes one value, not a list",
                 "segment-size: gateway does not use this key, server does",
             ]
         );
@@ -230,7 +233,7 @@ mod tests {
 
     #[test]
     fn a_repeated_flag_for_a_single_value_is_an_error() {
-        let flags = Flags::from([("name", vec!["a".to_owned(), "b".to_owned()])]);
-        assert_eq!(resolve_gateway(flags, &[], "").1.list(), ["name: takes one value, not 2"]);
+        let flags = Flags::from([("certificates", vec!["a".to_owned(), "b".to_owned()])]);
+        assert_eq!(resolve_gateway(flags, &[], "").1.list(), ["certificates: takes one value, not 2"]);
     }
 }

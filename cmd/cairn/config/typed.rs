@@ -5,9 +5,10 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Result, bail};
-use cairn_gateway::{EncryptAll, InsecureSseC};
+use cairn_gateway::{EncryptAll, InsecureSseC, ProxyReport, TrustedProxies};
 use cairn_metadata::limits::MEMBER_SILENCE_MAX;
-use cairn_types::{GIB, KIB, MIB};
+use cairn_tls::CertificateFiles;
+use cairn_types::{Address, GIB, Host, KIB, MIB};
 
 use super::fault::Faults;
 use super::key::Role;
@@ -20,6 +21,7 @@ use crate::founding::ClusterKeySource;
 #[derive(Clone, Debug)]
 pub(crate) struct Common {
     pub(crate) admin_listen: SocketAddr,
+    pub(crate) admin_certificates: Vec<CertificateFiles>,
     /// Time limit for a graceful shutdown. Requests that are still running after this time are aborted.
     pub(crate) stop_timeout: Duration,
     pub(crate) log_level: String,
@@ -30,6 +32,9 @@ pub(crate) struct Common {
 #[derive(Clone, Debug)]
 pub(crate) struct S3Settings {
     pub(crate) listen: SocketAddr,
+    /// Empty if the port speaks plain HTTP.
+    pub(crate) certificates: Vec<CertificateFiles>,
+    pub(crate) proxies: TrustedProxies,
     /// Domains of this service. A request to the host `BUCKET.DOMAIN` is for the bucket `BUCKET`.
     pub(crate) domains: Vec<String>,
     pub(crate) path_style: bool,
@@ -46,6 +51,8 @@ pub(crate) struct S3Settings {
     /// Objects up to this size are stored in the metadata.
     pub(crate) inline_bytes_max: u64,
     pub(crate) connections_max: usize,
+    /// Time for which connections are still accepted after the signal to stop.
+    pub(crate) stop_delay: Duration,
 }
 
 impl S3Settings {
@@ -95,6 +102,8 @@ pub(crate) struct ServerConfig {
     pub(crate) data: Vec<PathBuf>,
     pub(crate) region: String,
     pub(crate) region_is_given: bool,
+    pub(crate) finish_upgrade_after: Duration,
+    pub(crate) create_cluster: bool,
     pub(crate) segment_bytes: u64,
     pub(crate) rebuild_after: Duration,
     pub(crate) members: MemberSettings,
@@ -105,10 +114,12 @@ pub(crate) struct ServerConfig {
 #[derive(Clone, Debug)]
 pub(crate) struct MetadataConfig {
     pub(crate) common: Common,
-    pub(crate) name: String,
+    pub(crate) certificates: PathBuf,
     pub(crate) data: PathBuf,
     pub(crate) listen: SocketAddr,
-    pub(crate) metadata: Vec<SocketAddr>,
+    /// The address at which other processes reach this node.
+    pub(crate) advertise: Address,
+    pub(crate) metadata: Vec<Address>,
     pub(crate) rebuild_after: Duration,
     pub(crate) members: MemberSettings,
 }
@@ -117,10 +128,12 @@ pub(crate) struct MetadataConfig {
 #[derive(Clone, Debug)]
 pub(crate) struct StorageConfig {
     pub(crate) common: Common,
-    pub(crate) name: String,
+    pub(crate) certificates: PathBuf,
     pub(crate) data: Vec<PathBuf>,
     pub(crate) listen: SocketAddr,
-    pub(crate) metadata: Vec<SocketAddr>,
+    /// The address at which other processes reach this node.
+    pub(crate) advertise: Address,
+    pub(crate) metadata: Vec<Address>,
     pub(crate) zone: String,
     pub(crate) segment_bytes: u64,
 }
@@ -129,9 +142,9 @@ pub(crate) struct StorageConfig {
 #[derive(Clone, Debug)]
 pub(crate) struct GatewayConfig {
     pub(crate) common: Common,
-    pub(crate) name: String,
+    pub(crate) certificates: PathBuf,
     pub(crate) s3: S3Settings,
-    pub(crate) metadata: Vec<SocketAddr>,
+    pub(crate) metadata: Vec<Address>,
 }
 
 /// Checks the values of `role` without running anything.
@@ -169,13 +182,35 @@ impl<'a> Reader<'a> {
         self.resolved.one(key).map(PathBuf::from)
     }
 
-    fn addresses(&mut self, key: &str) -> Option<Vec<SocketAddr>> {
+    fn certificates(&mut self) -> Option<PathBuf> {
+        let directory = self.path("certificates");
+        if directory.is_none() {
+            self.faults.add("certificates: must be set. Name a directory that `cairn cluster cert issue` has made");
+        }
+        directory
+    }
+
+    fn addresses(&mut self, key: &str) -> Option<Vec<Address>> {
         let list = self.resolved.list(key);
         if list.is_empty() {
             self.faults.add(format!("{key}: must be set"));
         }
-        let parsed: Vec<_> = list.iter().map(|text| self.faults.ok_or_add(key, value::address(text))).collect();
+        let parsed: Vec<_> = list.iter().map(|text| self.faults.ok_or_add(key, value::peer_address(text))).collect();
         parsed.into_iter().collect()
+    }
+
+    fn advertise(&mut self, listen: Option<SocketAddr>) -> Option<Address> {
+        let address = match self.resolved.one("node-advertise") {
+            Some(text) => self.faults.ok_or_add("node-advertise", value::peer_address(text))?,
+            None => listen?.into(),
+        };
+        if matches!(address.host(), Host::Ip(ip) if ip.is_unspecified()) {
+            self.faults.add(format!(
+                "node-advertise: other processes cannot connect to {address}. Set this key to the host name or IP \
+                 address of this machine, with the port"
+            ));
+        }
+        Some(address)
     }
 
     fn directories(&mut self) -> Option<Vec<PathBuf>> {
@@ -210,6 +245,7 @@ impl<'a> Reader<'a> {
         let log_level = self.required("log-level", |text| Ok(text.to_owned()));
         let log_json = self.required("log-format", |text| value::choice(text, &["text", "json"]));
         Some(Common {
+            admin_certificates: self.certificate_files("admin-tls"),
             admin_listen: admin_listen?,
             stop_timeout: stop_timeout?,
             log_level: log_level?,
@@ -227,7 +263,10 @@ impl<'a> Reader<'a> {
         let memory_bytes = self.required("gateway-memory", |text| value::size(text, 64 * MIB, 1 << 41));
         let inline_bytes_max = self.required("inline-limit", |text| value::size(text, 0, 64 * KIB));
         let connections_max = self.required("connections-max", |text| value::number(text, 16));
+        let stop_delay = self.required("stop-delay", |text| value::duration(text, Duration::ZERO));
         Some(S3Settings {
+            certificates: self.certificate_files("tls"),
+            proxies: self.proxies()?,
             listen: listen?,
             domains: self.resolved.list("domain").iter().map(|domain| domain.to_lowercase()).collect(),
             path_style: path_style?,
@@ -240,7 +279,31 @@ impl<'a> Reader<'a> {
             memory_bytes: memory_bytes?,
             inline_bytes_max: inline_bytes_max?,
             connections_max: usize::try_from(connections_max?).unwrap_or(usize::MAX),
+            stop_delay: stop_delay?,
         })
+    }
+
+    /// Pairs the files of the keys `PREFIX-certificate` and `PREFIX-key`.
+    fn certificate_files(&mut self, prefix: &str) -> Vec<CertificateFiles> {
+        let chains = self.resolved.list(&format!("{prefix}-certificate"));
+        let keys = self.resolved.list(&format!("{prefix}-key"));
+        if chains.len() != keys.len() {
+            self.faults.add(format!("{prefix}-key: must name one file for each file of {prefix}-certificate"));
+        }
+        chains.iter().zip(keys).map(|(chain, key)| CertificateFiles { chain: chain.into(), key: key.into() }).collect()
+    }
+
+    fn proxies(&mut self) -> Option<TrustedProxies> {
+        let listed = self.resolved.list("trusted-proxies");
+        let networks =
+            listed.iter().filter_map(|text| self.faults.ok_or_add("trusted-proxies", value::network(text))).collect();
+        if !self.required("proxy-protocol", value::boolean)? {
+            return Some(TrustedProxies { networks, report: ProxyReport::ForwardedHeaders });
+        }
+        if listed.is_empty() {
+            self.faults.add("proxy-protocol: needs trusted-proxies, because only they may send a PROXY header");
+        }
+        Some(TrustedProxies { networks, report: ProxyReport::ProxyProtocol })
     }
 
     fn segment_bytes(&mut self) -> Option<u64> {
@@ -269,9 +332,21 @@ impl ServerConfig {
     pub(crate) fn from_resolved(resolved: &Resolved) -> Result<Self, Faults> {
         let mut reader = Reader::new(resolved);
         let (common, s3) = (reader.common(), reader.s3());
+        // The other roles always have a certificate, from the cluster's CA.
+        if common
+            .as_ref()
+            .is_some_and(|common| !common.admin_listen.ip().is_loopback() && common.admin_certificates.is_empty())
+        {
+            reader.faults.add(
+                "admin-listen: an address other than loopback needs TLS: set admin-tls-certificate and admin-tls-key",
+            );
+        }
         let (data, region) = (reader.directories(), reader.required("region", value::region));
         let (segment_bytes, root) = (reader.segment_bytes(), reader.root());
         let (rebuild_after, members) = (reader.rebuild_after(), reader.members());
+        let create_cluster = reader.required("create-cluster", value::boolean);
+        let finish_upgrade_after =
+            reader.required("finish-upgrade-after", |text| value::duration(text, Duration::ZERO));
         let region_is_given = resolved.with_source("region").is_some_and(|(_, source)| source != Source::Default);
         let config = || {
             Some(Self {
@@ -280,6 +355,8 @@ impl ServerConfig {
                 data: data?,
                 region: region?,
                 region_is_given,
+                finish_upgrade_after: finish_upgrade_after?,
+                create_cluster: create_cluster?,
                 segment_bytes: segment_bytes?,
                 rebuild_after: rebuild_after?,
                 members: members?,
@@ -296,21 +373,23 @@ impl MetadataConfig {
         let mut reader = Reader::new(resolved);
         let common = reader.common();
         let listen = reader.required("node-listen", value::address);
+        let advertise = reader.advertise(listen);
         let metadata = reader.addresses("metadata");
         let data = reader.directories();
         if data.as_ref().is_some_and(|data| data.len() > 1) {
             reader.faults.add("data: a metadata node has exactly one directory");
         }
         let (rebuild_after, members) = (reader.rebuild_after(), reader.members());
-        let name = resolved.one("name").map(str::to_owned);
+        let certificates = reader.certificates();
         let config = || {
             let (listen, data) = (listen?, data?.into_iter().next()?);
-            let name = name.unwrap_or_else(|| format!("metadata {listen}"));
+            let advertise = advertise?;
             Some(Self {
                 common: common?,
-                name,
+                certificates: certificates?,
                 data,
                 listen,
+                advertise,
                 metadata: metadata?,
                 rebuild_after: rebuild_after?,
                 members: members?,
@@ -326,18 +405,20 @@ impl StorageConfig {
         let mut reader = Reader::new(resolved);
         let common = reader.common();
         let listen = reader.required("node-listen", value::address);
+        let advertise = reader.advertise(listen);
         let metadata = reader.addresses("metadata");
         let (data, segment_bytes) = (reader.directories(), reader.segment_bytes());
-        let name = resolved.one("name").map(str::to_owned);
+        let certificates = reader.certificates();
         let zone = resolved.one("zone").unwrap_or("").to_owned();
         let config = || {
             let listen = listen?;
-            let name = name.unwrap_or_else(|| format!("storage {listen}"));
+            let advertise = advertise?;
             Some(Self {
                 common: common?,
-                name,
+                certificates: certificates?,
                 data: data?,
                 listen,
+                advertise,
                 metadata: metadata?,
                 zone,
                 segment_bytes: segment_bytes?,
@@ -358,11 +439,10 @@ impl GatewayConfig {
                  `cairn cluster init` wrote",
             );
         }
-        let name = resolved.one("name").map(str::to_owned);
+        let certificates = reader.certificates();
         let config = || {
             let s3 = s3?;
-            let name = name.unwrap_or_else(|| format!("gateway {}", s3.listen));
-            Some(Self { common: common?, name, s3, metadata: metadata? })
+            Some(Self { common: common?, certificates: certificates?, s3, metadata: metadata? })
         };
         let config = config();
         reader.finish(config)

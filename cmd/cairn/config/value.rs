@@ -1,12 +1,24 @@
 //! Parses single values. The errors say what a valid value looks like.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use cairn_types::{GIB, KIB, MIB};
+use cairn_types::{Address, GIB, KIB, MIB};
+use ipnet::IpNet;
 
 pub(crate) fn address(text: &str) -> Result<SocketAddr, String> {
     text.parse().map_err(|_| format!("{text:?} is not an address with a port, such as 127.0.0.1:9000"))
+}
+
+/// Parses the address of another process. The host may be a name.
+pub(crate) fn peer_address(text: &str) -> Result<Address, String> {
+    text.parse::<Address>().map_err(|error| error.to_string())
+}
+
+/// Parses a network or a single address.
+pub(crate) fn network(text: &str) -> Result<IpNet, String> {
+    let parsed = text.parse().or_else(|_| text.parse::<IpAddr>().map(IpNet::from));
+    parsed.map_err(|_| format!("{text:?} is not an address or a network, such as 10.0.5.0/24"))
 }
 
 /// Parses a size such as `64MiB`, and returns bytes.

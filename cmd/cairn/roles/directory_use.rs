@@ -136,8 +136,10 @@ pub(crate) fn known_node<'a>(
         Some(claim) => node.row.claim == *claim,
         None => {
             let known = &node.row.profile;
+            // `cairn cluster cert readmit` registers a node without an address.
             node.row.state != NodeState::Removed
-                && (&known.name, &known.address, &known.roles) == (&profile.name, &profile.address, &profile.roles)
+                && (&known.name, &known.roles) == (&profile.name, &profile.roles)
+                && (known.address == profile.address || known.address.is_empty())
         }
     };
     members.nodes.iter().find(is_same)

@@ -15,13 +15,14 @@ use cairn_gateway::admin::{DiskAction, DiskControl, DiskOrder};
 use cairn_metadata::{MetadataClient, MetadataError};
 use cairn_placement::fitting_target;
 use cairn_repair::change_map;
-use cairn_rpc::{CallError, Failure, Handler, HttpTransport, Message, Transport};
+use cairn_rpc::{CallError, Caller, Failure, Handler, HttpTransport, Message, Peer, Security, Transport};
 use cairn_runtime::{Context, Instant, OnExit};
 use cairn_storage::FragmentService;
 use cairn_types::{DiskId, ErrorKind};
+use futures::future::join_all;
 
 use super::directory_use::{Content, DirectoryUse, Origin};
-use super::examine::{in_directory, join_until};
+use super::examine::in_directory;
 use super::local_disks::{DataDirectory, LocalDisks, OpenDisk};
 use crate::directories;
 
@@ -34,9 +35,13 @@ const ORDER_WAIT_MAX: Duration = Duration::from_secs(45);
 /// Longest wait for another process. Longer than [`ORDER_WAIT_MAX`], so that its timeout message still arrives.
 const CALL_WAIT_MAX: Duration = Duration::from_secs(55);
 
+/// Longest wait for another disk to store the name of an added directory. That disk may hang.
+const REMEMBER_WAIT_MAX: Duration = Duration::from_secs(3);
+
 /// Sends the orders of a gateway.
 pub(super) struct OrderSender {
     pub(super) context: Context,
+    pub(super) security: Security,
     pub(super) client: MetadataClient,
     /// The disks of `cairn server`.
     pub(super) local: Option<Arc<LocalDisks>>,
@@ -67,10 +72,14 @@ impl DiskControl for OrderSender {
 impl OrderSender {
     async fn send(&self, node: &MemberNode, order: &DiskOrder) -> Result<Option<DiskId>> {
         let address = node.row.profile.address.parse().context("the node has no valid address")?;
+        let peer = Peer::named(address, &node.row.profile.name);
         let message = Message::of(serde_json::to_vec(order)?.into());
         let deadline = self.context.clock.now() + CALL_WAIT_MAX;
         // A connection of its own, so that a slow order does not delay the pings of the node.
-        match HttpTransport::new(self.context.clone()).call(address, METHOD, message, deadline).await {
+        match HttpTransport::new(self.context.clone(), self.security.clone())
+            .call(&peer, METHOD, message, deadline)
+            .await
+        {
             Ok(answer) => Ok(serde_json::from_slice::<Option<u64>>(&answer.head)?.map(DiskId)),
             Err(CallError::Failed(failure)) => Err(failure.into()),
             Err(error) => bail!("node {} does not answer ({error}): start it, and try again", node.node.0),
@@ -83,7 +92,7 @@ pub(super) struct OrderHandler(pub(super) Arc<LocalDisks>);
 
 #[async_trait]
 impl Handler for OrderHandler {
-    async fn handle(&self, method: &str, message: Message, _: Instant) -> Result<Message, Failure> {
+    async fn handle(&self, _: &Caller, method: &str, message: Message, _: Instant) -> Result<Message, Failure> {
         let order = serde_json::from_slice(&message.head).ok().filter(|_| method == "order");
         let order = order.ok_or_else(|| Failure::plain(ErrorKind::Invalid, "the node does not know this order"))?;
         match perform_in_task(&self.0, order).await {
@@ -156,7 +165,7 @@ impl LockedDirectory<'_> {
     async fn working_disk(&self) -> Option<DiskId> {
         let disk = self.open.as_ref()?.id;
         let all = self.disks.storage().status(self.disks.options.context.clock.now() + ORDER_WAIT_MAX).await.ok()?;
-        all.iter().any(|status| status.disk == disk && status.writable && status.is_readable).then_some(disk)
+        all.iter().any(|status| status.disk == disk && status.writable && !status.has_failed()).then_some(disk)
     }
 
     async fn check_empty(&self, needs_mount: bool) -> Result<()> {
@@ -232,16 +241,16 @@ impl LockedDirectory<'_> {
         let mut writes = Vec::new();
         for other in self.disks.directories().into_iter().filter(|other| other.path != self.directory.path) {
             let disks = self.disks;
-            writes.push(async move {
+            writes.push(disks.options.context.clock.within(REMEMBER_WAIT_MAX, async move {
                 let open = other.open.lock().await;
                 let added = disks.added_directories();
                 let write = move |path: &Path| directories::keep_added_directories(path, &added);
                 let is_written = open.is_some() && in_directory(&other.path, write).await.is_ok();
                 is_written && other.examined.lock().origin == Origin::Configured
-            });
+            }));
         }
         ensure!(
-            join_until(writes, |_| true).await.contains(&Some(true)),
+            join_all(writes).await.iter().any(|written| matches!(written, Ok(true))),
             "no configured disk of the node can store the name of the new directory: add the directory to `data`, and \
              restart the node"
         );

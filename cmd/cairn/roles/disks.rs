@@ -11,13 +11,13 @@ use cairn_runtime::disk::{Disk, is_full};
 use cairn_runtime::production::{KvBudget, KvProfile, RocksKv};
 use cairn_runtime::{Context, Instant};
 use cairn_storage::MountedDisk;
-use cairn_types::{ClusterId, DiskId, NodeId};
+use cairn_types::{ClusterId, DiskId, NodeId, ShardId};
 
 use super::directory_use::ExaminedDirectory;
-use super::examine::in_directory;
+use super::examine::{in_directory, make_space};
 use super::register;
 use crate::founding::CLUSTER_KEY_FILE;
-use crate::{credentials, directories};
+use crate::{credentials, directories, release};
 
 pub(crate) struct MountOptions {
     pub(crate) context: Context,
@@ -49,6 +49,7 @@ pub(super) async fn prepare_directory(
     let (cluster_key, expected) = (options.cluster_key.clone(), examined.claim.clone());
     let prepare = move |directory: &Path| {
         ensure!(expected.is_none() || directories::known_claim(directory)? == expected, "it was unmounted meanwhile");
+        make_space(directory);
         std::fs::create_dir_all(directory).context("cannot create the directory")?;
         let claim = directories::claim(directory, &entropy)?;
         let fragments = directories::open(directory, directories::FRAGMENTS)?;
@@ -70,7 +71,7 @@ pub(super) async fn open_disk(
     prepared: PreparedDirectory,
     on_fence: OnFence,
     deadline: Instant,
-) -> Result<(MountedDisk, StoreRecovered)> {
+) -> Result<MountedDisk> {
     let MountOptions { cluster, node, segment_bytes, .. } = *options;
     let PreparedDirectory { claim, fragments } = prepared;
     let known = DiskIdentity::read(fragments.as_ref()).await?;
@@ -89,9 +90,15 @@ pub(super) async fn open_disk(
     if known.is_none() {
         DiskIdentity { cluster, node, disk: id, ..DiskIdentity::default() }.write(fragments.as_ref()).await?;
     }
+    let required = release::required_by(&options.client.format(ShardId::ROOT, deadline).await?);
+    release::check_knows(&release::own().info(), &required)?;
+    // A full or read-only disk must still serve reads.
+    if let Err(error) = in_directory(&examined.directory, move |path| release::mark_directory(path, &required)).await {
+        tracing::warn!(disk = %id, "cannot mark the disk with the format of the cluster: {error:#}");
+    }
     let settings = StoreOptions { segment_bytes, on_fence, ..StoreOptions::new(id) };
-    let (store, recovered) = open_store(options, &examined.directory, settings, Arc::clone(&fragments)).await?;
-    Ok((MountedDisk { id, store: Arc::new(store), directory: fragments }, recovered))
+    let store = open_store(options, &examined.directory, settings, Arc::clone(&fragments)).await?;
+    Ok(MountedDisk { id, store: Arc::new(store), directory: fragments })
 }
 
 async fn open_store(
@@ -99,7 +106,7 @@ async fn open_store(
     directory: &Path,
     settings: StoreOptions,
     disk: Arc<dyn Disk>,
-) -> Result<(FragmentStore, StoreRecovered)> {
+) -> Result<FragmentStore> {
     let (id, index) = (settings.disk, directories::engine(directory, directories::INDEX));
     let opened = match open_with_index(options, &index, settings.clone(), Arc::clone(&disk)).await? {
         Err(OpenError::Index(error)) if !is_full(&error) => {
@@ -123,7 +130,7 @@ async fn open_store(
     if recovered.index_was_rebuilt {
         tracing::warn!(disk = %id, records = recovered.replayed_records, "the index of the disk was rebuilt");
     }
-    Ok((store, recovered))
+    Ok(store)
 }
 
 async fn open_with_index(

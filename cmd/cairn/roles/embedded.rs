@@ -31,6 +31,7 @@ use super::open_member::MemberOpener;
 use super::registered_node::register_node;
 use super::s3_edge::{Edge, Listeners, start_edge};
 use super::status::ENGINE_CACHE_BYTES;
+use super::upgrade::{self, Participant};
 use super::{member_changes, metadata_nodes, register};
 use crate::admin::AdminListener;
 use crate::config::{MemberSettings, ServerConfig};
@@ -45,9 +46,12 @@ const START_WAIT_MAX: Duration = Duration::from_secs(15);
 pub(crate) async fn start(process: Process, config: ServerConfig) -> Result<Stop> {
     let context = process.context.clone();
     // All checks that can refuse the start come before the first write to a directory.
-    let listeners = Listeners::bind(&context, config.s3.listen, config.common.admin_listen).await?;
+    let listeners = Listeners::bind(&process, &config.common, &config.s3).await?;
     let mut data = examine(&config.data).await?;
     let is_first = is_first_start(&data)?;
+    if is_first && !config.create_cluster {
+        bail!("no directory in `data` holds a disk, and `create-cluster` is false: mount the disks, or correct `data`");
+    }
     let root = credentials::configured(&config.root);
 
     let (members, cluster, key_source) = if is_first {
@@ -58,10 +62,10 @@ pub(crate) async fn start(process: Process, config: ServerConfig) -> Result<Stop
         let opener = MemberOpener::new(&context, config.members);
         let open = Box::pin(Members::open(opener, &data, &process.metadata));
         let reason = "the server waits for a majority of its metadata members: its log names the missing directories\n";
-        let (members, cluster) = AdminListener::refuse_during(&listeners.admin, reason, open).await?;
+        let (members, cluster) = AdminListener::refuse_during(&context, &listeners.admin, reason, open).await?;
         check_cluster_key(&cluster, &key)?;
-        if data.iter().any(|one| matches!(one.content, Content::Nothing)) {
-            // Disks may have been mounted during the wait for the metadata.
+        if data.iter().any(|one| one.cluster().is_none()) {
+            // Disks may have been mounted, or may have answered, during the wait for the metadata.
             data = examine(&config.data).await?;
         }
         warn_of_ignored(&members.client, &config, &cluster, &key, root, deadline(&context)).await;
@@ -111,9 +115,12 @@ async fn serve(process: Process, config: ServerConfig, parts: OpenedCluster) -> 
         settings: config.s3.clone(),
         jobs: metadata_nodes::jobs_of_server(&context, &members.client),
     };
-    let services = edge.services(&context);
+    let services = edge.services(&process);
     disks.start(Arc::clone(&services));
     let stop_edge = start_edge(&process, edge, services, listeners).await?;
+    let finish_after = config.finish_upgrade_after;
+    let server = Participant::Server { disks: Arc::clone(&disks), node: registered.node, finish_after };
+    upgrade::watch(&context, &members.client, server);
     announce(&config, &cluster, &readable);
     let completing = context.tasks.child();
     completing.spawn("metadata members", OnExit::Ignore, member_changes::run(members, Arc::clone(&disks)));
@@ -257,8 +264,10 @@ async fn warn_of_ignored(
 
 /// Prints how to use the server.
 fn announce(config: &ServerConfig, cluster: &ClusterRow, data: &[PathBuf]) {
-    let endpoint = format!("http://{}", config.s3.listen);
-    println!("S3 is served at {endpoint}, the admin API at http://{}", config.common.admin_listen);
+    let scheme = |certificates: &[_]| if certificates.is_empty() { "http" } else { "https" };
+    let endpoint = format!("{}://{}", scheme(&config.s3.certificates), config.s3.listen);
+    let admin = format!("{}://{}", scheme(&config.common.admin_certificates), config.common.admin_listen);
+    println!("S3 is served at {endpoint}, the admin API at {admin}");
     let file = data.iter().map(|directory| directory.join(ROOT_PAIR_FILE)).find(|file| file.exists());
     match file {
         Some(file) => {

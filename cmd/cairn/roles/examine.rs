@@ -19,9 +19,14 @@ use futures::stream::FuturesUnordered;
 
 use super::directory_use::{Content, ExaminedDirectory, Origin};
 use crate::directories;
+use crate::release::{self, WrongRelease};
 
-/// Longest wait for slow directories once the start can go on without them. Healthy disks answer within this time of
-/// each other.
+/// Once the start can go on without the slow directories, it waits for them this many times as long as the quick ones
+/// took. Without any wait, every start would leave healthy disks behind, and the first objects would lack fragments.
+const STRAGGLER_WAIT_FACTOR: u32 = 5;
+
+/// Bounds of that wait.
+const STRAGGLER_WAIT_MIN: Duration = Duration::from_millis(500);
 const STRAGGLER_WAIT_MAX: Duration = Duration::from_secs(3);
 
 /// Directories that a thread is reading. They are skipped, so that a hanging directory blocks only one thread.
@@ -48,13 +53,25 @@ pub(crate) async fn examine(configured: &[PathBuf]) -> Result<Vec<ExaminedDirect
         match found {
             None => examined.push(silent(path, Origin::Added)),
             Some(Ok(one)) if one.cluster().is_none_or(|own| Some(own) == cluster) => examined.push(one),
+            Some(Err(error)) if error.is::<WrongRelease>() => return Err(error),
             Some(_) => tracing::warn!("{} is not used: another process or cluster has taken it over", path.display()),
         }
     }
     Ok(examined)
 }
 
-/// Examines one directory. Fails only if a process has the directory open.
+/// Calls [`make_space`] for all disks, before the first one is opened. Disks on one device share a ballast file.
+pub(super) async fn make_space_on_all(examined: &[ExaminedDirectory]) {
+    let free = |path: &Path| {
+        make_space(path);
+        Ok(())
+    };
+    let disks = examined.iter().filter(|one| one.cluster().is_some());
+    let calls: Vec<_> = disks.map(|one| in_directory(&one.directory, free)).collect();
+    join_until(calls, |done| done.iter().any(Option::is_some)).await;
+}
+
+/// Examines one directory. Fails only if a process has the directory open, or if a later release has marked it.
 pub(super) async fn examine_one(directory: &Path, origin: Origin) -> Result<ExaminedDirectory> {
     let being_read = || BEING_READ.lock().expect("no thread panics while it holds the lock");
     if !being_read().insert(directory.to_owned()) {
@@ -66,6 +83,7 @@ pub(super) async fn examine_one(directory: &Path, origin: Origin) -> Result<Exam
         found
     });
     match found.await {
+        Err(error) if error.is::<WrongRelease>() => Err(error),
         Err(error) if !matches!(error.downcast_ref(), Some(OpenDiskError::InUse { .. })) => {
             Ok(ExaminedDirectory::new(directory, origin, Content::Unreadable(format!("{error:#}"))))
         }
@@ -78,7 +96,12 @@ fn silent(directory: &Path, origin: Origin) -> ExaminedDirectory {
 }
 
 fn read(directory: &Path, origin: Origin) -> Result<ExaminedDirectory> {
-    make_space(directory);
+    // An unreadable `format` file is no reason to give up a disk. `open_disk` asks the root shard and rewrites it.
+    if let Err(error) = release::check_directory(directory)
+        && error.is::<WrongRelease>()
+    {
+        return Err(error);
+    }
     let content = identity(directory)?.map_or(Content::Nothing, Content::Disk);
     Ok(ExaminedDirectory {
         exists: directory.try_exists()?,
@@ -90,8 +113,9 @@ fn read(directory: &Path, origin: Origin) -> Result<ExaminedDirectory> {
     })
 }
 
-/// Deletes the ballast if the device is full. Logs and key-value engines need free space to open.
-fn make_space(directory: &Path) {
+/// Deletes the ballast if the device is full. Logs and key-value engines need free space to open. Call this
+/// only for a disk of this cluster.
+pub(super) fn make_space(directory: &Path) {
     let Ok(stat) = rustix::fs::statvfs(directory) else { return };
     let ballast = directory.join(directories::FRAGMENTS).join(BALLAST_NAME);
     if needs_ballast(stat.f_bavail * stat.f_frsize) && std::fs::remove_file(ballast).is_ok() {
@@ -132,11 +156,13 @@ pub(super) async fn in_directory<T: Send + 'static>(
 }
 
 /// Runs all futures at once, and returns their results in order. Once the results so far are enough, the other futures
-/// get [`STRAGGLER_WAIT_MAX`]. Those that take longer are dropped, and their result is `None`.
+/// get a little more time. Those that take longer are dropped, and their result is `None`.
 pub(super) async fn join_until<F: Future>(
     futures: impl IntoIterator<Item = F>,
     are_enough: impl Fn(&[Option<F::Output>]) -> bool,
 ) -> Vec<Option<F::Output>> {
+    let clock = Context::current().clock;
+    let began = clock.now();
     let mut running = FuturesUnordered::new();
     let mut results = Vec::new();
     for (at, future) in futures.into_iter().enumerate() {
@@ -148,10 +174,34 @@ pub(super) async fn join_until<F: Future>(
     {
         results[at] = Some(result);
     }
-    let clock = Context::current().clock;
-    let deadline = clock.now() + STRAGGLER_WAIT_MAX;
+    let wait = (clock.now() - began) * STRAGGLER_WAIT_FACTOR;
+    let deadline = clock.now() + wait.clamp(STRAGGLER_WAIT_MIN, STRAGGLER_WAIT_MAX);
     while let Ok(Some((at, result))) = clock.until(deadline, running.next()).await {
         results[at] = Some(result);
     }
     results
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_runtime::sim::SimWorld;
+
+    use super::{Context, Duration, join_until};
+
+    /// Waits for directories that answer after these times. Returns how many have answered, and after which time.
+    async fn start_with(millis: [u64; 3]) -> (usize, u128) {
+        let clock = Context::current().clock;
+        let began = clock.now();
+        let answers = millis.map(|millis| clock.sleep(Duration::from_millis(millis)));
+        let results = join_until(answers, |results| results.iter().any(Option::is_some)).await;
+        (results.iter().flatten().count(), (clock.now() - began).as_millis())
+    }
+
+    #[test]
+    fn a_hanging_directory_is_left_behind_soon_and_equally_slow_ones_are_awaited() {
+        SimWorld::run(1, |_| async {
+            assert_eq!(start_with([10, 30, 600_000]).await, (2, 510));
+            assert_eq!(start_with([1_000, 2_000, 3_000]).await, (3, 3_000));
+        });
+    }
 }

@@ -1,17 +1,21 @@
 //! Runs a role as a process: starts logs and metrics, starts the role, waits for a signal, and stops the role.
 
 use std::future::Future;
+use std::path::Path;
 use std::pin::Pin;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
+use cairn_rpc::Security;
 use cairn_runtime::production::{ProductionRuntime, stop_requested};
 use cairn_runtime::select::{Either, select};
 use cairn_runtime::{Context, OnExit};
+use cairn_tls::{Credentials, Role};
 use metrics_exporter_prometheus::PrometheusHandle;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use super::members::RunningMembers;
+use super::trust::Trust;
 use crate::admin::{Readiness, start_metrics};
 use crate::cluster::supervisor_ended;
 use crate::config::Common;
@@ -24,6 +28,23 @@ pub(crate) struct Process {
     pub(crate) metrics: PrometheusHandle,
     /// The role adds its metadata members here, so that they are stopped even if the role fails to start.
     pub(crate) metadata: RunningMembers,
+    /// `None` in `cairn server`, which has no connections to other processes.
+    trust: Option<Trust>,
+}
+
+impl Process {
+    /// Reads the certificate of this process. Each role of a cluster does this first.
+    pub(super) fn open_trust(&mut self, certificates: &Path, role: Role) -> Result<Trust> {
+        Ok(self.trust.insert(Trust::open(&self.context, certificates, role)?).clone())
+    }
+
+    pub(super) fn credentials(&self) -> Option<Credentials> {
+        self.trust.as_ref().map(|trust| trust.credentials.clone())
+    }
+
+    pub(super) fn security(&self) -> Security {
+        self.trust.as_ref().map_or(Security::NONE, |trust| trust.security.clone())
+    }
 }
 
 /// Stops a role gracefully: takes no more requests, finishes the accepted ones, flushes the disks.
@@ -65,8 +86,13 @@ async fn run_until_stopped(
     let metrics = start_metrics(&context)?;
     let readiness = Readiness::default();
     let metadata = RunningMembers::default();
-    let process =
-        Process { context: context.clone(), readiness: readiness.clone(), metrics, metadata: metadata.clone() };
+    let process = Process {
+        context: context.clone(),
+        readiness: readiness.clone(),
+        metrics,
+        metadata: metadata.clone(),
+        trust: None,
+    };
     let stop = match select(told_to_stop(), start(process)).await {
         Either::Left(told) => {
             metadata.stop().await;

@@ -1,43 +1,58 @@
 //! The role `gateway`: serves S3 from the metadata and storage nodes of a cluster.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-use cairn_metadata::{Directory, MetadataClient};
-use cairn_rpc::{GrpcTransport, Transport};
+use bytes::Bytes;
+use cairn_catalog::query::Roster;
+use cairn_catalog::rows::{NodeProfile, NodeState};
+use cairn_metadata::{Directory, MetadataClient, identity_of};
+use cairn_tls::Role;
 use cairn_types::Digest128;
 
 use super::frame::{Process, Stop};
 use super::s3_edge::{Edge, Listeners, start_edge};
+use super::upgrade::{self, Participant};
 use super::{finder, metadata_nodes, register};
 use crate::config::GatewayConfig;
 use crate::founding::check_cluster_key;
+use crate::release;
 
 /// How long to wait for the cluster to be initialised and reachable.
 const CLUSTER_WAIT_MAX: Duration = Duration::from_secs(600);
 
-pub(crate) async fn start(process: Process, config: GatewayConfig) -> Result<Stop> {
+pub(crate) async fn start(mut process: Process, config: GatewayConfig) -> Result<Stop> {
     let context = process.context.clone();
-    let listeners = Listeners::bind(&context, config.s3.listen, config.common.admin_listen).await?;
+    let trust = process.open_trust(&config.certificates, Role::Gateway)?;
+    let listeners = Listeners::bind(&process, &config.common, &config.s3).await?;
     let directory = Directory::new();
     let client = MetadataClient::new(context.clone(), directory.clone());
-    let control: Arc<dyn Transport> = Arc::new(GrpcTransport::new(context.clone()));
-    finder::find(&context, control, config.metadata.clone(), None, directory);
+    finder::find(&context, trust.clone(), config.metadata.clone(), None, directory);
+    trust.follow_roster(client.clone(), None);
     let key_source = config.s3.cluster_key_source()?.context("neither cluster-key-file nor cluster-key is set")?;
     let cluster_key = key_source.read(&context.entropy)?;
 
     let deadline = context.clock.now() + CLUSTER_WAIT_MAX;
     let cluster = register::cluster(&context, &client, deadline).await?;
     check_cluster_key(&cluster, &cluster_key)?;
-    // A node is identified by its claim, normally random bytes stored on disk. A gateway has no disk, so its claim is a
-    // hash of its name. A restarted gateway thus keeps its node id.
-    let claim = bytes::Bytes::copy_from_slice(&Digest128::of(0, config.name.as_bytes()).to_be_bytes());
-    let profile = register::profile(&config.name, config.s3.listen.to_string(), &["gateway"], "");
+    upgrade::check_can_join(&client, &release::own().info(), deadline).await?;
+    upgrade::watch(&context, &client, Participant::Gateway);
+    let profile = register::profile(&trust.name(), config.s3.listen.to_string(), &["gateway"], "");
+    let claim = claim_of(&profile, &trust.read_roster(&client, deadline).await?);
     let node = register::node(&client, cluster.cluster, claim, profile, deadline).await?;
-    let jobs = metadata_nodes::jobs_of_gateway(&context, &client);
+    let jobs = metadata_nodes::jobs_of_gateway(&context, &client, trust);
     let edge =
         Edge { client, node, region: cluster.region_name, cluster_key, local: None, settings: config.s3.clone(), jobs };
-    let services = edge.services(&context);
+    let services = edge.services(&process);
     start_edge(&process, edge, services, listeners).await
+}
+
+/// Returns the claim by which the root shard recognises this gateway. Other nodes keep random bytes on disk. A gateway
+/// has no disk, so it takes the claim that is registered for its name, or else a hash of its name.
+fn claim_of(profile: &NodeProfile, roster: &Roster) -> Bytes {
+    let mut present = roster.nodes.iter().filter(|node| node.row.state != NodeState::Removed);
+    match present.find(|node| identity_of(&node.row.profile) == identity_of(profile)) {
+        Some(known) => known.row.claim.clone(),
+        None => Bytes::copy_from_slice(&Digest128::of(0, profile.name.as_bytes()).to_be_bytes()),
+    }
 }

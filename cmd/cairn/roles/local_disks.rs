@@ -5,6 +5,9 @@
 //!
 //! # Concurrency
 //! Each directory has a task and a lock of its own, so a device that hangs holds up no other.
+//!
+//! In `cairn server`, `members.rs` watches the same directories for metadata members, with other tasks. Opening a disk
+//! waits for the root shard, and the root shard may be waiting for the member in that very directory.
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt as _;
@@ -12,7 +15,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result, bail, ensure};
 use cairn_fragments::{DiskIdentity, OnFence};
 use cairn_repair::{Collector, CollectorSettings, DegradedMarks, Filler};
 use cairn_runtime::select::select;
@@ -25,7 +28,7 @@ use tokio::sync::Notify;
 
 use super::directory_use::{Content, DirectoryUse, ExaminedDirectory, Origin, directory_uses, report};
 use super::disks::{MountOptions, open_disk, prepare_directory};
-use super::examine::{examine_one, in_directory, join_until};
+use super::examine::{examine_one, in_directory, join_until, make_space_on_all};
 use super::register;
 use super::status::room_bytes;
 use crate::directories;
@@ -50,6 +53,9 @@ const VERIFY_DELAY: Duration = Duration::from_secs(10);
 
 /// Longest time for that comparison. It takes about a minute for 10 million blobs.
 const VERIFY_MAX: Duration = Duration::from_secs(24 * 3_600);
+
+/// Pause before a failed comparison is repeated.
+const VERIFY_RETRY: Duration = Duration::from_secs(60);
 
 pub(crate) struct LocalDisks {
     pub(super) options: MountOptions,
@@ -91,6 +97,7 @@ impl LocalDisks {
             possible_loss: Arc::default(),
             directories: Mutex::default(),
         });
+        make_space_on_all(&examined).await;
         let all: Vec<_> = examined.into_iter().map(|one| disks.insert(one)).collect();
         let begin = |directory: &Arc<DataDirectory>| {
             let (disks, directory) = (Arc::clone(&disks), Arc::clone(directory));
@@ -126,7 +133,8 @@ impl LocalDisks {
         let local = self.storage() as Arc<dyn FragmentService>;
         let collector =
             Collector::new(context.clone(), client.clone(), Arc::clone(&services), CollectorSettings::default());
-        let find = find_losses(context.clock.clone(), collector.clone(), Arc::clone(&self.possible_loss));
+        let find =
+            find_losses(context.clock.clone(), collector.clone(), self.storage(), Arc::clone(&self.possible_loss));
         let tasks = context.tasks.clone();
         context.tasks.spawn(
             "find losses",
@@ -274,14 +282,15 @@ impl LocalDisks {
         let prepared = prepared.with_context(not_used)?;
         let claim = Some(prepared.claim.clone());
         let disk = open_disk(&self.options, &examined, prepared, on_fence, self.deadline()).await;
-        let (disk, recovered) = disk.with_context(not_used)?;
+        let disk = disk.with_context(not_used)?;
 
         let content = Content::Disk(DiskIdentity { cluster, node, disk: disk.id, ..DiskIdentity::default() });
         *directory.examined.lock() = ExaminedDirectory { claim, content, ..examined };
         *directory.reported.lock() = Some(DirectoryUse::Usable);
         let open = OpenDisk { id: disk.id, device: disk.directory.device(), background: self.maintenance.start(&disk) };
+        let may_have_losses = disk.store.may_have_unknown_losses();
         self.storage.add(disk);
-        if recovered.index_was_rebuilt || !recovered.damage.is_empty() {
+        if may_have_losses {
             self.possible_loss.notify_one();
         }
         Ok(open)
@@ -337,15 +346,41 @@ impl DataDirectory {
 }
 
 /// Compares all blobs with the disks after each signal. The comparison records the losses, so that they are rebuilt.
-async fn find_losses(clock: Clock, collector: Collector, possible_loss: Arc<Notify>) {
+async fn find_losses(clock: Clock, collector: Collector, storage: Arc<StorageNode>, possible_loss: Arc<Notify>) {
     loop {
         possible_loss.notified().await;
         clock.sleep(VERIFY_DELAY).await;
-        if let Err(error) = collector.verify_redundancy(clock.now() + VERIFY_MAX).await {
+        while let Err(error) = record_losses(&collector, &storage, clock.now() + VERIFY_MAX).await {
             tracing::warn!(%error, "could not find out which fragments a damaged disk has lost; trying again");
-            possible_loss.notify_one();
+            clock.sleep(VERIFY_RETRY).await;
         }
     }
+}
+
+async fn record_losses(collector: &Collector, storage: &StorageNode, deadline: Instant) -> Result<()> {
+    let damaged = storage.stores().into_iter().filter(|(_, store)| store.may_have_unknown_losses());
+    // Weak references, so that a disk can be closed during the comparison.
+    let damaged: Vec<_> = damaged.map(|(disk, store)| (disk, Arc::downgrade(&store))).collect();
+    if damaged.is_empty() {
+        return Ok(());
+    }
+    // The comparison reads the whole cluster, and can tell nothing about a dead disk.
+    let statuses = FragmentService::status(storage, deadline).await?;
+    let works = |disk: DiskId| statuses.iter().any(|status| status.disk == disk && !status.has_failed());
+    ensure!(damaged.iter().any(|(disk, _)| works(*disk)), "no damaged disk answers");
+    let verified = collector.verify_redundancy(deadline).await?;
+    ensure!(verified.unrecorded == 0, "the metadata did not record {} lost fragments", verified.unrecorded);
+    let mut silent = Vec::new();
+    for (disk, store) in damaged {
+        let Some(store) = store.upgrade() else { continue };
+        if verified.disks_down.contains(&disk) {
+            silent.push(disk.0);
+        } else {
+            store.note_losses_known().await;
+        }
+    }
+    ensure!(silent.is_empty(), "disks {silent:?} did not answer");
+    Ok(())
 }
 
 fn warn_of_shared_devices(all: &[Arc<DataDirectory>]) {

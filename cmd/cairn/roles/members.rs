@@ -25,7 +25,7 @@ use futures::future::join_all;
 use parking_lot::Mutex;
 
 use super::directory_use::{ExaminedDirectory, absolute};
-use super::examine::{in_directory, join_until};
+use super::examine::{in_directory, join_until, make_space_on_all};
 use super::open_member::{MemberOpener, OpenMember, identity_in, set_aside};
 use super::register;
 use crate::directories;
@@ -125,6 +125,7 @@ impl Members {
     ) -> Result<(Arc<Self>, ClusterRow)> {
         let cluster = data.iter().find_map(ExaminedDirectory::cluster).context("none of the directories is a disk")?;
         let members = Self::new(opener, running, cluster);
+        make_space_on_all(data).await;
         // Read the lists of given-up members before any member runs: two of those could elect a leader of their own.
         let disks = data.iter().filter(|one| one.cluster().is_some()).map(|one| identity_in(&one.directory));
         let identities = join_until(disks, |read| 2 * read.iter().flatten().count() >= read.len()).await;

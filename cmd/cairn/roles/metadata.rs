@@ -11,19 +11,22 @@ use anyhow::{Context as _, Result};
 use cairn_catalog::rows::NodeState;
 use cairn_metadata::{MetadataClient, MetadataHandler, MetadataNode, NodeIdentity, SERVICE_NAME};
 use cairn_repair::{Healer, HealerSettings};
-use cairn_rpc::{GrpcTransport, Router, serve_grpc};
+use cairn_rpc::{Router, serve_grpc};
 use cairn_runtime::select::{Either, select};
 use cairn_runtime::{Context, OnExit, Tasks};
+use cairn_tls::Role;
 use cairn_types::NodeId;
 
 use super::examine::in_directory;
 use super::frame::{Process, Stop};
 use super::open_member::{MemberOpener, OpenMember, set_aside};
 use super::status::ClusterStatus;
+use super::trust::Trust;
+use super::upgrade::{self, Participant};
 use super::{finder, register};
 use crate::admin::{AdminListener, Readiness};
 use crate::config::MetadataConfig;
-use crate::directories;
+use crate::{directories, release};
 
 /// Pause between two checks of the node's row in the root shard, and the longest wait for one answer.
 const CHECK_INTERVAL: Duration = Duration::from_secs(3);
@@ -35,23 +38,30 @@ const START_PAUSE: Duration = Duration::from_millis(100);
 const CALLS_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// Starts the node. It serves requests at once, because a new node joins its cluster by such a request.
-pub(crate) async fn start(process: Process, config: MetadataConfig) -> Result<Stop> {
+pub(crate) async fn start(mut process: Process, config: MetadataConfig) -> Result<Stop> {
     let context = process.context.clone();
-    tracing::info!(name = config.name, "starting a metadata node");
-    let admin_listener = AdminListener::bind(config.common.admin_listen).await?;
+    let trust = process.open_trust(&config.certificates, Role::Metadata)?;
+    tracing::info!(name = trust.name(), "starting a metadata node");
+    if let Some(format) = in_directory(&config.data, release::check_directory).await? {
+        release::check_skips_nothing(&release::own().info(), format)?;
+    }
+    let admin_listener = AdminListener::bind(&context, &config.common, process.credentials()).await?;
     let opener = MemberOpener::new(&context, config.members);
     let client = MetadataClient::new(context.clone(), opener.directory.clone());
+    process.readiness.depend_on(client.clone());
     let admin = AdminListener {
         readiness: process.readiness.clone(),
-        status: Arc::new(ClusterStatus::new(context.clone(), client.clone(), None)),
+        status: Arc::new(ClusterStatus::new(&process, client.clone(), None)),
         metrics: process.metrics.clone(),
         jobs: BTreeMap::new(),
         api: None,
     };
     admin.start(&context, admin_listener);
 
+    trust.recall_revocations(&config.data).await?;
+    trust.follow_roster(client.clone(), Some(config.data.clone()));
     let stop_timeout = config.common.stop_timeout;
-    let role = MetadataRole { config, opener, client, readiness: process.readiness };
+    let role = MetadataRole { config, trust, opener, client, readiness: process.readiness };
     let served = role.serve().await?;
     let running = context.tasks.child();
     running.spawn("metadata node", OnExit::Abort, async move {
@@ -64,6 +74,7 @@ pub(crate) async fn start(process: Process, config: MetadataConfig) -> Result<St
 
 struct MetadataRole {
     config: MetadataConfig,
+    trust: Trust,
     opener: MemberOpener,
     client: MetadataClient,
     readiness: Readiness,
@@ -84,16 +95,17 @@ impl MetadataRole {
         let node = member.node.clone();
         let contacts =
             in_directory(data, directories::known_peers).await?.into_iter().chain(metadata.clone()).collect();
-        // The `Directory` of peers outlives this node, so its connections belong to the process.
-        let transport = Arc::new(GrpcTransport::new(self.opener.context.clone()));
-        finder::find(&context, transport, contacts, Some(node.clone()), self.opener.directory.clone());
+        finder::find(&context, self.trust.clone(), contacts, Some(node.clone()), self.opener.directory.clone());
+
+        upgrade::watch(&context, &self.client, Participant::Metadata { node: node.clone(), directory: data.clone() });
 
         let board = node.health_board();
         let leading_board = Box::new(move || board.is_leading().then(|| Arc::clone(&board)));
         let settings = HealerSettings { rebuild_after: *rebuild_after };
         Healer::new(context.clone(), self.client.clone(), leading_board, settings).start();
 
-        let router = Router::default().with(SERVICE_NAME, Arc::new(MetadataHandler::new(node.service())));
+        let handler = MetadataHandler::new(node.service()).named(self.trust.name());
+        let router = Router::new(self.trust.security.clone()).with(SERVICE_NAME, Arc::new(handler));
         context.tasks.spawn("metadata service", OnExit::Ignore, serve_grpc(context.clone(), listener, router));
         self.readiness.set_waits_for_cluster(true);
         context.tasks.spawn("wait for membership", OnExit::Ignore, become_ready(node, self.readiness.clone()));
@@ -106,6 +118,14 @@ impl MetadataRole {
         loop {
             let end = select(tasks.shutdown_requested(), self.until_given_up(&served.member.node)).await;
             let Either::Right(old) = end else {
+                // A node that stops soon after joining has not stored its peers yet, and could not find them again.
+                if served.member.node.has_caught_up()
+                    && served.member.node.status().is_started
+                    && let Err(error) = self.store_peers().await
+                {
+                    tracing::warn!("cannot store the addresses of the other metadata nodes: {error:#}");
+                }
+                served.member.node.hand_over().await;
                 served.member.node.stop().await;
                 served.tasks.shutdown(CALLS_WAIT_MAX).await;
                 return Ok(());
@@ -114,7 +134,7 @@ impl MetadataRole {
             served.member.close().await;
             set_aside(&self.config.data, old).await?;
             served = self.serve().await?;
-            tracing::info!("to use this node again, run `cairn admin metadata add {}`", self.config.listen);
+            tracing::info!("to use this node again, run `cairn admin metadata add {}`", self.config.advertise);
         }
     }
 
@@ -132,7 +152,7 @@ impl MetadataRole {
         }
     }
 
-    /// Registers the node's name and address if they have changed, and returns the node's state. A quarantined node
+    /// Registers the node's address and release if they have changed, and returns the node's state. A quarantined node
     /// counts as removed once no shard needs it.
     async fn check_row(&self, node: &MetadataNode, identity: NodeIdentity) -> Result<NodeState> {
         let deadline = self.opener.context.clock.now() + CHECK_INTERVAL;
@@ -144,23 +164,31 @@ impl MetadataRole {
             let is_needed = register::keeps_metadata(&map, identity.node);
             return Ok(if is_needed { NodeState::Draining } else { NodeState::Removed });
         }
-        let profile = register::profile(&self.config.name, self.config.listen.to_string(), &["metadata"], "");
-        // Peers cannot call 0.0.0.0. Such a node keeps the address under which it was added.
-        if row.profile != profile && !self.config.listen.ip().is_unspecified() {
+        self.trust.check_name(&row.profile).inspect_err(|error| tracing::error!("{error}"))?;
+        let profile = register::profile(&self.trust.name(), self.config.advertise.to_string(), &["metadata"], "");
+        if row.profile != profile {
             register::node(&self.client, identity.cluster, row.claim, profile, deadline).await?;
         }
-        let peers = self.opener.directory.addresses();
-        in_directory(&self.config.data, move |data| directories::keep_peers(data, &peers)).await?;
+        self.store_peers().await?;
         Ok(row.state)
+    }
+
+    /// Stores the addresses of the other metadata nodes, which are first contacts at the next start.
+    async fn store_peers(&self) -> Result<()> {
+        let peers = self.opener.directory.addresses();
+        if peers.is_empty() {
+            return Ok(());
+        }
+        in_directory(&self.config.data, move |data| directories::keep_peers(data, &peers)).await
     }
 }
 
-/// Reports the process as ready once the node has started. A new node waits for `cairn cluster init` without a time
-/// limit.
+/// Reports the process as ready once the node has started and caught up, so that the next node may be restarted. A new
+/// node waits for `cairn cluster init` without a time limit.
 async fn become_ready(node: MetadataNode, readiness: Readiness) {
     let Context { clock, tasks, .. } = Context::current();
     let wait = async {
-        while node.started(clock.now() + CHECK_INTERVAL).await.is_err() {
+        while node.started(clock.now() + CHECK_INTERVAL).await.is_err() || !node.has_caught_up() {
             clock.sleep(START_PAUSE).await;
         }
         readiness.set_waits_for_cluster(false);

@@ -1,20 +1,21 @@
 //! Adds and removes metadata nodes of a running cluster, for `cairn admin metadata`.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
 use bytes::Bytes;
 use cairn_catalog::rows::{NodeProfile, NodeState};
-use cairn_metadata::{MetadataClient, MetadataService, RemoteMetadata, add_member, remove_member};
-use cairn_rpc::{GrpcTransport, Transport};
+use cairn_metadata::{MetadataClient, RemoteMetadata, add_member, remove_member};
+use cairn_rpc::{CallError, Peer};
 use cairn_runtime::{Context, Instant};
-use cairn_types::{ClusterId, NodeId};
+use cairn_tls::ExpectedName;
+use cairn_types::{Address, ClusterId, NodeId};
 use serde::Deserialize;
 
-use super::register;
+use super::trust::Trust;
+use super::{register, upgrade};
 use crate::admin::Job;
 
 /// How long to wait for the answer of a new node.
@@ -33,8 +34,8 @@ struct Removal {
     node: u64,
 }
 
-pub(super) fn jobs_of_gateway(context: &Context, client: &MetadataClient) -> BTreeMap<&'static str, Job> {
-    let (add, remove) = (adding(context.clone(), client.clone()), removing(context.clone(), client.clone()));
+pub(super) fn jobs_of_gateway(context: &Context, client: &MetadataClient, trust: Trust) -> BTreeMap<&'static str, Job> {
+    let (add, remove) = (adding(context.clone(), client.clone(), trust), removing(context.clone(), client.clone()));
     BTreeMap::from([("metadata/add", add), ("metadata/remove", remove)])
 }
 
@@ -47,12 +48,12 @@ pub(super) fn jobs_of_server(context: &Context, client: &MetadataClient) -> BTre
 }
 
 /// Returns the job that adds the node at an address.
-fn adding(context: Context, client: MetadataClient) -> Job {
+fn adding(context: Context, client: MetadataClient, trust: Trust) -> Job {
     Arc::new(move |body| {
-        let (context, client) = (context.clone(), client.clone());
+        let (context, client, trust) = (context.clone(), client.clone(), trust.clone());
         Box::pin(async move {
             let Addition { address } = serde_json::from_slice(&body).context("the request is not valid")?;
-            let node = add(&context, &client, &address).await?;
+            let node = add(&context, &client, &trust, &address).await?;
             Ok(serde_json::json!({ "node": node.0 }))
         })
     })
@@ -75,13 +76,15 @@ fn removing(context: Context, client: MetadataClient) -> Job {
     })
 }
 
-async fn add(context: &Context, client: &MetadataClient, address: &str) -> Result<NodeId> {
-    let parsed: SocketAddr =
-        address.parse().with_context(|| format!("{address:?} is not an address with a port, such as 10.0.0.9:7000"))?;
-    let transport: Arc<dyn Transport> = Arc::new(GrpcTransport::new(context.clone()));
+async fn add(context: &Context, client: &MetadataClient, trust: &Trust, address: &str) -> Result<NodeId> {
+    let parsed: Address = address.parse()?;
+    let transport = trust.metadata_transport();
     let deadline = context.clock.now() + ANSWER_WAIT_MAX;
-    let status = RemoteMetadata::new(Arc::clone(&transport), parsed).status(deadline).await;
-    let status = status.with_context(|| format!("{address} does not answer: start `cairn metadata` there"))?;
+    let newcomer = Peer { address: parsed.clone(), name: ExpectedName::AnyEvenRemoved };
+    let status = match RemoteMetadata::new(Arc::clone(&transport), newcomer).probe(deadline).await {
+        Err(CallError::Failed(failure)) => bail!("cannot call {address}: {failure}"),
+        status => status.with_context(|| format!("{address} does not answer: start `cairn metadata` there"))?,
+    };
     let deadline = context.clock.now() + MOVE_WAIT_MAX;
     let cluster = register::cluster(context, client, deadline).await?.cluster;
     if status.cluster != ClusterId::default() && status.cluster != cluster {
@@ -91,21 +94,20 @@ async fn add(context: &Context, client: &MetadataClient, address: &str) -> Resul
     if registered.nodes.iter().any(|known| known.node == status.node && known.row.state == NodeState::Removed) {
         bail!("{address} was removed, and is still setting its old state aside: try again in a few seconds");
     }
+    upgrade::check_can_join(client, &status.release, deadline)
+        .await
+        .with_context(|| format!("cannot add {address}"))?;
     if !status.quarantine.is_empty() {
         bail!("{address} is quarantined: run `cairn admin metadata remove {}` first", status.node.0);
     }
+    let profile = register::profile(&status.name, address.to_owned(), &["metadata"], "");
     let node = match status.node {
-        NodeId(0) => register_new(context, client, cluster, address, deadline).await?,
+        NodeId(0) => register_new(context, client, cluster, profile, deadline).await?,
         known => known,
     };
-    // A node that listens on 0.0.0.0 cannot register its new address by itself.
-    if let Some(moved) =
-        registered.nodes.iter().find(|known| known.node == node && known.row.profile.address != address)
-    {
-        let profile = NodeProfile { address: address.to_owned(), ..moved.row.profile.clone() };
-        register::node(client, cluster, moved.row.claim.clone(), profile, deadline).await?;
-    }
-    client.directory().put_remote(node, &transport, parsed);
+    // The node may have the name of a removed node, which this gateway has refused until now.
+    trust.read_roster(client, deadline).await?;
+    client.directory().put_remote(node, &transport, Peer::named(parsed, &status.name));
     add_member(client, node, deadline).await?;
     Ok(node)
 }
@@ -115,10 +117,9 @@ async fn register_new(
     context: &Context,
     client: &MetadataClient,
     cluster: ClusterId,
-    address: &str,
+    profile: NodeProfile,
     deadline: Instant,
 ) -> Result<NodeId> {
     let claim = Bytes::copy_from_slice(&context.entropy.bytes::<16>());
-    let profile = register::profile(&format!("metadata {address}"), address.to_owned(), &["metadata"], "");
     register::node(client, cluster, claim, profile, deadline).await
 }

@@ -4,6 +4,7 @@ mod directory_use;
 mod disk_orders;
 mod disks;
 mod embedded;
+mod epoch_guard;
 mod examine;
 mod finder;
 mod frame;
@@ -16,9 +17,12 @@ mod metadata_nodes;
 mod open_member;
 pub(crate) mod register;
 mod registered_node;
+mod rights;
 mod s3_edge;
 mod status;
 mod storage;
+mod trust;
+mod upgrade;
 
 use std::sync::Arc;
 
@@ -32,6 +36,7 @@ pub(crate) use embedded::open_offline as open_metadata;
 pub(crate) use finder::find;
 pub(crate) use frame::{AlreadyLogged, client as run_client};
 pub(crate) use members::RunningMembers;
+pub(crate) use trust::Trust;
 
 /// Runs a role until it is told to stop.
 pub(crate) fn run(role: Role, resolved: &Resolved) -> Result<()> {

@@ -16,7 +16,7 @@ use cairn_types::{MIB, NodeId};
 use super::examine::in_directory;
 use super::status::WRITE_BUFFER_BYTES;
 use crate::config::MemberSettings;
-use crate::directories;
+use crate::{directories, release};
 
 /// Longest wait for a member to close. Its device may be dead.
 const CLOSE_WAIT_MAX: Duration = Duration::from_secs(30);
@@ -55,7 +55,11 @@ impl MemberOpener {
             context: context.clone(),
             directory: Directory::new(),
             budget: KvBudget::new(usize::try_from(settings.cache_bytes).unwrap_or(usize::MAX), WRITE_BUFFER_BYTES),
-            settings: NodeSettings { replace_after: settings.replace_after, ..NodeSettings::default() },
+            settings: NodeSettings {
+                replace_after: settings.replace_after,
+                release: release::own(),
+                ..NodeSettings::default()
+            },
         }
     }
 
@@ -63,6 +67,7 @@ impl MemberOpener {
     pub(super) async fn open(&self, path: &Path) -> Result<OpenMember> {
         let budget = self.budget.clone();
         let files = in_directory(path, move |path| {
+            release::check_directory(path)?;
             let disk = directories::open(path, directories::METADATA)?;
             let rows = directories::engine(path, directories::ROWS);
             let engine = RocksKv::open(&rows, KvProfile::Metadata, &budget);

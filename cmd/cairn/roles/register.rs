@@ -2,14 +2,16 @@
 
 use anyhow::{Context as _, Result, bail};
 use bytes::Bytes;
-use cairn_catalog::command::{COMMAND_FORMAT, CommandBody, RegisterDisk, RegisterNode};
-use cairn_catalog::query::{Answer, MemberNode, Members, Query};
+use cairn_catalog::command::{CommandBody, RegisterDisk, RegisterNode};
+use cairn_catalog::query::{Answer, MemberNode, Members, Query, Roster};
 use cairn_catalog::reply::Reply;
 use cairn_catalog::rows::{ClusterRow, NodeProfile, Nothing};
 use cairn_metadata::{MetadataClient, Route, shards_of};
 use cairn_placement::ShardMap;
 use cairn_runtime::{Context, Instant};
 use cairn_types::{ClusterId, DiskId, NodeId};
+
+use crate::release;
 
 /// Returns the cluster's row. Waits until the cluster is initialised and reachable.
 pub(crate) async fn cluster(context: &Context, client: &MetadataClient, deadline: Instant) -> Result<ClusterRow> {
@@ -43,8 +45,17 @@ pub(crate) async fn members(client: &MetadataClient, deadline: Instant) -> Resul
     }
 }
 
+/// Returns all nodes and the revoked certificates.
+pub(crate) async fn roster(client: &MetadataClient, deadline: Instant) -> Result<Roster> {
+    let answer = client.query(Route::ROOT, Query::Roster(Nothing::default()), deadline).await;
+    match answer.context("cannot read the registered nodes and the revoked certificates")? {
+        Answer::Roster(roster) => Ok(roster),
+        _ => bail!("the root shard sent an answer of the wrong kind: do all processes run the same version?"),
+    }
+}
+
 pub(crate) fn is_metadata(node: &MemberNode) -> bool {
-    node.row.profile.roles.iter().any(|role| role == "metadata")
+    node.row.profile.has_role("metadata")
 }
 
 /// Returns whether a node holds members of shards, or may get some.
@@ -76,7 +87,7 @@ pub(crate) fn profile(name: &str, address: String, roles: &[&str], zone: &str) -
         address,
         roles: roles.iter().map(|role| (*role).to_owned()).collect(),
         zone: zone.to_owned(),
-        command_format: COMMAND_FORMAT,
+        release: release::own().info(),
         ..NodeProfile::default()
     }
 }

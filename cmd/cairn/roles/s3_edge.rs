@@ -2,14 +2,13 @@
 //! `server` share them.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use cairn_erasure::limits::BLOB_BYTES_DEFAULT;
-use cairn_gateway::admin::AdminApi;
-use cairn_gateway::{ClusterKey, Components, Gateway, GatewaySettings};
+use cairn_gateway::admin::{AdminApi, AdminPort};
+use cairn_gateway::{ClusterKey, Components, Entrance, Gateway, GatewaySettings};
 use cairn_metadata::{MetadataClient, SessionOwner, WriterSession};
 use cairn_objects::{Objects, Settings};
 use cairn_repair::{CollectionReport, Collector, CollectorSettings};
@@ -19,15 +18,15 @@ use cairn_runtime::{Context, OnExit};
 use cairn_s3::address::AddressStyles;
 use cairn_s3::auth::SigV2;
 use cairn_storage::{FragmentService, FragmentServices, StorageDirectory};
+use cairn_tls::HttpsAcceptor;
 use cairn_types::NodeId;
-use tokio::net::TcpListener;
 
 use super::disk_orders::OrderSender;
 use super::frame::{Process, Stop};
 use super::local_disks::LocalDisks;
 use super::status::ClusterStatus;
 use crate::admin::{AdminListener, Job};
-use crate::config::S3Settings;
+use crate::config::{Common, S3Settings};
 
 /// How long to wait for the registration of a session.
 const SESSION_WAIT_MAX: Duration = Duration::from_secs(30);
@@ -53,8 +52,9 @@ pub(super) struct Edge {
 
 impl Edge {
     /// Returns a handle for reaching the disks of all storage nodes.
-    pub(super) fn services(&self, context: &Context) -> Arc<dyn FragmentServices> {
-        let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone()));
+    pub(super) fn services(&self, process: &Process) -> Arc<dyn FragmentServices> {
+        let context = &process.context;
+        let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone(), process.security()));
         let local = self.local.iter().map(|disks| (self.node, disks.storage() as Arc<dyn FragmentService>));
         let directory = Arc::new(StorageDirectory::new(context.clone(), transport, local.collect()));
         directory.watch();
@@ -66,13 +66,19 @@ impl Edge {
 /// already in use, the start fails without side effects.
 pub(super) struct Listeners {
     s3: Arc<dyn Listener>,
-    pub(super) admin: TcpListener,
+    entrance: Entrance,
+    pub(super) admin: Arc<AdminPort>,
 }
 
 impl Listeners {
-    pub(super) async fn bind(context: &Context, s3: SocketAddr, admin: SocketAddr) -> Result<Self> {
-        let listener = context.net.listen(s3).await.with_context(|| format!("cannot listen on {s3}"))?;
-        Ok(Self { s3: listener, admin: AdminListener::bind(admin).await? })
+    pub(super) async fn bind(process: &Process, common: &Common, settings: &S3Settings) -> Result<Self> {
+        let (context, address) = (&process.context, settings.listen);
+        let tls = HttpsAcceptor::start(context, &settings.certificates, None).context("tls-certificate")?;
+        Ok(Self {
+            s3: context.net.listen(address).await.with_context(|| format!("cannot listen on {address}"))?,
+            entrance: Entrance { tls, proxies: settings.proxies.clone() },
+            admin: AdminListener::bind(context, common, process.credentials()).await?,
+        })
     }
 }
 
@@ -95,15 +101,22 @@ pub(super) async fn start_edge(
     context.tasks.spawn("collector", OnExit::Report, async move { background.run(own_session).await });
 
     let components = Components { context: context.clone(), objects, cluster_key: edge.cluster_key };
-    let gateway = Gateway::new(components, gateway_settings(&edge.region, &edge.settings)?);
+    let gateway =
+        Gateway::new(components, gateway_settings(&edge.region, &edge.settings)?.with_entrance(listeners.entrance));
     let local = edge.local.as_ref().map(|disks| (edge.node, disks.storage() as _));
-    let orders = OrderSender { context: context.clone(), client: edge.client.clone(), local: edge.local };
+    let orders = OrderSender {
+        context: context.clone(),
+        security: process.security(),
+        client: edge.client.clone(),
+        local: edge.local,
+    };
     let mut jobs = edge.jobs;
     jobs.insert("collect", collect(context.clone(), collector.clone()));
     jobs.insert("heal/verify", verify(context.clone(), collector));
+    process.readiness.depend_on(edge.client.clone());
     let admin = AdminListener {
         readiness: process.readiness.clone(),
-        status: Arc::new(ClusterStatus::new(context.clone(), edge.client, local)),
+        status: Arc::new(ClusterStatus::new(process, edge.client, local)),
         metrics: process.metrics.clone(),
         jobs,
         api: Some(AdminApi::new(gateway.clone(), Arc::new(orders))),
@@ -112,7 +125,7 @@ pub(super) async fn start_edge(
     let serving = gateway.clone();
     let served = context.tasks.spawn("s3 listener", OnExit::Ignore, async move { serving.serve(listeners.s3).await });
     Ok(Box::pin(async move {
-        gateway.stop();
+        gateway.stop(edge.settings.stop_delay);
         if served.await.is_err() {
             tracing::warn!("the S3 listener ended before all requests were finished");
         }

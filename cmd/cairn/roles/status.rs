@@ -11,12 +11,13 @@ use async_trait::async_trait;
 use cairn_catalog::query::{Answer, ListDegraded, ListGarbage, Members, Query};
 use cairn_catalog::rows::{self, Nothing};
 use cairn_metadata::{MetadataClient, MetadataError, NodeStatus, Redundancy, Route};
-use cairn_rpc::{HttpTransport, Transport};
+use cairn_rpc::{HttpTransport, Peer, Transport};
 use cairn_runtime::{Context, Instant};
 use cairn_storage::{DiskStatus, FragmentService, RemoteStorage};
 use cairn_types::{NodeId, ShardId};
 
 use self::lines::Responses;
+use super::frame::Process;
 use crate::admin::{HealPage, StatusPage, StatusSource};
 
 /// Block cache that all key-value engines of a storage node share.
@@ -47,11 +48,12 @@ pub(crate) struct ClusterStatus {
 impl ClusterStatus {
     /// `local` is the storage node of this process, if it has one.
     pub(crate) fn new(
-        context: Context,
+        process: &Process,
         client: MetadataClient,
         local: Option<(NodeId, Arc<dyn FragmentService>)>,
     ) -> Self {
-        Self { transport: Arc::new(HttpTransport::new(context.clone())), context, client, local }
+        let context = process.context.clone();
+        Self { transport: Arc::new(HttpTransport::new(context.clone(), process.security())), context, client, local }
     }
 
     /// Returns the registered nodes and disks, and the responses of those that answered.
@@ -99,15 +101,16 @@ impl ClusterStatus {
         let asked = nodes.map(async |member| {
             let disks = match &self.local {
                 Some((local, disks)) if *local == member.node => disks.status(deadline).await.ok(),
-                _ => self.remote_disks(&member.row.profile.address, deadline).await,
+                _ => self.remote_disks(&member.row.profile, deadline).await,
             };
             Some((member.node, disks?))
         });
         futures::future::join_all(asked).await.into_iter().flatten().collect()
     }
 
-    async fn remote_disks(&self, address: &str, deadline: Instant) -> Option<Vec<DiskStatus>> {
-        let remote = RemoteStorage::new(self.context.clone(), Arc::clone(&self.transport), address.parse().ok()?);
+    async fn remote_disks(&self, node: &rows::NodeProfile, deadline: Instant) -> Option<Vec<DiskStatus>> {
+        let peer = Peer::named(node.address.parse().ok()?, &node.name);
+        let remote = RemoteStorage::new(self.context.clone(), Arc::clone(&self.transport), peer);
         remote.status(deadline).await.ok()
     }
 

@@ -51,6 +51,10 @@ impl Operation for Entry {
         self.outcome == Outcome::Unknown
     }
 
+    fn only_observes(&self) -> bool {
+        self.outcome == Outcome::Refused || matches!(self.act, Act::Read(_))
+    }
+
     fn after(&self, state: &Self::State) -> Vec<Self::State> {
         step(self, state.as_ref()).into_iter().collect()
     }
@@ -125,5 +129,12 @@ pub(super) mod tests {
         let entries = [write("one", 1, 2)];
         assert!(keys_are_linearizable(&entries, &[page(vec![("k".into(), "one".into())])]).is_ok());
         assert!(keys_are_linearizable(&entries, &[page(Vec::new())]).is_err());
+    }
+
+    #[test]
+    fn a_delete_that_began_while_the_key_was_absent_may_remove_a_concurrent_write() {
+        let delete = |ended| entry("k", Act::Delete, Outcome::Done, 1, ended);
+        assert!(keys_are_linearizable(&[delete(5), write("one", 3, 4), read(None, 6, 7)], &[]).is_ok());
+        assert!(keys_are_linearizable(&[delete(2), write("one", 3, 4), read(None, 6, 7)], &[]).is_err());
     }
 }

@@ -1,9 +1,10 @@
 //! Decides whether a history is linearizable. Uses the Wing and Gong algorithm, with a cache of visited states.
 //!
-//! The search builds an order step by step. The next operation must have begun before any remaining operation ended.
+//! The search builds an order step by step. An operation may come next only if no other remaining operation ended
+//! before it began.
 //! When an answer contradicts the state, the search backtracks. An operation with unknown outcome may take effect at
-//! any time after it began, or never. As a shortcut, if an answered operation is consistent with the state and leaves
-//! it unchanged, the search takes it next and tries no alternatives.
+//! any time after it began, or never. As a shortcut, if an answered read or a refused write is consistent with the
+//! state and leaves it unchanged, the search takes it next and tries no alternatives.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -24,6 +25,10 @@ pub(super) trait Operation {
 
     /// Whether the outcome is unknown: the operation may or may not have taken effect.
     fn is_unknown(&self) -> bool;
+
+    /// Whether the operation changes nothing, wherever it stands in the order. This is false for the delete of an
+    /// absent key: later in the order, the same delete may remove a concurrent write.
+    fn only_observes(&self) -> bool;
 
     /// Returns the possible states after the operation. There are none if the answer contradicts `state`.
     fn after(&self, state: &Self::State) -> Vec<Self::State>;
@@ -85,7 +90,7 @@ impl<'a, O: Operation> Search<'a, O> {
         let mut next = Vec::new();
         for (index, operation) in possible {
             let after = operation.after(state);
-            if !operation.is_unknown() && after.len() == 1 && after[0] == *state {
+            if !operation.is_unknown() && operation.only_observes() && after.len() == 1 && after[0] == *state {
                 return vec![(index, after.into_iter().next().expect("there is one"))];
             }
             next.extend(after.into_iter().map(|after| (index, after)));

@@ -104,7 +104,8 @@ impl S3Client {
         {
             return Ok(idle);
         }
-        let connect = self.context.net.connect(self.endpoints[gateway]);
+        let address = self.endpoints[gateway].into();
+        let connect = self.context.net.connect(&address);
         let stream = match self.context.clock.within(CONNECT_WAIT, connect).await {
             Ok(Ok(stream)) => stream,
             Ok(Err(error)) => return Err(NoAnswer(error.to_string())),

@@ -9,7 +9,7 @@ use async_trait::async_trait;
 use cairn_catalog::command::CommandBody;
 use cairn_catalog::reply::Reply;
 use cairn_metadata::SubmitCall;
-use cairn_rpc::{Failure, Handler, Message};
+use cairn_rpc::{Caller, Failure, Handler, Message};
 use cairn_runtime::{Context, Instant, watch};
 use cairn_types::RequestNumber;
 use cairn_types::record::Record;
@@ -166,9 +166,15 @@ pub(super) struct ServiceWithBreakpoints {
 
 #[async_trait]
 impl Handler for ServiceWithBreakpoints {
-    async fn handle(&self, method: &str, message: Message, deadline: Instant) -> Result<Message, Failure> {
+    async fn handle(
+        &self,
+        caller: &Caller,
+        method: &str,
+        message: Message,
+        deadline: Instant,
+    ) -> Result<Message, Failure> {
         if method != "submit" {
-            return self.service.handle(method, message, deadline).await;
+            return self.service.handle(caller, method, message, deadline).await;
         }
         let (head, mut message, mut until) = (message.head.clone(), message, deadline);
         let mut call = SubmitCall::decode(head.clone()).expect("the call can be decoded");
@@ -180,7 +186,7 @@ impl Handler for ServiceWithBreakpoints {
             }
             until = Context::current().clock.now() + RELEASED_WAIT;
         }
-        let outcome = self.service.handle(method, message, until).await;
+        let outcome = self.service.handle(caller, method, message, until).await;
         if let Some(breakpoint) = before {
             breakpoint.outcomes.send_modify(|outcomes| outcomes.push(outcome.clone()));
         }

@@ -10,7 +10,7 @@ use cairn_catalog::rows::{DiskState, Nothing};
 use cairn_metadata::{Health, Route};
 use cairn_placement::ClusterMap;
 use cairn_repair::VerifiedRedundancy;
-use cairn_rpc::{HttpTransport, Transport};
+use cairn_rpc::{HttpTransport, Security, Transport};
 use cairn_runtime::Context;
 use cairn_storage::limits::LIST_FRAGMENTS_MAX;
 use cairn_storage::{FoundFragment, FragmentService, ListRange, RemoteStorage};
@@ -74,8 +74,8 @@ impl SimCluster {
     /// Returns a client that calls a storage node from the simulated node on which the test runs.
     pub(crate) fn storage_service(&self, index: usize) -> RemoteStorage {
         let context = Context::current();
-        let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone()));
-        RemoteStorage::new(context, transport, SocketAddr::new(self.storage[index].address(), STORAGE_PORT))
+        let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone(), Security::NONE));
+        RemoteStorage::new(context, transport, SocketAddr::new(self.storage[index].address(), STORAGE_PORT).into())
     }
 
     /// Returns the fragments of a storage node.

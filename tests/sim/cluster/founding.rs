@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use cairn_catalog::command::InitCluster;
 use cairn_catalog::rows::{AccessKeyRow, AccessKeyState, AccountRow};
-use cairn_gateway::ClusterKey;
+use cairn_gateway::{ClusterKey, SecretOwner};
 use cairn_metadata::limits::DATA_SHARDS;
 use cairn_metadata::{Founder, MetadataClient, NewCluster, create_cluster};
 use cairn_runtime::sim::SimNode;
@@ -61,7 +61,8 @@ fn init(context: &Context, secrets: &Secrets) -> InitCluster {
     let key = secrets.cluster_key(context.entropy.clone());
     let access_key = AccessKeyRow {
         account: root_account.clone(),
-        wrapped_secret: key.wrap(ACCESS_KEY, &SecretKey::new(SECRET_KEY.to_owned())),
+        wrapped_secret: key
+            .wrap(SecretOwner::of_account(ACCESS_KEY, &root_account), &SecretKey::new(SECRET_KEY.to_owned())),
         state: AccessKeyState::Active,
         created: now,
         ..AccessKeyRow::default()

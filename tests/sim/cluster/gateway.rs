@@ -8,7 +8,7 @@ use cairn_gateway::{Components, Gateway, GatewaySettings};
 use cairn_metadata::{MetadataClient, SessionOwner, WriterSession};
 use cairn_objects::{Objects, Settings};
 use cairn_repair::{Collector, CollectorSettings};
-use cairn_rpc::{HttpTransport, Transport};
+use cairn_rpc::{HttpTransport, Security, Transport};
 use cairn_runtime::sim::SimNode;
 use cairn_runtime::{Context, OnExit};
 use cairn_storage::{FragmentServices, StorageDirectory};
@@ -26,7 +26,7 @@ pub(super) async fn start(host: SimNode, metadata: Vec<SimNode>, secrets: Arc<Se
     let node = registration::node(&client, cluster.cluster, profile, deadline()).await;
     let owner = SessionOwner { node, purpose: "gateway".to_owned() };
     let session = WriterSession::open(client, owner, deadline()).await.expect("the cluster takes its writers");
-    let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone()));
+    let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone(), Security::NONE));
     let directory = Arc::new(StorageDirectory::new(context.clone(), transport, BTreeMap::new()));
     directory.watch();
     let services: Arc<dyn FragmentServices> = directory;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use cairn_metadata::{MetadataClient, MetadataHandler, MetadataNode, NodeParts, NodeSettings, SERVICE_NAME};
 use cairn_repair::{Healer, HealerSettings};
-use cairn_rpc::{Router, serve_http};
+use cairn_rpc::{Router, Security, serve_http};
 use cairn_runtime::sim::SimNode;
 use cairn_runtime::{Context, OnExit};
 use cairn_types::MIB;
@@ -46,7 +46,7 @@ pub(super) async fn start(
     }
     let service = Arc::new(MetadataHandler::new(node.service()));
     let service = ServiceWithBreakpoints { service, node: host.name().to_owned(), breakpoints };
-    let router = Router::default().with(SERVICE_NAME, Arc::new(service));
+    let router = Router::new(Security::NONE).with(SERVICE_NAME, Arc::new(service));
     context.tasks.spawn("metadata service", OnExit::Report, serve_http(context.clone(), listener, router));
     node
 }

@@ -17,7 +17,7 @@ use cairn_catalog::query::{Answer, Query};
 use cairn_catalog::rows::Nothing;
 use cairn_metadata::{Directory, MetadataClient, MetadataNode, Route, add_member, remove_member};
 use cairn_repair::{Collector, CollectorSettings, grow_map};
-use cairn_rpc::{HttpTransport, Transport};
+use cairn_rpc::{HttpTransport, Security, Transport};
 use cairn_runtime::sim::{SimNode, SimWorld, log};
 use cairn_runtime::{Context, Instant};
 use cairn_storage::StorageDirectory;
@@ -48,7 +48,7 @@ pub(crate) struct Shape {
 }
 
 impl Shape {
-    /// The smallest cluster with every redundancy: 4+2 on nodes of their own, three voters, two gateways.
+    /// The smallest cluster in which every part is redundant: six storage nodes for 4+2, three voters, two gateways.
     pub(crate) const WHOLE: Self =
         Self { metadata: 3, spare_metadata: 0, storage: 6, gateways: 2, healing: Healing::Off };
 
@@ -124,7 +124,7 @@ impl SimCluster {
         }
         let (founders, spares) = self.metadata.split_at(shape.metadata);
         founding::found(&self.catalog, founders, &self.secrets, deadline()).await;
-        // Spare nodes register before all others, so that they get the ids which `metadata_id` gives them.
+        // Register the spare nodes right after the founders: `metadata_id` assumes that their ids are consecutive.
         for host in spares {
             let cluster = registration::cluster(&self.catalog, deadline()).await.cluster;
             let profile = registration::profile(host, METADATA_PORT, "metadata");
@@ -276,7 +276,7 @@ pub(crate) fn deadline() -> Instant {
 }
 
 fn collector(context: &Context, catalog: &MetadataClient) -> Collector {
-    let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone()));
+    let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone(), Security::NONE));
     let services = Arc::new(StorageDirectory::new(context.clone(), transport, BTreeMap::new()));
     Collector::new(context.clone(), catalog.clone(), services, CollectorSettings::default())
 }
@@ -288,9 +288,9 @@ fn metadata_id(index: usize) -> NodeId {
 /// Returns a directory through which the node of `context` can call every metadata node.
 fn directory(context: &Context, metadata: &[SimNode]) -> Directory {
     let directory = Directory::new();
-    let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone()));
+    let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone(), Security::NONE));
     for (index, host) in metadata.iter().enumerate() {
-        directory.put_remote(metadata_id(index), &transport, SocketAddr::new(host.address(), METADATA_PORT));
+        directory.put_remote(metadata_id(index), &transport, SocketAddr::new(host.address(), METADATA_PORT).into());
     }
     directory
 }

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use cairn_catalog::command::{CommandBody, RegisterDisk, RegisterNode};
+use cairn_catalog::format::Release;
 use cairn_catalog::query::{Answer, Query};
 use cairn_catalog::reply::Reply;
 use cairn_catalog::rows::{ClusterRow, NodeProfile, Nothing};
@@ -25,7 +26,7 @@ pub(super) fn profile(host: &SimNode, port: u16, role: &str) -> NodeProfile {
         name: host.name().to_owned(),
         address: format!("{}:{port}", host.address()),
         roles: vec![role.to_owned()],
-        command_format: 1,
+        release: Release::Current.info(),
         ..NodeProfile::default()
     }
 }

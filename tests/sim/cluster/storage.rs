@@ -9,7 +9,7 @@ use cairn_catalog::command::RegisterDisk;
 use cairn_fragments::{DiskIdentity, FragmentStore, StoreOptions};
 use cairn_metadata::MetadataClient;
 use cairn_repair::{Collector, CollectorSettings, DegradedMarks, Filler};
-use cairn_rpc::{HttpTransport, Router, Transport, serve_http};
+use cairn_rpc::{HttpTransport, Router, Security, Transport, serve_http};
 use cairn_runtime::disk::Disk;
 use cairn_runtime::sim::SimNode;
 use cairn_runtime::{Context, OnExit};
@@ -53,13 +53,14 @@ pub(super) async fn start(host: SimNode, metadata: Vec<SimNode>, claim: String, 
     let service = StorageNode::new(context.clock.clone(), vec![disk], ROOM_BYTES);
     let service: Arc<dyn FragmentService> = Arc::new(service);
     repair(&context, client, node, &service, healing);
-    let router = Router::default().with("storage", Arc::new(StorageHandler::new(service, context.clock.clone())));
+    let router =
+        Router::new(Security::NONE).with("storage", Arc::new(StorageHandler::new(service, context.clock.clone())));
     context.tasks.spawn("storage service", OnExit::Report, serve_http(context.clone(), listener, router));
 }
 
 /// Has the node sweep its disk. With healing, the node also reports to the healer and rebuilds what its disk lacks.
 fn repair(context: &Context, client: MetadataClient, node: NodeId, local: &Arc<dyn FragmentService>, healing: Healing) {
-    let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone()));
+    let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone(), Security::NONE));
     let services = StorageDirectory::new(context.clone(), transport, BTreeMap::from([(node, Arc::clone(local))]));
     let services: Arc<dyn FragmentServices> = Arc::new(services);
     let collector =

@@ -68,7 +68,7 @@ pub(super) fn disks(members: &Members, responses: &Responses) -> Vec<DiskLine> {
             let state = match (member.row.state, status) {
                 (_, None) if responses.storage.contains_key(&member.row.node) => "missing",
                 (_, None) => "down",
-                (_, Some(status)) if !status.is_readable => "failed",
+                (_, Some(status)) if status.has_failed() => "failed",
                 (rows::DiskState::Fenced, _) => "fenced",
                 (_, Some(status)) if !status.writable => "fenced",
                 (rows::DiskState::Draining, _) => "draining",

@@ -179,6 +179,11 @@ impl Operation for VersionEntry {
         self.outcome == VersionOutcome::Unknown
     }
 
+    fn only_observes(&self) -> bool {
+        matches!(self.outcome, VersionOutcome::Refused | VersionOutcome::Locked)
+            || matches!(self.act, VersionAct::ReadLatest(_) | VersionAct::ReadVersion(..) | VersionAct::List(_))
+    }
+
     fn after(&self, state: &Versions) -> Vec<Versions> {
         let same = |fits: bool| if fits { vec![state.clone()] } else { Vec::new() };
         match self.outcome {

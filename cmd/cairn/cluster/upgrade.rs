@@ -1,0 +1,251 @@
+//! `cairn cluster upgrade`: shows which releases run in a cluster, and finishes an upgrade.
+//!
+//! # Invariants
+//! No shard is raised before every metadata node has marked its directory with the new format. So an old binary never
+//! opens a log or rows that it cannot read.
+//!
+//! # Crash
+//! If `finish` is interrupted, the cluster keeps working. Running the command again completes it.
+
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, bail, ensure};
+use cairn_catalog::query::{Answer, MemberNode, Query};
+use cairn_catalog::rows::{FormatRow, NodeState, Nothing, ReleaseInfo};
+use cairn_metadata::{MetadataClient, NodeStatus, Route, ShardStatus};
+use cairn_runtime::Context;
+use cairn_types::{FormatNumber, ShardId};
+use clap::{Arg, ArgAction, ArgMatches, Command};
+use serde_json::{Value, json};
+
+use super::{Contacts, certificates_argument, metadata_argument};
+use crate::release;
+use crate::roles::{self, register};
+
+/// Longest time of each step.
+const STEP_WAIT_MAX: Duration = Duration::from_secs(30);
+
+/// Longest wait for the status of a metadata node.
+const STATUS_WAIT_MAX: Duration = Duration::from_secs(3);
+
+const PAUSE: Duration = Duration::from_millis(200);
+
+pub(crate) fn command() -> Command {
+    let verb = |name: &'static str| Command::new(name).arg(metadata_argument()).arg(certificates_argument());
+    let json = Arg::new("json").long("json").action(ArgAction::SetTrue).help("print JSON, with each shard's format");
+    Command::new("upgrade")
+        .about("Shows and finishes the upgrade to a new release")
+        .subcommand_required(true)
+        .subcommand(verb("status").about("Shows the release of each process, and the next step").arg(json))
+        .subcommand(verb("finish").about("Raises the format to that of the new release. This cannot be undone"))
+}
+
+pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
+    let (verb, matches) = matches.subcommand().expect("clap requires a subcommand");
+    let contacts = Contacts::of(matches)?;
+    roles::run_client(async |context| {
+        let client = contacts.client(&context).await?;
+        let status = Status::read_until(&context, &client, STATUS_WAIT_MAX, Status::has_all_answers).await?;
+        match verb {
+            "finish" => finish(&context, &client, &status).await?,
+            _ if matches.get_flag("json") => println!("{:#}", status.to_json(&context, &client).await?),
+            _ => status.print(),
+        }
+        Ok(())
+    })
+}
+
+async fn finish(context: &Context, client: &MetadataClient, status: &Status) -> Result<()> {
+    let (target, obstacles) = (status.newest_release(), status.obstacles());
+    if status.is_finished() && !has_shard_below(context, client, target.format).await? {
+        println!("nothing to finish: the cluster has format {}, and no process knows a newer one", target.format);
+        return Ok(());
+    }
+    ensure!(obstacles.is_empty(), "the upgrade cannot be finished, and nothing was changed:\n{}", obstacles.join("\n"));
+    let deadline = || context.clock.now() + STEP_WAIT_MAX;
+    let steps = async {
+        client.require_release(target.clone(), deadline()).await?;
+        let are_marked = |status: &Status| status.unmarked(&target).is_none();
+        let status = Status::read_until(context, client, STEP_WAIT_MAX, are_marked).await?;
+        if let Some(process) = status.unmarked(&target) {
+            bail!("{} has not marked its directory with format {}: see its log", process.name(), target.format);
+        }
+        let map = client.refresh_shard_map(deadline()).await?;
+        Ok(client.raise_format(&map, target.format, deadline()).await?)
+    };
+    steps.await.context("the upgrade is not finished. Remove the cause and run this command again")?;
+    println!("the upgrade to release {} is finished: the cluster has format {}", target.name, target.format);
+    Ok(())
+}
+
+/// Returns whether a data shard has an older format. This can happen when a shard is recovered from a lagging member.
+async fn has_shard_below(context: &Context, client: &MetadataClient, format: FormatNumber) -> Result<bool> {
+    let deadline = context.clock.now() + STEP_WAIT_MAX;
+    let map = client.shard_map(deadline).await?;
+    for shard in &map.shards {
+        if client.format(shard.id, deadline).await?.format < format {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+struct Status {
+    /// The format row of the root shard.
+    root: FormatRow,
+    /// All metadata nodes and storage nodes, and the gateways that run.
+    processes: Vec<Process>,
+}
+
+struct Process {
+    member: MemberNode,
+    /// The answer of a metadata node.
+    answer: Option<NodeStatus>,
+}
+
+impl Status {
+    /// Reads the status again and again until `is_enough` accepts it, or `wait` has passed.
+    async fn read_until(
+        context: &Context,
+        client: &MetadataClient,
+        wait: Duration,
+        is_enough: impl Fn(&Self) -> bool,
+    ) -> Result<Self> {
+        let end = context.clock.now() + wait;
+        loop {
+            let status = Self::read(context, client).await?;
+            if is_enough(&status) || context.clock.now() >= end {
+                return Ok(status);
+            }
+            context.clock.sleep(PAUSE).await;
+        }
+    }
+
+    async fn read(context: &Context, client: &MetadataClient) -> Result<Self> {
+        let deadline = context.clock.now() + STEP_WAIT_MAX;
+        let members = register::members(client, deadline).await?;
+        let (root, map) = (client.format(ShardId::ROOT, deadline).await?, client.refresh_shard_map(deadline).await?);
+        let open = client.query(Route::ROOT, Query::OpenSessions(Nothing::default()), deadline).await?;
+        let Answer::OpenSessions(open) = open else { bail!("the root shard sent an answer of the wrong kind") };
+        let answers = client.status(context.clock.now() + STATUS_WAIT_MAX).await;
+        let takes_part = |member: &MemberNode| {
+            let has_session = open.sessions.iter().any(|session| session.row.node == member.node);
+            let is_in_use = member.row.profile.has_role("storage") || has_session;
+            register::keeps_metadata(&map, member.node) || (is_in_use && member.row.state != NodeState::Removed)
+        };
+        let process = |member: MemberNode| {
+            let mut answers = answers.iter().filter_map(|(_, answer)| answer.as_ref().ok());
+            Process { answer: answers.find(|answer| answer.node == member.node).cloned(), member }
+        };
+        Ok(Self { root, processes: members.nodes.into_iter().filter(takes_part).map(process).collect() })
+    }
+
+    fn metadata_nodes(&self) -> impl Iterator<Item = &Process> {
+        self.processes.iter().filter(|process| register::is_metadata(&process.member))
+    }
+
+    fn has_all_answers(&self) -> bool {
+        self.metadata_nodes().all(|process| process.answer.is_some())
+    }
+
+    /// Returns a metadata node whose directory may still be opened by releases before `target`.
+    fn unmarked(&self, target: &ReleaseInfo) -> Option<&Process> {
+        self.metadata_nodes()
+            .find(|one| one.answer.as_ref().is_none_or(|answer| answer.directory_format < target.format))
+    }
+
+    fn newest_release(&self) -> ReleaseInfo {
+        let required = release::required_by(&self.root);
+        let newer = self.processes.iter().map(Process::release).filter(|release| release.format > required.format);
+        newer.max_by_key(|release| release.format).cloned().unwrap_or(required)
+    }
+
+    fn is_finished(&self) -> bool {
+        self.newest_release().format == self.root.format
+    }
+
+    fn can_roll_back(&self) -> bool {
+        self.newest_release().format > release::required_by(&self.root).format
+    }
+
+    /// Returns the reasons why the upgrade cannot be finished now.
+    fn obstacles(&self) -> Vec<String> {
+        let target = self.newest_release();
+        self.processes.iter().filter_map(|one| Some(format!("{} {}", one.name(), one.obstacle(&target)?))).collect()
+    }
+
+    fn print(&self) {
+        println!("the cluster has format {}", self.root.format);
+        for process in &self.processes {
+            let (release, node) = (process.release(), process.member.node.0);
+            println!("  {} (node {node}): release {}, knows format {}", process.name(), release.name, release.format);
+        }
+        let obstacles = self.obstacles();
+        obstacles.iter().for_each(|obstacle| println!("{obstacle}"));
+        if self.is_finished() {
+            println!("no upgrade is under way");
+        } else if !self.can_roll_back() {
+            println!("`cairn cluster upgrade finish` has begun and is not complete: run it again");
+        } else if obstacles.is_empty() {
+            println!("the old release can still come back. To end the way back, run `cairn cluster upgrade finish`");
+        } else {
+            println!("the upgrade cannot be finished yet. The old release can still come back");
+        }
+    }
+
+    async fn to_json(&self, context: &Context, client: &MetadataClient) -> Result<Value> {
+        let deadline = context.clock.now() + STEP_WAIT_MAX;
+        let map = client.shard_map(deadline).await?;
+        let mut shards = Vec::new();
+        for shard in std::iter::once(ShardId::ROOT).chain(map.shards.iter().map(|shard| shard.id)) {
+            let members: Vec<Value> = self.processes.iter().filter_map(|process| process.digest_json(shard)).collect();
+            let format = client.format(shard, deadline).await?.format.0;
+            shards.push(json!({ "shard": shard.0, "format": format, "members": members }));
+        }
+        Ok(json!({
+            "format": self.root.format.0,
+            "is_finished": self.is_finished(),
+            "can_roll_back": self.can_roll_back(),
+            "obstacles": self.obstacles(),
+            "processes": self.processes.iter().map(Process::to_json).collect::<Vec<_>>(),
+            "shards": shards,
+        }))
+    }
+}
+
+impl Process {
+    fn name(&self) -> &str {
+        &self.member.row.profile.name
+    }
+
+    /// Returns the release of the process. A metadata node registers only some seconds after its start, so its own
+    /// answer is preferred.
+    fn release(&self) -> &ReleaseInfo {
+        self.answer.as_ref().map_or(&self.member.row.profile.release, |answer| &answer.release)
+    }
+
+    fn obstacle(&self, target: &ReleaseInfo) -> Option<String> {
+        let has_failed = |shard: &ShardStatus| !shard.failure.is_empty();
+        match &self.answer {
+            None if register::is_metadata(&self.member) => Some("does not answer: start it, or remove it".to_owned()),
+            Some(answer) if !answer.quarantine.is_empty() || answer.shards.iter().any(has_failed) => {
+                Some("is quarantined or has a failed shard: see `cairn admin status`".to_owned())
+            }
+            _ if self.release().format < target.format => {
+                Some(format!("has release {}: start it with release {}", self.release().name, target.name))
+            }
+            _ => None,
+        }
+    }
+
+    fn to_json(&self) -> Value {
+        let release = self.release();
+        json!({ "node": self.member.node.0, "name": self.name(), "release": release.name, "format": release.format.0 })
+    }
+
+    /// Returns the digest of all writes of this node's member of a shard. Equal indexes must have equal digests.
+    fn digest_json(&self, shard: ShardId) -> Option<Value> {
+        let last = self.answer.as_ref()?.shards.iter().find(|status| status.shard == shard)?.last_digest;
+        Some(json!({ "node": self.member.node.0, "index": last.index.0, "digest": format!("{:032x}", last.digest.0) }))
+    }
+}

@@ -1,0 +1,149 @@
+//! Gives a process its certificate, and keeps it informed about revoked certificates and removed nodes.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+use cairn_catalog::query::Roster;
+use cairn_catalog::rows::NodeProfile;
+use cairn_metadata::{MetadataClient, known_peers};
+use cairn_rpc::{GrpcTransport, Security, Transport};
+use cairn_runtime::select::select;
+use cairn_runtime::{Context, Instant, OnExit};
+use cairn_tls::{Credentials, Identity, KnownPeers, Role};
+use cairn_types::NodeId;
+
+use super::examine::in_directory;
+use super::register;
+use super::rights::METHOD_RIGHTS;
+use crate::directories;
+
+/// Time between two reads of the roster, and the longest wait for one. A revocation must take effect within 5 seconds,
+/// even if one read fails.
+const ROSTER_INTERVAL: Duration = Duration::from_secs(2);
+
+/// A warning is logged each time that reading the roster has failed for this long.
+const ROSTER_WARNING_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Time between two warnings that the certificate expires soon.
+const EXPIRY_WARNING_INTERVAL: Duration = Duration::from_secs(3_600);
+
+/// The certificate of a process or an operator, and the connections that are made with it. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Trust {
+    context: Context,
+    pub(super) credentials: Credentials,
+    pub(super) security: Security,
+}
+
+impl Trust {
+    /// Reads the certificate files in `directory`, and follows their changes.
+    pub(crate) fn open(context: &Context, directory: &Path, role: Role) -> Result<Self> {
+        let credentials = Credentials::read(directory, role)
+            .with_context(|| format!("a certificate with the role {role} is needed (see `cairn cluster cert`)"))?;
+        credentials.follow(context);
+        let security = if cfg!(feature = "measure-without-tls") {
+            tracing::warn!("this build is only for measuring: connections between processes are not protected");
+            Security::NONE
+        } else {
+            Security::tls(context.clock.clone(), credentials.clone(), METHOD_RIGHTS)
+        };
+        Ok(Self { context: context.clone(), credentials, security })
+    }
+
+    /// Returns the name in the certificate.
+    pub(super) fn name(&self) -> String {
+        self.credentials.certificate().identity.name().to_owned()
+    }
+
+    /// Fails if the data of this process was registered under a name that differs from its certificate.
+    pub(super) fn check_name(&self, registered: &NodeProfile) -> Result<()> {
+        let (owner, name) = (&registered.name, self.name());
+        ensure!(*owner == name, "the data belongs to {owner}, but the certificate to {name}: a node keeps its name");
+        Ok(())
+    }
+
+    /// Returns a new transport for calls to metadata nodes.
+    pub(crate) fn metadata_transport(&self) -> Arc<dyn Transport> {
+        Arc::new(GrpcTransport::new(self.context.clone(), self.security.clone()))
+    }
+
+    /// Returns whether `node` is registered as anything other than the metadata node `name`.
+    pub(super) fn is_other_metadata_node(&self, name: &str, node: NodeId) -> bool {
+        Identity::new(Role::Metadata, name).map_or(true, |identity| self.credentials.is_other_node(&identity, node))
+    }
+
+    /// Reads the nodes and the revoked certificates from the root shard, and applies them to all connections.
+    pub(super) async fn read_roster(&self, client: &MetadataClient, deadline: Instant) -> Result<Roster> {
+        let roster = register::roster(client, deadline).await?;
+        self.credentials.learn(known_peers(&roster));
+        Ok(roster)
+    }
+
+    /// Applies the revocations that a metadata node stored before its restart. Such a node must answer calls before the
+    /// root shard has a leader.
+    pub(super) async fn recall_revocations(&self, data: &Path) -> Result<()> {
+        let revoked = in_directory(data, directories::known_revocations).await?;
+        self.credentials.learn(KnownPeers { revoked, ..KnownPeers::default() });
+        Ok(())
+    }
+
+    /// Starts a task that reads the roster until shutdown, and watches the expiry of the certificate. A metadata node
+    /// passes its directory, in which the revocations are then stored.
+    pub(super) fn follow_roster(&self, client: MetadataClient, data: Option<PathBuf>) {
+        let trust = self.clone();
+        self.context.tasks.spawn("follow the roster", OnExit::Report, async move {
+            let work = select(trust.read_roster_always(&client, data.as_deref()), trust.warn_of_expiry());
+            select(trust.context.tasks.shutdown_requested(), work).await;
+        });
+    }
+
+    async fn read_roster_always(&self, client: &MetadataClient, data: Option<&Path>) {
+        let mut stored = Vec::new();
+        let mut warn_at = self.context.clock.now() + ROSTER_WARNING_INTERVAL;
+        loop {
+            let next = self.context.clock.now() + ROSTER_INTERVAL;
+            self.publish_metrics();
+            let read = self.read_roster(client, next).await;
+            if read.is_ok() || next >= warn_at {
+                warn_at = next + ROSTER_WARNING_INTERVAL;
+                if let Err(error) = &read {
+                    tracing::warn!("this process cannot learn of revoked certificates and removed nodes: {error:#}");
+                }
+            }
+            if let (Ok(roster), Some(data)) = (read, data)
+                && roster.revoked != stored
+            {
+                let revoked = roster.revoked.clone();
+                match in_directory(data, move |data| directories::keep_revocations(data, &revoked)).await {
+                    Ok(()) => stored = roster.revoked,
+                    Err(error) => tracing::warn!("cannot store the revoked certificates: {error:#}"),
+                }
+            }
+            self.context.clock.sleep_until(next).await;
+        }
+    }
+
+    fn publish_metrics(&self) {
+        let expires = self.credentials.certificate().expires;
+        metrics::gauge!("cairn_certificate_expiry_timestamp_seconds").set(expires.seconds() as f64);
+        metrics::gauge!("cairn_trusted_authorities").set(self.credentials.authority_count() as f64);
+    }
+
+    /// Warns during the last tenth of the certificate's lifetime.
+    async fn warn_of_expiry(&self) {
+        let clock = &self.context.clock;
+        loop {
+            let own = self.credentials.certificate();
+            if own.expires.since(clock.wall()) < own.expires.since(own.begins) / 10 {
+                tracing::warn!(
+                    "the certificate of this process is valid until {}: run `cairn cluster cert renew {}`",
+                    own.expires,
+                    own.identity.name()
+                );
+            }
+            clock.sleep(EXPIRY_WARNING_INTERVAL).await;
+        }
+    }
+}

@@ -1,0 +1,167 @@
+//! The part that a running process plays in an upgrade.
+//!
+//! Every process watches the format of the cluster. Once the new release is required, the process marks its
+//! data directories. A process of the old release exits. `cairn server` also finishes its own upgrade.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+use cairn_catalog::command::CommandBody;
+use cairn_catalog::format::STAND_IN_FORMAT;
+use cairn_catalog::rows::{FormatRow, Nothing, ReleaseInfo};
+use cairn_metadata::{MetadataClient, MetadataNode, Route};
+use cairn_runtime::select::select;
+use cairn_runtime::{Context, Instant, OnExit};
+use cairn_types::{NodeId, ShardId};
+use futures::future::join_all;
+
+use super::examine::in_directory;
+use super::local_disks::LocalDisks;
+use super::register;
+use crate::{directories, release};
+
+/// Pause between two reads of the format during an upgrade. `cairn cluster upgrade finish` waits this long.
+const UPGRADE_PAUSE: Duration = Duration::from_secs(1);
+
+/// The pause at all other times.
+const USUAL_PAUSE: Duration = Duration::from_secs(10);
+
+const ANSWER_WAIT_MAX: Duration = Duration::from_secs(10);
+
+/// The role of a process, with the parts that an upgrade needs.
+pub(super) enum Participant {
+    Gateway,
+    Storage(Arc<LocalDisks>),
+    Metadata { node: MetadataNode, directory: PathBuf },
+    Server { disks: Arc<LocalDisks>, node: NodeId, finish_after: Duration },
+}
+
+/// Fails if a process of release `running` must not join the cluster. The error names the release to install.
+pub(super) async fn check_can_join(client: &MetadataClient, running: &ReleaseInfo, deadline: Instant) -> Result<()> {
+    let root = client.format(ShardId::ROOT, deadline).await.context("cannot read the format of the cluster")?;
+    Ok(release::check_can_join(running, &root)?)
+}
+
+/// Starts the task that watches the format of the cluster.
+pub(super) fn watch(context: &Context, client: &MetadataClient, participant: Participant) {
+    let own = release::own().info();
+    let watcher = Watcher { context: context.clone(), client: client.clone(), own, participant };
+    context.tasks.spawn("watch the format", OnExit::Report, async move {
+        select(watcher.context.tasks.shutdown_requested(), watcher.run()).await
+    });
+}
+
+struct Watcher {
+    context: Context,
+    client: MetadataClient,
+    own: ReleaseInfo,
+    participant: Participant,
+}
+
+impl Watcher {
+    async fn run(&self) {
+        let mut handled = FormatRow::default();
+        loop {
+            // Other tasks report a root shard that is silent.
+            if let Ok(root) = self.client.format(ShardId::ROOT, self.deadline()).await {
+                match self.step(&root, &handled).await {
+                    Ok(()) => handled = root,
+                    Err(error) => {
+                        tracing::warn!("cannot follow the format of the cluster; retrying: {error:#}");
+                        self.context.clock.sleep(USUAL_PAUSE).await;
+                    }
+                }
+            }
+            self.context.clock.sleep(if handled.format < self.own.format { UPGRADE_PAUSE } else { USUAL_PAUSE }).await;
+        }
+    }
+
+    async fn step(&self, root: &FormatRow, handled: &FormatRow) -> Result<()> {
+        if root != handled {
+            self.handle_change(root).await?;
+        }
+        if root.format < self.own.format && self.is_finish_due(root).await? {
+            self.client.require_release(self.own.clone(), self.deadline()).await?;
+            self.mark_directories(&self.own).await?;
+            let map = self.client.refresh_shard_map(self.deadline()).await?;
+            self.client.raise_format(&map, self.own.format, self.deadline()).await?;
+            tracing::info!(
+                "the upgrade to release {} is finished: older releases cannot start any more",
+                self.own.name
+            );
+        }
+        Ok(())
+    }
+
+    async fn handle_change(&self, root: &FormatRow) -> Result<()> {
+        let required = release::required_by(root);
+        if let Err(error) = release::check_knows(&self.own, &required) {
+            // An orderly stop would go on serving for a while. Ending at once is as safe as a crash.
+            tracing::error!("{error}");
+            std::process::exit(1);
+        }
+        self.mark_directories(&required).await?;
+        if required.format < self.own.format {
+            tracing::info!(
+                "the upgrade to release {} is not finished: release {} can still come back",
+                self.own.name,
+                required.name
+            );
+        }
+        if root.format == STAND_IN_FORMAT && matches!(self.participant, Participant::Gateway) {
+            self.client.submit(Route::ROOT, CommandBody::StandIn(Nothing::default()), self.deadline()).await?;
+            tracing::info!("the command of the stand-in release was applied");
+        }
+        Ok(())
+    }
+
+    /// Returns whether this is a `cairn server` that has waited for `finish-upgrade-after`, or is already finishing.
+    async fn is_finish_due(&self, root: &FormatRow) -> Result<bool> {
+        let Participant::Server { node, finish_after, .. } = &self.participant else { return Ok(false) };
+        let members = register::members(&self.client, self.deadline()).await?;
+        let own = members.nodes.iter().find(|member| member.node == *node).context("the server is not registered")?;
+        let waited = Duration::from_millis(self.context.clock.wall().0.saturating_sub(own.row.release_since.0));
+        Ok(waited >= *finish_after || release::required_by(root).format == self.own.format)
+    }
+
+    async fn mark_directories(&self, required: &ReleaseInfo) -> Result<()> {
+        match &self.participant {
+            Participant::Gateway => {}
+            // A storage node may have lost all its disks. It asks the root shard before it opens one.
+            Participant::Storage(disks) => drop(mark_disks(disks, required).await),
+            // One marked directory is enough to stop an old server.
+            Participant::Server { disks, .. } => {
+                let marked = mark_disks(disks, required).await;
+                ensure!(!marked.is_empty(), "the file `format` cannot be written on any disk");
+            }
+            Participant::Metadata { node, directory } => {
+                let mark = required.clone();
+                in_directory(directory, move |directory| release::mark_directory(directory, &mark)).await?;
+                node.set_directory_format(required.format);
+            }
+        }
+        Ok(())
+    }
+
+    fn deadline(&self) -> Instant {
+        self.context.clock.now() + ANSWER_WAIT_MAX
+    }
+}
+
+/// Marks the disks that work, and returns their directories. Any other disk is marked when it is opened again.
+async fn mark_disks(disks: &LocalDisks, required: &ReleaseInfo) -> Vec<PathBuf> {
+    let mut marks = Vec::new();
+    for directory in disks.directories() {
+        let required = required.clone();
+        marks.push(async move {
+            let marked = in_directory(&directory.path, move |path| {
+                ensure!(directories::known_claim(path)?.is_some(), "no disk is mounted");
+                release::mark_directory(path, &required).map(|()| path.to_owned())
+            });
+            Context::current().clock.within(ANSWER_WAIT_MAX, marked).await.ok()?.ok()
+        });
+    }
+    join_all(marks).await.into_iter().flatten().collect()
+}
