@@ -12,6 +12,7 @@ import pytest
 
 from harness.deployment import Cluster, Server, start_deployment
 from harness.files import real_tree
+from harness.steady_load import COUNTS_PREFIX
 
 HERE = Path(__file__).parent
 KINDS = ["external"] if os.environ.get("CAIRN_TEST_ENDPOINT") else ["server", "cluster"]
@@ -21,6 +22,7 @@ DEVICE_BYTES = 1536 * 1024 * 1024
 
 def pytest_addoption(parser):
     parser.addoption("--seed", type=int, default=None, help="seed of everything random in the suites")
+    parser.addoption("--full-form", action="store_true", help="run the long form of the tests of restarts under load")
 
 
 def pytest_configure(config):
@@ -63,6 +65,14 @@ DEPLOYMENTS = pytest.StashKey()
 
 def pytest_report_header(config):
     return f"seed of the client suites: {config.stash[SEED]} (repeat it with --seed)"
+
+
+def pytest_terminal_summary(terminalreporter):
+    """Shows the counts that passed tests have printed. pytest hides their other output."""
+    for report in terminalreporter.getreports("passed"):
+        for line in report.capstdout.splitlines():
+            if line.startswith(COUNTS_PREFIX):
+                terminalreporter.write_line(line)
 
 
 @pytest.hookimpl(trylast=True)
@@ -171,6 +181,12 @@ def s3(store):
 def seed(request):
     """The seed of this run, as printed in the header of the report."""
     return request.config.stash[SEED]
+
+
+@pytest.fixture(scope="session")
+def full_form(request):
+    """Whether tests of restarts under load run in their long form."""
+    return request.config.getoption("--full-form")
 
 
 @pytest.fixture

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Installs the clients that are not Python packages.
 
-From Debian: s3cmd, rclone, restic and Chromium. From their own registries: the SDKs for JavaScript, Go and Java.
+From Debian: s3cmd, rclone, restic, Chromium, HAProxy and nginx.
+From their own registries: the SDKs for JavaScript, Go and Java.
 Skips everything that is installed already. Without root and without sudo, prints the command to run as root, and fails.
 Packages and built drivers go to ~/.cache/cairn, so that nothing is written to the source tree.
 """
@@ -29,6 +30,9 @@ DEBIAN_COMMANDS = {
     "go": "golang-go",
     "javac": "default-jdk-headless",
     "mvn": "maven",
+    "/usr/sbin/haproxy": "haproxy",
+    "/usr/sbin/nginx": "nginx",
+    "openssl": "openssl",
 }
 
 
@@ -55,6 +59,10 @@ def install_debian_packages():
     environment = {**os.environ, "DEBIAN_FRONTEND": "noninteractive"}
     subprocess.run([*privilege, "apt-get", "update", "-q"], check=False, env=environment)
     subprocess.run([*privilege, *line], check=False, env=environment)
+    # Debian starts a newly installed server, nginx on port 80. The tests need only the programs.
+    servers = [package for package in packages if package in ("haproxy", "nginx")]
+    if servers and Path("/run/systemd/system").is_dir():
+        subprocess.run([*privilege, "systemctl", "disable", "--now", *servers], check=False)
     return [
         f"{package} could not be installed" for command, package in DEBIAN_COMMANDS.items() if not shutil.which(command)
     ]

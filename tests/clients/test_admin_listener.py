@@ -1,31 +1,60 @@
-"""The admin listener tells strangers no names, bounds the work that they cause, and logs what administrators do."""
+"""The admin listener shows strangers only health and metrics, bounds its connections, and logs what is done."""
 
 import os
 import re
+import select
 import signal
-from contextlib import ExitStack, closing
-from http.client import HTTPConnection
+import ssl
+from contextlib import ExitStack
+from pathlib import Path
+from urllib.parse import urlsplit
 
 import pytest
 
+from harness.certificates import Authority
+from harness.deployment import Admin
 from harness.processes import cairn_binary, run
+from harness.raw_http import connect, read_response, send
+from harness.signing import plain
 from harness.waiting import wait_until
 from test_faults import create_filled_bucket, empty
 from test_healing import HEAL_SECONDS, disks_without_metadata
 
 pytestmark = pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="needs a server of its own")
 
+REPOSITORY = Path(__file__).resolve().parents[2]
+
+
+def address_of(admin):
+    parts = urlsplit(admin.url)
+    return parts.hostname, parts.port
+
 
 def ask(server, path):
-    """Sends an unsigned request, and returns the connection without waiting for the answer."""
-    connection = HTTPConnection("127.0.0.1", server.admin_port, timeout=60)
-    connection.request("GET", path)
-    return closing(connection)
+    """Sends a signed request, and returns the connection without waiting for the answer."""
+    connection = connect(address_of(server.admin))
+    connection.sendall(server.signer(service="cairn-admin").sign(plain("GET", path, "admin")).to_bytes())
+    return connection
 
 
 def page(server, path):
-    with ask(server, path) as connection:
-        return connection.getresponse().read().decode()
+    """Returns the answer to an unsigned request."""
+    return send(address_of(server.admin), plain("GET", path, "admin")).body.decode()
+
+
+def connect_with_certificate(admin, folder):
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname = False
+    context.load_verify_locations(Path(admin.certificates) / "ca.crt")
+    if folder:
+        context.load_cert_chain(Path(folder) / "tls.crt", Path(folder) / "tls.key")
+    return context.wrap_socket(connect(address_of(admin)))
+
+
+def status_code(connection, method="GET", path="/admin/v1/status", headers=()):
+    with connection:
+        connection.sendall(plain(method, path, "admin", headers=headers).to_bytes())
+        return read_response(connection, method).status
 
 
 def wait_for_log_line(server, *words):
@@ -33,6 +62,73 @@ def wait_for_log_line(server, *words):
         return any(all(word in line for word in words) for line in server.daemon.log_path.read_text().splitlines())
 
     wait_until(is_logged, f"a line of the log has {words}", 10)
+
+
+def admin_of_each_role(cluster):
+    return [cluster.admin_of(cluster.processes(role)[0]) for role in ("metadata", "storage", "gateway")]
+
+
+def operations():
+    """Returns the path of each operation that the sources define."""
+    files = [*REPOSITORY.glob("src/gateway/admin/*.rs"), *REPOSITORY.glob("cmd/cairn/**/*.rs")]
+    return {path for file in files for path in re.findall(r'const PATH: .* = "(.*)"', file.read_text())}
+
+
+def test_the_table_of_rights_lists_every_operation():
+    rows = re.findall(r"\| `POST` (.*?) \|", (REPOSITORY / "docs/security.md").read_text())
+    assert rows and set(re.findall("`(.*?)`", "".join(rows))) == operations()
+
+
+def test_only_health_and_metrics_are_open(store):
+    for admin in admin_of_each_role(store) if store.kind == "cluster" else [store.admin]:
+        for path in ("/health/live", "/health/ready", "/metrics"):
+            assert status_code(connect(address_of(admin)), "GET", path) == 200
+        for name in ("status", "heal", "no/such", *operations()):
+            for method in ("GET", "POST"):
+                assert status_code(connect(address_of(admin)), method, f"/admin/v1/{name}") == 403, (method, name)
+    assert Admin(store.admin.url).status()["disks"]
+    forged = store.signer(service="cairn-admin", secret_key="wrong").sign(plain("GET", "/admin/v1/status", "admin"))
+    assert send(address_of(store.admin), forged).status == 403
+
+
+def test_only_a_valid_certificate_of_an_operator_replaces_the_signature(own_cluster, tmp_path):
+    own_cluster.storage_count = own_cluster.gateway_count = 1
+    cluster = own_cluster.start()
+    ann = cluster.authority.issue("operator", "ann")
+    strangers = [None, Authority(tmp_path / "other").create().operator]
+    strangers += [cluster.authority.issue(role, f"a-{role}") for role in ("metadata", "storage", "gateway")]
+    admins = admin_of_each_role(cluster)
+    for admin in admins:
+        assert status_code(connect_with_certificate(admin, ann)) == 200
+        assert status_code(connect_with_certificate(admin, ann), headers=[("Origin", "https://evil.test")]) == 403
+        for stranger in strangers:
+            assert status_code(connect_with_certificate(admin, stranger), path="/health/live") == 200
+            assert status_code(connect_with_certificate(admin, stranger)) == 403, stranger
+            assert status_code(connect_with_certificate(admin, stranger), "POST", "/admin/v1/collect") == 403, stranger
+
+    run([cairn_binary(), "admin", "user", "create", "bob", "--endpoint", cluster.admin.url, "--certificates", ann])
+    assert b"bob" in Admin(cluster.admin.url).command("user", "list").stdout, "the user belongs to the root account"
+    log = Path(cluster.processes("gateway")[0]["log"])
+    wait_until(lambda: re.search("user/create.*certificate of .*ann", log.read_text()), "the log names Ann", 10)
+
+    opened_earlier = [connect_with_certificate(admin, ann) for admin in admins]
+    cluster.authority.command("revoke", "ann", *cluster.operator_arguments())
+    for admin, connection in zip(admins, opened_earlier):
+        wait_until(lambda a=admin: status_code(connect_with_certificate(a, ann)) == 403, "Ann is refused", 5)
+        assert status_code(connection) == 403
+
+
+def test_stalled_connections_are_bounded_and_do_not_block_health_checks(own_server):
+    server = own_server.start()
+    beginnings = [b"", b"GET /met", b"POST /admin/v1/collect HTTP/1.1\r\ncontent-length: 9\r\n\r\n{"]
+    closed = select.poll()
+    with ExitStack() as stack:
+        for beginning in beginnings * 100:
+            connection = stack.enter_context(connect(address_of(server.admin)))
+            connection.sendall(beginning)
+            closed.register(connection, select.POLLIN)
+        assert server.admin.ready()
+        wait_until(lambda: len(closed.poll(0)) >= 300 - 256, "at most 256 connections are open", 5)
 
 
 def test_waiting_status_requests_share_a_page_and_later_ones_get_a_new_page(own_server):
@@ -49,7 +145,7 @@ def test_waiting_status_requests_share_a_page_and_later_ones_get_a_new_page(own_
             waiting = [stack.enter_context(ask(server, "/admin/v1/status")) for _ in range(100)]
         finally:
             server.daemon.process.send_signal(signal.SIGCONT)
-        assert {connection.getresponse().status for connection in waiting} == {200}
+        assert {read_response(connection, "GET").status for connection in waiting} == {200}
     after = pages_built()
     assert after - before < 50
     server.admin.status()
@@ -84,6 +180,6 @@ def test_only_administrators_see_the_names_of_objects_that_cannot_be_rebuilt(own
     stuck = wait_until(lambda: server.admin.show("heal", "status")["stuck"], "blobs are stuck", HEAL_SECONDS)
     assert all(line["bucket"] == bucket and line["key"] in expected for line in stuck), stuck
     unsigned = page(server, "/admin/v1/heal")
-    assert bucket not in unsigned and '"bucket":null,"key":null,"version":null' in unsigned
-    without_keys = run([cairn_binary(), "admin", "heal", "status", "--endpoint", server.admin.url])
-    assert b"cannot be rebuilt: blob" in without_keys.stdout and b"CAIRN_ADMIN_ACCESS_KEY" in without_keys.stderr
+    assert bucket not in unsigned and "AccessDenied" in unsigned
+    without_keys = run([cairn_binary(), "admin", "heal", "status", "--endpoint", server.admin.url], check=False)
+    assert not without_keys.stdout and b"CAIRN_ADMIN_ACCESS_KEY" in without_keys.stderr

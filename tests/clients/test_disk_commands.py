@@ -49,7 +49,8 @@ def test_all_six_disks_are_replaced_in_turn_under_load(own_server):
             shutil.rmtree(unmount([directory])[directory])
             new = server.admin.show("disk", "replace", str(number))
             assert (new["disk"], new["directory"]) == (number + 6, str(directory))
-            assert server.admin.show("disk", "replace", str(number)) == new, "a repeated command changes nothing"
+            repeated = server.admin.show("disk", "replace", str(number))
+            assert repeated | {"left_bytes": new["left_bytes"]} == new, "a repeated command changes nothing"
             wait_until_filled(server, new["disk"])
             wait_for_three_members(server, server.disks())
             assert_all_read(server, bucket, expected)
@@ -92,7 +93,9 @@ def test_a_rebuild_on_a_storage_node_survives_random_kills(own_cluster, seeded_r
     unmount([directory])
     wait_until(lambda: endangered_blobs(cluster), "the blobs of the unmounted disk are in danger", 30)
     assert f"disk replace {old['disk']}" in cluster.admin.refusal("disk", "add", str(old["node"]), directory)
-    new = cluster.admin.show("disk", "replace", str(old["disk"]))["disk"]
+    replaced = cluster.admin.show("disk", "replace", str(old["disk"]))
+    assert replaced["left_bytes"] > 0
+    new = replaced["disk"]
     wait_until(lambda: disk_lines(cluster)[new]["places"], "the new disk has places", 30)
     for victim in [storage[0], *seeded_random.sample(storage[1:] + cluster.processes("metadata"), 2)]:
         cluster.kill_processes([victim])
@@ -121,7 +124,13 @@ def test_a_disk_that_lost_its_segment_files_is_filled_again(own_server):
     assert server.stop() == 0
     shutil.rmtree(server.disks()[3] / "fragments" / "segments")
     server.start()
+    marker = server.disks()[3] / "fragments" / "unverified"
+    wait_until(marker.exists, "the disk notices the loss", 30)
+    # The server has rebuilt the index, and stops before it knows which fragments are lost.
+    assert server.stop() == 0
+    server.start()
     wait_until_filled(server, 4)
+    assert not marker.exists()
     assert_survives_the_loss_of_two_disks(server, bucket, expected)
 
 
@@ -134,11 +143,10 @@ def test_disks_that_were_removed_by_mistake_are_admitted_again(own_server):
         directory.touch()  # a file, so that no new disk is made here
     wait_until(lambda: server.admin.heal_status()["unreadable"], "blobs are unreadable", 30)
     assert "there is no disk 44: see `cairn admin disk list`" in server.admin.refusal("disk", "drain", "44")
-    server.admin.show("disk", "remove", "4")
-    server.admin.show("disk", "remove", "5")
-    refusal = server.admin.refusal("disk", "remove", "6")
-    assert "would be lost for good" in refusal
-    server.admin.show("disk", "remove", "6", "--lose", refusal.split()[-1])
+    for disk in ("4", "5", "6"):
+        refusal = server.admin.refusal("disk", "remove", disk)
+        assert "would be lost for good" in refusal and ("other missing disks" in refusal) == (disk != "6")
+        server.admin.show("disk", "remove", disk, "--lose", refusal.split()[-1])
     assert "cannot be read" in server.admin.refusal("disk", "admit", "6")
     for number, (directory, elsewhere) in enumerate(aside.items(), 4):
         link = server.data / "link"
@@ -182,6 +190,32 @@ def test_a_refused_replacement_changes_nothing(small_device, own_server):
     assert f"nothing is mounted on {disk}" in server.admin.refusal("disk", "replace", "6")
     assert not any(disk.iterdir()) and disk_states(server)["disk6"] == "missing"
     assert server.admin.show("disk", "replace", "6", "--unmounted")["disk"] == 7
+
+
+def test_a_refused_disk_of_another_cluster_keeps_its_ballast(small_device, own_server):
+    other = Server(own_server.directory / "other", data=small_device)
+    own_server.disk_count = other.disk_count = 1
+    other.start().close()
+    ballast = other.disks()[0] / "fragments" / "ballast"
+    ballast.touch()
+    with (small_device / "filler").open("wb") as filler:
+        os.posix_fallocate(filler.fileno(), 0, shutil.disk_usage(small_device).free - 2**20)
+    server = own_server.start()
+    node = str(server.admin.status()["disks"][0]["node"])
+    assert "of another cluster" in server.admin.refusal("disk", "add", node, other.disks()[0])
+    assert ballast.exists()
+
+
+def test_a_server_that_may_not_create_a_cluster_leaves_empty_directories_alone(own_server):
+    own_server.disk_count = 1
+    server = own_server.start()
+    assert server.stop() == 0
+    server.extra = ["--create-cluster", "false"]
+    aside = unmount(server.disks())
+    assert server.launch().daemon.wait() == 1 and "mount the disks" in server.logs()
+    assert not any(server.disks()[0].iterdir())
+    mount(aside)
+    server.start()
 
 
 def test_a_forgotten_mount_is_not_added_as_a_disk(small_device, own_server):

@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from conftest import new_bucket_name
+from harness.certificates import Authority
 from harness.deployment import Server
 from harness.processes import (
     Daemon,
@@ -295,10 +296,16 @@ def test_the_cluster_key_is_enough_to_replace_a_lost_root_key_pair(own_server):
 
 
 @pytest.fixture
-def metadata_node(tmp_path):
+def authority(tmp_path):
+    return Authority(tmp_path / "certificates").create()
+
+
+@pytest.fixture
+def metadata_node(authority, tmp_path):
     """The address of a metadata node that runs and does not belong to a cluster yet."""
     address, admin = f"127.0.0.1:{free_port()}", f"127.0.0.1:{free_port()}"
     options = ["--data", tmp_path / "metadata", "--node-listen", address, "--metadata", address, "--admin-listen", admin]
+    options += ["--certificates", authority.issue("metadata", "metadata-1")]
     daemon = Daemon([cairn_binary(), "metadata", *options], tmp_path / "metadata.log", clean_environment())
     live = f"http://{admin}/health/live"
     wait_until(lambda: daemon.require_running() and http_status(live) == 200, "the node answers", 30)
@@ -306,8 +313,8 @@ def metadata_node(tmp_path):
     daemon.kill()
 
 
-def test_a_second_init_changes_nothing(metadata_node, tmp_path):
-    key = ["--metadata", metadata_node, "--cluster-key-file", tmp_path / "key"]
+def test_a_second_init_changes_nothing(metadata_node, authority, tmp_path):
+    key = ["--metadata", metadata_node, "--certificates", authority.operator, "--cluster-key-file", tmp_path / "key"]
     init = [cairn_binary(), "cluster", "init", *key, "--credentials-dir"]
     for name in ("first", "second"):
         (tmp_path / name).mkdir()
@@ -323,10 +330,11 @@ def test_a_second_init_changes_nothing(metadata_node, tmp_path):
     assert len(pair["secret_key"]) == 40
 
 
-def test_cluster_grow_says_what_it_waits_for(metadata_node, tmp_path):
+def test_cluster_grow_says_what_it_waits_for(metadata_node, authority, tmp_path):
     key = ["--cluster-key-file", tmp_path / "key", "--credentials-dir", tmp_path]
-    run([cairn_binary(), "cluster", "init", "--metadata", metadata_node, *key])
-    grow = [cairn_binary(), "cluster", "grow", "--metadata", metadata_node, "--disks", "3"]
+    contacts = ["--metadata", metadata_node, "--certificates", authority.operator]
+    run([cairn_binary(), "cluster", "init", *contacts, *key])
+    grow = [cairn_binary(), "cluster", "grow", *contacts, "--disks", "3"]
     daemon = Daemon(grow, tmp_path / "grow.log", clean_environment())
     try:
         wait_until(lambda: "0 of 3 are registered" in daemon.log(), "the command says what it waits for", 10)

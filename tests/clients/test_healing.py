@@ -64,11 +64,17 @@ def test_disks_that_are_mounted_late_are_used_without_a_restart(own_server):
     assert server.stop() == 0
     aside = unmount(disks_without_metadata(server))
     assert len(aside) == 3
-    server.start()
+    wait_until(server.launch().admin.ready, "the server serves", 30)
     wait_until(lambda: server.admin.heal_status()["unreadable"], "status names unreadable blobs", 30)
+    counted, verified = server.admin.heal_status(), server.admin.show("heal", "verify")
+    assert (counted["unreadable"], counted["can_lose"]) == (verified["unreadable"], verified["can_lose"])
     assert wrong_or_missing(server, bucket, expected)
     mount(aside)
-    wait_until(lambda: not wrong_or_missing(server, bucket, expected), "everything reads again", 60)
+
+    def is_whole():
+        return endangered_blobs(server) == 0 and not wrong_or_missing(server, bucket, expected)
+
+    wait_until(is_whole, "everything reads again, and no blob is in danger", 60)
     wait_until_healed(server)
 
 

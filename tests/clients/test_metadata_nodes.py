@@ -8,7 +8,8 @@ from pathlib import Path
 import pytest
 from botocore.exceptions import ClientError
 
-from harness.deployment import NO_MAJORITY
+from harness.certificates import Authority
+from harness.deployment import NO_MAJORITY, configure
 from harness.load import Load, assert_all_read, put_all
 from harness.processes import Daemon, cairn_binary, clean_environment, free_port, run
 from harness.waiting import wait_until
@@ -50,12 +51,6 @@ def wait_until_served(store, bucket, expected):
     expected |= put_when_possible(store, bucket, [(f"later/{len(expected)}", 300_000)], 60)
 
 
-def configure(process, key, value):
-    """Changes a line in the configuration of a process. `value` is TOML."""
-    path = Path(process["config"])
-    path.write_text(re.sub(f"(?m)^{key} = .*$", f"{key} = {value}", path.read_text()))
-
-
 @pytest.fixture
 def start(tmp_path):
     """Starts `cairn` with arguments in the background. Kills these processes after the test."""
@@ -76,14 +71,15 @@ def new_address():
     return f"127.0.0.1:{free_port()}"
 
 
-def metadata_arguments(directory, address, contacts):
+def metadata_arguments(authority, directory, address, contacts):
     addresses = ["--node-listen", address, "--admin-listen", new_address(), "--metadata", ",".join(contacts)]
-    return ["metadata", "--data", directory, *addresses]
+    certificates = authority.issue("metadata", "port-" + address.split(":")[1])
+    return ["metadata", "--data", directory, "--certificates", certificates, *addresses]
 
 
-def init_arguments(directory, addresses):
+def init_arguments(authority, directory, addresses):
     files = ["--cluster-key-file", directory / "key", "--credentials-dir", directory]
-    return ["cluster", "init", "--metadata", ",".join(addresses), *files]
+    return ["cluster", "init", "--metadata", ",".join(addresses), "--certificates", authority.operator, *files]
 
 
 def test_a_server_without_a_majority_names_the_directories_and_serves_once_they_are_mounted(own_server):
@@ -178,11 +174,12 @@ def test_a_server_starts_without_a_member_that_cannot_be_opened(own_server, dama
 
 def test_cluster_init_waits_for_nodes_and_can_be_repeated_after_a_failure(start, tmp_path):
     addresses = [new_address() for _ in range(3)]
-    nodes = [metadata_arguments(tmp_path / address, address, addresses) for address in addresses]
+    authority = Authority(tmp_path / "certificates").create()
+    nodes = [metadata_arguments(authority, tmp_path / address, address, addresses) for address in addresses]
     first = start(*nodes[0], "--metadata-memory", "48MiB")
     start(*nodes[1])
     for is_killed in (True, False):
-        init = start(*init_arguments(tmp_path, addresses))
+        init = start(*init_arguments(authority, tmp_path, addresses))
         wait_until(lambda: f"waiting for metadata node {addresses[2]}" in init.log(), "init waits", 30)
         if is_killed:
             init.kill()
@@ -192,10 +189,25 @@ def test_cluster_init_waits_for_nodes_and_can_be_repeated_after_a_failure(start,
     start(*nodes[2])
     assert init.wait() == 1 and "the cluster is made" in init.log()
     obstacle.rmdir()
-    run([cairn_binary(), *init_arguments(tmp_path, addresses)])
+    run([cairn_binary(), *init_arguments(authority, tmp_path, addresses)])
     pair = dict(line.split("=", 1) for line in (tmp_path / "root-credentials").read_text().splitlines())
     # On a complete cluster, init succeeds only with a valid root key pair.
-    run([cairn_binary(), *init_arguments(tmp_path, addresses)], clean_environment(**pair))
+    run([cairn_binary(), *init_arguments(authority, tmp_path, addresses)], clean_environment(**pair))
+
+
+def test_cluster_up_finishes_a_first_start_that_was_killed(own_cluster):
+    cluster = own_cluster
+    cluster.storage_count = 1
+    # The first kill comes before the cluster is made, the second one before its disks are taken into use.
+    for role in ("metadata", "storage"):
+        cluster.launch()
+        wait_until(lambda: cluster.reload() and cluster.processes(role)[0].get("pid"), f"{role} is starting", 120)
+        cluster.daemon.kill()
+        cluster.reload()
+        cluster.kill_processes([process for process in cluster.processes() if process.get("pid")])
+    cluster.start()
+    assert_all_read(cluster, *create_filled_bucket(cluster))
+    assert len(cluster.admin.status()["disks"]) == 1
 
 
 def test_processes_follow_a_metadata_node_to_a_new_address_and_need_only_one_contact(own_cluster):
@@ -227,8 +239,8 @@ def test_a_removed_metadata_node_that_returns_sets_its_state_aside_and_is_added_
     bucket, expected = create_filled_bucket(cluster)
     foreign = new_address()
     assert f"{foreign} does not answer" in cluster.admin.refusal("metadata", "add", foreign)
-    start(*metadata_arguments(tmp_path / "foreign", foreign, [foreign]))
-    run([cairn_binary(), *init_arguments(tmp_path, [foreign])])
+    start(*metadata_arguments(cluster.authority, tmp_path / "foreign", foreign, [foreign]))
+    run([cairn_binary(), *init_arguments(cluster.authority, tmp_path, [foreign])])
     assert f"{foreign} belongs to another cluster" in cluster.admin.refusal("metadata", "add", foreign)
     assert "is not a metadata node" in cluster.admin.refusal("metadata", "remove", "44")
 

@@ -5,7 +5,6 @@ import urllib.request
 
 import pytest
 
-from harness.processes import cairn_binary, run
 from harness.waiting import wait_until
 
 pytestmark = pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="starts its own processes")
@@ -24,7 +23,7 @@ def metrics(deployment):
 
 def status_check(deployment):
     """Runs `cairn admin status --check`."""
-    return run([cairn_binary(), "admin", "status", "--check", "--endpoint", deployment.admin.url], check=False)
+    return deployment.admin.command("status", "--check", check=False)
 
 
 def test_the_metrics_agree_with_the_status(store):

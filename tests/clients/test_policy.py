@@ -10,7 +10,7 @@ from botocore.config import Config
 from harness.accounts import random_name, new_account
 from harness.checksums import checksum
 from harness.errors import refused
-from harness.raw_http import send
+from harness.raw_http import connect, read_response, send
 from harness.signing import plain
 
 
@@ -274,6 +274,49 @@ def test_an_append_is_denied_if_the_stored_tags_or_acl_violate_the_policy(s3, bu
         put(s3, bucket, WriteOffsetBytes=offset, **sent)
     with refused(403, "AccessDenied"):
         put(s3, bucket, "other", WriteOffsetBytes=8, **sent)
+
+
+@pytest.mark.parametrize(("tags", "status", "body"), [("state=final", 403, b"body"), ("state=draft", 200, b"body!")])
+@pytest.mark.parametrize("key", ["s3:ExistingObjectTag/state", "s3:RequestObjectTag/state"])
+def test_an_append_is_decided_again_if_its_object_is_replaced(store, s3, bucket, key, tags, status, body):
+    put(s3, bucket)
+    final = {"StringEquals": {key: "final", "aws:UserAgent": "appender"}}
+    set_policy(s3, bucket, statement(bucket, "Deny", "*", "s3:PutObject", Condition=final))
+    headers = [("x-amz-write-offset-bytes", "4"), ("Expect", "100-continue"), ("User-Agent", "appender")]
+    append = store.signer().sign(plain("PUT", f"/{bucket}/object", store.host, headers=headers, body=b"!"))
+    with connect(store.address) as connection:
+        connection.sendall(append.head_bytes())
+        assert connection.recv(100).startswith(b"HTTP/1.1 100"), "the append to the first object is allowed"
+        put(s3, bucket, Tagging=tags)
+        connection.sendall(append.body)
+        assert read_response(connection, "PUT").status == status
+    assert read(s3, bucket) == body
+
+
+ALL_USERS = "uri=http://acs.amazonaws.com/groups/global/AllUsers"
+
+
+@pytest.mark.parametrize(
+    ("stored", "action", "condition"),
+    [
+        ({"Tagging": "state=final"}, "s3:PutObject", {"s3:RequestObjectTag/state": "final"}),
+        ({"Tagging": "state=final"}, "s3:PutObjectTagging", {"s3:RequestObjectTag/state": "final"}),
+        ({"ACL": "public-read"}, "s3:PutObject", {"s3:x-amz-acl": "public-read"}),
+        ({"ACL": "public-read"}, "s3:PutObjectAcl", {"s3:x-amz-acl": "public-read"}),
+        ({"GrantReadACP": ALL_USERS}, "s3:PutObject", {"s3:x-amz-grant-read-acp": ALL_USERS}),
+    ],
+)
+def test_a_rename_is_denied_if_the_kept_tags_or_acl_violate_the_policy(store, s3, bucket, stored, action, condition):
+    def rename(source, key):
+        query, headers = [("renameObject", None)], [("x-amz-rename-source", source)]
+        return send(store.address, store.signer().sign(plain("PUT", f"/{bucket}/{key}", store.host, query, headers)))
+
+    set_policy(s3, bucket, statement(bucket, "Deny", "*", action, "/guarded/*", Condition={"StringEquals": condition}))
+    put(s3, bucket, "marked", **stored)
+    put(s3, bucket, "harmless", Tagging="state=draft")
+    assert rename("marked", "guarded/object").status == 403
+    assert rename("marked", "elsewhere").status == 200
+    assert rename("harmless", "guarded/object").status == 200
 
 
 def test_an_append_shows_the_checksum_of_the_object_only_to_readers(store, s3, bucket, other_account):

@@ -1,10 +1,13 @@
 """Requests with unknown headers and parameters, such as a newer SDK, a cache or a web page might add."""
 
+import os
+
 import pytest
 
 from harness.checksums import checksum, header
 from harness.raw_http import send
 from harness.signing import plain
+from test_operating import metrics
 
 
 def ask(store, method, path, query=(), headers=(), body=b""):
@@ -21,6 +24,17 @@ def test_an_unknown_header_is_ignored(store, s3, bucket):
     answer = ask(store, "PUT", f"/{bucket}/key", headers=newer, body=b"checked by nobody")
     assert (answer.status, answer.error_code()) == (400, "InvalidRequest"), answer
     assert s3.get_object(Bucket=bucket, Key="key")["Body"].read() == body
+
+
+@pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="needs a server of its own")
+def test_an_unknown_header_is_counted_each_time_and_logged_once(own_server):
+    server = own_server.start()
+    for name in ("x-amz-tomorrow", "x-amz-tomorrow", "x-amz-next-year", "x-amz-tomorrow", "x-other"):
+        assert ask(server, "GET", "/", headers=[(name, "private value")]).status == 200
+    assert metrics(server)["cairn_s3_ignored_headers_total"] == 4
+    assert server.stop() == 0
+    log = server.daemon.log_path.read_text()
+    assert [log.count(text) for text in ("x-amz-tomorrow", "x-amz-next-year", "private value")] == [1, 1, 0]
 
 
 @pytest.mark.parametrize(

@@ -209,3 +209,23 @@ def test_a_write_returns_no_version_id_while_versioning_is_suspended(s3, version
     done = s3.complete_multipart_upload(**of_part, MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": etag}]})
     assert "VersionId" not in done
     assert [s3.head_object(Bucket=versioned, Key=key)["VersionId"] for key in ("object", "parts")] == ["null", "null"]
+
+
+def test_an_upload_takes_its_place_among_the_versions_when_it_is_completed(s3, bucket):
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    at = {"Bucket": bucket, "Key": "key"}
+    upload = s3.create_multipart_upload(**at)["UploadId"]
+    parts = [{"PartNumber": 1, "ETag": s3.upload_part(**at, UploadId=upload, PartNumber=1, Body=b"parts")["ETag"]}]
+    between = s3.put_object(**at, Body=b"between")["VersionId"]
+    completed = s3.complete_multipart_upload(**at, UploadId=upload, MultipartUpload={"Parts": parts})["VersionId"]
+
+    def listed(**markers):
+        return [version["VersionId"] for version in s3.list_object_versions(Bucket=bucket, **markers)["Versions"]]
+
+    assert listed() == [completed, between]
+    assert listed(KeyMarker="key", VersionIdMarker=completed) == [between]
+    assert s3.head_object(**at)["VersionId"] == completed
+    assert s3.put_object_tagging(**at, VersionId=completed, Tagging={"TagSet": []})["VersionId"] == completed
+    assert s3.get_object(**at, VersionId=completed)["Body"].read() == b"parts"
+    assert s3.delete_object(**at, VersionId=completed)["VersionId"] == completed
+    assert listed(KeyMarker="key", VersionIdMarker=completed) == [between]

@@ -10,6 +10,7 @@ from urllib.parse import urlsplit
 import boto3
 from botocore.config import Config
 
+from .certificates import Authority
 from .processes import (
     ROOT_ACCESS_KEY,
     ROOT_SECRET_KEY,
@@ -131,10 +132,16 @@ class External(Deployment):
 
 
 class Admin:
-    """Runs `cairn admin` commands against one admin address."""
+    """Runs `cairn admin` commands against one admin address, with an operator's certificate or else the root key."""
 
-    def __init__(self, url):
+    def __init__(self, url, certificates=None):
         self.url = url
+        self.certificates = certificates
+
+    def command(self, *words, **options):
+        """Runs `cairn admin`, and returns the finished process. The options are those of `run`."""
+        proof = ["--certificates", self.certificates] if self.certificates else []
+        return run([cairn_binary(), "admin", *words, "--endpoint", self.url, *proof], root_environment(), **options)
 
     def status(self):
         """Returns the parsed output of `cairn admin status --json`."""
@@ -142,18 +149,16 @@ class Admin:
 
     def heal_status(self):
         """Returns the healer's summary. Waits for it while the root shard changes its leader."""
-        command = [cairn_binary(), "admin", "heal", "status", "--json", "--endpoint", self.url]
-        return wait_until(lambda: json.loads(run(command, check=False).stdout), "the healer has a summary", 30)
+        words = ["heal", "status", "--json"]
+        return wait_until(lambda: json.loads(self.command(*words, check=False).stdout), "the healer has a summary", 30)
 
     def show(self, *words):
         """Runs `cairn admin` with `--json`, and returns the parsed output."""
-        done = run([cairn_binary(), "admin", *words, "--json", "--endpoint", self.url], root_environment(), seconds=300)
-        return json.loads(done.stdout)
+        return json.loads(self.command(*words, "--json").stdout)
 
     def refusal(self, *words):
         """Runs a command of `cairn admin` that must fail, and returns its message."""
-        command = [cairn_binary(), "admin", *words, "--endpoint", self.url]
-        done = run(command, root_environment(), seconds=60, check=False)
+        done = self.command(*words, seconds=60, check=False)
         assert done.returncode == 1, (words, done.stdout, done.stderr)
         return done.stderr.decode()
 
@@ -279,11 +284,14 @@ class Cluster(Deployment):
 
     kind = "cluster"
     storage_count = 6
+    gateway_count = 2
+    expects_missing_rights = False
 
     def __init__(self, directory):
         self.directory = Path(directory)
         self.directory.mkdir(parents=True, exist_ok=True)
         self.state = self.directory / "cluster"
+        self.authority = Authority(self.state / "certificates")
         self.daemon = None
         self.description = {}
 
@@ -299,7 +307,7 @@ class Cluster(Deployment):
                 "--storage",
                 str(self.storage_count),
                 "--gateways",
-                "2",
+                str(self.gateway_count),
                 "--dir",
                 self.state,
             ],
@@ -337,9 +345,14 @@ class Cluster(Deployment):
         """Returns the process with this name."""
         return next(p for p in self.processes() if p["name"] == name)
 
+    def operator_arguments(self):
+        """Returns the arguments with which a command of `cairn cluster` reaches this cluster."""
+        addresses = ",".join(process["address"] for process in self.processes("metadata"))
+        return ["--metadata", addresses, "--certificates", self.authority.operator]
+
     def admin_of(self, process):
         """Returns an `Admin` that talks to the given process."""
-        return Admin(http_url(process["admin_address"]))
+        return Admin(http_url(process["admin_address"]), self.description["operator_certificates"])
 
     @property
     def admin(self):
@@ -353,6 +366,18 @@ class Cluster(Deployment):
                 os.kill(process["pid"], signal.SIGKILL)
         for process in processes:
             wait_until(lambda p=process: not pid_alive(p["pid"]), f"{process['name']} is dead", 10)
+
+    def stop_processes(self, processes):
+        """Sends SIGTERM to all of these processes, then waits until they have ended."""
+        for process in processes:
+            os.kill(process["pid"], signal.SIGTERM)
+        for process in processes:
+            wait_until(lambda p=process: not pid_alive(p["pid"]), f"{process['name']} has stopped", 60)
+
+    def restart(self, name):
+        """Stops a process gracefully, starts it again, and waits until it is ready."""
+        self.stop_processes([self.process(name)])
+        self.start_processes([self.process(name)])
 
     def kill_everything(self):
         """Kills the supervisor and every process at the same moment."""
@@ -410,6 +435,8 @@ class Cluster(Deployment):
             if self.daemon.running():
                 self.stop()
             forbid_panics(self.log_paths())
+            if not self.expects_missing_rights:
+                forbid_missing_rights(self.log_paths())
         finally:
             self._end_all()
 
@@ -422,12 +449,26 @@ class Cluster(Deployment):
                 os.kill(process["pid"], signal.SIGKILL)
 
 
+def configure(process, key, value):
+    """Sets a key in the configuration of a cluster's process. `value` is TOML, or None for the key's default."""
+    path = Path(process["config"])
+    lines = [line for line in path.read_text().splitlines(keepends=True) if not line.startswith(f"{key} = ")]
+    path.write_text("".join(lines) + ("" if value is None else f"{key} = {value}\n"))
+
+
 def forbid_panics(paths):
     """Fails if a log contains a panic. No request and no fault may cause one."""
     for path in paths:
         text = path.read_text("utf-8", "replace")
         at = text.find("panicked at")
         assert at < 0, f"panic in {path.name}:\n{text[max(0, at - 500) : at + 2500]}"
+
+
+def forbid_missing_rights(paths):
+    """Fails if a process made a call that the table of rights does not allow. Background work would only try again."""
+    for path in paths:
+        refusals = [line for line in path.read_text("utf-8", "replace").splitlines() if "has no right to" in line]
+        assert not refusals, f"{path}: {refusals[:3]}"
 
 
 START = {"server": Server, "cluster": Cluster}

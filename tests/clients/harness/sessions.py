@@ -9,7 +9,7 @@ SESSION = boto3.session.Session()
 LOCK = threading.Lock()  # clients are thread-safe, but a session is not
 
 
-def new_client(service, keys, region, endpoint, config):
+def new_client(service, keys, region, endpoint, config, **options):
     """Returns a client that signs with `keys.access_key` and `keys.secret_key`."""
     with LOCK:
         return SESSION.client(
@@ -19,4 +19,5 @@ def new_client(service, keys, region, endpoint, config):
             region_name=region,
             endpoint_url=endpoint,
             config=config,
+            **options,
         )

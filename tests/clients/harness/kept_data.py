@@ -1,0 +1,156 @@
+"""Makes and restores the data directories in tests/clients/kept_data, which later releases must be able to read.
+
+Each folder `format-N` has an archive of a server and of a cluster. Beside each archive, a JSON file says what clients
+saw in that store. To write the folder of this build's format, run `python -m harness.kept_data` in tests/clients.
+"""
+
+import datetime
+import json
+import shutil
+import tempfile
+from pathlib import Path
+
+from .deployment import Cluster, Server
+from .processes import run
+from .releases import format_of
+from .signing import sha256_hex
+
+FOLDER = Path(__file__).parent.parent / "kept_data"
+DISK_COUNT = 4  # the fewest disks on which objects are cut into several data fragments
+CUSTOMER = {"SSECustomerAlgorithm": "AES256", "SSECustomerKey": "k" * 32}
+ENCRYPTIONS = {
+    "plain": {},
+    "managed": {"ServerSideEncryption": "AES256"},
+    "kms": {"ServerSideEncryption": "aws:kms"},
+    "dual": {"ServerSideEncryption": "aws:kms:dsse"},
+    "customer": CUSTOMER,
+}
+# Bodies repeat one word, so that the archives are small. Bodies above 16 KiB are stored as fragments.
+SMALL, LARGE, FULL_PART = b"small " * 20, b"large " * 2_800, b"part" * (5 * 1024 * 256)
+POLICY = {"Effect": "Deny", "Principal": "*", "Action": "s3:PutObject", "Resource": "arn:aws:s3:::versions/denied"}
+OBJECT_FIELDS = """ETag LastModified ContentType Metadata TagCount ChecksumCRC32 ServerSideEncryption SSEKMSKeyId
+    SSECustomerKeyMD5 ObjectLockMode ObjectLockRetainUntilDate ObjectLockLegalHoldStatus""".split()
+
+
+def fill(s3):
+    """Stores versions, locks, open uploads and encrypted objects."""
+    s3.create_bucket(Bucket="versions")
+    at = {"Bucket": "versions", "Key": "history"}
+    s3.put_object(**at, Body=b"the null version")
+    s3.put_bucket_versioning(Bucket="versions", VersioningConfiguration={"Status": "Enabled"})
+    s3.put_bucket_policy(Bucket="versions", Policy=json.dumps({"Statement": POLICY}))
+    upload = begin_upload(s3, at, [FULL_PART, SMALL])
+    s3.put_object(**at, Body=LARGE, ContentType="text/plain", Metadata={"colour": "red"}, Tagging="a=b")
+    s3.delete_object(**at)
+    complete_upload(s3, at, upload)
+    begin_upload(s3, {"Bucket": "versions", "Key": "open"}, [LARGE])
+    begin_upload(s3, {"Bucket": "versions", "Key": "open and encrypted"}, [LARGE], **ENCRYPTIONS["kms"])
+
+    s3.create_bucket(Bucket="locks", ObjectLockEnabledForBucket=True)
+    until = datetime.datetime(2100, 1, 1, tzinfo=datetime.timezone.utc)
+    for mode in ("COMPLIANCE", "GOVERNANCE"):
+        s3.put_object(Bucket="locks", Key=mode, Body=SMALL, ObjectLockMode=mode, ObjectLockRetainUntilDate=until)
+    s3.put_object(Bucket="locks", Key="held", Body=SMALL, ObjectLockLegalHoldStatus="ON")
+
+    s3.create_bucket(Bucket="encrypted")
+    for name, options in ENCRYPTIONS.items():
+        s3.put_object(Bucket="encrypted", Key=f"{name}/small", Body=SMALL, **options)
+        s3.put_object(Bucket="encrypted", Key=f"{name}/large", Body=LARGE, **options)
+
+
+def begin_upload(s3, at, bodies, **options):
+    upload = s3.create_multipart_upload(**at, **options)["UploadId"]
+    for number, body in enumerate(bodies, 1):
+        s3.upload_part(**at, UploadId=upload, PartNumber=number, Body=body)
+    return upload
+
+
+def complete_upload(s3, at, upload):
+    parts = [pick(part, ["PartNumber", "ETag"]) for part in s3.list_parts(**at, UploadId=upload)["Parts"]]
+    return s3.complete_multipart_upload(**at, UploadId=upload, MultipartUpload={"Parts": parts})
+
+
+def describe(s3):
+    """Reads every version of every bucket, and returns a description that can be stored as JSON."""
+    buckets = {bucket["Name"]: describe_bucket(s3, bucket["Name"]) for bucket in s3.list_buckets()["Buckets"]}
+    return json.loads(json.dumps(buckets, default=datetime.datetime.timestamp))
+
+
+def describe_bucket(s3, bucket):
+    listed, names = s3.list_object_versions(Bucket=bucket), ["Key", "VersionId", "IsLatest"]
+    uploads = s3.list_multipart_uploads(Bucket=bucket).get("Uploads", [])
+    return {
+        "versions": [pick(one, names) | read_version(s3, bucket, one) for one in listed["Versions"]],
+        "markers": [pick(one, names) for one in listed.get("DeleteMarkers", [])],
+        "uploads": [pick(one, ["Key", "UploadId"]) for one in uploads],
+    }
+
+
+def read_version(s3, bucket, version):
+    key = CUSTOMER if version["Key"].startswith("customer/") else {}
+    answer = s3.get_object(Bucket=bucket, **pick(version, ["Key", "VersionId"]), ChecksumMode="ENABLED", **key)
+    return pick(answer, OBJECT_FIELDS) | {"sha256": sha256_hex(answer["Body"].read())}
+
+
+def pick(answer, names):
+    return {name: answer[name] for name in names if name in answer}
+
+
+def shrink(store):
+    """Gives a store that has not started yet the shape of the kept ones."""
+    store.disk_count, store.storage_count, store.gateway_count = DISK_COUNT, DISK_COUNT, 1
+    return store
+
+
+def data_directories(store):
+    if store.kind == "server":
+        return store.disks()
+    return [Path(directory) for process in store.processes() for directory in process.get("data", [])]
+
+
+def restore(store, folder):
+    """Puts the kept data into a store that has not started yet. Returns what clients must see there."""
+    shrink(store)
+    if store.kind == "cluster":
+        # Certificates expire and ports may be taken, so both come from a new cluster.
+        store.start().stop()
+        for directory in data_directories(store):
+            shutil.rmtree(directory)
+    run(["tar", "--extract", "--file", folder / f"{store.kind}.tar.xz", "--directory", store.directory])
+    return json.loads((folder / f"{store.kind}.json").read_text())
+
+
+def keep(store):
+    """Fills a new store, and writes its archive and its description."""
+    fill(shrink(store).start().s3())
+    # The stop flushes the rows. The last object is only in the Raft logs, because the store is killed afterwards.
+    store.stop()
+    s3 = store.start().s3(retries=3)
+    s3.put_object(Bucket="versions", Key="written before a crash", Body=LARGE)
+    seen, paths = describe(s3), data_directories(store)
+    folder = FOLDER / f"format-{format_of(paths[0])}"
+    if store.kind == "server":
+        store.kill()
+    else:
+        store.kill_everything()
+        paths.append(store.state / "cluster-key")
+    folder.mkdir(parents=True, exist_ok=True)
+    (folder / f"{store.kind}.json").write_text(json.dumps(seen, indent=1) + "\n")
+    options = ["--sparse", "--xz", "--exclude=ballast", "--exclude=LOG*", "--directory", store.directory]
+    names = [path.relative_to(store.directory) for path in paths]
+    run(["tar", "--create", "--file", folder / f"{store.kind}.tar.xz", *options, *names])
+    print(f"wrote the {store.kind} in {folder}")
+
+
+def main():
+    for kind in (Server, Cluster):
+        with tempfile.TemporaryDirectory() as directory:
+            store = kind(Path(directory).resolve())
+            try:
+                keep(store)
+            finally:
+                store.close()
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,299 @@
+"""Processes know each other by their certificates: strangers are refused, and certificates change under load.
+
+The expected rights come from the tables in docs/security.md, so these tests also keep that page true."""
+
+import http.client
+import os
+import re
+import shutil
+import ssl
+import time
+from pathlib import Path
+
+import pytest
+
+from harness.certificates import Authority
+from harness.deployment import configure
+from harness.peer_calls import connect, encode
+from harness.processes import cairn_binary, run
+from harness.steady_load import COUNTS_PREFIX, SteadyLoad
+from harness.waiting import wait_until
+from test_faults import create_bucket
+
+pytestmark = [
+    pytest.mark.faults,
+    pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="needs the certificates of a cluster"),
+]
+
+CHECKOUT = Path(__file__).resolve().parents[2]
+ROLES = ["metadata", "storage", "gateway", "operator"]
+# A call that passes the check of rights fails harmlessly with this head, or with this shard.
+UNREADABLE_HEAD, NO_SUCH_SHARD = b"\xff", 9_999
+ROOT_SHARD = 0
+REFUSAL_SECONDS, FILES_SECONDS = 5, 10
+
+
+def source(path):
+    return (CHECKOUT / path).read_text()
+
+
+def documented_rights(heading):
+    """Returns the allowed roles for each name in the table below a heading of docs/security.md."""
+    section = source("docs/security.md").split(f"### {heading}\n")[1].split("\n#")[0]
+    rights = {}
+    for row in re.findall(r"(?m)^\| `.*", section):
+        names, *marks = row.split("|")[1:-1]
+        for name in re.findall("`(.*?)`", names):
+            rights[name] = {role for role, mark in zip(ROLES, marks, strict=True) if mark.strip() == "yes"}
+    return rights
+
+
+def variants(path, enum):
+    """Returns the tag of each variant of an enum in the sources."""
+    body = source(path).split(f"pub enum {enum} {{")[1].split("\n    }")[0]
+    return {name: int(tag) for tag, name in re.findall(r"(\d+) => (\w+)", body)}
+
+
+METHODS = documented_rights("Methods")
+COMMAND_TAGS = variants("src/catalog/command/body.rs", "CommandBody")
+QUERY_TAGS = variants("src/catalog/query/mod.rs", "Query")
+
+
+def submit(connection, name, fields=b"", shard=NO_SUCH_SHARD):
+    # The body of every other command is a record. A body of the wrong type fails before the rights are checked.
+    fields = 1 if name == "RaiseFormat" else fields
+    return connection.call("metadata/submit", encode({1: shard, 2: {5: {COMMAND_TAGS[name]: fields}}}))
+
+
+def query(connection, name, shard=NO_SUCH_SHARD):
+    return connection.call("metadata/query", encode({1: shard, 2: {QUERY_TAGS[name]: b""}}))
+
+
+@pytest.fixture
+def cluster(own_cluster):
+    """A small cluster, in which calls without a right are expected."""
+    own_cluster.storage_count, own_cluster.expects_missing_rights = 2, True
+    return own_cluster.start()
+
+
+def servers(cluster):
+    return cluster.processes("metadata") + cluster.processes("storage")
+
+
+def server_of(cluster, method):
+    return cluster.process("metadata-1" if method.startswith("metadata/") else "storage-1")
+
+
+def node_id(cluster, name):
+    return max(node["node"] for node in cluster.admin.status()["nodes"] if node["name"] == name)
+
+
+def cert_command(cluster, *words, **options):
+    return run([cairn_binary(), "cluster", "cert", *words, *cluster.operator_arguments()], **options)
+
+
+class OpenConnections:
+    """Connections to several nodes, which all accept the certificate at first."""
+
+    def __init__(self, processes, folder):
+        self.connections = [(connect(process, folder), f"{process['role']}/status") for process in processes]
+        assert not any(self.refusals())
+
+    def refusals(self):
+        return [connection.call(method).refusal for connection, method in self.connections]
+
+    def wait_for_refusal(self, reason, seconds=REFUSAL_SECONDS):
+        """Waits until every node refuses calls for this reason. Returns the seconds that have passed."""
+        began = time.monotonic()
+        wait_until(lambda: all(reason in refusal for refusal in self.refusals()), f"all nodes say: {reason}", seconds)
+        return time.monotonic() - began
+
+
+def test_every_method_command_and_query_has_a_row_in_the_table_of_rights():
+    handled = {"disks/order"}
+    for service, path in (("metadata", "src/metadata/service/handler.rs"), ("storage", "src/storage/handler.rs")):
+        handled |= {f"{service}/{method}" for method in re.findall(r'"([a-z-]+)" =>', source(path))}
+    assert set(METHODS) == handled == set(re.findall(r'allow\("(.*?)"', source("cmd/cairn/roles/rights.rs")))
+    assert set(documented_rights("Commands")) == set(COMMAND_TAGS)
+    assert set(documented_rights("Queries")) == set(QUERY_TAGS)
+
+
+def test_every_method_refuses_strangers_and_wrong_roles(cluster, tmp_path):
+    ours, theirs = cluster.authority, Authority(tmp_path).create()
+    expired = {role: ours.issue(role, f"expired-{role}", "--valid-for", "4s") for role in ROLES}
+    expiring = OpenConnections(servers(cluster), expired[ROLES[-1]])
+    valid = {role: ours.issue(role, f"valid-{role}") for role in ROLES}
+    foreign = {role: theirs.issue(role, f"valid-{role}") for role in ROLES}
+    revoked = {role: ours.issue(role, f"revoked-{role}") for role in ROLES}
+    still_open = [OpenConnections(servers(cluster), folder) for folder in revoked.values()]
+    ours.command("revoke", *(folder.name for folder in revoked.values()), *cluster.operator_arguments())
+    seconds = sum(connections.wait_for_refusal("is revoked") for connections in still_open)
+    assert seconds <= REFUSAL_SECONDS
+    expiring.wait_for_refusal("has expired", 10)
+
+    refused = []
+    for method, allowed in METHODS.items():
+        # Each stranger has a role that may call the method.
+        server, role = server_of(cluster, method), min(allowed)
+        for stranger in ([None], [foreign[role]], [expired[role]], [valid[role], ssl.TLSVersion.TLSv1_2], [None, None]):
+            with pytest.raises((ssl.SSLError, ConnectionError, http.client.BadStatusLine)):
+                connect(server, *stranger).call(method, UNREADABLE_HEAD)
+            refused.append(True)
+        refused.append("is revoked" in connect(server, revoked[role]).call(method, UNREADABLE_HEAD).refusal)
+        assert refused[-1], method
+        for role in ROLES:
+            refused.append(bool(connect(server, valid[role]).call(method, UNREADABLE_HEAD).refusal))
+            assert refused[-1] == (role not in allowed), (method, role)
+    for role in ROLES:
+        connection = connect(cluster.process("metadata-1"), valid[role])
+        assert "an unknown method" in connection.call("metadata/shutdown").refusal
+        for heading, send in (("Commands", submit), ("Queries", query)):
+            for name, allowed in documented_rights(heading).items():
+                refused.append(bool(send(connection, name).refusal))
+                assert refused[-1] == (role not in allowed), (name, role)
+    print(
+        f"{COUNTS_PREFIX}strangers: {len(METHODS)} methods, {len(COMMAND_TAGS)} commands, {len(QUERY_TAGS)} queries; "
+        f"{sum(refused)} calls refused and {refused.count(False)} allowed as documented; "
+        f"revoked on open connections after {seconds:.1f} s"
+    )
+
+    grow = [cairn_binary(), "cluster", "grow", "--metadata", cluster.process("metadata-1")["address"], "--certificates"]
+    for folders, reason in ((revoked, b"is revoked"), (foreign, b"not issued by an"), (expired, b"has expired")):
+        assert reason in run([*grow, folders["operator"]], check=False).stderr
+
+    # A metadata node that restarts alone cannot ask the root shard.
+    first = cluster.process("metadata-1")
+    cluster.kill_processes(cluster.processes("metadata"))
+    cluster.start_processes([first], ready=False)
+    connection = wait_until(lambda: connect(first, revoked["metadata"]), "the node listens", 30)
+    assert "is revoked" in connection.call("metadata/vote").refusal
+
+
+def test_a_node_cannot_pose_as_another(cluster):
+    def refusals(holder, call):
+        folder = cluster.authority.directory / holder
+        return "".join(call(connect(process, folder)).refusal for process in cluster.processes("metadata"))
+
+    def wait_for_refusal(holder, call, reason):
+        # Only the leader of the root shard checks registrations, and the leader may be changing.
+        wait_until(lambda: f"no right to {reason}" in refusals(holder, call), f"{holder} may not {reason}", 10)
+
+    def register(claim, name, role):
+        return lambda node: submit(node, "RegisterNode", {2: claim, 4: {1: name, 3: role}}, ROOT_SHARD)
+
+    victim, voter = node_id(cluster, "storage-2"), node_id(cluster, "metadata-2")
+    claim = bytes.fromhex((Path(cluster.process("storage-2")["data"][0]) / "node").read_text())
+    wait_for_refusal("storage-1", register(claim, "storage-1", "storage"), "register a node")
+    wait_for_refusal("storage-1", register(claim, "storage-2", "storage"), "register a node")
+    wait_for_refusal("storage-1", register(b"new", "storage-1", "metadata"), "register a node")
+    assert not refusals("storage-2", register(claim, "storage-2", "storage"))
+    wait_for_refusal("storage-1", lambda node: submit(node, "RegisterDisk", {4: victim}, ROOT_SHARD), "register a disk")
+    wait_for_refusal("storage-1", lambda node: node.call("metadata/report", encode({1: victim})), "act as node")
+    wait_for_refusal("gateway-1", lambda node: submit(node, "OpenSession", {1: victim}), "act as node")
+    for method in ("append", "vote", "pre-vote", "snapshot", "transfer", "hello"):
+        wait_for_refusal("metadata-1", lambda node: node.call(f"metadata/{method}", encode({2: voter})), "act as node")
+
+    in_session = encode({1: NO_SUCH_SHARD, 2: {1: 1, 5: {COMMAND_TAGS["MarkDegraded"]: b""}}})
+    wait_for_refusal("storage-1", lambda node: node.call("metadata/submit", in_session), "use a session")
+    for command, fields, reason in (
+        ("RegisterNode", {4: {1: "x" * 3_000}}, "send a registration of more than"),
+        ("RegisterDisk", {7: "x" * 3_000}, "send a registration of more than"),
+        ("RegisterNode", {3: 2**64 - 1}, "choose the id"),
+        ("RegisterDisk", {3: 2**64 - 1, 4: node_id(cluster, "storage-1")}, "choose such a high id"),
+    ):
+        wait_for_refusal("storage-1", lambda node: submit(node, command, fields, ROOT_SHARD), reason)
+
+    neighbour = connect(cluster.process("storage-2"), cluster.authority.directory / "storage-1")
+    huge_epoch = encode({1: 1, 2: {1: 1, 2: 2**30}})
+    assert "no right to raise an epoch" in neighbour.call("storage/raise-epochs", huge_epoch).refusal
+
+    # storage-1 takes the address of another storage node, and then that of a metadata node.
+    log, impostor = Path(cluster.process("gateway-1")["log"]), cluster.process("storage-1")
+    configure(impostor, "node-advertise", f'"{impostor["address"]}"')
+    for name, expected in (("storage-2", "storage-2"), ("metadata-3", "the role metadata")):
+        cluster.kill_processes([cluster.process(name), cluster.process("storage-1")])
+        configure(impostor, "node-listen", f'"{cluster.process(name)["address"]}"')
+        cluster.start_processes([impostor])
+        warning = f"the certificate belongs to storage-1 (role storage), but {expected} was expected"
+        wait_until(lambda: warning in log.read_text(), "the gateway refuses the server", 30)
+
+
+def test_a_removed_node_is_refused_until_its_name_is_readmitted(cluster):
+    leaving = [cluster.process("gateway-2"), cluster.process("storage-2")]
+    staying = [process for process in servers(cluster) if process not in leaving]
+    cluster.kill_processes(leaving)
+    for process in leaving:
+        name = process["name"]
+        connections = OpenConnections(staying, cluster.authority.directory / name)
+        remove = ["node", "remove", str(node_id(cluster, name))]
+        wait_until(lambda: cluster.admin.command(*remove, check=False).returncode == 0, "the node is removed", 60)
+        connections.wait_for_refusal("was removed")
+        assert name.encode() in cert_command(cluster, "refused").stdout
+        readmitted = cert_command(cluster, "readmit", process["role"], name).stdout.decode()
+        for directory in process["data"]:
+            shutil.rmtree(directory)
+            os.mkdir(directory)
+        cluster.start_processes([process])
+        assert f"as node {node_id(cluster, name)}." in readmitted
+
+
+def test_a_node_works_with_a_certificate_from_another_tool(cluster, tmp_path):
+    """Imitates cert-manager and Kubernetes: an RSA key, an empty subject, and files behind a symbolic link."""
+    process, authority = cluster.process("storage-1"), cluster.authority.directory / "ca" / "current.pem"
+    extensions = ["subjectAltName=critical,DNS:storage-1.storage.cairn.internal", "basicConstraints=CA:FALSE"]
+    request = ["openssl", "req", "-x509", "-CA", authority, "-newkey", "rsa:2048", "-nodes", "-subj", "/"]
+    request += ["-addext", extensions[0], "-addext", extensions[1], "-keyout", "tls.key", "-out", "tls.crt"]
+    run(request, cwd=tmp_path)
+    folder = cluster.authority.directory / "storage-1"
+    shutil.copy(folder / "ca.crt", tmp_path)
+    shutil.rmtree(folder)
+    folder.symlink_to(tmp_path)
+    wait_until(lambda: "tls.crt is in use" in Path(process["log"]).read_text(), "the files are in use", FILES_SECONDS)
+
+    def is_up():
+        return next(node["up"] for node in cluster.admin.status()["nodes"] if node["name"] == "storage-1")
+
+    cluster.restart("storage-1")
+    assert is_up()
+    serial = run(["openssl", "x509", "-noout", "-serial", "-in", folder / "tls.crt"]).stdout.decode().split("=")[1]
+    cert_command(cluster, "revoke", "--serial", serial.strip())
+    wait_until(lambda: not is_up(), "the gateway refuses the revoked server", REFUSAL_SECONDS)
+
+
+def change_files(cluster, file, *command):
+    """Runs `cairn cluster cert`, and waits until every process uses the new content of its `file`."""
+
+    def reloads():
+        return [Path(process["log"]).read_text().count(f"/{file} is in use") for process in cluster.processes()]
+
+    before = reloads()
+    cluster.authority.command(*command)
+    wait_until(lambda: all(now > old for now, old in zip(reloads(), before)), f"{file} is in use", FILES_SECONDS)
+
+
+def test_the_authority_and_all_certificates_change_under_load(own_cluster, full_form):
+    cluster = own_cluster.start()
+    authority, rounds = cluster.authority, 5 if full_form else 1
+    title = f"rotation of {rounds} CA, {2 * rounds * len(cluster.processes())} certificates"
+    with SteadyLoad(cluster, create_bucket(cluster), title) as load:
+        for _ in range(rounds):
+            load.wait_for_requests(100)
+            old = OpenConnections(servers(cluster), authority.operator)
+            for step, file in (("begin", "ca.crt"), ("reissue", "tls.crt"), ("finish", "ca.crt")):
+                assert not any(old.refusals())
+                change_files(cluster, file, "rotate", step)
+                load.wait_for_requests(100)
+            old.wait_for_refusal("not issued by an authority")
+
+            # The way to replace leaked keys without an outage: renew first, then revoke the old certificates.
+            old, serials = OpenConnections(servers(cluster), authority.operator), authority.serials("current")
+            change_files(cluster, "tls.crt", "renew", "--all")
+            for serial in serials.values():
+                authority.command("revoke", "--serial", serial, *cluster.operator_arguments())
+            old.wait_for_refusal("is revoked")
+            assert authority.serials("revoked") == serials
+        load.wait_for_requests(200)
+    for process in servers(cluster):
+        shown = connect(process, authority.operator).stream.getpeercert(binary_form=True)
+        assert shown == ssl.PEM_cert_to_DER_cert((authority.directory / process["name"] / "tls.crt").read_text())
+    assert all(node["up"] for node in cluster.admin.status()["nodes"])

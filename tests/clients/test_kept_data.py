@@ -1,0 +1,49 @@
+"""This build and the next release read the data directories that earlier releases have left."""
+
+import pytest
+
+from harness.errors import refused
+from harness.kept_data import FOLDER, LARGE, complete_upload, describe, restore
+from harness.releases import STAND_IN, THIS_BUILD, format_of, running, upgrade_command, upgrade_status
+from harness.waiting import wait_until
+
+pytestmark = pytest.mark.faults
+
+FORMATS = sorted(int(folder.name.removeprefix("format-")) for folder in FOLDER.iterdir())
+
+
+def assert_everything_works(s3, expected):
+    assert describe(s3) == expected
+    for version in expected["locks"]["versions"]:
+        with refused(403, "AccessDenied"):
+            s3.delete_object(Bucket="locks", Key=version["Key"], VersionId=version["VersionId"])
+    with refused(403, "AccessDenied"):
+        s3.put_object(Bucket="versions", Key="denied")
+    assert expected["versions"]["uploads"]
+    for upload in expected["versions"]["uploads"]:
+        at = {"Bucket": "versions", "Key": upload["Key"]}
+        version = complete_upload(s3, at, upload["UploadId"])["VersionId"]
+        assert s3.get_object(**at, VersionId=version)["Body"].read() == LARGE
+
+
+@pytest.mark.parametrize("number", FORMATS)
+@pytest.mark.parametrize("release", [THIS_BUILD, STAND_IN], ids=["this build", "stand-in"])
+def test_the_server_of_every_earlier_release_is_read_back_whole(own_server, number, release):
+    expected = restore(own_server, FOLDER / f"format-{number}")
+    own_server.extra = ["--finish-upgrade-after", "0s"]
+    with running(release):
+        own_server.start()
+    newest = FORMATS[-1] + (release is STAND_IN)
+    wait_until(lambda: format_of(own_server.disks()[0]) == newest, f"the server has format {newest}", 30)
+    assert_everything_works(own_server.s3(), expected)
+
+
+def test_the_cluster_of_the_previous_release_is_read_back_whole(own_cluster):
+    release, number = (THIS_BUILD, FORMATS[-2]) if len(FORMATS) > 1 else (STAND_IN, FORMATS[-1])
+    with running(release):
+        expected = restore(own_cluster, FOLDER / f"format-{number}")
+        own_cluster.start()
+    assert describe(own_cluster.s3()) == expected
+    upgrade_command(own_cluster, "finish")
+    assert upgrade_status(own_cluster)["format"] == number + 1
+    assert_everything_works(own_cluster.s3(), expected)

@@ -1,0 +1,186 @@
+"""Upgrades and rollbacks, for a cluster under load and for `cairn server`."""
+
+import time
+from itertools import zip_longest
+from pathlib import Path
+
+import pytest
+
+from harness.kept_data import data_directories
+from harness.processes import cairn_binary, run
+from harness.releases import (
+    NEW,
+    OLD,
+    STAND_IN,
+    STAND_IN_WRITING_EARLY,
+    format_of,
+    running,
+    upgrade_command,
+    upgrade_status,
+)
+from harness.steady_load import COUNTS_PREFIX, SteadyLoad
+from harness.waiting import wait_until
+
+pytestmark = pytest.mark.faults
+
+NEW_COMMAND_APPLIED = "the command of the stand-in release was applied"
+SERVER_FINISHED = "is finished: older releases cannot start any more"
+SERVER_WAITS = "can still come back"
+
+
+def mixed_order(cluster):
+    """Returns the names of all processes. The roles take turns, as when a chart rolls all of them at once."""
+    roles = [cluster.processes(role) for role in ("metadata", "gateway", "storage")]
+    return [process["name"] for turn in zip_longest(*roles) for process in turn if process]
+
+
+def install(cluster, load, name, release):
+    """Restarts one process with another release."""
+    process = cluster.process(name)
+    with running(release):
+        if process["role"] == "gateway":
+            with load.avoiding(f"http://{process['address']}"):
+                cluster.restart(name)
+        else:
+            cluster.restart(name)
+
+
+def shards_that_differ(cluster):
+    """Returns the shards whose members have written different bytes at any time. The load must have stopped."""
+
+    def settled():
+        shards = upgrade_status(cluster)["shards"]
+        indexes = [[member["index"] for member in shard["members"]] for shard in shards]
+        return all(len(three) == 3 and len(set(three)) == 1 for three in indexes) and shards
+
+    shards = wait_until(settled, "three members of each shard have applied the same commands", 30)
+    return [shard for shard in shards if len({member["digest"] for member in shard["members"]}) > 1]
+
+
+def file_states(directories):
+    """Returns a value that changes with every write to these directories."""
+    paths = [path for directory in map(Path, directories) for path in (directory, *directory.rglob("*"))]
+    return {path: (path.stat().st_size, path.stat().st_mtime_ns) for path in paths}
+
+
+def refusal_of_finish(cluster):
+    done = upgrade_command(cluster, "finish", check=False)
+    assert done.returncode == 1, done.stdout
+    return done.stderr.decode()
+
+
+def assert_old_release_is_refused(cluster, process, new_name):
+    cluster.stop_processes([process])
+    before = file_states(process.get("data", []))
+    with running(OLD):
+        done = run([cairn_binary(), process["role"], "--config", process["config"]], check=False, seconds=60)
+    assert done.returncode == 1 and f"install release {new_name}" in (done.stdout + done.stderr).decode(), done
+    assert file_states(process.get("data", [])) == before
+
+
+def test_a_cluster_is_upgraded_rolled_back_and_upgraded_again_without_a_failed_request(own_cluster, full_form):
+    cluster = own_cluster
+    with running(OLD):
+        cluster.start()
+    cluster.s3().create_bucket(Bucket="load")
+    names, old_format = mixed_order(cluster), upgrade_status(cluster)["format"]
+    gateway_log = Path(cluster.processes("gateway")[0]["log"])
+
+    def roll(some_names, release):
+        for name in some_names:
+            install(cluster, load, name, release)
+            load.wait_for_requests(500 if full_form else 50)
+
+    with SteadyLoad(cluster, "load", "upgrade") as load:
+        roll(names[:-1], NEW)
+        assert f"{names[-1]} has release" in refusal_of_finish(cluster)
+        roll(names[-1:], NEW)
+        status = upgrade_status(cluster)
+        assert (status["format"], status["can_roll_back"], status["obstacles"]) == (old_format, True, [])
+        roll(names, OLD)
+        assert b"nothing to finish" in upgrade_command(cluster, "finish").stdout
+        roll(reversed(names), NEW)
+        assert NEW_COMMAND_APPLIED not in gateway_log.read_text()
+        upgrade_command(cluster, "finish")
+        load.wait_for_requests(200)
+
+    status = upgrade_status(cluster)
+    assert (status["is_finished"], status["can_roll_back"], status["obstacles"]) == (True, False, [])
+    assert {shard["format"] for shard in status["shards"]} == {old_format + 1}
+    if NEW is STAND_IN:
+        wait_until(lambda: NEW_COMMAND_APPLIED in gateway_log.read_text(), "a gateway sends the new command", 30)
+    quarantined = [path for path in cluster.log_paths() if "quarantined" in path.read_text()]
+    print(f"{COUNTS_PREFIX}upgrade: {3 * len(names)} restarts, {len(quarantined)} quarantined")
+    assert quarantined == [] and shards_that_differ(cluster) == []
+
+    wait_until(lambda: set(map(format_of, data_directories(cluster))) == {old_format + 1}, "all disks are marked", 30)
+    for role in ("gateway", "storage", "metadata"):
+        assert_old_release_is_refused(cluster, cluster.processes(role)[0], status["processes"][0]["release"])
+
+
+def test_the_comparison_of_members_notices_a_field_that_is_written_before_finish(own_cluster):
+    own_cluster.storage_count = own_cluster.gateway_count = 1
+    s3 = own_cluster.start().s3()
+    s3.create_bucket(Bucket="early")
+    with running(STAND_IN_WRITING_EARLY):
+        own_cluster.restart("metadata-1")
+    assert shards_that_differ(own_cluster) == []
+    s3.put_object(Bucket="early", Key="key", Body=b"body")
+    assert len(shards_that_differ(own_cluster)) == 1
+
+
+def test_finish_waits_for_every_metadata_node_but_not_for_a_stopped_gateway(own_cluster):
+    cluster = own_cluster
+    cluster.storage_count = cluster.gateway_count = 1
+    with running(OLD):
+        cluster.start()
+    cluster.stop_processes(cluster.processes("gateway"))
+    with running(NEW):
+        for name in ("storage-1", "metadata-1", "metadata-2", "metadata-3"):
+            cluster.restart(name)
+        cluster.stop_processes([cluster.process("metadata-3")])
+        assert "metadata-3 does not answer" in refusal_of_finish(cluster)
+        cluster.start_processes([cluster.process("metadata-3")])
+    assert b"can still come back" in upgrade_command(cluster, "status").stdout
+    assert b"is finished" in upgrade_command(cluster, "finish").stdout
+
+
+def start_server(server, release, awaited_line):
+    """Starts the server with an empty log, and waits for a line in it."""
+    log = server.directory / "server.log"
+    log.unlink(missing_ok=True)
+    with running(release):
+        server.start()
+    wait_until(lambda: awaited_line in log.read_text(), f"the server logs {awaited_line!r}", 60)
+
+
+def assert_old_server_is_refused(server):
+    assert server.stop() == 0
+    before = file_states(server.disks())
+    with running(OLD):
+        assert server.launch().daemon.wait() == 1
+    assert "install release" in server.logs()
+    assert file_states(server.disks()) == before
+
+
+def test_a_server_can_go_back_until_it_finishes_its_upgrade_by_itself(own_server):
+    server, delay = own_server, 6
+    start_server(server, OLD, "started")
+    server.s3().create_bucket(Bucket="kept")
+    server.stop()
+    start_server(server, NEW, SERVER_WAITS)
+    server.s3().put_object(Bucket="kept", Key="key", Body=b"written by the new release")
+    server.stop()
+    start_server(server, OLD, "started")
+    assert server.s3().get_object(Bucket="kept", Key="key")["Body"].read() == b"written by the new release"
+    server.stop()
+
+    server.extra, began = ["--finish-upgrade-after", f"{delay}s"], time.monotonic()
+    start_server(server, NEW, SERVER_FINISHED)
+    assert time.monotonic() - began >= delay, "the time before the rollback does not count"
+    assert_old_server_is_refused(server)
+
+
+def test_a_new_server_begins_with_the_newest_format(own_server):
+    start_server(own_server, NEW, "started")
+    assert_old_server_is_refused(own_server)
