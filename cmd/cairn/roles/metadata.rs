@@ -84,6 +84,8 @@ struct MetadataRole {
 struct ServedNode {
     member: OpenMember,
     tasks: Tasks,
+    /// A child of `tasks`. The healer stops first, because its calls fail while the node stops.
+    healer: Tasks,
 }
 
 impl MetadataRole {
@@ -102,14 +104,16 @@ impl MetadataRole {
         let board = node.health_board();
         let leading_board = Box::new(move || board.is_leading().then(|| Arc::clone(&board)));
         let settings = HealerSettings { rebuild_after: *rebuild_after };
-        Healer::new(context.clone(), self.client.clone(), leading_board, settings).start();
+        let healer = context.tasks.child();
+        let healing = Context { tasks: healer.clone(), ..context.clone() };
+        Healer::new(healing, self.client.clone(), leading_board, settings).start();
 
         let handler = MetadataHandler::new(node.service()).named(self.trust.name());
         let router = Router::new(self.trust.security.clone()).with(SERVICE_NAME, Arc::new(handler));
         context.tasks.spawn("metadata service", OnExit::Ignore, serve_grpc(context.clone(), listener, router));
         self.readiness.set_waits_for_cluster(true);
         context.tasks.spawn("wait for membership", OnExit::Ignore, become_ready(node, self.readiness.clone()));
-        Ok(ServedNode { member, tasks: context.tasks })
+        Ok(ServedNode { member, tasks: context.tasks, healer })
     }
 
     /// Runs until shutdown. Replaces a node that was given up with an empty one.
@@ -118,6 +122,7 @@ impl MetadataRole {
         loop {
             let end = select(tasks.shutdown_requested(), self.until_given_up(&served.member.node)).await;
             let Either::Right(old) = end else {
+                served.healer.shutdown(CALLS_WAIT_MAX).await;
                 // A node that stops soon after joining has not stored its peers yet, and could not find them again.
                 if served.member.node.has_caught_up()
                     && served.member.node.status().is_started

@@ -91,7 +91,7 @@ pub(crate) struct Node {
     /// Whether the generation of this start has been recorded on the node's own disk.
     begun: AtomicBool,
     /// Whether the node is about to stop.
-    is_leaving: AtomicBool,
+    is_leaving: watch::Sender<bool>,
     has_free_directory: AtomicBool,
     allows_one_voter: AtomicBool,
     directory_format: Mutex<FormatNumber>,

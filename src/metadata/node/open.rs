@@ -130,7 +130,7 @@ fn build(
         receiving: peers::Receiving::default(),
         started: watch::Sender::new(false),
         begun: AtomicBool::new(false),
-        is_leaving: AtomicBool::new(false),
+        is_leaving: watch::Sender::new(false),
         has_free_directory: AtomicBool::new(false),
         allows_one_voter: AtomicBool::new(false),
         directory_format: Mutex::default(),

@@ -1,13 +1,14 @@
 //! Lets a node restart without a pause for clients: the node hands its leaderships over before it stops, and tells when
 //! it has caught up afterwards.
 
-use std::sync::atomic::Ordering;
+use std::sync::Arc;
 
+use cairn_runtime::select::{Either, select};
 use cairn_types::NodeId;
 use futures::future::join_all;
 use openraft::async_runtime::WatchReceiver;
 
-use super::{MetadataNode, Shard};
+use super::{MetadataNode, Node, Shard};
 use crate::client::MetadataClient;
 use crate::limits::{ELECTION_MAX, HAND_OVER_ATTEMPTS_MAX, SEARCH_TIMEOUT, VOTER_LAG_MAX};
 use crate::root::of_host;
@@ -17,7 +18,7 @@ impl MetadataNode {
     /// Passes the leadership of each shard to another voter, so that no shard has to wait for an election timeout when
     /// this node stops. The node keeps a shard if no other voter runs. Call [`MetadataNode::stop`] next.
     pub async fn hand_over(&self) {
-        self.0.is_leaving.store(true, Ordering::Relaxed);
+        self.0.is_leaving.send_replace(true);
         let client = MetadataClient::new(self.0.context.clone(), self.0.directory.clone());
         for _ in 0..HAND_OVER_ATTEMPTS_MAX {
             let mut led = self.0.all_shards();
@@ -34,6 +35,20 @@ impl MetadataNode {
     /// Returns whether each member on this node has heard from a leader, and has nearly all committed entries.
     pub fn has_caught_up(&self) -> bool {
         self.0.all_shards().iter().all(|shard| shard.has_caught_up())
+    }
+}
+
+impl Node {
+    /// Runs background work of the root shard's leader until this node begins to hand its leaderships over. The work is
+    /// then dropped, as in a crash, and the next leader begins it again. Its calls would only fail and delay the stop.
+    pub(super) async fn run_until_leaving(self: Arc<Self>, work: impl Future<Output = ()>) {
+        let leaving = async {
+            // The wait cannot fail: `self` holds the sender.
+            let _ = self.is_leaving.subscribe().wait_for(|is_leaving| *is_leaving).await;
+        };
+        if let Either::Left(()) = select(leaving, Box::pin(work)).await {
+            self.context.tasks.shutdown_requested().await;
+        }
     }
 }
 

@@ -52,8 +52,8 @@ async fn try_start(node: &Arc<Node>) -> io::Result<bool> {
     let tasks = &node.context.tasks;
     tasks.spawn("metadata flusher", OnExit::Report, flush::run(node.me()));
     tasks.spawn("digest comparison", OnExit::Report, compare::run(node.me()));
-    tasks.spawn("root duties", OnExit::Report, root::run(node.me()));
-    tasks.spawn("members of shards", OnExit::Report, root::run_members(node.me()));
+    tasks.spawn("root duties", OnExit::Report, node.me().run_until_leaving(root::run(node.me())));
+    tasks.spawn("members of shards", OnExit::Report, node.me().run_until_leaving(root::run_members(node.me())));
     let mut announcement = Announcement::new(&identity, start, &waiting);
     let mut asked = node.context.clock.now();
     loop {

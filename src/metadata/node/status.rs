@@ -1,7 +1,6 @@
 //! Reports the status of a node and its shards.
 
 use std::collections::BTreeSet;
-use std::sync::atomic::Ordering;
 
 use cairn_catalog::rows::DigestRow;
 use cairn_types::{LogIndex, NodeId, ShardId};
@@ -18,7 +17,7 @@ impl Node {
             cluster: identity.cluster,
             node: identity.node,
             generation: identity.generation,
-            is_started: *self.started.borrow() && !self.is_leaving.load(Ordering::Relaxed),
+            is_started: *self.started.borrow() && !*self.is_leaving.borrow(),
             quarantine: self.quarantine.lock().clone().unwrap_or_default(),
             shards: self.all_shards().iter().map(|shard| shard.present_status()).chain(self.failed_shards()).collect(),
             hosted: identity.shards.iter().map(|hosted| hosted.shard).collect(),

@@ -44,8 +44,7 @@ pub(crate) async fn run(node: Arc<Node>) {
         if let Either::Left(()) = select(context.tasks.shutdown_requested(), pause).await {
             return;
         }
-        // A stop interrupts the turn, as a crash would. The next leader begins the work again.
-        select(context.tasks.shutdown_requested(), duties.turn()).await;
+        duties.turn().await;
     }
 }
 
