@@ -7,10 +7,11 @@
 use std::sync::OnceLock;
 
 use cairn_types::{FRAGMENTS_MAX, FragmentIndex, Geometry};
-use reed_solomon_erasure::galois_8::{ReedSolomon, mul_slice, mul_slice_xor};
+use reed_solomon_erasure::{Field as _, ReedSolomon};
 
 use crate::codec::{Codec, ReconstructError};
 use crate::decode_matrix::{DecodeMatrix, Row};
+use crate::field::Field;
 
 const INDEXES: usize = FRAGMENTS_MAX as usize;
 
@@ -28,7 +29,7 @@ struct ReedSolomonCodec {
     geometry: Geometry,
     /// `None` if no arithmetic is needed: either `m` is 0, or `k` is 1 and the parity cells are copies of the data
     /// cell.
-    encoder: Option<ReedSolomon>,
+    encoder: Option<ReedSolomon<Field>>,
     /// Row `j` holds the coefficients for computing parity cell `j` from the data cells.
     parity_rows: [Row; INDEXES],
 }
@@ -129,15 +130,15 @@ impl Sources<'_> {
     fn sum(&self, factors: &Row, out: &mut [u8]) {
         let mut terms = self.cells.iter().zip(factors).take(self.count).filter(|(_, factor)| **factor != 0);
         match terms.next() {
-            Some((cell, factor)) => mul_slice(*factor, cell, out),
+            Some((cell, factor)) => Field::mul_slice(*factor, cell, out),
             None => out.fill(0),
         }
-        terms.for_each(|(cell, factor)| mul_slice_xor(*factor, cell, out));
+        terms.for_each(|(cell, factor)| Field::mul_slice_add(*factor, cell, out));
     }
 }
 
 /// Recovers the library's encoding matrix, which is private, by encoding the identity matrix.
-fn encoding_rows(encoder: &ReedSolomon, data: usize, parity: usize) -> [Row; INDEXES] {
+fn encoding_rows(encoder: &ReedSolomon<Field>, data: usize, parity: usize) -> [Row; INDEXES] {
     let mut identity = [[0u8; INDEXES]; INDEXES];
     for (place, row) in identity.iter_mut().enumerate().take(data) {
         row[place] = 1;
