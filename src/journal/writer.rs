@@ -12,12 +12,13 @@
 
 use std::collections::VecDeque;
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use bytes::Bytes;
 use cairn_runtime::Tasks;
 use cairn_runtime::disk::{SECTOR_BYTES, is_full};
 use cairn_runtime::select::{Either, select};
+use metrics::Counter;
 
 use crate::compose::{Composer, end_after, first_frame};
 use crate::error::AppendError;
@@ -31,6 +32,9 @@ use crate::queue::{Done, Queue, Queued, Work};
 use crate::record::Record;
 use crate::recovery::seal_sector;
 use crate::roll::Folder;
+
+static COPIED_BYTES: LazyLock<Counter> =
+    LazyLock::new(|| metrics::counter!("cairn_copied_bytes_total", "step" => "flush"));
 
 /// The file being written.
 struct Current {
@@ -229,7 +233,7 @@ impl Writer {
             waiters.push((queued.done, places));
             bytes += queued.bytes;
         }
-        metrics::counter!("cairn_copied_bytes_total", "step" => "flush").increment(composer.copied());
+        COPIED_BYTES.increment(composer.copied());
         let (header, pieces) = composer.finish(current.number, current.number - 1);
         Composed { header, pieces, waiters, bytes }
     }

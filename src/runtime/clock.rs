@@ -5,10 +5,12 @@
 //! clock, so time advances only when no task can run.
 
 use std::future::Future;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use cairn_types::UnixMillis;
+
+use crate::limits::WAKE_UP_INTERVAL;
 
 /// A point in monotonic time.
 pub type Instant = tokio::time::Instant;
@@ -25,14 +27,18 @@ pub trait WallClock: Send + Sync + 'static {
 
 /// The clock of a node. Cheap to clone.
 #[derive(Clone)]
-pub struct Clock {
+pub struct Clock(Arc<Shared>);
+
+struct Shared {
     wall: Arc<dyn WallClock>,
+    /// The time of the first call of [`Clock::sleep_about`]. Shared wake-ups are counted from here.
+    origin: OnceLock<Instant>,
 }
 
 impl Clock {
     /// Creates a clock that takes its wall-clock time from `wall`.
     pub fn new(wall: Arc<dyn WallClock>) -> Self {
-        Self { wall }
+        Self(Arc::new(Shared { wall, origin: OnceLock::new() }))
     }
 
     /// Returns the monotonic time.
@@ -42,7 +48,7 @@ impl Clock {
 
     /// Returns the wall-clock time.
     pub fn wall(&self) -> UnixMillis {
-        self.wall.wall()
+        self.0.wall.wall()
     }
 
     /// # Cancel safety
@@ -57,6 +63,21 @@ impl Clock {
         tokio::time::sleep(duration).await;
     }
 
+    /// Sleeps between two rounds of a periodic task. The end is rounded to the nearest multiple of
+    /// [`WAKE_UP_INTERVAL`], so that all such tasks wake up together: waking a thread costs more than most of them do.
+    ///
+    /// # Cancel safety
+    /// Cancel-safe.
+    pub async fn sleep_about(&self, duration: Duration) {
+        if duration < WAKE_UP_INTERVAL {
+            return self.sleep(duration).await;
+        }
+        let origin = *self.0.origin.get_or_init(|| self.now());
+        let latest = self.now() + duration + WAKE_UP_INTERVAL / 2;
+        let excess = (latest - origin).as_nanos() % WAKE_UP_INTERVAL.as_nanos();
+        self.sleep_until(latest - Duration::from_nanos(excess as u64)).await;
+    }
+
     /// Runs `future` until `deadline`, then drops it. Only pass futures that are safe to cancel.
     pub async fn until<F: Future>(&self, deadline: Instant, future: F) -> Result<F::Output, Elapsed> {
         tokio::time::timeout_at(deadline, future).await.map_err(|_| Elapsed)
@@ -65,5 +86,28 @@ impl Clock {
     /// Runs `future` for at most `duration`, then drops it; see [`Clock::until`].
     pub async fn within<F: Future>(&self, duration: Duration, future: F) -> Result<F::Output, Elapsed> {
         self.until(self.now() + duration, future).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use crate::Context;
+    use crate::sim::SimWorld;
+
+    #[test]
+    fn periodic_tasks_that_begin_at_different_times_wake_up_together() {
+        SimWorld::run(1, |_| async {
+            let clock = Context::current().clock;
+            clock.sleep_about(Duration::from_secs(1)).await;
+            let began = clock.now();
+            let ends = [0, 30, 240, 260, 700].map(async |delay| {
+                clock.sleep(Duration::from_millis(delay)).await;
+                clock.sleep_about(Duration::from_secs(2)).await;
+                (clock.now() - began).as_millis()
+            });
+            assert_eq!(futures::future::join_all(ends).await, [2_000, 2_000, 2_000, 2_500, 2_500]);
+        });
     }
 }

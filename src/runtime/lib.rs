@@ -15,6 +15,7 @@ pub mod collections;
 pub mod context;
 pub mod disk;
 pub mod entropy;
+pub mod gauges;
 pub mod kv;
 pub mod limits;
 pub mod net;
@@ -25,6 +26,7 @@ pub mod select;
 pub mod sim;
 pub mod tasks;
 mod threads;
+pub mod trace;
 pub mod watch;
 
 pub use clock::{Clock, Elapsed, Instant};

@@ -6,6 +6,9 @@ use std::time::Duration;
 /// only for a task that blocks.
 pub const ABORT_WAIT: Duration = Duration::from_secs(1);
 
+/// Time between the moments at which the periodic tasks of a process wake up.
+pub const WAKE_UP_INTERVAL: Duration = Duration::from_millis(500);
+
 /// Threads of one disk for everything except writes and syncs. They keep the queue of a flash device filled with reads
 /// while a sync runs. More threads would only cost memory.
 pub const DISK_THREADS: usize = 8;

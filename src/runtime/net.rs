@@ -47,6 +47,12 @@ pub trait Network: Send + Sync + 'static {
     /// Cancel-safe.
     async fn connect(&self, address: &Address) -> io::Result<BoxStream>;
 
+    /// Returns one address for each IP address of the host. A network without DNS returns `address` itself. Has no time
+    /// limit of its own.
+    async fn resolve(&self, address: &Address) -> io::Result<Vec<Address>> {
+        Ok(vec![address.clone()])
+    }
+
     /// Listens on `address`. Port 0 selects a free port.
     async fn listen(&self, address: SocketAddr) -> io::Result<Arc<dyn Listener>>;
 }

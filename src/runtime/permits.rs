@@ -6,6 +6,8 @@ use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+use crate::gauges;
+
 /// Bytes per unit of the semaphore. tokio takes at most `u32::MAX` units at once, so a unit of one byte would limit a
 /// permit to 4 GiB.
 const UNIT_BYTES: u64 = 1_024;
@@ -26,6 +28,14 @@ impl ByteBudget {
     pub fn new(bytes: u64) -> Self {
         let units = u32::try_from(bytes.div_ceil(UNIT_BYTES)).expect("a budget is below 4 TiB");
         Self { semaphore: Arc::new(Semaphore::new(units as usize)), units }
+    }
+
+    /// Shows the budget and its use in the metrics, as the limit `name`.
+    #[must_use]
+    pub fn shown_as(self, name: &'static str) -> Self {
+        let bytes = u64::from(self.units) * UNIT_BYTES;
+        gauges::limit(name, bytes, &self.semaphore, move |free| bytes - free.available_permits() as u64 * UNIT_BYTES);
+        self
     }
 
     /// Takes `bytes` from the budget, waiting if necessary. A request larger than the whole budget takes all of it.

@@ -14,6 +14,8 @@ use std::sync::Arc;
 use parking_lot::{Condvar, Mutex};
 use tokio::sync::{Semaphore, oneshot};
 
+use crate::gauges;
+
 type Job = Box<dyn FnOnce() + Send + 'static>;
 
 /// A thread pool. The threads end once this value is dropped and the queue is empty.
@@ -38,6 +40,9 @@ impl ThreadPool {
     pub(crate) fn start(name: &str, count: usize, queue_max: usize) -> io::Result<Self> {
         // Create the pool first: if a thread fails to start, dropping the pool stops the threads that already run.
         let threads = Self { shared: Arc::default(), room: Arc::new(Semaphore::new(queue_max)) };
+        gauges::limit("queued_disk_calls", queue_max as u64, &threads.room, move |room| {
+            (queue_max - room.available_permits()) as u64
+        });
         for number in 0..count {
             let shared = Arc::clone(&threads.shared);
             std::thread::Builder::new().name(format!("{name}-{number}")).spawn(move || shared.work())?;

@@ -32,6 +32,12 @@ impl Network for TcpNetwork {
         Ok(Box::new(stream))
     }
 
+    async fn resolve(&self, address: &Address) -> io::Result<Vec<Address>> {
+        let Host::Name(name) = address.host() else { return Ok(vec![address.clone()]) };
+        let ips = self.resolver.resolve(name).await?;
+        Ok(ips.into_iter().map(|ip| SocketAddr::new(ip, address.port()).into()).collect())
+    }
+
     async fn listen(&self, address: SocketAddr) -> io::Result<Arc<dyn Listener>> {
         let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP))?;
         // Allows a restarted process to use its port while old connections are still in TIME_WAIT.

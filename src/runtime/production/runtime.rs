@@ -120,7 +120,7 @@ struct LoggingHook;
 
 impl ExitHook for LoggingHook {
     fn panicked(&self, name: &'static str, on_exit: OnExit, message: &str) {
-        metrics::counter!("cairn_task_panics_total", "task" => name).increment(1);
+        metrics::counter!("cairn_task_panics_total").increment(1);
         tracing::error!(task = name, message, "a task panicked");
         abort_if_needed(name, on_exit);
     }

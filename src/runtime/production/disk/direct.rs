@@ -88,7 +88,7 @@ pub(super) fn write_all(file: &OwnedFd, mut offset: u64, pieces: &[Bytes], is_sy
         let mut slices: Vec<IoSlice<'_>> = pieces.iter().map(|piece| IoSlice::new(piece)).collect();
         let mut slices = &mut slices[..];
         while !slices.is_empty() {
-            match rustix::io::pwritev2(file, slices, offset, flags) {
+            match write_once(file, slices, offset, flags) {
                 Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
                 Ok(count) => {
                     offset += count as u64;
@@ -100,6 +100,20 @@ pub(super) fn write_all(file: &OwnedFd, mut offset: u64, pieces: &[Bytes], is_sy
         }
     }
     Ok(())
+}
+
+/// Calls `pwritev2`, or does the same in two calls where it is missing: under QEMU's emulation and before Linux 4.6.
+fn write_once(file: &OwnedFd, slices: &[IoSlice<'_>], offset: u64, flags: ReadWriteFlags) -> Result<usize, Errno> {
+    match rustix::io::pwritev2(file, slices, offset, flags) {
+        Err(Errno::NOSYS) => {
+            let count = rustix::io::pwritev(file, slices, offset)?;
+            if flags.contains(ReadWriteFlags::DSYNC) {
+                rustix::fs::fdatasync(file)?;
+            }
+            Ok(count)
+        }
+        result => result,
+    }
 }
 
 /// Reads until `buffer` is full or the file ends. Returns the number of bytes read.

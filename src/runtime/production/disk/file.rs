@@ -173,7 +173,7 @@ impl File for RealFile {
                 self.0.disk.counters.read_bytes.increment(len as u64);
                 Ok(Some(buffer.into()))
             }
-            Err(Errno::AGAIN | Errno::OPNOTSUPP | Errno::INTR) => Ok(None),
+            Err(Errno::AGAIN | Errno::OPNOTSUPP | Errno::NOSYS | Errno::INTR) => Ok(None),
             Err(error) => Err(error.into()),
         }
     }

@@ -83,11 +83,11 @@ struct Counters {
 }
 
 impl Counters {
-    fn new(disk: &str) -> Self {
+    fn new(directory: &str) -> Self {
         Self {
-            syncs: metrics::counter!("cairn_disk_syncs_total", "disk" => disk.to_owned()),
-            written_bytes: metrics::counter!("cairn_disk_written_bytes_total", "disk" => disk.to_owned()),
-            read_bytes: metrics::counter!("cairn_disk_read_bytes_total", "disk" => disk.to_owned()),
+            syncs: metrics::counter!("cairn_disk_syncs_total", "directory" => directory.to_owned()),
+            written_bytes: metrics::counter!("cairn_disk_written_bytes_total", "directory" => directory.to_owned()),
+            read_bytes: metrics::counter!("cairn_disk_read_bytes_total", "directory" => directory.to_owned()),
         }
     }
 }
@@ -95,6 +95,11 @@ impl Counters {
 impl RealDisk {
     /// Opens and locks the existing directory `root`. Blocks for a moment, so call it only at startup.
     pub fn open(root: &Path) -> Result<Self, OpenDiskError> {
+        Self::open_with_pool(root, DISK_POOL_BYTES)
+    }
+
+    /// Like [`RealDisk::open`], but the disk keeps at most `pool_bytes` of idle buffers.
+    pub fn open_with_pool(root: &Path, pool_bytes: usize) -> Result<Self, OpenDiskError> {
         let io = |source| OpenDiskError::Io { path: root.to_owned(), source };
         let metadata = fs::metadata(root).map_err(io)?;
         if !metadata.is_dir() {
@@ -112,7 +117,7 @@ impl RealDisk {
             is_direct,
             threads: ThreadPool::start("disk", DISK_THREADS, DISK_QUEUE_MAX).map_err(io)?,
             writers: ThreadPool::start("disk-write", DISK_WRITE_THREADS, DISK_QUEUE_MAX).map_err(io)?,
-            pool: BufferPool::new(DISK_POOL_BYTES),
+            pool: BufferPool::new(pool_bytes),
             folders: Mutex::default(),
             counters: Counters::new(&label),
             label,
