@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use cairn_runtime::{Instant, OnExit, Tasks};
+use cairn_runtime::{Instant, OnExit, Tasks, trace};
 use cairn_types::ErrorKind;
 
 use crate::message::{Failure, Message};
@@ -76,10 +76,11 @@ impl Router {
         held: impl Send + 'static,
     ) -> Result<Message, Failure> {
         let router = self.clone();
-        let call = tasks.spawn("rpc call", OnExit::Ignore, async move {
+        let call = trace::inherit(async move {
             let _held = held;
             router.handle(&caller, &path, message, deadline).await
         });
+        let call = tasks.spawn("rpc call", OnExit::Ignore, call);
         call.await.unwrap_or_else(|stopped| Err(Failure::plain(ErrorKind::Unknown, stopped.to_string())))
     }
 }

@@ -14,6 +14,7 @@
 
 mod grpc;
 mod handler;
+mod handshakes;
 mod http;
 pub mod limits;
 mod message;
@@ -22,7 +23,7 @@ mod transport;
 
 pub use grpc::{GrpcTransport, serve_grpc};
 pub use handler::{Handler, Router};
-pub use http::{HttpTransport, serve_http};
+pub use http::{HttpTransport, serve_http, serve_within};
 pub use message::{Failure, Message, Method};
 pub use security::{Caller, MethodRight, Peer, Security};
 pub use transport::{CallClass, CallError, Transport};

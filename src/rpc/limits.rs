@@ -56,8 +56,15 @@ pub const HANDSHAKE_WAIT_MAX: Duration = Duration::from_secs(3);
 /// Unfinished TLS handshakes of a server. Strangers can begin them, and each takes up to 128 KiB of memory.
 pub const HANDSHAKES_MAX: usize = 1_024;
 
-/// Unfinished TLS handshakes from one IP address. A gateway may open hundreds of connections to a storage node at once.
-pub(crate) const HANDSHAKES_PER_ADDRESS_MAX: usize = HANDSHAKES_MAX / 2;
+/// Connections that the holder of a revoked certificate or a removed name may open. They let it learn the reason.
+pub(crate) const REFUSED_CONNECTIONS_MAX: usize = 16;
+
+/// A gRPC server checks its client after each of these steps, and closes the connection when two checks in a row fail.
+/// So a refused client has about 50 small calls to learn the reason.
+pub(crate) const TRUST_CHECK_BYTES: usize = 8 << 10;
+
+/// Peers for which a gRPC client keeps a connection. Restarted pods leave old IP addresses behind.
+pub(crate) const CONTROL_PEERS_MAX: usize = 512;
 
 /// In each interval, at most `WARNINGS_MAX` different warnings about refused peers are logged.
 pub(crate) const WARNING_INTERVAL: Duration = Duration::from_secs(60);

@@ -1,18 +1,21 @@
 //! Decides who is at the other end of a connection, and which methods that process may call (docs/security.md).
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display};
 use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use cairn_runtime::net::{BoxStream, Net};
+use cairn_runtime::select::{Either, select};
 use cairn_runtime::{Clock, Instant};
-use cairn_tls::{CertifiedPeer, Credentials, ExpectedName, Identity, Role, Untrusted};
+use cairn_tls::{CertificateFacts, CertifiedPeer, Credentials, ExpectedName, Identity, Role, Untrusted};
 use cairn_types::{Address, ErrorKind, NodeId};
 use parking_lot::Mutex;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::limits::{HANDSHAKE_WAIT_MAX, HANDSHAKES_MAX, HANDSHAKES_PER_ADDRESS_MAX, WARNING_INTERVAL, WARNINGS_MAX};
+use crate::handshakes::Handshakes;
+use crate::limits::{HANDSHAKE_WAIT_MAX, REFUSED_CONNECTIONS_MAX, WARNING_INTERVAL, WARNINGS_MAX};
 use crate::message::{Failure, Method};
 
 /// A process to call: its address, and the name that its certificate must have.
@@ -63,38 +66,9 @@ struct MutualTls {
     credentials: Credentials,
     rights: &'static [MethodRight],
     handshakes: Handshakes,
+    /// Counts the connections of each holder that was already refused when it connected.
+    refused_connections: Mutex<BTreeMap<Identity, Arc<Semaphore>>>,
     warnings: Mutex<RecentWarnings>,
-}
-
-/// The client's address for each unfinished handshake.
-#[derive(Default)]
-struct Handshakes(Mutex<Vec<IpAddr>>);
-
-impl Handshakes {
-    /// Returns `None` if too many handshakes are unfinished, in total or from this address.
-    fn begin(&self, from: IpAddr) -> Option<HandshakePermit<'_>> {
-        let mut addresses = self.0.lock();
-        let count = addresses.iter().filter(|address| **address == from).count();
-        if addresses.len() >= HANDSHAKES_MAX || count >= HANDSHAKES_PER_ADDRESS_MAX {
-            return None;
-        }
-        addresses.push(from);
-        Some(HandshakePermit { handshakes: self, from })
-    }
-}
-
-struct HandshakePermit<'a> {
-    handshakes: &'a Handshakes,
-    from: IpAddr,
-}
-
-impl Drop for HandshakePermit<'_> {
-    fn drop(&mut self) {
-        let mut addresses = self.handshakes.0.lock();
-        if let Some(index) = addresses.iter().position(|address| *address == self.from) {
-            addresses.swap_remove(index);
-        }
-    }
 }
 
 struct RecentWarnings {
@@ -109,8 +83,8 @@ impl Security {
     /// Returns mutual TLS. A method without a row in `rights` is refused.
     pub fn tls(clock: Clock, credentials: Credentials, rights: &'static [MethodRight]) -> Self {
         let warnings = Mutex::new(RecentWarnings { since: clock.now(), texts: BTreeSet::new() });
-        let handshakes = Handshakes::default();
-        Self(Some(Arc::new(MutualTls { clock, credentials, rights, handshakes, warnings })))
+        let (handshakes, refused_connections) = (Handshakes::default(), Mutex::default());
+        Self(Some(Arc::new(MutualTls { clock, credentials, rights, handshakes, refused_connections, warnings })))
     }
 
     /// Returns a number that changes when a peer may no longer be trusted, or this process has a new certificate.
@@ -119,25 +93,32 @@ impl Security {
         self.0.as_ref().map_or(0, |tls| tls.credentials.version())
     }
 
-    /// Opens a connection to a peer, which must have this role.
-    pub(crate) async fn connect(&self, net: &Net, peer: &Peer, role: Role) -> io::Result<BoxStream> {
+    /// Opens a connection to a peer, which must have this role. With TLS, also returns the peer's certificate.
+    pub(crate) async fn connect(
+        &self,
+        net: &Net,
+        peer: &Peer,
+        role: Role,
+    ) -> io::Result<(BoxStream, Option<CertificateFacts>)> {
         let socket = net.connect(&peer.address).await?;
-        match &self.0 {
-            Some(tls) => tls.credentials.connect(socket, role, &peer.name).await,
-            None => Ok(socket),
-        }
+        let Some(tls) = &self.0 else { return Ok((socket, None)) };
+        let (stream, certificate) = tls.credentials.connect(socket, role, &peer.name).await?;
+        Ok((stream, Some(certificate)))
     }
 
-    /// Makes the handshake on an accepted connection. Returns `None` if the handshake fails.
+    /// Makes the handshake on an accepted connection. Returns `None` if the connection must be closed.
     pub(crate) async fn accept(&self, socket: BoxStream, from: SocketAddr) -> Option<(BoxStream, Caller)> {
         let Some(tls) = &self.0 else { return Some((socket, Caller(None))) };
-        let Some(_permit) = tls.handshakes.begin(from.ip()) else {
-            tls.warn(format!("connections from {} are refused: too many TLS handshakes are unfinished", from.ip()));
+        let mut permit = tls.handshakes.begin(from.ip());
+        let handshake = tls.clock.within(HANDSHAKE_WAIT_MAX, tls.credentials.accept(socket));
+        let Either::Left(ended) = select(handshake, permit.withdrawn()).await else {
+            tls.warn(format!("connections from {} are closed: too many TLS handshakes are unfinished", from.ip()));
             return None;
         };
-        match tls.clock.within(HANDSHAKE_WAIT_MAX, tls.credentials.accept(socket)).await.ok()? {
+        match ended.ok()? {
             Ok((stream, peer)) => {
-                Some((stream, Caller(Some(Arc::new(CertifiedCaller { peer, tls: Arc::clone(tls) })))))
+                let refused = if peer.check().is_ok() { None } else { Some(tls.count_refused(peer.identity())?) };
+                Some((stream, Caller(Some(Arc::new(CertifiedCaller { peer, tls: Arc::clone(tls), refused })))))
             }
             Err(error) => {
                 if let Some(reason) = untrusted(&error) {
@@ -158,6 +139,13 @@ impl Security {
 }
 
 impl MutualTls {
+    /// Counts a connection of a refused holder. Returns `None` if the holder has too many.
+    fn count_refused(&self, holder: &Identity) -> Option<OwnedSemaphorePermit> {
+        let mut all = self.refused_connections.lock();
+        let permits = all.entry(holder.clone()).or_insert_with(|| Arc::new(Semaphore::new(REFUSED_CONNECTIONS_MAX)));
+        Arc::clone(permits).try_acquire_owned().ok()
+    }
+
     fn refuse(&self, text: String) -> Failure {
         metrics::counter!("cairn_refused_peers_total").increment(1);
         self.warn(format!("a caller is refused: {text}"));
@@ -193,6 +181,8 @@ pub struct Caller(Option<Arc<CertifiedCaller>>);
 struct CertifiedCaller {
     peer: CertifiedPeer,
     tls: Arc<MutualTls>,
+    /// Set if the caller was already refused when it connected.
+    refused: Option<OwnedSemaphorePermit>,
 }
 
 impl Caller {
@@ -203,6 +193,16 @@ impl Caller {
     /// Returns whether the caller's node was removed. See [`MethodRight::roles_after_removal`].
     pub fn is_removed(&self) -> bool {
         self.0.as_ref().is_some_and(|caller| caller.tls.credentials.is_removed(caller.peer.identity()))
+    }
+
+    /// Returns whether the caller's certificate and name are accepted at this moment.
+    pub(crate) fn is_trusted(&self) -> bool {
+        self.0.as_ref().is_none_or(|caller| caller.peer.check().is_ok())
+    }
+
+    /// Returns whether the caller was refused when it connected, and still is.
+    pub(crate) fn is_refused_since_connecting(&self) -> bool {
+        self.0.as_ref().is_some_and(|caller| caller.refused.is_some()) && !self.is_trusted()
     }
 
     /// Refuses the call unless `is_allowed`. `action` completes the sentence "storage-1 has no right to …".
@@ -237,21 +237,5 @@ impl Caller {
             Err(Untrusted::Removed(holder)) if right.roles_after_removal.contains(&holder.role()) => Ok(()),
             Err(reason) => Err(caller.tls.refuse(reason.to_string())),
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::{HANDSHAKES_MAX, Handshakes, IpAddr};
-
-    #[test]
-    fn one_address_cannot_take_all_handshakes() {
-        let handshakes = Handshakes::default();
-        let stranger = IpAddr::from([10, 0, 0, 1]);
-        let permits: Vec<_> = (0..HANDSHAKES_MAX).filter_map(|_| handshakes.begin(stranger)).collect();
-        assert!(handshakes.begin(stranger).is_none());
-        assert!(handshakes.begin(IpAddr::from([10, 0, 0, 2])).is_some());
-        drop(permits);
-        assert!(handshakes.begin(stranger).is_some());
     }
 }

@@ -1,5 +1,7 @@
 //! A certificate authority (CA) for one cluster. All keys are ECDSA P-256.
 
+use std::io;
+use std::path::Path;
 use std::time::Duration;
 
 use rcgen::{
@@ -7,6 +9,7 @@ use rcgen::{
     SerialNumber,
 };
 use time::OffsetDateTime;
+use zeroize::Zeroizing;
 
 use crate::certificate::{CertificateFacts, Identity, Role};
 use crate::limits::{AUTHORITY_LIFETIME, CLOCK_SKEW_MAX};
@@ -25,7 +28,7 @@ pub enum IssueError {
 }
 
 pub struct Authority {
-    issuer: Issuer<'static, KeyPair>,
+    key: Zeroizing<KeyPair>,
     certificate_pem: String,
 }
 
@@ -41,7 +44,7 @@ pub struct CertificateOrder {
 pub struct Issued {
     pub facts: CertificateFacts,
     pub certificate_pem: String,
-    pub key_pem: String,
+    pub key_pem: Zeroizing<String>,
 }
 
 impl Authority {
@@ -52,22 +55,33 @@ impl Authority {
         parameters.distinguished_name.push(DnType::CommonName, name);
         parameters.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         parameters.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-        let key = KeyPair::generate()?;
-        let certificate_pem = parameters.self_signed(&key)?.pem();
-        Ok(Self { issuer: Issuer::new(parameters, key), certificate_pem })
+        let key = Zeroizing::new(KeyPair::generate()?);
+        let certificate_pem = parameters.self_signed(&*key)?.pem();
+        Ok(Self { key, certificate_pem })
     }
 
     /// Reads the output of [`Authority::secret_pem`].
     pub fn parse(pem: &str) -> Result<Self, IssueError> {
         let start = pem.find(CERTIFICATE_START).ok_or(rcgen::Error::CouldNotParseCertificate)?;
         let (key, certificate) = pem.split_at(start);
-        let issuer = Issuer::from_ca_cert_pem(certificate, KeyPair::from_pem(key)?)?;
-        Ok(Self { issuer, certificate_pem: certificate.to_owned() })
+        let authority = Self { key: Zeroizing::new(KeyPair::from_pem(key)?), certificate_pem: certificate.to_owned() };
+        authority.issuer()?;
+        Ok(authority)
+    }
+
+    /// Reads a file with the output of [`Authority::secret_pem`].
+    pub fn read(path: &Path) -> io::Result<Self> {
+        Self::parse(&Zeroizing::new(std::fs::read_to_string(path)?)).map_err(io::Error::other)
+    }
+
+    fn issuer(&self) -> Result<Issuer<'static, &KeyPair>, IssueError> {
+        Ok(Issuer::from_ca_cert_pem(&self.certificate_pem, &*self.key)?)
     }
 
     /// Returns the private key, followed by the certificate.
-    pub fn secret_pem(&self) -> String {
-        self.issuer.key().serialize_pem() + &self.certificate_pem
+    pub fn secret_pem(&self) -> Zeroizing<String> {
+        let key = Zeroizing::new(self.key.serialize_pem());
+        Zeroizing::new([key.as_str(), &self.certificate_pem].concat())
     }
 
     pub fn certificate_pem(&self) -> &str {
@@ -84,10 +98,10 @@ impl Authority {
         if order.identity.role() != Role::Operator {
             parameters.extended_key_usages.push(ExtendedKeyUsagePurpose::ServerAuth);
         }
-        let key = KeyPair::generate()?;
-        let certificate = parameters.signed_by(&key, &self.issuer)?;
+        let key = Zeroizing::new(KeyPair::generate()?);
+        let certificate = parameters.signed_by(&*key, &self.issuer()?)?;
         let facts = CertificateFacts::parse(certificate.der())?;
-        Ok(Issued { facts, certificate_pem: certificate.pem(), key_pem: key.serialize_pem() })
+        Ok(Issued { facts, certificate_pem: certificate.pem(), key_pem: Zeroizing::new(key.serialize_pem()) })
     }
 }
 

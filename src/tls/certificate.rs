@@ -72,11 +72,11 @@ impl Identity {
         &self.name
     }
 
-    pub(crate) fn dns_name(&self) -> String {
+    pub fn dns_name(&self) -> String {
         format!("{}.{}.{DOMAIN}", self.name, self.role)
     }
 
-    pub(crate) fn from_dns_name(dns_name: &str) -> Option<Self> {
+    pub fn from_dns_name(dns_name: &str) -> Option<Self> {
         let (name, role) = dns_name.strip_suffix(DOMAIN)?.strip_suffix('.')?.split_once('.')?;
         Self::new(Role::named(role)?, name).ok()
     }
@@ -131,7 +131,6 @@ impl CertificateFacts {
         let identities: Vec<Identity> = hosts.iter().filter_map(|host| Identity::from_dns_name(host)).collect();
         let [identity]: [Identity; 1] = identities.try_into().map_err(|_| Untrusted::NoIdentity)?;
         hosts.retain(|host| *host != identity.dns_name());
-        let millis = |time: ASN1Time| UnixMillis(u64::try_from(time.timestamp()).unwrap_or(0) * 1_000);
         Ok(Self {
             identity,
             serial: certificate.raw_serial_as_string().parse().map_err(|_| malformed())?,
@@ -140,6 +139,16 @@ impl CertificateFacts {
             hosts,
         })
     }
+}
+
+/// Returns when a certificate in DER expires. It may come from any issuer.
+pub(crate) fn expiry_of(der: &[u8]) -> Option<UnixMillis> {
+    let (_, certificate) = x509_parser::parse_x509_certificate(der).ok()?;
+    Some(millis(certificate.validity().not_after))
+}
+
+fn millis(time: ASN1Time) -> UnixMillis {
+    UnixMillis(u64::try_from(time.timestamp()).unwrap_or(0) * 1_000)
 }
 
 fn host(name: &GeneralName<'_>) -> Option<String> {

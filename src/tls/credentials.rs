@@ -1,7 +1,7 @@
 //! Mutual TLS 1.3 between the processes of a cluster.
 //!
 //! A certificate can be revoked while a connection is open. So a server checks its caller for every call, and a client
-//! opens new connections whenever [`Credentials::version`] changes. Calls that have begun are never cut off.
+//! opens new connections whenever [`Credentials::version`] changes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -9,9 +9,10 @@ use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use cairn_runtime::Context;
 use cairn_runtime::net::BoxStream;
-use cairn_types::NodeId;
+use cairn_runtime::select::select;
+use cairn_runtime::{Context, OnExit, gauges};
+use cairn_types::{NodeId, UnixMillis};
 use parking_lot::RwLock;
 use rustls::client::Resumption;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
@@ -20,9 +21,10 @@ use rustls::version::TLS13;
 use rustls::{ClientConfig, ServerConfig};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-use crate::certificate::{CertificateFacts, DOMAIN, Identity, Role, Serial};
+use crate::certificate::{CertificateFacts, DOMAIN, Identity, Role, Serial, expiry_of};
 use crate::files::{Followed, PemFile, TlsError};
-use crate::limits::SEND_BUFFER_BYTES;
+use crate::limits::{EXPIRY_CHECK_INTERVAL, SEND_BUFFER_BYTES};
+use crate::refusals::Refusals;
 use crate::verify::{TrustedAuthorities, Untrusted, expect_holder};
 use crate::{buffered, provider};
 
@@ -38,16 +40,18 @@ pub struct Credentials(Arc<Shared>);
 struct Shared {
     files: Followed<Loaded>,
     peers: RwLock<KnownPeers>,
-    /// Counts the changes of the revoked certificates and of the removed nodes.
+    reported_revocations: RwLock<BTreeSet<Serial>>,
+    /// Counts the events after which a server may no longer be trusted: revocations, removals and expiries.
     refusal_changes: AtomicU64,
+    /// The earliest expiry among the certificates of connected servers, in seconds since 1970.
+    next_server_expiry: AtomicU64,
 }
 
 /// The root shard's knowledge about the holders of certificates.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct KnownPeers {
     pub nodes: BTreeMap<NodeId, Identity>,
-    pub removed: BTreeSet<Identity>,
-    pub revoked: BTreeSet<Serial>,
+    pub refusals: Refusals,
 }
 
 /// The name that a server's certificate must have.
@@ -72,12 +76,47 @@ impl Credentials {
             expect_holder(holder, role, Some(name.as_str())).map_err(|error| files[0].invalid(error))?;
             Ok(loaded)
         })?;
-        Ok(Self(Arc::new(Shared { files, peers: RwLock::default(), refusal_changes: AtomicU64::new(0) })))
+        Ok(Self(Arc::new(Shared {
+            files,
+            peers: RwLock::default(),
+            reported_revocations: RwLock::default(),
+            refusal_changes: AtomicU64::new(0),
+            next_server_expiry: AtomicU64::new(u64::MAX),
+        })))
     }
 
-    /// Starts a task that reads the files again when they change. Name and role must stay the same.
+    /// Starts tasks that read the files again when they change, and that notice expired servers. Name and role in the
+    /// files must stay the same.
     pub fn follow(&self, context: &Context) {
         self.0.files.follow(context);
+        let (credentials, Context { clock, tasks, .. }) = (self.clone(), context.clone());
+        context.tasks.spawn("watch the expiry of servers", OnExit::Report, async move {
+            let watch = async {
+                loop {
+                    clock.sleep(EXPIRY_CHECK_INTERVAL).await;
+                    credentials.notice_expired_servers(clock.wall());
+                }
+            };
+            select(tasks.shutdown_requested(), watch).await;
+        });
+    }
+
+    /// Raises the version if a server's certificate has expired. The next handshakes note their expiries again.
+    pub(crate) fn notice_expired_servers(&self, now: UnixMillis) {
+        if now.seconds() > self.0.next_server_expiry.load(Ordering::Acquire) {
+            self.0.next_server_expiry.store(u64::MAX, Ordering::Release);
+            self.0.refusal_changes.fetch_add(1, Ordering::Release);
+        }
+    }
+
+    /// Shows in the metrics when the certificates expire, and how many authorities are trusted.
+    pub fn register_gauges(&self) {
+        gauges::register(&self.0, |shared, samples| {
+            let loaded = shared.files.current();
+            samples.add("cairn_certificate_expiry_timestamp_seconds", &[], loaded.facts.expires.seconds());
+            samples.add("cairn_authority_expiry_timestamp_seconds", &[], loaded.authority_expires.seconds());
+            samples.add("cairn_trusted_authorities", &[], loaded.authorities.roots.len() as u64);
+        });
     }
 
     #[cfg(test)]
@@ -93,29 +132,50 @@ impl Credentials {
         Arc::clone(&self.0.files.current().key)
     }
 
-    /// Returns the number of trusted authorities. There are two during a rotation.
-    pub fn authority_count(&self) -> usize {
-        self.0.files.current().authorities.roots.len()
-    }
-
     /// Returns a configuration that shows this certificate, and accepts every node of the cluster as the server.
     pub fn client_config(&self) -> Arc<ClientConfig> {
         Arc::clone(&self.0.files.current().client)
     }
 
-    /// Returns a number that grows when a file changes, a certificate is revoked, or a node is removed.
+    /// Returns a number that grows when a file changes, a certificate is revoked or expires, or a node is removed.
     pub fn version(&self) -> u64 {
         self.0.files.changes() + self.0.refusal_changes.load(Ordering::Acquire)
     }
 
     /// Replaces the knowledge about other processes. A revoked certificate stays revoked.
     pub fn learn(&self, mut peers: KnownPeers) {
-        let mut known = self.0.peers.write();
-        peers.revoked.extend(known.revoked.iter().cloned());
-        if peers.revoked != known.revoked || peers.removed != known.removed {
+        self.change_peers(|known| {
+            peers.refusals.revoked.append(&mut known.refusals.revoked);
+            *known = peers;
+        });
+    }
+
+    /// Adds refusals that may be out of date, from a file or from a single node.
+    pub fn add_refusals(&self, refusals: Refusals) {
+        self.change_peers(|known| known.refusals.merge(refusals));
+    }
+
+    /// Replaces the revocations that other nodes report. They apply like the others, but [`Self::refusals`] leaves them
+    /// out. So a revocation that a thief has invented is neither stored nor passed on.
+    pub fn set_reported_revocations(&self, serials: BTreeSet<Serial>) {
+        let mut reported = self.0.reported_revocations.write();
+        if !serials.is_subset(&reported) {
             self.0.refusal_changes.fetch_add(1, Ordering::Release);
         }
-        *known = peers;
+        *reported = serials;
+    }
+
+    fn change_peers(&self, change: impl FnOnce(&mut KnownPeers)) {
+        let mut known = self.0.peers.write();
+        let (revoked_count, removed) = (known.refusals.revoked.len(), known.refusals.removed.clone());
+        change(&mut known);
+        if known.refusals.revoked.len() != revoked_count || known.refusals.removed != removed {
+            self.0.refusal_changes.fetch_add(1, Ordering::Release);
+        }
+    }
+
+    pub fn refusals(&self) -> Refusals {
+        self.0.peers.read().refusals.clone()
     }
 
     /// Returns whether the node is registered under another name or role than `identity`.
@@ -124,22 +184,27 @@ impl Credentials {
     }
 
     pub fn is_removed(&self, identity: &Identity) -> bool {
-        self.0.peers.read().removed.contains(identity)
+        self.0.peers.read().refusals.removed.contains(identity)
     }
 
     /// Checks that the certificates of a client are those of an operator, and are valid now.
     pub fn verify_operator(&self, chain: &[CertificateDer<'_>]) -> Result<Identity, Untrusted> {
         let facts = self.0.files.current().authorities.verify_client(chain)?;
         expect_holder(&facts.identity, Role::Operator, None)?;
-        self.refuse_revoked(&facts)?;
+        self.check_refusals(&facts)?;
         Ok(facts.identity)
     }
 
-    /// Makes the handshake of a client. The server must have this role and this name.
+    /// Makes the handshake of a client. The server must have this role and this name. Also returns its certificate.
     ///
     /// # Errors
     /// A refused certificate gives an error of the kind `PermissionDenied`.
-    pub async fn connect(&self, socket: BoxStream, role: Role, name: &ExpectedName) -> io::Result<BoxStream> {
+    pub async fn connect(
+        &self,
+        socket: BoxStream,
+        role: Role,
+        name: &ExpectedName,
+    ) -> io::Result<(BoxStream, CertificateFacts)> {
         let domain = ServerName::try_from(DOMAIN).expect("the domain is a valid DNS name");
         let handshake = TlsConnector::from(self.client_config()).connect(domain, buffered(socket));
         let mut stream = Box::pin(handshake).await.map_err(explain)?;
@@ -147,11 +212,12 @@ impl Credentials {
         session.set_buffer_limit(Some(SEND_BUFFER_BYTES));
         let facts = facts_of(session.peer_certificates().unwrap_or_default())?;
         let exact = if let ExpectedName::Exactly(name) = name { Some(&**name) } else { None };
-        expect_holder(&facts.identity, role, exact).and_then(|()| self.refuse_revoked(&facts)).map_err(denied)?;
-        if *name != ExpectedName::AnyEvenRemoved && self.is_removed(&facts.identity) {
-            return Err(denied(Untrusted::Removed(facts.identity)));
+        match expect_holder(&facts.identity, role, exact).and_then(|()| self.check_refusals(&facts)) {
+            Err(Untrusted::Removed(_)) if *name == ExpectedName::AnyEvenRemoved => {}
+            checked => checked.map_err(denied)?,
         }
-        Ok(Box::new(stream))
+        self.0.next_server_expiry.fetch_min(facts.expires.seconds(), Ordering::AcqRel);
+        Ok((Box::new(stream), facts))
     }
 
     /// Makes the handshake of a server. A revoked certificate passes the handshake, so that its holder can be told the
@@ -167,11 +233,11 @@ impl Credentials {
         Ok((Box::new(stream), peer))
     }
 
-    fn refuse_revoked(&self, facts: &CertificateFacts) -> Result<(), Untrusted> {
-        if self.0.peers.read().revoked.contains(&facts.serial) {
+    fn check_refusals(&self, facts: &CertificateFacts) -> Result<(), Untrusted> {
+        if self.0.reported_revocations.read().contains(&facts.serial) {
             return Err(Untrusted::Revoked { holder: facts.identity.clone(), serial: facts.serial.clone() });
         }
-        Ok(())
+        self.0.peers.read().refusals.check(facts)
     }
 }
 
@@ -201,16 +267,14 @@ impl CertifiedPeer {
         if UnixTime::now().as_secs() > self.facts.expires.seconds() {
             return Err(Untrusted::Expired);
         }
-        self.credentials.refuse_revoked(&self.facts)?;
-        if self.credentials.is_removed(self.identity()) {
-            return Err(Untrusted::Removed(self.identity().clone()));
-        }
-        Ok(())
+        self.credentials.check_refusals(&self.facts)
     }
 }
 
 /// The content of the three files.
 struct Loaded {
+    /// When the first of the authorities expires.
+    authority_expires: UnixMillis,
     facts: CertificateFacts,
     key: Arc<CertifiedKey>,
     authorities: Arc<TrustedAuthorities>,
@@ -239,7 +303,15 @@ impl Loaded {
         // A resumed session would skip the verification of certificates.
         client.resumption = Resumption::disabled();
         server.send_tls13_tickets = 0;
-        Ok(Self { facts, key, authorities, client: Arc::new(client), server: Arc::new(server) })
+        let first_expiry = files[2].certificates()?.iter().filter_map(|der| expiry_of(der)).min();
+        Ok(Self {
+            authority_expires: first_expiry.unwrap_or_default(),
+            facts,
+            key,
+            authorities,
+            client: Arc::new(client),
+            server: Arc::new(server),
+        })
     }
 }
 

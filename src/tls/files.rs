@@ -1,7 +1,7 @@
 //! Reads certificates and keys from PEM files, and reads them again when they change.
 //!
-//! Contents are compared instead of modification times. Kubernetes replaces files by switching a symbolic link, and
-//! `cp -p` keeps the old time.
+//! Digests of the contents are compared instead of modification times. Kubernetes replaces files by switching a
+//! symbolic link, and `cp -p` keeps the old time. The contents include private keys, so they are wiped after use.
 
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
@@ -10,10 +10,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use cairn_runtime::select::select;
 use cairn_runtime::{Clock, Context, OnExit};
+use cairn_types::Digest128;
 use parking_lot::{Mutex, RwLock};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
+use zeroize::Zeroizing;
 
 use crate::limits::FILES_CHECK_INTERVAL;
 
@@ -25,16 +27,15 @@ pub struct TlsError {
     reason: String,
 }
 
-#[derive(PartialEq, Eq)]
 pub struct PemFile {
     pub path: PathBuf,
-    content: Vec<u8>,
+    content: Zeroizing<Vec<u8>>,
 }
 
 impl PemFile {
     pub fn read(path: &Path) -> Result<Self, TlsError> {
         match std::fs::read(path) {
-            Ok(content) => Ok(Self { path: path.to_owned(), content }),
+            Ok(content) => Ok(Self { path: path.to_owned(), content: Zeroizing::new(content) }),
             Err(error) => Err(TlsError { path: path.to_owned(), reason: error.to_string() }),
         }
     }
@@ -52,9 +53,11 @@ impl PemFile {
 
     /// Combines the certificates in this file with the private key in `key_file`. Fails unless they belong together.
     pub fn with_key(&self, key_file: &Self) -> Result<CertifiedKey, TlsError> {
+        // rustls wipes the decoded key, so nothing may fail between decoding the key and handing it over.
+        let certificates = self.certificates()?;
         let key = PrivateKeyDer::from_pem_slice(&key_file.content)
             .map_err(|_| key_file.invalid("expected a private key in PEM format, without a password"))?;
-        CertifiedKey::from_der(self.certificates()?, key, &crate::provider()).map_err(|error| match error {
+        CertifiedKey::from_der(certificates, key, &crate::provider()).map_err(|error| match error {
             rustls::Error::InconsistentKeys(_) => {
                 key_file.invalid(format!("the key does not belong to the certificate in {}", self.path.display()))
             }
@@ -71,8 +74,9 @@ type Parse<T> = Box<dyn Fn(&[PemFile]) -> Result<T, TlsError> + Send + Sync>;
 
 struct Shared<T> {
     parse: Parse<T>,
-    /// The files from which `value` was made.
-    files: Mutex<Vec<PemFile>>,
+    paths: Vec<PathBuf>,
+    /// The digests of the files from which `value` was made.
+    digests: Mutex<Vec<Digest128>>,
     value: RwLock<Arc<T>>,
     changes: AtomicU64,
 }
@@ -89,9 +93,15 @@ impl<T: Send + Sync + 'static> Followed<T> {
         paths: Vec<PathBuf>,
         parse: impl Fn(&[PemFile]) -> Result<T, TlsError> + Send + Sync + 'static,
     ) -> Result<Self, TlsError> {
-        let files = paths.iter().map(|path| PemFile::read(path)).collect::<Result<Vec<_>, _>>()?;
+        let files = read_all(&paths)?;
         let value = RwLock::new(Arc::new(parse(&files)?));
-        let shared = Shared { parse: Box::new(parse), files: Mutex::new(files), value, changes: AtomicU64::new(0) };
+        let shared = Shared {
+            parse: Box::new(parse),
+            paths,
+            digests: Mutex::new(digests_of(&files)),
+            value,
+            changes: AtomicU64::new(0),
+        };
         Ok(Self(Arc::new(shared)))
     }
 
@@ -115,7 +125,7 @@ impl<T: Send + Sync + 'static> Followed<T> {
     async fn read_always(&self, clock: &Clock) {
         let mut failures = 0u64;
         loop {
-            clock.sleep(FILES_CHECK_INTERVAL).await;
+            clock.sleep_about(FILES_CHECK_INTERVAL).await;
             let followed = self.clone();
             let Ok(Err(error)) = tokio::task::spawn_blocking(move || followed.read_again()).await else {
                 failures = 0;
@@ -130,18 +140,27 @@ impl<T: Send + Sync + 'static> Followed<T> {
     }
 
     pub(crate) fn read_again(&self) -> Result<(), TlsError> {
-        let mut known = self.0.files.lock();
-        let files = known.iter().map(|file| PemFile::read(&file.path)).collect::<Result<Vec<_>, _>>()?;
-        if files == *known {
+        let mut known = self.0.digests.lock();
+        let files = read_all(&self.0.paths)?;
+        let digests = digests_of(&files);
+        if digests == *known {
             return Ok(());
         }
         let value = Arc::new((self.0.parse)(&files)?);
         *self.0.value.write() = value;
         self.0.changes.fetch_add(1, Ordering::Release);
-        for (file, _) in files.iter().zip(&*known).filter(|(new, old)| new != old) {
+        for (file, _) in files.iter().zip(digests.iter().zip(&*known)).filter(|(_, (new, old))| new != old) {
             tracing::info!("the new content of {} is in use", file.path.display());
         }
-        *known = files;
+        *known = digests;
         Ok(())
     }
+}
+
+fn read_all(paths: &[PathBuf]) -> Result<Vec<PemFile>, TlsError> {
+    paths.iter().map(|path| PemFile::read(path)).collect()
+}
+
+fn digests_of(files: &[PemFile]) -> Vec<Digest128> {
+    files.iter().map(|file| Digest128::of(0, &file.content)).collect()
 }

@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fmt, io};
 
-use cairn_runtime::Context;
 use cairn_runtime::net::BoxStream;
+use cairn_runtime::{Context, gauges};
 use rustls::client::danger::HandshakeSignatureValid;
 use rustls::client::verify_server_name;
 use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
@@ -16,6 +16,7 @@ use rustls::sign::CertifiedKey;
 use rustls::{ClientConfig, DigitallySignedStruct, DistinguishedName, RootCertStore, ServerConfig, SignatureScheme};
 use tokio_rustls::TlsAcceptor;
 
+use crate::certificate::expiry_of;
 use crate::{Credentials, Followed, Identity, PemFile, TlsError, Untrusted, provider};
 
 /// The host name with which an operator asks an admin port for the certificate that the cluster's CA has issued.
@@ -27,6 +28,13 @@ pub struct CertificateFiles {
     /// The certificate, followed by any intermediate certificates.
     pub chain: PathBuf,
     pub key: PathBuf,
+}
+
+impl CertificateFiles {
+    /// Fails unless both files can be read and belong together.
+    pub fn check(&self) -> Result<(), TlsError> {
+        PemFile::read(&self.chain)?.with_key(&PemFile::read(&self.key)?).map(drop)
+    }
 }
 
 /// Makes the server's side of TLS handshakes. Clones are cheap.
@@ -83,6 +91,17 @@ impl HttpsAcceptor {
         let mut config = builder.with_cert_resolver(Arc::clone(&certificates) as _);
         config.alpn_protocols = vec![b"http/1.1".to_vec(), b"http/1.0".to_vec()];
         Ok(Some(Self { config: Arc::new(config), certificates }))
+    }
+
+    /// Shows in the metrics when the first of the configured certificates expires.
+    #[must_use]
+    pub fn shown_as(self, port: &'static str) -> Self {
+        gauges::register(&self.certificates, move |all, samples| {
+            if let Some(first) = all.configured.iter().filter_map(|one| expiry_of(one.current().cert.first()?)).min() {
+                samples.add("cairn_https_certificate_expiry_timestamp_seconds", &[("port", &port)], first.seconds());
+            }
+        });
+        self
     }
 
     /// Makes the handshake. The caller limits its time.

@@ -16,6 +16,7 @@ mod credentials;
 mod files;
 mod https;
 pub mod limits;
+mod refusals;
 #[cfg(test)]
 mod tests;
 mod verify;
@@ -35,6 +36,7 @@ pub use files::{Followed, PemFile, TlsError};
 pub use https::{
     ADMIN_HOST_NAME, CertificateFiles, ClientCertificate, HttpsAcceptor, HttpsConnection, https_client_config,
 };
+pub use refusals::Refusals;
 pub use verify::Untrusted;
 
 /// Returns the algorithms of all TLS connections. AES-128-GCM comes first, because it is the fastest.

@@ -5,6 +5,9 @@ use std::time::Duration;
 /// Pause between two reads of certificate files. A changed file must be in use within 10 seconds.
 pub const FILES_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
+/// Pause between two checks whether the certificate of a connected server has expired.
+pub const EXPIRY_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
 /// Bytes that one system call reads from a socket. Every connection keeps a buffer of this size.
 pub const RECEIVE_BUFFER_BYTES: usize = 64 << 10;
 

@@ -3,11 +3,12 @@
 use std::io;
 use std::time::Duration;
 
+use cairn_types::UnixMillis;
 use tempfile::TempDir;
 
 use crate::{
     AUTHORITIES_FILE, Authority, CERTIFICATE_FILE, CertificateOrder, CertifiedPeer, Credentials, ExpectedName,
-    Identity, IssueError, KEY_FILE, KnownPeers, Role, Serial, Untrusted,
+    Identity, IssueError, KEY_FILE, KnownPeers, Refusals, Role, Serial, Untrusted,
 };
 
 struct Holder {
@@ -68,12 +69,24 @@ async fn a_client_refuses_a_removed_or_revoked_server_and_a_revocation_is_final(
     let ours = authority();
     let (client, server) = (Holder::new(&ours, Role::Gateway, "gate"), Holder::new(&ours, Role::Metadata, "one"));
     let facts = server.credentials.certificate();
-    client.credentials.learn(KnownPeers { removed: [facts.identity].into(), ..KnownPeers::default() });
+    let learn = |refusals| client.credentials.learn(KnownPeers { refusals, ..KnownPeers::default() });
+    learn(Refusals { removed: [facts.identity].into(), ..Refusals::default() });
     assert!(matches!(client.connect(&server, Some("one")).await, Err(Untrusted::Removed(_))));
-    client.credentials.learn(KnownPeers { revoked: [facts.serial].into(), ..KnownPeers::default() });
+    learn(Refusals { revoked: [facts.serial].into(), ..Refusals::default() });
     client.credentials.learn(KnownPeers::default());
     assert!(matches!(client.connect(&server, None).await, Err(Untrusted::Revoked { .. })));
     assert_eq!(client.credentials.version(), 2);
+}
+
+#[tokio::test]
+async fn a_reported_revocation_applies_but_is_not_passed_on_and_can_end() {
+    let ours = authority();
+    let (client, server) = (Holder::new(&ours, Role::Gateway, "gate"), Holder::new(&ours, Role::Metadata, "one"));
+    client.credentials.set_reported_revocations([server.credentials.certificate().serial].into());
+    assert!(matches!(client.connect(&server, None).await, Err(Untrusted::Revoked { .. })));
+    assert_eq!(client.credentials.refusals(), Refusals::default());
+    client.credentials.set_reported_revocations([].into());
+    assert!(client.connect(&server, None).await.is_ok());
 }
 
 #[tokio::test]
@@ -110,4 +123,27 @@ fn a_certificate_states_exactly_one_identity() {
 fn a_serial_number_is_the_same_in_every_spelling() {
     assert_eq!("00:0A:FF".parse::<Serial>().unwrap().to_string(), "aff");
     assert!("storage-1".parse::<Serial>().is_err() && "".parse::<Serial>().is_err());
+}
+
+#[tokio::test]
+async fn a_client_gives_its_connections_up_once_when_a_server_has_expired() {
+    let ours = authority();
+    let (client, server) = (Holder::new(&ours, Role::Gateway, "gate"), Holder::new(&ours, Role::Metadata, "one"));
+    client.connect(&server, None).await.unwrap();
+    for (millis_after, version) in [(0, 0), (1_000, 1), (2_000, 1)] {
+        client
+            .credentials
+            .notice_expired_servers(UnixMillis(server.credentials.certificate().expires.0 + millis_after));
+        assert_eq!(client.credentials.version(), version);
+    }
+}
+
+#[test]
+fn only_a_newer_list_replaces_the_removed_names() {
+    let removed = [Identity::new(Role::Metadata, "one").unwrap()].into();
+    let mut known = Refusals { removed, node_changes: 5, ..Refusals::default() };
+    known.merge(Refusals { revoked: ["a1".parse().unwrap()].into(), node_changes: 4, ..Refusals::default() });
+    assert_eq!((known.revoked.len(), known.removed.len()), (1, 1));
+    known.merge(Refusals { node_changes: 6, ..Refusals::default() });
+    assert_eq!((known.revoked.len(), known.removed.len()), (1, 0));
 }

@@ -2,10 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::error::Error;
+use std::sync::Arc;
 
 use async_trait::async_trait;
+use cairn_runtime::trace::Span;
 use cairn_runtime::{Context, Instant};
-use cairn_tls::Role;
+use cairn_tls::{CertificateFacts, Role};
 use cairn_types::ErrorKind;
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
@@ -15,7 +17,7 @@ use tonic::{Code, Status};
 use super::proto;
 use super::proto::call_response::Outcome;
 use super::proto::peer_client::PeerClient;
-use crate::limits::{CONNECT_WAIT_MAX, CONTROL_BYTES_MAX, PING_AFTER, PING_WAIT_MAX};
+use crate::limits::{CONNECT_WAIT_MAX, CONTROL_BYTES_MAX, CONTROL_PEERS_MAX, PING_AFTER, PING_WAIT_MAX};
 use crate::message::{Failure, Message, Method};
 use crate::security::{Peer, Security, refused_server};
 use crate::transport::{CallError, Transport};
@@ -36,7 +38,13 @@ pub struct GrpcTransport {
 struct Clients {
     /// The [`Security::version`] under which the clients were made.
     security_version: u64,
-    by_peer: BTreeMap<Peer, PeerClient<Channel>>,
+    by_peer: BTreeMap<Peer, Client>,
+}
+
+struct Client {
+    calls: PeerClient<Channel>,
+    /// The certificate that the server showed in the last handshake.
+    certificate: Arc<Mutex<Option<CertificateFacts>>>,
 }
 
 impl GrpcTransport {
@@ -45,21 +53,32 @@ impl GrpcTransport {
         Self { context, security, clients: Mutex::default() }
     }
 
+    /// Returns the certificate on the last connection to `peer`. Returns `None` without TLS, or if the connection was
+    /// given up. The certificate belongs to the last answer only if no other call to `peer` has begun since.
+    pub fn certificate_of(&self, peer: &Peer) -> Option<CertificateFacts> {
+        self.clients.lock().by_peer.get(peer)?.certificate.lock().clone()
+    }
+
     fn peer(&self, peer: &Peer) -> PeerClient<Channel> {
         let mut clients = self.clients.lock();
         let security_version = self.security.version();
-        if clients.security_version != security_version {
+        if clients.security_version != security_version || clients.by_peer.len() > CONTROL_PEERS_MAX {
             // Each old connection closes when its last call has ended.
             *clients = Clients { security_version, by_peer: BTreeMap::new() };
         }
-        clients.by_peer.entry(peer.clone()).or_insert_with(|| self.client(peer)).clone()
+        clients.by_peer.entry(peer.clone()).or_insert_with(|| self.client(peer)).calls.clone()
     }
 
-    fn client(&self, peer: &Peer) -> PeerClient<Channel> {
-        let parts = (self.security.clone(), self.context.net.clone(), peer.clone());
+    fn client(&self, peer: &Peer) -> Client {
+        let certificate = Arc::new(Mutex::new(None));
+        let parts = (self.security.clone(), self.context.net.clone(), peer.clone(), Arc::clone(&certificate));
         let connect = move |_| {
-            let (security, net, peer) = parts.clone();
-            async move { security.connect(&net, &peer, Role::Metadata).await.map(TokioIo::new) }
+            let (security, net, peer, certificate) = parts.clone();
+            async move {
+                let (stream, shown) = security.connect(&net, &peer, Role::Metadata).await?;
+                *certificate.lock() = shown;
+                Ok::<_, std::io::Error>(TokioIo::new(stream))
+            }
         };
         // The scheme is `http` because tonic gets a stream that is already encrypted.
         let endpoint = Endpoint::from_shared(format!("http://{peer}"))
@@ -70,8 +89,9 @@ impl GrpcTransport {
             .keep_alive_while_idle(true)
             .initial_stream_window_size(8 << 20)
             .initial_connection_window_size(16 << 20);
-        PeerClient::new(endpoint.connect_with_connector_lazy(tower::service_fn(connect)))
-            .max_decoding_message_size(CONTROL_BYTES_MAX)
+        let calls = PeerClient::new(endpoint.connect_with_connector_lazy(tower::service_fn(connect)))
+            .max_decoding_message_size(CONTROL_BYTES_MAX);
+        Client { calls, certificate }
     }
 
     async fn exchange(&self, peer: &Peer, request: proto::CallRequest) -> Result<Message, CallError> {
@@ -137,13 +157,18 @@ impl Transport for GrpcTransport {
         check_size(&message)?;
         let remaining = deadline.saturating_duration_since(self.context.clock.now());
         let head = message.head.clone();
+        let mut span = Span::outgoing_call(method).with_text("cairn.peer", peer);
         let request = proto::CallRequest {
             method: method.to_owned(),
             remaining_ms: remaining.as_millis() as u64,
             head,
             payload: message.into_payload(),
+            traceparent: span.id().map(|id| id.to_string()).unwrap_or_default(),
         };
         let outcome = self.context.clock.until(deadline, self.exchange(peer, request)).await;
+        if !matches!(outcome, Ok(Ok(_))) {
+            span.mark_failed();
+        }
         let outcome = outcome.map_err(|_| CallError::Deadline { peer: peer.address.clone() })?;
         if let Err(CallError::Failed(failure)) = &outcome {
             self.security.log_distrust(peer, failure);

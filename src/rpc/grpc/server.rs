@@ -1,16 +1,20 @@
 //! Server side of gRPC.
 
+use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context as PollContext, Poll};
+use std::task::{Context as PollContext, Poll, ready};
 use std::time::Duration;
 
 use cairn_runtime::net::{BoxStream, Listener};
+use cairn_runtime::trace::Span;
 use cairn_runtime::{Clock, Context};
 use futures::{Stream, StreamExt};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tonic::body::Body;
+use tonic::server::NamedService;
 use tonic::transport::Server;
 use tonic::transport::server::Connected;
 use tonic::{Request, Response, Status};
@@ -19,7 +23,9 @@ use super::proto;
 use super::proto::call_response::Outcome;
 use super::proto::peer_server::{Peer, PeerServer};
 use crate::handler::Router;
-use crate::limits::{ACCEPT_PAUSE, CALL_WAIT_MAX, CONTROL_BYTES_MAX, HANDSHAKES_MAX};
+use crate::limits::{
+    ACCEPT_PAUSE, CALL_WAIT_MAX, CONTROL_BYTES_MAX, HANDSHAKES_MAX, SMALL_CALL_BYTES_MAX, TRUST_CHECK_BYTES,
+};
 use crate::message::Message;
 use crate::security::{Caller, Security};
 
@@ -36,7 +42,7 @@ pub async fn serve_grpc(context: Context, listener: Arc<dyn Listener>, router: R
         .initial_stream_window_size(8 << 20)
         .initial_connection_window_size(16 << 20)
         .tcp_nodelay(true)
-        .add_service(service)
+        .add_service(SizeGuard(service))
         .serve_with_incoming_shutdown(incoming, shutdown)
         .await;
     if let Err(error) = served {
@@ -44,6 +50,31 @@ pub async fn serve_grpc(context: Context, listener: Arc<dyn Listener>, router: R
             %error,
             "the gRPC server for control calls stopped: other nodes cannot reach this one until it is restarted"
         );
+    }
+}
+
+/// Allows only small messages from a refused caller. tonic reserves the announced length before the message arrives.
+#[derive(Clone)]
+struct SizeGuard(PeerServer<Service>);
+
+impl NamedService for SizeGuard {
+    const NAME: &'static str = <PeerServer<Service> as NamedService>::NAME;
+}
+
+impl tower::Service<http::Request<Body>> for SizeGuard {
+    type Response = http::Response<Body>;
+    type Error = Infallible;
+    type Future = tonic::codegen::BoxFuture<Self::Response, Infallible>;
+
+    fn poll_ready(&mut self, _: &mut PollContext<'_>) -> Poll<Result<(), Infallible>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, request: http::Request<Body>) -> Self::Future {
+        if request.extensions().get().is_some_and(Caller::is_refused_since_connecting) {
+            return self.0.clone().max_decoding_message_size(SMALL_CALL_BYTES_MAX as usize).call(request);
+        }
+        self.0.call(request)
     }
 }
 
@@ -62,7 +93,9 @@ impl Peer for Service {
         let message = Message { head: request.head, payload };
         let handled = match caller.admit(&request.method) {
             Ok(()) => {
-                self.router.handle_owned(&self.context.tasks, caller, request.method, message, deadline, ()).await
+                let span = Span::incoming_call(&request.method, || Some(request.traceparent.as_str()));
+                let tasks = &self.context.tasks;
+                span.run(self.router.handle_owned(tasks, caller, request.method, message, deadline, ())).await
             }
             Err(refusal) => Err(refusal),
         };
@@ -89,9 +122,10 @@ fn connections(
     let sockets = futures::stream::repeat(()).then(move |()| accept(clock.clone(), Arc::clone(&listener)));
     let handshakes = sockets.boxed().map(move |(socket, from)| {
         let security = security.clone();
-        async move { security.accept(socket, from).await.map(|(stream, caller)| Ok(Accepted { stream, caller })) }
+        async move { security.accept(socket, from).await.map(|(stream, caller)| Ok(Accepted::new(stream, caller))) }
     });
-    handshakes.buffer_unordered(HANDSHAKES_MAX).filter_map(std::future::ready).boxed()
+    // There must be room above the limit, because a new handshake has to begin before it can displace an old one.
+    handshakes.buffer_unordered(2 * HANDSHAKES_MAX).filter_map(std::future::ready).boxed()
 }
 
 async fn accept(clock: Clock, listener: Arc<dyn Listener>) -> (BoxStream, SocketAddr) {
@@ -108,6 +142,30 @@ async fn accept(clock: Clock, listener: Arc<dyn Listener>) -> (BoxStream, Socket
 struct Accepted {
     stream: BoxStream,
     caller: Caller,
+    /// Bytes that have arrived since the caller was last checked.
+    unchecked_bytes: usize,
+    was_trusted: bool,
+}
+
+impl Accepted {
+    fn new(stream: BoxStream, caller: Caller) -> Self {
+        Self { stream, caller, unchecked_bytes: 0, was_trusted: true }
+    }
+
+    /// Fails if a refused caller goes on sending. A call is only checked when it is complete, so unfinished calls could
+    /// fill the memory.
+    fn count_received(&mut self, bytes: usize) -> io::Result<()> {
+        self.unchecked_bytes += bytes;
+        if self.unchecked_bytes < TRUST_CHECK_BYTES {
+            return Ok(());
+        }
+        let is_trusted = self.caller.is_trusted();
+        if !is_trusted && !self.was_trusted {
+            return Err(io::ErrorKind::PermissionDenied.into());
+        }
+        (self.unchecked_bytes, self.was_trusted) = (0, is_trusted);
+        Ok(())
+    }
 }
 
 impl Connected for Accepted {
@@ -124,7 +182,9 @@ impl AsyncRead for Accepted {
         context: &mut PollContext<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_read(context, buffer)
+        let before = buffer.filled().len();
+        ready!(Pin::new(&mut self.stream).poll_read(context, buffer))?;
+        Poll::Ready(self.count_received(buffer.filled().len() - before))
     }
 }
 

@@ -2,6 +2,7 @@
 
 use async_trait::async_trait;
 use cairn_runtime::buffers::BufferPool;
+use cairn_runtime::trace::{self, Span, TRACEPARENT};
 use cairn_runtime::{Context, Instant};
 use cairn_types::ErrorKind;
 use http::header::{CONTENT_LENGTH, HOST};
@@ -62,7 +63,11 @@ impl HttpTransport {
 
     fn request(&self, peer: &Peer, method: Method, message: Message, deadline: Instant) -> Request<Pieces> {
         let remaining = deadline.saturating_duration_since(self.context.clock.now()).as_millis() as u64;
-        Request::post(format!("{PATH_PREFIX}{method}"))
+        let mut request = Request::post(format!("{PATH_PREFIX}{method}"));
+        if let Some(span) = trace::current() {
+            request = request.header(TRACEPARENT, span.to_string());
+        }
+        request
             .header(HOST, peer.to_string())
             .header(HEAD_LENGTH, message.head.len())
             // hyper omits this header for an empty body, but the server needs it.
@@ -116,12 +121,15 @@ impl Transport for HttpTransport {
         deadline: Instant,
     ) -> Result<Message, CallError> {
         message.check_size().map_err(CallError::Failed)?;
-        let connection = self.pool.take(peer, class, deadline).await?;
-        let exchange = self.exchange(connection, peer, method, message, deadline);
-        self.context
-            .clock
-            .until(deadline, exchange)
-            .await
-            .unwrap_or_else(|_| Err(CallError::Deadline { peer: peer.address.clone() }))
+        let call = async {
+            let connection = self.pool.take(peer, class, deadline).await?;
+            let exchange = self.exchange(connection, peer, method, message, deadline);
+            self.context
+                .clock
+                .until(deadline, exchange)
+                .await
+                .unwrap_or_else(|_| Err(CallError::Deadline { peer: peer.address.clone() }))
+        };
+        Span::outgoing_call(method).with_text("cairn.peer", peer).run(call).await
     }
 }

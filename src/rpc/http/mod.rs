@@ -8,4 +8,4 @@ mod server;
 mod tests;
 
 pub use client::HttpTransport;
-pub use server::serve_http;
+pub use server::{serve_http, serve_within};

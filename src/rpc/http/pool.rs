@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use cairn_runtime::{Context, Instant, OnExit};
+use cairn_runtime::{Context, Instant, OnExit, gauges};
 use cairn_tls::Role;
 use cairn_types::ErrorKind;
 use hyper::client::conn::http1::{SendRequest, handshake};
@@ -116,7 +116,7 @@ impl Pool {
         let connect = self.security.connect(&self.context.net, peer, Role::Storage);
         let stream = self.context.clock.within(CONNECT_WAIT_MAX, connect).await;
         let stream = match stream {
-            Ok(Ok(stream)) => stream,
+            Ok(Ok((stream, _))) => stream,
             Ok(Err(error)) => {
                 let failure = refused_server(&error).ok_or_else(|| not_reached(peer, error.to_string()))?;
                 self.security.log_distrust(peer, &failure);
@@ -142,7 +142,12 @@ impl ClassPool {
             CallClass::Control => CONNECTIONS_FOR_CONTROL_MAX,
             CallClass::Disk(_) => CONNECTIONS_PER_DISK_MAX,
         };
-        Self { peer: peer.clone(), permits: Arc::new(Semaphore::new(connections)), idle: Mutex::new(Vec::new()) }
+        let permits = Arc::new(Semaphore::new(connections));
+        if matches!(class, CallClass::Disk(_)) {
+            let used = move |free: &Semaphore| (connections - free.available_permits()) as u64;
+            gauges::limit("calls_to_one_disk", connections as u64, &permits, used);
+        }
+        Self { peer: peer.clone(), permits, idle: Mutex::new(Vec::new()) }
     }
 
     fn take_idle(&self, now: Instant, security_version: u64) -> Option<SendRequest<Pieces>> {

@@ -10,6 +10,7 @@ use cairn_runtime::buffers::BufferPool;
 use cairn_runtime::net::{BoxStream, Listener};
 use cairn_runtime::permits::ByteBudget;
 use cairn_runtime::select::{Either, select};
+use cairn_runtime::trace::{Span, TRACEPARENT};
 use cairn_runtime::{Context, OnExit};
 use cairn_types::ErrorKind;
 use http::header::CONTENT_LENGTH;
@@ -34,7 +35,8 @@ pub async fn serve_http(context: Context, listener: Arc<dyn Listener>, router: R
 }
 
 /// Like [`serve_http`], but with `receiving` as the budget for request bytes held in memory.
-pub(super) async fn serve_within(context: Context, listener: Arc<dyn Listener>, router: Router, receiving: ByteBudget) {
+pub async fn serve_within(context: Context, listener: Arc<dyn Listener>, router: Router, receiving: ByteBudget) {
+    let receiving = receiving.shown_as("received_call_bytes");
     let buffers = BufferPool::new(RECEIVE_POOL_BYTES);
     let server = Arc::new(Server { context: context.clone(), router, receiving, buffers });
     loop {
@@ -97,6 +99,7 @@ impl Server {
             .strip_prefix(PATH_PREFIX)
             .ok_or_else(|| invalid("the path is not that of a call".to_owned()))?;
         caller.admit(path)?;
+        let span = Span::incoming_call(path, || head.headers.get(TRACEPARENT)?.to_str().ok());
         let remaining = Duration::from_millis(number(&head.headers, REMAINING_MS).unwrap_or(0));
         let clock = &self.context.clock;
         let deadline = clock.now() + remaining.min(CALL_WAIT_MAX);
@@ -114,7 +117,7 @@ impl Server {
             metrics::counter!("cairn_copied_bytes_total", "step" => "receive")
                 .increment(message.payload_bytes() as u64);
         }
-        self.router.handle_owned(&self.context.tasks, caller, path.to_owned(), message, deadline, room).await
+        span.run(self.router.handle_owned(&self.context.tasks, caller, path.to_owned(), message, deadline, room)).await
     }
 }
 
