@@ -103,6 +103,7 @@ impl CommandBody {
             | Self::NoteDisks(_)
             | Self::HoldNode(_)
             | Self::RevokeCertificate(_)
+            | Self::FinishRestore(_)
             | Self::OpenSession(_)
             | Self::RenewSession(_)
             | Self::CloseSession(_)

@@ -35,7 +35,7 @@ mod session;
 mod state;
 
 pub use buckets::{NewBucket, create_bucket, delete_bucket, record_configuration, set_bucket_document};
-pub use client::{MetadataClient, Route};
+pub use client::{BackupHeader, BackupPiece, BackupSource, MetadataClient, Route};
 pub use cluster::{
     CreateClusterError, Founder, MemberError, NewCluster, add_member, create_cluster, remove_member,
     remove_member_keeping, shards_of,
@@ -44,8 +44,8 @@ pub use error::MetadataError;
 pub use log::OpenLogError;
 pub use node::{
     HostedShard, IdentityRecord, MemberFiles, MetadataNode, NodeIdentity, NodeParts, NodeSettings, OpenNodeError,
-    RecoverError, Recovered, RecoveredShard, RecoveredShards, StartError, StoppedMember, examine_member,
-    give_up_members, read_identity, recover, recover_shards,
+    RecoverError, Recovered, RecoveredShard, RecoveredShards, Restore, RestoreError, RestoredMember, StartError,
+    StoppedMember, examine_member, give_up_members, read_identity, recover, recover_shards,
 };
 pub use raft::{
     AppendAnswer, AppendCall, EntryRecord, LogIdRecord, MembershipRecord, PayloadRecord, StoredMembershipRecord,
@@ -54,11 +54,11 @@ pub use raft::{
 pub use root::{HealthBoard, ReceivedReport, Reports, VoterLack};
 pub use service::{
     Answered, ChangeMembersCall, DigestAt, Directory, DiskHealth, DiskReport, DomainNeeded, EndangeredBlobs,
-    FillReport, Health, HelloAnswer, HelloCall, HostCall, JoinAnswer, JoinCall, MemberChange, MemberStatus,
-    MetadataHandler, MetadataService, NodeHealth, NodeStatus, Notice, PlaceName, RebuildProgress, Redundancy,
-    RemoteMetadata, RenewAnswer, RenewCall, ReportAnswer, ReportCall, RoomNeeded, RowRecord, SERVICE_NAME,
-    ServiceError, ShardStatus, SilentShards, SnapshotAnswer, SnapshotCall, SnapshotMetaRecord, StuckBlob, SubmitCall,
-    TooManyMissing, TransferCall, VoterChange, VoterNeeded, identity_of, known_peers,
+    ExportAnswer, ExportCall, ExportStep, FillReport, Health, HelloAnswer, HelloCall, HostCall, JoinAnswer, JoinCall,
+    MemberChange, MemberStatus, MetadataHandler, MetadataService, NodeHealth, NodeStatus, Notice, PlaceName,
+    RebuildProgress, Redundancy, RemoteMetadata, RenewAnswer, RenewCall, ReportAnswer, ReportCall, RoomNeeded,
+    RowRecord, SERVICE_NAME, ServiceError, ShardStatus, SilentShards, SnapshotAnswer, SnapshotCall, SnapshotMetaRecord,
+    StuckBlob, SubmitCall, TooManyMissing, TransferCall, VoterChange, VoterNeeded, identity_of, known_peers,
 };
 pub use session::{BlobTicket, OpenRead, SessionOwner, WriterSession};
 

@@ -37,6 +37,10 @@ pub const ENTRIES_KEPT: u64 = 1_000;
 /// When the log entries in memory exceed this many bytes, the node flushes its state early.
 pub const LOG_BYTES_BEFORE_FLUSH: u64 = 128 * MIB;
 
+/// Bytes of one shard's entries that stay in memory while the log is opened. Older entries are read from disk when they
+/// are needed. The value is small, because a process with little memory must be able to start after a crash.
+pub(crate) const REPLAYED_BYTES_MAX: u64 = 4 * MIB;
+
 /// When the log has more files than this, the node purges all flushed entries of all shards. The shards share the
 /// files, so an idle shard would otherwise keep old files from being deleted.
 pub const LOG_FILES_MAX: usize = 8;
@@ -67,22 +71,30 @@ pub const RECOVERY_VERSION_GAP: u64 = 1 << 20;
 /// Like [`RECOVERY_GAP`], for ids of nodes and disks. Small, because people type these ids.
 pub const RECOVERY_ID_GAP: u64 = 1_000;
 
-/// Time between heartbeats of a leader. A heartbeat waits for openraft's next timer tick, so the actual interval is
-/// about half a second.
-pub const HEARTBEAT: Duration = Duration::from_millis(400);
+/// Log indexes, epochs and versions that a restore skips for each millisecond. No cluster counts this fast, and the
+/// indexes stay below 2^63 until the year 2248.
+pub const RESTORE_NUMBERS_PER_MILLI: u64 = 1 << 20;
 
-/// When openraft sleeps for at least this long, the sleep is taken to be the pause between two timer ticks and is
-/// extended by [`TICK_DELAY`]. With our heartbeat interval, openraft asks for pauses of 81 ms.
-pub const TICK_MIN: Duration = Duration::from_millis(10);
+/// Time after a restore in which no scheduled deletion of a KMS key is due: the shortest wait that a user can choose.
+pub const RESTORED_KEYS_KEPT: Duration = Duration::from_secs(7 * 24 * 3_600);
 
-/// Time that is added to each pause between two ticks of openraft. With [`TICK_GRID`] the pause is then 180 to 291 ms
-/// instead of 81 ms: a third of the ticks is enough.
-pub const TICK_DELAY: Duration = Duration::from_millis(170);
+/// Views of shards that a node keeps for backups. Beyond this, the view that was unused for longest is dropped.
+pub const EXPORTS_MAX: usize = 64;
 
-/// Ticks are aligned to multiples of this duration, so that all members in a process tick together and the process
-/// wakes up less often. A coarser grid would cause more split votes, because two members would more often start an
-/// election at the same moment.
-pub const TICK_GRID: Duration = Duration::from_millis(40);
+/// Time without a read after which the view for a backup is dropped. A view keeps overwritten rows on the disk.
+pub const EXPORT_IDLE: Duration = Duration::from_secs(600);
+
+/// Attempts to take views of all shards while no bucket is emptied and deleted. One attempt takes milliseconds.
+pub const BACKUP_ATTEMPTS_MAX: usize = 20;
+
+/// Time between heartbeats of a leader.
+pub const HEARTBEAT: Duration = Duration::from_millis(500);
+
+/// Time between heartbeats if all members are in one process, where no message gets lost.
+pub const LOCAL_HEARTBEAT: Duration = Duration::from_secs(1);
+
+/// A follower starts its election timer when a heartbeat is late by this time.
+pub const HEARTBEAT_DELAY_MAX: Duration = Duration::from_millis(250);
 
 /// Shortest wait before an election. The wait starts when the leader's lease has run out, [`ELECTION_MAX`] after the
 /// last heartbeat.
@@ -229,19 +241,19 @@ pub const LEADERS_SETTLE: Duration = Duration::from_secs(30);
 /// and disks too long for a message. Revocations are sent with the list of nodes.
 pub(crate) const REGISTRATION_BYTES_MAX: usize = 2 << 10;
 
-/// Nodes that a storage node may register under its name. Removed nodes do not count.
-pub(crate) const NODES_PER_NAME_MAX: usize = 16;
-
 /// Disks that a storage node may register under its name. Removed disks do not count.
 pub(crate) const DISKS_PER_NAME_MAX: usize = 1_024;
 
 /// Largest id that an unknown disk may ask for. Later disks get higher ids, so enough of those must remain.
-pub(crate) const REQUESTED_DISK_ID_MAX: u64 = 1 << 24;
+pub(crate) const REQUESTED_DISK_ID_MAX: u64 = 1 << 48;
 
 const _: () = assert!(MEMBER_SILENCE_MAX.as_secs() >= 3 * MEMBERS_CHECK_INTERVAL.as_secs());
 const _: () = assert!(LEADERLESS_MAX.as_millis() >= 3 * ELECTION_MAX.as_millis());
-const _: () = assert!(ELECTION_MIN.as_millis() > 2 * HEARTBEAT.as_millis());
-const _: () =
-    assert!(ELECTION_MIN.as_millis() > HEARTBEAT.as_millis() + 2 * TICK_DELAY.as_millis() + TICK_GRID.as_millis());
+const _: () = assert!(ELECTION_MAX.as_millis() >= 3 * HEARTBEAT.as_millis());
+// The election timer runs before the earliest election is due.
+const _: () = assert!(
+    2 * LOCAL_HEARTBEAT.as_millis() + HEARTBEAT_DELAY_MAX.as_millis()
+        < ELECTION_MAX.as_millis() + ELECTION_MIN.as_millis()
+);
 const _: () = assert!(LEASE.as_secs() >= 3 * RENEW_INTERVAL.as_secs());
 const _: () = assert!(SILENCE_MAX.as_millis() > 2 * REPORT_INTERVAL.as_millis());

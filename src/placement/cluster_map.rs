@@ -132,6 +132,9 @@ record! {
         3 => pub disks: Vec<Disk>,
         4 => pub groups: Vec<PlacementGroup>,
         5 => pub target: Target,
+        /// New groups begin above this epoch. A restore sets it, because disks may remember the epochs of groups that
+        /// were made after the backup, and the ids of those groups are used again.
+        6 => pub restored_epoch: Epoch,
     }
 }
 

@@ -1,6 +1,6 @@
 //! Finds the placement groups that a cluster still lacks, for example after disks were added.
 
-use cairn_types::{DiskId, Epoch, GroupId};
+use cairn_types::{DiskId, GroupId};
 
 use crate::cluster_map::{ClusterMap, FailureDomain, PlacementGroup, Target};
 use crate::geometry_rule::{next_target, smaller_geometries};
@@ -48,7 +48,7 @@ pub fn growth(map: &ClusterMap) -> Option<Growth> {
 impl Target {
     /// Returns whether this is the target of a two-node cluster, in which each blob needs both nodes. While one node is
     /// down, blobs go to two disks of the other node, and are spread over both nodes later.
-    pub(crate) fn needs_both_nodes(&self) -> bool {
+    pub fn needs_both_nodes(&self) -> bool {
         self.geometry.fragments() == 2 && self.domain > FailureDomain::Disk
     }
 }
@@ -77,7 +77,7 @@ impl Grower<'_> {
         let existing = self.map.groups.iter().filter(counts);
         existing.for_each(|group| builder.add_existing(&group.disks));
         for disks in builder.build() {
-            let (id, epoch) = (self.next, Epoch(1));
+            let (id, epoch) = (self.next, self.map.restored_epoch.next());
             self.groups.push(PlacementGroup { id, epoch, geometry, disks, domain, ..PlacementGroup::default() });
             self.next = id.next();
         }

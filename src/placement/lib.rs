@@ -25,6 +25,7 @@ pub mod limits;
 mod places;
 mod planner;
 mod shard_map;
+mod strays;
 mod topology;
 
 pub use choose::{PlacementChoice, PlacementTable};
@@ -36,6 +37,7 @@ pub use growth::{Growth, growth};
 pub use places::PlaceMove;
 pub use planner::{DiskLoad, Evacuation, StuckPlace, StuckReason, evacuate, rebalance};
 pub use shard_map::{ShardInfo, ShardMap, ShardRange};
+pub use strays::StrayFragments;
 
 #[cfg(test)]
 mod properties;

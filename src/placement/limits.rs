@@ -37,3 +37,7 @@ pub const UNEVEN_SHARE_MIN: f64 = 0.1;
 pub const UNEVEN_BYTES_MIN: u64 = 64 * cairn_types::MIB;
 
 const _: () = assert!(SMALLER_GROUPS_MIN <= GROUPS_PER_GEOMETRY_MAX);
+
+/// No data moves while more than 1/N of all disks are missing, where N is this value. The likely cause is a network or
+/// power failure, and the disks themselves are fine.
+pub const MISSING_DISKS_MAX_DIVISOR: usize = 3;

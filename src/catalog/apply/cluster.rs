@@ -73,3 +73,13 @@ pub(super) fn revoke_certificate<S: CatalogRead>(
     draft.put(cluster_key(), &row);
     Ok(Reply::done())
 }
+
+/// Allows fragments to be deleted again. Changes nothing in a cluster that was never restored.
+pub(super) fn finish_restore<S: CatalogRead>(draft: &mut Draft<'_, S>) -> Result<Reply, Halt> {
+    let Some(mut row) = draft.get::<ClusterRow>(&cluster_key())? else { return refuse(Refusal::ForeignCluster) };
+    if let Some(restore) = &mut row.restore {
+        restore.is_finished = true;
+        draft.put(cluster_key(), &row);
+    }
+    Ok(Reply::done())
+}

@@ -23,9 +23,9 @@ pub(super) fn delete_object<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &
     let deleted = match &command.target {
         DeleteTarget::Latest(_) => {
             check_delete(&command.conditions, edit.current())?;
-            match command.versioning {
-                VersioningMode::Off => remove_null(draft, command, &mut share, &mut edit)?,
-                VersioningMode::Enabled | VersioningMode::Suspended => mark(draft, command, &mut share, &mut edit)?,
+            match edit.needs_marker(command.versioning) {
+                false => remove_null(draft, command, &mut share, &mut edit)?,
+                true => mark(draft, command, &mut share, &mut edit)?,
             }
         }
         DeleteTarget::Null(_) | DeleteTarget::Ordered(_) => {
@@ -96,7 +96,7 @@ pub(super) fn marker<S: CatalogRead>(
 ) -> VersionRow {
     VersionRow {
         order: edit.next_order(draft),
-        null: versioning == VersioningMode::Suspended,
+        null: versioning != VersioningMode::Enabled,
         kind: VersionKind::DeleteMarker,
         meta: ObjectMeta { owner: owner.clone(), ..ObjectMeta::default() },
         config_version: scope.config_version,

@@ -71,6 +71,7 @@ fn run_root<S: CatalogRead>(draft: &mut Draft<'_, S>, body: &CommandBody) -> Res
         CommandBody::HoldNode(command) => members::hold_node(draft, command),
         CommandBody::RequireRelease(release) => format::require(draft, release),
         CommandBody::RevokeCertificate(command) => cluster::revoke_certificate(draft, command),
+        CommandBody::FinishRestore(_) => cluster::finish_restore(draft),
         CommandBody::SetMaps(command) => cluster::set_maps(draft, command),
         CommandBody::OpenSession(command) => registry::open(draft, command),
         CommandBody::RenewSession(command) => registry::renew(draft, command),
@@ -128,6 +129,7 @@ fn applied_by(body: &CommandBody) -> AppliedBy {
         | CommandBody::NoteDisks(_)
         | CommandBody::HoldNode(_)
         | CommandBody::RevokeCertificate(_)
+        | CommandBody::FinishRestore(_)
         | CommandBody::SetMaps(_)
         | CommandBody::RequireRelease(_)
         | CommandBody::OpenSession(_)

@@ -13,7 +13,7 @@ use super::members::find;
 use crate::format::format_of;
 use crate::keys::{Table, format_key, node_key, prefix_range, root_prefix};
 use crate::reply::{Refusal, Reply};
-use crate::rows::{FormatRow, LeaseRow, NodeProfile, NodeRow, NodeState, ReleaseInfo};
+use crate::rows::{FormatRow, LeaseRow, NodeRow, NodeState, ReleaseInfo};
 use crate::state::{CatalogRead, ReadError, decode_row};
 
 /// Raises the format number. The number never falls. A member that does not know the format stops here.
@@ -39,14 +39,14 @@ pub(super) fn require<S: CatalogRead>(draft: &mut Draft<'_, S>, release: &Releas
     Ok(Reply::done())
 }
 
-/// Refuses a storage node or gateway whose release is older than the required one.
+/// Refuses a process whose release is older than the required one.
 pub(super) fn check_release<S: CatalogRead>(
     draft: &Draft<'_, S>,
     node: NodeId,
-    profile: &NodeProfile,
+    release: &ReleaseInfo,
 ) -> Result<(), Halt> {
     let Some(required) = format_of(draft.state, draft.shard.shard)?.required else { return Ok(()) };
-    if profile.release.format < required.format && !profile.has_role("metadata") {
+    if release.format < required.format {
         return Err(Refusal::ReleaseTooOld(node).into());
     }
     Ok(())
@@ -55,17 +55,16 @@ pub(super) fn check_release<S: CatalogRead>(
 /// Returns a storage node or running gateway that does not know `format`. A gateway without a session is ignored: it
 /// keeps no data, and may never come back.
 fn find_older_node<S: CatalogRead>(draft: &Draft<'_, S>, format: FormatNumber) -> Result<Option<NodeId>, ReadError> {
-    let is_older = |row: &NodeRow, role: &str| {
-        row.state != NodeState::Removed && row.profile.has_role(role) && row.profile.release.format < format
-    };
-    if let Some((node, _)) = find(draft, Table::Node, |row| is_older(row, "storage"))? {
+    let is_present_as = |row: &NodeRow, role: &str| row.state != NodeState::Removed && row.profile.has_role(role);
+    let is_older_storage = |row: &NodeRow| is_present_as(row, "storage") && row.profile.release.format < format;
+    if let Some((node, _)) = find(draft, Table::Node, is_older_storage)? {
         return Ok(Some(NodeId(node)));
     }
     let leases = prefix_range(root_prefix(Table::Lease));
     for row in draft.state.scan(&leases.start[..]..&leases.end[..]) {
         let (key, value) = row?;
-        let LeaseRow { node, .. } = decode_row(&key, value)?;
-        if draft.get(&node_key(node))?.is_some_and(|row| is_older(&row, "gateway")) {
+        let LeaseRow { node, release, .. } = decode_row(&key, value)?;
+        if release.format < format && draft.get(&node_key(node))?.is_some_and(|row| is_present_as(&row, "gateway")) {
             return Ok(Some(node));
         }
     }

@@ -54,7 +54,9 @@ impl KeyEdit {
     ) -> Result<Self, ReadError> {
         let head = match versioning {
             VersioningMode::Off => draft.get(&head_key(scope.bucket, &scope.key))?,
-            VersioningMode::Enabled | VersioningMode::Suspended => find_head(draft.state, scope.bucket, &scope.key)?,
+            VersioningMode::Enabled | VersioningMode::Suspended | VersioningMode::Excluded => {
+                find_head(draft.state, scope.bucket, &scope.key)?
+            }
         };
         Ok(Self { bucket: scope.bucket, key: scope.key.clone(), before: head.clone(), head })
     }
@@ -62,6 +64,16 @@ impl KeyEdit {
     /// Returns the properties of the latest version that preconditions are checked against.
     pub(super) fn current(&self) -> Option<CurrentVersion<'_>> {
         CurrentVersion::latest(self.before.as_ref())
+    }
+
+    /// Returns whether a delete of the key must leave a delete marker.
+    pub(super) fn needs_marker(&self, versioning: VersioningMode) -> bool {
+        match versioning {
+            VersioningMode::Off => false,
+            VersioningMode::Enabled | VersioningMode::Suspended => true,
+            // Without a marker, a version from before the exclusion would become visible again.
+            VersioningMode::Excluded => self.head.as_ref().is_some_and(|head| head.versions > 1 || head.null.is_none()),
+        }
     }
 
     /// Returns the order for a new version. Its timestamp is the current time, but at least 1 ms after the latest

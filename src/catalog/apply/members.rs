@@ -15,7 +15,7 @@ use crate::command::{HoldNode, NoteDisks, RecordGeneration, RegisterDisk, Regist
 use crate::keys::{Table, cluster_key, disk_key, generation_key, node_key, prefix_range, root_prefix};
 use crate::limits::DISKS_NOTED_MAX;
 use crate::reply::{Refusal, Reply};
-use crate::rows::{ClusterRow, DiskRow, DiskState, GenerationRow, NodeRow, NodeState, Row};
+use crate::rows::{ClusterRow, DiskRow, DiskState, GenerationRow, NodeProfile, NodeRow, NodeState, Row};
 use crate::state::{CatalogRead, ReadError, contradiction, decode_row};
 
 pub(super) fn register_node<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RegisterNode) -> Result<Reply, Halt> {
@@ -29,7 +29,7 @@ pub(super) fn register_node<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &
         Some(known) => known,
         None => {
             let node = if command.node == NodeId(0) { cluster.next_node } else { command.node };
-            if draft.get::<NodeRow>(&node_key(node))?.is_some() {
+            if draft.get::<NodeRow>(&node_key(node))?.is_some() || is_name_taken(draft, &command.profile)? {
                 return refuse(Refusal::IdTaken);
             }
             cluster.next_node = cluster.next_node.max(NodeId(node.0.saturating_add(1)));
@@ -37,7 +37,9 @@ pub(super) fn register_node<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &
             (node, NodeRow { claim: command.claim.clone(), registered: draft.now, ..NodeRow::default() })
         }
     };
-    check_release(draft, node, &command.profile)?;
+    if !command.profile.has_role("metadata") {
+        check_release(draft, node, &command.profile.release)?;
+    }
     if row.profile.release.format != command.profile.release.format {
         row.release_since = draft.now;
     }
@@ -45,6 +47,18 @@ pub(super) fn register_node<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &
     row.generation = row.generation.max(command.generation);
     draft.put(node_key(node), &row);
     Ok(Reply::NodeRegistered(node))
+}
+
+/// Returns whether a storage node or gateway with this name exists. A second one would outlive the removal of the
+/// first. A metadata node may share the name of the node that it replaces, because only an administrator can add it.
+fn is_name_taken<S: CatalogRead>(draft: &Draft<'_, S>, new: &NodeProfile) -> Result<bool, ReadError> {
+    if new.name.is_empty() || (new.roles != ["storage"] && new.roles != ["gateway"]) {
+        return Ok(false);
+    }
+    let has_name = |row: &NodeRow| {
+        row.state != NodeState::Removed && row.profile.name == new.name && row.profile.roles == new.roles
+    };
+    Ok(find(draft, Table::Node, has_name)?.is_some())
 }
 
 /// Registers a disk. A known disk keeps its state: a fenced disk stays fenced, even if it is moved to another node.

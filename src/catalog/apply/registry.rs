@@ -12,16 +12,14 @@ use super::fence::remove_session;
 use super::format::check_release;
 use super::halt::{Halt, refuse};
 use crate::command::{CloseSession, FenceSessions, OpenSession, RenewSession};
-use crate::keys::{Table, horizon_key, lease_key, node_key, prefix_range, root_prefix, session_key};
+use crate::keys::{Table, horizon_key, lease_key, prefix_range, root_prefix, session_key};
 use crate::limits::SESSIONS_MAX;
 use crate::reply::{Refusal, Reply};
-use crate::rows::{HorizonRow, LeaseRow, NodeRow, SessionRow};
+use crate::rows::{HorizonRow, LeaseRow, SessionRow};
 use crate::state::CatalogRead;
 
 pub(super) fn open<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &OpenSession) -> Result<Reply, Halt> {
-    if let Some(node) = draft.get::<NodeRow>(&node_key(command.node))? {
-        check_release(draft, command.node, &node.profile)?;
-    }
+    check_release(draft, command.node, &command.release)?;
     let range = prefix_range(root_prefix(Table::Lease));
     let mut open = 0;
     for row in draft.state.scan(&range.start[..]..&range.end[..]) {
@@ -37,6 +35,7 @@ pub(super) fn open<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &OpenSessi
         purpose: command.purpose.clone(),
         opened: draft.now,
         renewed: draft.now,
+        release: command.release.clone(),
         ..LeaseRow::default()
     };
     draft.put(lease_key(session), &row);

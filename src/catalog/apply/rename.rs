@@ -52,7 +52,7 @@ pub(super) fn rename_object<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &
     if !Bug::SecondHolder.is_planted() {
         source.remove(draft, &mut share, (&before, OldBody::Moved))?;
     }
-    if command.versioning != VersioningMode::Off {
+    if source.needs_marker(command.versioning) {
         let marker = marker(draft, &source, (&from, command.versioning), &command.owner);
         source.publish(draft, &mut share, &marker, (FeedEvent::Published, OldBody::Discard))?;
     }

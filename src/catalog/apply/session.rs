@@ -127,6 +127,7 @@ fn session_rule(body: &CommandBody) -> SessionRule {
         | CommandBody::HoldNode(_)
         | CommandBody::SetMaps(_)
         | CommandBody::RevokeCertificate(_)
+        | CommandBody::FinishRestore(_)
         | CommandBody::RequireRelease(_)
         | CommandBody::RaiseFormat(_)
         | CommandBody::StandIn(_)

@@ -93,6 +93,8 @@ record_choice! {
         /// Announces planned maintenance on a node.
         67 => HoldNode(HoldNode),
         68 => RevokeCertificate(RevokeCertificate),
+        /// Allows fragments to be deleted again after a restore from a backup.
+        69 => FinishRestore(Nothing),
         70 => OpenSession(OpenSession),
         71 => RenewSession(RenewSession),
         /// Ends a session whose owner is done.

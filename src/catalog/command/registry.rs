@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use cairn_types::record::record;
 use cairn_types::{LogIndex, NodeId, SessionId, ShardId};
 
-use crate::rows::NumberSet;
+use crate::rows::{NumberSet, ReleaseInfo};
 
 record! {
     /// Opens a session. Its id is the log index of this command. A retry opens a second session; the unused first
@@ -16,6 +16,8 @@ record! {
         1 => pub node: NodeId,
         /// Human-readable purpose of the session.
         2 => pub purpose: String,
+        /// Release of the process that opens the session.
+        3 => pub release: ReleaseInfo,
     }
 }
 

@@ -23,6 +23,9 @@ record_enum! {
         2 => Enabled,
         /// Every write replaces the null version. Other existing versions are kept.
         3 => Suspended,
+        /// Only in commands: the bucket excludes this key from versioning. Like `Suspended`, but a delete writes a
+        /// marker only if there are other versions to hide.
+        4 => Excluded,
     }
 }
 

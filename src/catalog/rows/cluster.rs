@@ -27,6 +27,27 @@ record! {
         8 => pub cluster_key_id: Bytes,
         /// Serial numbers of revoked certificates, each with the certificate's expiry; 0 if the expiry is unknown.
         9 => pub revoked: BTreeMap<String, UnixMillis>,
+        /// The last restore from a backup, if there was one.
+        10 => pub restore: Option<ClusterRestore>,
+    }
+}
+
+record! {
+    /// A restore of all metadata from a backup.
+    #[derive(Eq)]
+    pub struct ClusterRestore {
+        1 => pub backup_taken: UnixMillis,
+        /// The metadata node that the backup was restored into. All metadata nodes with lower ids are given up.
+        2 => pub node: NodeId,
+        /// Whether an administrator has allowed fragments to be deleted again.
+        3 => pub is_finished: bool,
+    }
+}
+
+impl ClusterRow {
+    /// Returns the restore that keeps all fragments from being deleted, if there is one.
+    pub fn unfinished_restore(&self) -> Option<&ClusterRestore> {
+        self.restore.as_ref().filter(|restore| !restore.is_finished)
     }
 }
 

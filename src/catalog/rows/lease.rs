@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use cairn_types::record::record;
 use cairn_types::{LogIndex, NodeId, ShardId, UnixMillis};
 
+use super::format::ReleaseInfo;
+
 record! {
     /// A registered session. The root shard's leader tracks the expiry of the lease in memory. This row lets the
     /// session survive a change of leader.
@@ -20,5 +22,7 @@ record! {
         /// For each shard, the log index of the session's oldest open read. Data that became garbage after this index
         /// is kept until the read ends.
         5 => pub oldest_reads: BTreeMap<ShardId, LogIndex>,
+        /// Release of the process. Gateways that share a name are one node, but may run different releases.
+        6 => pub release: ReleaseInfo,
     }
 }

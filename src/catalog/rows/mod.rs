@@ -38,7 +38,7 @@ pub use bucket::{
 };
 pub use cairn_types::{FragmentSet, GroupCount};
 pub use checksum::{Checksum, ChecksumAlgorithm, ChecksumForm, ChecksumKind, ChecksumOrigin, SecretChecksums};
-pub use cluster::{ClusterRow, DiskRow, DiskState, MapKind, MapRow, NodeProfile, NodeRow, NodeState};
+pub use cluster::{ClusterRestore, ClusterRow, DiskRow, DiskState, MapKind, MapRow, NodeProfile, NodeRow, NodeState};
 pub use degraded::{DegradedBlob, DegradedRow};
 pub use digest::DigestRow;
 pub use encryption::{Encryption, EncryptionMode};

@@ -402,6 +402,7 @@ fn root(golden: &mut Golden, bucket: BucketId) {
         opened: UnixMillis(3),
         renewed: UnixMillis(4),
         oldest_reads: BTreeMap::from([(ShardId(1), LogIndex(5))]),
+        release: ReleaseInfo::new("0.1.0", FormatNumber(1)),
         ..LeaseRow::default()
     };
     golden.row("lease", lease_key(SessionId(7)), lease);

@@ -10,6 +10,13 @@ use crate::error::MetadataError;
 use crate::limits::COUNTS_PER_QUERY;
 
 impl MetadataClient {
+    /// Returns the blob counts of all shards. Fails unless every shard answers.
+    pub async fn all_group_counts(&self, deadline: Instant) -> Result<Vec<GroupCount>, MetadataError> {
+        let map = self.shard_map(deadline).await?;
+        let asked: Vec<_> = map.shards.iter().map(|shard| self.group_counts(shard.id, deadline)).collect();
+        Ok(futures::future::try_join_all(asked).await?.concat())
+    }
+
     /// Returns a shard's blob counts, broken down by placement group and by which fragments are missing.
     pub async fn group_counts(&self, shard: ShardId, deadline: Instant) -> Result<Vec<GroupCount>, MetadataError> {
         let (mut counts, mut query) = (Vec::new(), GroupCounts { max: COUNTS_PER_QUERY, ..GroupCounts::default() });

@@ -8,6 +8,7 @@
 //! Dropping a call loses its answer; the command may still take effect.
 
 mod attempts;
+mod backup;
 mod counts;
 mod leaders;
 mod route;
@@ -18,7 +19,7 @@ use std::sync::Arc;
 use cairn_catalog::command::{Command, CommandBody};
 use cairn_catalog::query::{Answer, MapsFound, Query};
 use cairn_catalog::reply::{Refusal, Reply};
-use cairn_catalog::rows::Nothing;
+use cairn_catalog::rows::{ClusterRow, Nothing};
 use cairn_placement::{ClusterMap, ShardMap};
 use cairn_runtime::{Context, Instant};
 use cairn_types::record::Record;
@@ -26,6 +27,7 @@ use cairn_types::{Epoch, LogIndex, NodeId, ShardId};
 use parking_lot::Mutex;
 
 use self::attempts::Attempts;
+pub use self::backup::{BackupHeader, BackupPiece, BackupSource};
 use self::leaders::Leaders;
 pub use self::route::Route;
 use crate::error::MetadataError;
@@ -164,6 +166,19 @@ impl MetadataClient {
         futures::future::join_all(self.0.directory.nodes().into_iter().map(ask)).await
     }
 
+    /// Returns the row of the cluster; `None` before the cluster is created.
+    pub async fn cluster_row(&self, deadline: Instant) -> Result<Option<ClusterRow>, MetadataError> {
+        match self.query(Route::ROOT, Query::Cluster(Nothing::default()), deadline).await? {
+            Answer::Cluster(state) => Ok(state.cluster),
+            _ => Err(MetadataError::UnexpectedAnswer { shard: ShardId::ROOT }),
+        }
+    }
+
+    /// Returns whether the cluster was restored from a backup, and must delete nothing until an administrator agrees.
+    pub async fn has_unfinished_restore(&self, deadline: Instant) -> Result<bool, MetadataError> {
+        Ok(self.cluster_row(deadline).await?.is_some_and(|row| row.unfinished_restore().is_some()))
+    }
+
     /// Returns the shard map; looks it up only if it is not known yet.
     pub async fn shard_map(&self, deadline: Instant) -> Result<Arc<ShardMap>, MetadataError> {
         let known = self.0.map.lock().clone();
@@ -202,7 +217,7 @@ impl MetadataClient {
         }
     }
 
-    pub(crate) async fn shard_of(&self, route: Route<'_>, deadline: Instant) -> Result<ShardId, MetadataError> {
+    pub async fn shard_of(&self, route: Route<'_>, deadline: Instant) -> Result<ShardId, MetadataError> {
         match route {
             Route::Shard(shard) => Ok(shard),
             Route::Key(bucket, key) => {

@@ -1,13 +1,12 @@
 //! Adds and removes metadata nodes.
 
-use cairn_catalog::query::{Answer, Query};
 use cairn_catalog::reply::Refusal;
-use cairn_catalog::rows::{ClusterRow, Nothing};
+use cairn_catalog::rows::ClusterRow;
 use cairn_placement::ShardMap;
 use cairn_runtime::Instant;
 use cairn_types::{ErrorKind, HasKind, NodeId, ShardId};
 
-use crate::client::{MetadataClient, Route};
+use crate::client::MetadataClient;
 use crate::error::MetadataError;
 use crate::limits::{HELLO_TIMEOUT, MEMBERS_CHECK_INTERVAL, RETRY_PAUSE_MAX};
 use crate::root::{of_host, set_shard_map};
@@ -50,7 +49,9 @@ pub async fn add_member(client: &MetadataClient, node: NodeId, deadline: Instant
     let cluster = cluster_row(client, deadline).await?;
     let failed = |source| MemberError::Join { node, source };
     let service = client.directory().get(node).ok_or(ServiceError::Unreachable).map_err(failed)?;
-    let call = JoinCall { cluster: cluster.cluster, node, region: cluster.region, ..JoinCall::default() };
+    let given_up_below = cluster.restore.map(|restore| restore.node).unwrap_or_default();
+    let call =
+        JoinCall { cluster: cluster.cluster, node, region: cluster.region, given_up_below, ..JoinCall::default() };
     service.join(call, deadline).await.map_err(failed)?;
     change_hosts(client, deadline, |hosts| {
         if !hosts.contains(&node) {
@@ -105,10 +106,7 @@ pub fn shards_of(map: &ShardMap, node: NodeId) -> impl Iterator<Item = ShardId> 
 }
 
 async fn cluster_row(client: &MetadataClient, deadline: Instant) -> Result<ClusterRow, MemberError> {
-    match client.query(Route::ROOT, Query::Cluster(Nothing::default()), deadline).await? {
-        Answer::Cluster(state) => state.cluster.ok_or(MemberError::NoCluster),
-        _ => Err(MetadataError::UnexpectedAnswer { shard: ShardId::ROOT }.into()),
-    }
+    client.cluster_row(deadline).await?.ok_or(MemberError::NoCluster)
 }
 
 /// Changes the metadata nodes on the shard map; tries again if somebody else changed the map meanwhile.

@@ -18,7 +18,7 @@ use super::records::{
 };
 use super::store::LogStore;
 use super::tail::{Hole, Tail};
-use crate::limits::LOG_BYTES_BEFORE_FLUSH;
+use crate::limits::REPLAYED_BYTES_MAX;
 
 #[derive(Debug, thiserror::Error)]
 pub enum OpenLogError {
@@ -141,8 +141,8 @@ impl LogContents {
         }
         tail.put(entry);
         tail.stored(id, record.place);
-        if tail.bytes() > LOG_BYTES_BEFORE_FLUSH {
-            tail.shrink(LOG_BYTES_BEFORE_FLUSH / 2);
+        if tail.bytes() > REPLAYED_BYTES_MAX {
+            tail.shrink(REPLAYED_BYTES_MAX / 2);
         }
         Ok(())
     }

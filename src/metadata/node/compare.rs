@@ -14,7 +14,7 @@ use crate::service::{DigestAt, NodeStatus};
 pub(super) async fn run(node: Arc<Node>) {
     let context = node.context.clone();
     loop {
-        let pause = context.clock.sleep(DIGEST_CHECK_INTERVAL);
+        let pause = context.clock.sleep_about(DIGEST_CHECK_INTERVAL);
         if let Either::Left(()) = select(context.tasks.shutdown_requested(), pause).await {
             return;
         }
@@ -67,7 +67,7 @@ fn contradicts(ours: &[DigestAt], theirs: &[BTreeMap<LogIndex, Digest128>], memb
         if !others.is_empty() {
             tracing::error!(
                 index = %at.index,
-                "the rows of a shard differ between its members: one of them has wrong data"
+                "the rows of a shard differ between its members: see `cairn admin status`"
             );
         }
         others.values().any(|count| 2 * count > members)

@@ -17,7 +17,7 @@ pub(super) async fn run(node: Arc<Node>) {
     let context = node.context.clone();
     let mut flushed = context.clock.now();
     loop {
-        let pause = context.clock.sleep(FLUSH_CHECK_INTERVAL);
+        let pause = context.clock.sleep_about(FLUSH_CHECK_INTERVAL);
         if let Either::Left(()) = select(context.tasks.shutdown_requested(), pause).await {
             return;
         }
@@ -29,6 +29,7 @@ pub(super) async fn run(node: Arc<Node>) {
             return;
         }
         node.stop_failed_shards().await;
+        node.exports.drop_idle(context.clock.now());
         node.flush_if_due(&mut flushed).await;
         node.check_space().await;
         if let Err(error) = node.log.release_files().await {

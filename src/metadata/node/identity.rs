@@ -58,6 +58,8 @@ record! {
         /// Members that an operator gave up for good. If their directories turn up again, they must not be opened
         /// beside this one: two of them could elect a leader of their own.
         8 => pub given_up: Vec<NodeId>,
+        /// After a restore from a backup: all metadata nodes with lower ids are given up.
+        9 => pub given_up_below: NodeId,
     }
 }
 
@@ -78,6 +80,11 @@ impl IdentityRecord {
     /// Returns the entry about a shard, if the node holds a member of it.
     pub(crate) fn hosted(&self, shard: ShardId) -> Option<HostedShard> {
         self.shards.iter().copied().find(|hosted| hosted.shard == shard)
+    }
+
+    /// Returns whether a member was given up, by an operator or by a restore.
+    pub(crate) fn has_given_up(&self, node: NodeId) -> bool {
+        node < self.given_up_below || self.given_up.contains(&node)
     }
 
     /// Adds `nodes` to the list of members that were given up, without duplicates.

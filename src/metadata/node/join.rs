@@ -35,6 +35,7 @@ impl Node {
             region: call.region,
             shards: call.shards.into_iter().map(|shard| HostedShard { shard, since: None }).collect(),
             founders: call.founders,
+            given_up_below: call.given_up_below,
             ..IdentityRecord::default()
         };
         if let Err(error) = write_identity(&self.disk, &identity).await {
@@ -60,7 +61,7 @@ impl Node {
         if call.cluster != identity.cluster {
             return Err(ServiceError::Foreign);
         }
-        if identity.given_up.contains(&call.node) {
+        if identity.has_given_up(call.node) {
             return Err(ServiceError::StaleGeneration);
         }
         let known = self.log.generation(call.node).unwrap_or_default();

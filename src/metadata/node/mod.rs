@@ -12,7 +12,9 @@
 
 mod compare;
 mod errors;
+mod export;
 mod flush;
+mod heartbeats;
 mod hosting;
 mod identity;
 mod join;
@@ -23,6 +25,8 @@ mod recover;
 mod recover_shards;
 mod renumber;
 mod restart;
+mod restore;
+mod restored_rows;
 mod service;
 mod settings;
 mod shard;
@@ -49,6 +53,7 @@ pub use self::identity::{HostedShard, IdentityRecord, NodeIdentity, give_up_memb
 pub use self::open::{StoppedMember, examine_member};
 pub use self::recover::{RecoverError, Recovered, RecoveredShard, recover};
 pub use self::recover_shards::{MemberFiles, RecoveredShards, recover_shards};
+pub use self::restore::{Restore, RestoreError, RestoredMember};
 pub use self::settings::NodeSettings;
 pub(crate) use self::shard::Shard;
 use self::space::LogSpace;
@@ -87,6 +92,7 @@ pub(crate) struct Node {
     quarantine: Mutex<Option<String>>,
     shards: RwLock<BTreeMap<ShardId, Arc<Shard>>>,
     receiving: peers::Receiving,
+    exports: export::Exports,
     started: watch::Sender<bool>,
     /// Whether the generation of this start has been recorded on the node's own disk.
     begun: AtomicBool,
@@ -257,7 +263,7 @@ impl Node {
 
     /// Returns whether an operator gave up a member for good.
     fn has_given_up(&self, node: NodeId) -> bool {
-        self.identity.lock().as_ref().is_some_and(|identity| identity.given_up.contains(&node))
+        self.identity.lock().as_ref().is_some_and(|identity| identity.has_given_up(node))
     }
 
     fn shard(&self, shard: ShardId) -> Option<Arc<Shard>> {

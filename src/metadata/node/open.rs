@@ -12,6 +12,7 @@ use cairn_types::ShardId;
 use parking_lot::{Mutex, RwLock};
 
 use super::errors::OpenNodeError;
+use super::export::Exports;
 use super::identity::{HostedShard, IdentityRecord, read_identity};
 use super::space::LogSpace;
 use super::{Node, NodeParts, NodeSettings, peers, start};
@@ -114,7 +115,7 @@ fn build(
     let led_term = move || leader.upgrade()?.shard(ShardId::ROOT)?.led_term();
     Node {
         me: Weak::clone(me),
-        budget: ByteBudget::new(settings.proposed_bytes_max),
+        budget: ByteBudget::new(settings.proposed_bytes_max).shown_as("proposed_bytes"),
         leases: Leases::new(settings.lease),
         health: Arc::new(HealthBoard::new(context.clock.clone(), led_term)),
         context,
@@ -128,6 +129,7 @@ fn build(
         quarantine: Mutex::new(quarantine),
         shards: RwLock::default(),
         receiving: peers::Receiving::default(),
+        exports: Exports::default(),
         started: watch::Sender::new(false),
         begun: AtomicBool::new(false),
         is_leaving: watch::Sender::new(false),

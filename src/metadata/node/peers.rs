@@ -73,6 +73,9 @@ impl Node {
             AppendEntriesResponse::Conflict => answer.conflict = true,
             AppendEntriesResponse::HigherVote(vote) => answer.higher_vote = Some(VoteRecord::of(&vote)),
         }
+        if answer.higher_vote.is_none() {
+            shard.heartbeats.note_leader_message();
+        }
         Ok(answer)
     }
 

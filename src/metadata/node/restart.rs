@@ -78,7 +78,7 @@ impl Shard {
         logs.max().map(|(_, node)| node)
     }
 
-    fn has_caught_up(&self) -> bool {
+    pub(super) fn has_caught_up(&self) -> bool {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         let last = metrics.last_log_index.unwrap_or_default();

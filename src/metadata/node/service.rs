@@ -7,15 +7,16 @@ use async_trait::async_trait;
 use cairn_catalog::command::Command;
 use cairn_catalog::query::Query;
 use cairn_catalog::reply::Reply;
+use cairn_runtime::trace::Span;
 use cairn_runtime::{Instant, OnExit};
 use cairn_types::{LogIndex, ShardId};
 
 use super::{Node, Shard};
 use crate::raft::{AppendAnswer, AppendCall, VoteAnswer, VoteCall};
 use crate::service::{
-    Answered, ChangeMembersCall, Health, HelloAnswer, HelloCall, HostCall, JoinAnswer, JoinCall, MetadataService,
-    NodeStatus, RenewAnswer, RenewCall, ReportAnswer, ReportCall, ServiceError, SnapshotAnswer, SnapshotCall,
-    TransferCall,
+    Answered, ChangeMembersCall, ExportAnswer, ExportCall, Health, HelloAnswer, HelloCall, HostCall, JoinAnswer,
+    JoinCall, MetadataService, NodeStatus, RenewAnswer, RenewCall, ReportAnswer, ReportCall, ServiceError,
+    SnapshotAnswer, SnapshotCall, TransferCall,
 };
 
 impl Node {
@@ -39,11 +40,13 @@ impl Node {
 #[async_trait]
 impl MetadataService for Node {
     async fn submit(&self, shard: ShardId, command: Arc<Command>, deadline: Instant) -> Result<Reply, ServiceError> {
-        self.running(shard)?.submit(self, &command, deadline).await
+        let span = Span::step("commit command").with_number("cairn.shard", shard.0);
+        span.run(self.running(shard)?.submit(self, &command, deadline)).await
     }
 
     async fn query(&self, shard: ShardId, query: Arc<Query>, deadline: Instant) -> Result<Answered, ServiceError> {
-        self.running(shard)?.query(query, deadline).await
+        let span = Span::step("answer query").with_number("cairn.shard", shard.0);
+        span.run(self.running(shard)?.query(query, deadline)).await
     }
 
     async fn renew(&self, call: RenewCall, deadline: Instant) -> Result<RenewAnswer, ServiceError> {
@@ -110,6 +113,10 @@ impl MetadataService for Node {
 
     async fn snapshot(&self, call: SnapshotCall, _: Instant) -> Result<SnapshotAnswer, ServiceError> {
         self.take_snapshot(call).await
+    }
+
+    async fn export(&self, call: ExportCall, deadline: Instant) -> Result<ExportAnswer, ServiceError> {
+        self.exports.step(self.running(call.shard)?.as_ref(), call, deadline).await
     }
 
     async fn transfer(&self, call: TransferCall, _: Instant) -> Result<(), ServiceError> {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use cairn_catalog::format::Release;
 use cairn_types::MIB;
 
-use crate::limits::{FLUSH_INTERVAL, LEASE, LOG_BYTES_BEFORE_FLUSH, PROPOSED_BYTES_MAX, REPLACE_AFTER};
+use crate::limits::{FLUSH_INTERVAL, HEARTBEAT, LEASE, LOG_BYTES_BEFORE_FLUSH, PROPOSED_BYTES_MAX, REPLACE_AFTER};
 
 #[derive(Clone, Debug)]
 pub struct NodeSettings {
@@ -21,6 +21,8 @@ pub struct NodeSettings {
     pub proposed_bytes_max: u64,
     /// Commands that add data are refused when the log has fewer free bytes than this.
     pub log_reserve_bytes: u64,
+    /// Time between two heartbeats of a leader.
+    pub heartbeat: Duration,
     /// Time without a renewal after which a session is fenced.
     pub lease: Duration,
     /// Time without a sign of life after which a voter is replaced.
@@ -38,6 +40,7 @@ impl Default for NodeSettings {
             entries_kept: crate::limits::ENTRIES_KEPT,
             proposed_bytes_max: PROPOSED_BYTES_MAX,
             log_reserve_bytes: crate::limits::LOG_RESERVE_BYTES,
+            heartbeat: HEARTBEAT,
             lease: LEASE,
             replace_after: REPLACE_AFTER,
             release: Release::Current,

@@ -6,8 +6,8 @@
 //! arrived. The only voter of a shard needs no rounds once it has applied an entry of its own term.
 
 use std::io;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, LazyLock};
 
 use cairn_catalog::command::{Command, CommandBody};
 use cairn_catalog::format::FIRST_FORMAT;
@@ -18,11 +18,13 @@ use cairn_catalog::state::ReadError;
 use cairn_runtime::{Clock, Instant};
 use cairn_types::record::{Field, Record, Writer};
 use cairn_types::{FormatNumber, LogIndex, NodeId, ShardId, UnixMillis};
+use metrics::Counter;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{ClientWriteError, ForwardToLeader, InitializeError, LinearizableReadError, RaftError};
 use openraft::{Raft, ReadPolicy};
 
 use super::Node;
+use super::heartbeats::Heartbeats;
 use super::identity::{HostedShard, IdentityRecord};
 use crate::limits::{COMMAND_BYTES_MAX, ELECTION_MAX, STOP_GRACE};
 use crate::log::{ShardLog, ShardLogStorage};
@@ -31,6 +33,11 @@ use crate::raft::{Membership, Proposal, RaftTypes, raft_config};
 use crate::rounds::Rounds;
 use crate::service::{Answered, ServiceError};
 use crate::state::{ShardMachine, ShardState};
+
+static READ_ROUNDS: LazyLock<Counter> = LazyLock::new(|| metrics::counter!("cairn_metadata_read_rounds_total"));
+
+static COPIED_BYTES: LazyLock<Counter> =
+    LazyLock::new(|| metrics::counter!("cairn_copied_bytes_total", "step" => "command"));
 
 pub(crate) type ShardRaft = Raft<RaftTypes, ShardMachine>;
 
@@ -43,6 +50,7 @@ pub(crate) struct Shard {
     pub(crate) raft: ShardRaft,
     pub(crate) state: Arc<ShardState>,
     pub(crate) log: Arc<ShardLog>,
+    pub(super) heartbeats: Arc<Heartbeats>,
     node: NodeId,
     clock: Clock,
     /// Timestamp of the last command proposed here. The timestamps assigned by one leader never decrease.
@@ -108,6 +116,7 @@ impl Shard {
         });
         Self {
             id: shard,
+            heartbeats: Heartbeats::start(&node.context, raft.clone(), node.settings().heartbeat),
             raft,
             state,
             log,
@@ -139,7 +148,7 @@ impl Shard {
         if proposal.0.len() > COMMAND_BYTES_MAX {
             return Err(ServiceError::Invalid);
         }
-        metrics::counter!("cairn_copied_bytes_total", "step" => "command").increment(proposal.0.len() as u64);
+        COPIED_BYTES.increment(proposal.0.len() as u64);
         let permit = self.clock.until(deadline, node.budget.take(proposal.0.len() as u64)).await;
         let _permit = permit.map_err(|_| ServiceError::Busy)?;
         match self.clock.until(deadline, self.raft.client_write(proposal)).await {
@@ -284,7 +293,7 @@ impl ReadRound {
         let clock = cairn_runtime::Context::current().clock;
         let asked = clock.within(ELECTION_MAX, self.raft.get_read_linearizer(ReadPolicy::ReadIndex)).await;
         let linearizer = asked.map_err(|_| ServiceError::NotLeader { hint: None })?.map_err(linearize_error)?;
-        metrics::counter!("cairn_metadata_read_rounds_total").increment(1);
+        READ_ROUNDS.increment(1);
         let index = linearizer.read_log_id().index();
         let waited = clock.within(ELECTION_MAX, self.state.wait_applied(index)).await;
         if waited != Ok(true) {

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cairn_runtime::OnExit;
+use cairn_runtime::gauges;
 use cairn_runtime::select::{Either, select};
 use cairn_types::{NodeId, ShardId};
 
@@ -50,6 +51,7 @@ async fn try_start(node: &Arc<Node>) -> io::Result<bool> {
         waiting.push(WaitingShard { shard: hosted.shard, state, majorities });
     }
     let tasks = &node.context.tasks;
+    gauges::register(&node.me(), Node::read_gauges);
     tasks.spawn("metadata flusher", OnExit::Report, flush::run(node.me()));
     tasks.spawn("digest comparison", OnExit::Report, compare::run(node.me()));
     tasks.spawn("root duties", OnExit::Report, node.me().run_until_leaving(root::run(node.me())));

@@ -1,8 +1,10 @@
 //! Reports the status of a node and its shards.
 
 use std::collections::BTreeSet;
+use std::fmt::Display;
 
 use cairn_catalog::rows::DigestRow;
+use cairn_runtime::gauges::Samples;
 use cairn_types::{LogIndex, NodeId, ShardId};
 use openraft::async_runtime::WatchReceiver;
 
@@ -23,10 +25,26 @@ impl Node {
             hosted: identity.shards.iter().map(|hosted| hosted.shard).collect(),
             peers: self.directory.addresses().iter().map(ToString::to_string).collect(),
             given_up: identity.given_up,
+            given_up_below: identity.given_up_below,
             is_full: self.space.is_used_up(),
             release: self.settings.release.info(),
             directory_format: *self.directory_format.lock(),
             ..NodeStatus::default()
+        }
+    }
+
+    /// Adds the state of Raft for each shard on this node.
+    pub(super) fn read_gauges(&self, samples: &mut Samples) {
+        let status = self.present_status();
+        samples.add("cairn_metadata_device_full", &[("node", &status.node.0)], u64::from(status.is_full));
+        for shard in status.shards.iter().filter(|shard| shard.failure.is_empty()) {
+            let labels: [(_, &dyn Display); 2] = [("shard", &shard.shard.0), ("node", &status.node.0)];
+            samples.add("cairn_raft_is_leader", &labels, u64::from(shard.leader == Some(status.node)));
+            samples.add("cairn_raft_term", &labels, shard.term);
+            // After a restore the index is too large for a float to show single steps.
+            samples.add("cairn_raft_applied_entries_total", &labels, shard.applied.0 % (1 << f64::MANTISSA_DIGITS));
+            samples.add("cairn_raft_unapplied_entries", &labels, shard.last.0.saturating_sub(shard.applied.0));
+            samples.add("cairn_raft_log_entries", &labels, shard.last.0.saturating_sub(shard.purged.0));
         }
     }
 
@@ -67,6 +85,7 @@ impl Shard {
             digests: self.state.digests(),
             last_digest: DigestAt { index: digest_index, digest },
             is_joint: membership.get_joint_config().len() > 1,
+            is_behind: !self.has_caught_up(),
             ..ShardStatus::default()
         }
     }

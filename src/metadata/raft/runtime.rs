@@ -12,12 +12,11 @@ use std::time::Duration;
 
 use cairn_runtime::tasks::TaskStopped;
 use cairn_runtime::{Context, OnExit, TaskHandle};
-use openraft::async_runtime::{AsyncRuntime, Instant as _};
+use openraft::async_runtime::AsyncRuntime;
 use openraft_rt_tokio::{TokioInstant, TokioMpsc, TokioMutex, TokioOneshot, TokioRuntime};
 use rand::TryRng;
 
 use super::watch::OrderedWatch;
-use crate::limits::{TICK_DELAY, TICK_GRID, TICK_MIN};
 
 #[derive(Debug)]
 pub(crate) struct RaftRuntime(TokioRuntime);
@@ -84,19 +83,8 @@ impl AsyncRuntime for RaftRuntime {
         TokioRuntime::sleep(duration)
     }
 
-    /// Lengthens the pauses between openraft's ticks, and aligns the ticks to multiples of [`TICK_GRID`]. By default
-    /// every shard ticks five times per heartbeat, each at its own time, and waking up for that would be most of the
-    /// work of an idle node. Short sleeps are not ticks and stay as they are.
     fn sleep_until(deadline: Self::Instant) -> Self::Sleep {
-        let now = TokioInstant::now();
-        if deadline < now + TICK_MIN {
-            return TokioRuntime::sleep_until(deadline);
-        }
-        let pause = deadline - now + TICK_DELAY;
-        let end = Duration::from_millis(Context::current().clock.wall().0) + pause;
-        let grid = TICK_GRID.as_millis();
-        let rest = (grid - end.as_millis() % grid) % grid;
-        TokioRuntime::sleep_until(now + pause + Duration::from_millis(rest as u64))
+        TokioRuntime::sleep_until(deadline)
     }
 
     fn timeout<R, F: Future<Output = R> + Send>(duration: Duration, future: F) -> Self::Timeout<R, F> {

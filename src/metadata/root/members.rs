@@ -31,7 +31,7 @@ pub(crate) async fn run_members(node: Arc<Node>) {
     let client = MetadataClient::new(context.clone(), node.directory().clone());
     let mut listening: Option<Heard> = None;
     loop {
-        let pause = context.clock.sleep(MEMBERS_CHECK_INTERVAL);
+        let pause = context.clock.sleep_about(MEMBERS_CHECK_INTERVAL);
         if let Either::Left(()) = select(context.tasks.shutdown_requested(), pause).await {
             return;
         }

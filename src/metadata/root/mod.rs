@@ -40,7 +40,7 @@ pub(crate) async fn run(node: Arc<Node>) {
     let mut duties =
         Duties { node, client, fencing: Fencing::default(), deletions: BucketDeletions::default(), next_check: None };
     loop {
-        let pause = context.clock.sleep(LEASE_CHECK_INTERVAL);
+        let pause = context.clock.sleep_about(LEASE_CHECK_INTERVAL);
         if let Either::Left(()) = select(context.tasks.shutdown_requested(), pause).await {
             return;
         }

@@ -102,6 +102,8 @@ record! {
         4 => pub shards: Vec<ShardId>,
         /// The first voters of a new cluster, including this node; empty if the node joins an existing cluster.
         5 => pub founders: Vec<NodeId>,
+        /// After a restore from a backup: all metadata nodes with lower ids are given up.
+        6 => pub given_up_below: NodeId,
     }
 }
 
@@ -216,6 +218,38 @@ record! {
     pub struct SnapshotAnswer {
         /// The vote of the receiver.
         1 => pub vote: VoteRecord,
+    }
+}
+
+record_choice! {
+    /// A step of copying one shard for a backup.
+    pub enum ExportStep {
+        /// Keeps a view of the present rows. Only the leader does this.
+        1 => Open(Nothing),
+        /// Asks whether a bucket with content in the view has been sealed for deletion since.
+        2 => CheckBuckets(Nothing),
+        /// Reads the piece with this number from the view. Pieces are read in order, from 0.
+        3 => Read(u64),
+    }
+}
+
+record! {
+    pub struct ExportCall {
+        /// Random id of the backup.
+        1 => pub backup: u64,
+        2 => pub shard: ShardId,
+        3 => pub step: ExportStep,
+    }
+}
+
+record! {
+    /// The answer to an [`ExportCall`]. Each step sets only its own fields.
+    pub struct ExportAnswer {
+        /// The node that keeps the view. The later steps go to this node.
+        1 => pub node: NodeId,
+        2 => pub has_sealed_bucket: bool,
+        3 => pub rows: Vec<RowRecord>,
+        4 => pub is_last: bool,
     }
 }
 

@@ -9,28 +9,29 @@ use cairn_catalog::query::{Answer, Members, Query, Roster};
 use cairn_catalog::rows;
 use cairn_rpc::{Caller, Failure, Handler, Message};
 use cairn_runtime::Instant;
+use cairn_tls::Credentials;
 use cairn_types::record::Record;
 use cairn_types::{ErrorKind, NodeId, ShardId};
 
 use super::calls::{Nothing, OldestReads, QueryCall, SubmitCall};
-use super::{HelloCall, MetadataService, NodeStatus, ReportCall, ServiceError, SnapshotCall, TransferCall, rights};
+use super::{HelloCall, MetadataService, ReportCall, ServiceError, SnapshotCall, TransferCall, rights};
 use crate::raft::{AppendCall, VoteCall};
 
 /// Forwards `metadata/…` calls to a node in this process.
 pub struct MetadataHandler {
     service: Arc<dyn MetadataService>,
-    name: String,
+    credentials: Option<Credentials>,
 }
 
 impl MetadataHandler {
     pub fn new(service: Arc<dyn MetadataService>) -> Self {
-        Self { service, name: String::new() }
+        Self { service, credentials: None }
     }
 
-    /// Sets the name that the node reports in its status. Callers then expect this name in its certificate.
+    /// Makes the node's status report the name in its certificate, and the peers that the node refuses.
     #[must_use]
-    pub fn named(self, name: String) -> Self {
-        Self { name, ..self }
+    pub fn with_credentials(self, credentials: Credentials) -> Self {
+        Self { credentials: Some(credentials), ..self }
     }
 
     async fn submit(&self, caller: &Caller, head: Bytes, deadline: Instant) -> Result<Bytes, Failure> {
@@ -47,9 +48,11 @@ impl MetadataHandler {
         match &call.command.body {
             CommandBody::RegisterNode(register) => {
                 let roster = self.roster(call.shard, deadline).await?;
-                rights::check_node_count(caller, register, &roster)?;
                 let is_allowed = rights::may_register_node(identity, register, &roster);
-                caller.require(is_allowed, "register a node that has another name or role, or was removed")
+                caller.require(
+                    is_allowed,
+                    "register a node that has another name or role, was removed, or exists already",
+                )
             }
             CommandBody::RegisterDisk(register) => {
                 rights::check_disk(caller, register, &self.members(call.shard, deadline).await?)
@@ -75,7 +78,12 @@ impl MetadataHandler {
     }
 
     async fn status(&self, deadline: Instant) -> Result<Bytes, Failure> {
-        encode(self.service.status(deadline).await.map(|status| NodeStatus { name: self.name.clone(), ..status }))
+        let mut status = self.service.status(deadline).await;
+        if let (Ok(status), Some(credentials)) = (&mut status, &self.credentials) {
+            status.name = credentials.certificate().identity.name().to_owned();
+            status.set_refusals(&credentials.refusals());
+        }
+        encode(status)
     }
 
     async fn query(&self, caller: &Caller, head: Bytes, deadline: Instant) -> Result<Bytes, Failure> {
@@ -169,6 +177,7 @@ impl Handler for MetadataHandler {
             "snapshot" => encode(service.snapshot(decode_own(caller, head)?, deadline).await),
             "transfer" => done(service.transfer(decode_own(caller, head)?, deadline).await),
             "renew" => encode(service.renew(decode(head)?, deadline).await),
+            "export" => encode(service.export(decode(head)?, deadline).await),
             "oldest-reads" => self.oldest_reads(deadline).await,
             "report" => encode(service.report(decode_own(caller, head)?, deadline).await),
             "health" => encode(service.health(deadline).await),

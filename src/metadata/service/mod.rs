@@ -24,8 +24,9 @@ use cairn_types::{LogIndex, ShardId};
 
 pub(crate) use calls::Nothing;
 pub use calls::{
-    Answered, ChangeMembersCall, HelloAnswer, HelloCall, HostCall, JoinAnswer, JoinCall, MemberChange, RenewAnswer,
-    RenewCall, RowRecord, SnapshotAnswer, SnapshotCall, SnapshotMetaRecord, SubmitCall, TransferCall, VoterChange,
+    Answered, ChangeMembersCall, ExportAnswer, ExportCall, ExportStep, HelloAnswer, HelloCall, HostCall, JoinAnswer,
+    JoinCall, MemberChange, RenewAnswer, RenewCall, RowRecord, SnapshotAnswer, SnapshotCall, SnapshotMetaRecord,
+    SubmitCall, TransferCall, VoterChange,
 };
 pub use directory::Directory;
 pub use error::ServiceError;
@@ -82,6 +83,8 @@ pub trait MetadataService: Send + Sync + 'static {
     async fn pre_vote(&self, call: VoteCall, deadline: Instant) -> Result<VoteAnswer, ServiceError>;
     /// Receives a piece of a snapshot.
     async fn snapshot(&self, call: SnapshotCall, deadline: Instant) -> Result<SnapshotAnswer, ServiceError>;
+    /// Takes a step of copying a shard for a backup.
+    async fn export(&self, call: ExportCall, deadline: Instant) -> Result<ExportAnswer, ServiceError>;
     /// Handles a leader's request for another member to take over.
     async fn transfer(&self, call: TransferCall, deadline: Instant) -> Result<(), ServiceError>;
 }

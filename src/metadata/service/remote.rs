@@ -15,9 +15,9 @@ use cairn_types::{LogIndex, ShardId};
 
 use super::calls::{Nothing, OldestReads};
 use super::{
-    Answered, ChangeMembersCall, Health, HelloAnswer, HelloCall, HostCall, JoinAnswer, JoinCall, MetadataService,
-    NodeStatus, RenewAnswer, RenewCall, ReportAnswer, ReportCall, ServiceError, SnapshotAnswer, SnapshotCall,
-    TransferCall,
+    Answered, ChangeMembersCall, ExportAnswer, ExportCall, Health, HelloAnswer, HelloCall, HostCall, JoinAnswer,
+    JoinCall, MetadataService, NodeStatus, RenewAnswer, RenewCall, ReportAnswer, ReportCall, ServiceError,
+    SnapshotAnswer, SnapshotCall, TransferCall,
 };
 use crate::raft::{AppendAnswer, AppendCall, VoteAnswer, VoteCall};
 
@@ -120,6 +120,10 @@ impl MetadataService for RemoteMetadata {
 
     async fn snapshot(&self, call: SnapshotCall, deadline: Instant) -> Result<SnapshotAnswer, ServiceError> {
         self.call("metadata/snapshot", call.encode(), deadline).await
+    }
+
+    async fn export(&self, call: ExportCall, deadline: Instant) -> Result<ExportAnswer, ServiceError> {
+        self.call("metadata/export", call.encode(), deadline).await
     }
 
     async fn transfer(&self, call: TransferCall, deadline: Instant) -> Result<(), ServiceError> {

@@ -10,11 +10,11 @@ use cairn_catalog::query::{Members, Query, Roster};
 use cairn_catalog::rows::{DiskState, NodeProfile, NodeState};
 use cairn_rpc::{Caller, Failure};
 use cairn_tls::Role::{Gateway, Metadata, Operator, Storage};
-use cairn_tls::{Identity, KnownPeers, Role, Untrusted};
+use cairn_tls::{Identity, KnownPeers, Refusals, Role, Untrusted};
 use cairn_types::record::Record;
 use cairn_types::{ErrorKind, NodeId, SessionId};
 
-use crate::limits::{DISKS_PER_NAME_MAX, NODES_PER_NAME_MAX, REGISTRATION_BYTES_MAX, REQUESTED_DISK_ID_MAX};
+use crate::limits::{DISKS_PER_NAME_MAX, REGISTRATION_BYTES_MAX, REQUESTED_DISK_ID_MAX};
 
 /// Returns the roles that may send a command.
 fn senders_of_command(body: &CommandBody) -> &'static [Role] {
@@ -48,6 +48,7 @@ fn senders_of_command(body: &CommandBody) -> &'static [Role] {
         | Body::SetNodeState(_)
         | Body::SetDiskState(_)
         | Body::HoldNode(_)
+        | Body::FinishRestore(_)
         | Body::CreateBucket(_)
         | Body::SetBucketDocument(_)
         | Body::PutAccount(_)
@@ -140,16 +141,6 @@ fn check_registration_size(caller: &Caller, registration: &impl Record) -> Resul
     caller.require(fits, format_args!("send a registration of more than {REGISTRATION_BYTES_MAX} bytes"))
 }
 
-/// Refuses a new storage node if too many nodes have its name already.
-pub(super) fn check_node_count(caller: &Caller, register: &RegisterNode, roster: &Roster) -> Result<(), Failure> {
-    let Some(identity) = caller.identity().filter(|identity| identity.role() == Storage) else { return Ok(()) };
-    let is_known = roster.nodes.iter().any(|node| node.row.claim == register.claim);
-    let present = roster.nodes.iter().filter(|node| node.row.state != NodeState::Removed);
-    let count = present.filter(|node| identity_of(&node.row.profile).as_ref() == Some(identity)).count();
-    caller
-        .require(is_known || count < NODES_PER_NAME_MAX, format_args!("register more than {NODES_PER_NAME_MAX} nodes"))
-}
-
 /// Refuses a disk for another node, and a new disk that exceeds a limit.
 pub(super) fn check_disk(caller: &Caller, register: &RegisterDisk, members: &Members) -> Result<(), Failure> {
     let own = members.nodes.iter().filter(|node| identity_of(&node.row.profile).as_ref() == caller.identity());
@@ -181,8 +172,11 @@ pub(super) fn may_register_node(caller: &Identity, register: &RegisterNode, rost
     let keeps_identity = known.is_none_or(|node| identity_of(&node.row.profile).as_ref() == Some(&named));
     // Gateways perform `cairn admin metadata add`.
     let adds_metadata_node = caller.role() == Gateway && named.role() == Metadata && known.is_none();
-    let is_responsible = *caller == named || caller.role() == Operator || adds_metadata_node;
-    keeps_identity && is_responsible && !known_peers(roster).removed.contains(caller)
+    // With a second node under its name, the caller would outlive the removal of the first.
+    let is_name_new = roster.nodes.iter().all(|node| identity_of(&node.row.profile).as_ref() != Some(&named));
+    let registers_itself = *caller == named && (known.is_some() || (is_name_new && named.role() != Metadata));
+    let is_responsible = registers_itself || caller.role() == Operator || adds_metadata_node;
+    keeps_identity && is_responsible && !known_peers(roster).refusals.removed.contains(caller)
 }
 
 /// Returns the name and role that the certificate of a registered node must have.
@@ -191,8 +185,8 @@ pub fn identity_of(profile: &NodeProfile) -> Option<Identity> {
     Identity::new(Role::named(role)?, &profile.name).ok()
 }
 
-/// Translates the root shard's answer for the checks of certificates. A node that replaces another may have the same
-/// name. So a name counts as removed only if all nodes with that name are removed.
+/// Translates the root shard's answer for the checks of certificates. A node that an administrator adds may have the
+/// name of an earlier one. So a name counts as removed only if all nodes with that name are removed.
 pub fn known_peers(roster: &Roster) -> KnownPeers {
     let nodes: BTreeMap<NodeId, Identity> =
         roster.nodes.iter().filter_map(|node| Some((node.node, identity_of(&node.row.profile)?))).collect();
@@ -200,7 +194,10 @@ pub fn known_peers(roster: &Roster) -> KnownPeers {
     let present: BTreeSet<&Identity> = present.filter_map(|node| nodes.get(&node.node)).collect();
     let removed = nodes.values().filter(|identity| !present.contains(identity)).cloned().collect();
     let revoked = roster.revoked.iter().filter_map(|serial| serial.parse().ok()).collect();
-    KnownPeers { nodes, removed, revoked }
+    let removals = roster.nodes.iter().filter(|node| node.row.state == NodeState::Removed).count();
+    // Unlike the number of nodes, the highest id also rises when the metadata is restored from a backup.
+    let node_changes = roster.nodes.last().map_or(0, |node| node.node.0).saturating_add(removals as u64);
+    KnownPeers { nodes, refusals: Refusals { revoked, removed, node_changes } }
 }
 
 /// Shows the name of an enum's variant without its content, which may hold secrets.

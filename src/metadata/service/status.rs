@@ -1,6 +1,7 @@
 //! Status of a node and its shards.
 
 use cairn_catalog::rows::ReleaseInfo;
+use cairn_tls::{Identity, Refusals};
 use cairn_types::record::record;
 use cairn_types::{ClusterId, Digest128, FormatNumber, Generation, LogIndex, NodeId, ShardId};
 
@@ -52,6 +53,8 @@ record! {
         11 => pub failure: String,
         /// Whether a change of the voters has begun and is not finished.
         12 => pub is_joint: bool,
+        /// Whether this member has yet to hear from a leader, or lacks many committed entries.
+        15 => pub is_behind: bool,
         /// The running digest after the last command that this member has applied.
         20 => pub last_digest: DigestAt,
     }
@@ -84,5 +87,30 @@ record! {
         20 => pub release: ReleaseInfo,
         /// The format that the node's directory is marked with. Releases with an older format refuse the directory.
         21 => pub directory_format: FormatNumber,
+        /// After a restore from a backup: all metadata nodes with lower ids are given up.
+        40 => pub given_up_below: NodeId,
+        /// Serial numbers of the revoked certificates that this node knows of.
+        30 => pub revoked: Vec<String>,
+        /// The removed names that this node knows of, such as `storage-3.storage.cairn.internal`.
+        31 => pub removed: Vec<String>,
+        /// See [`Refusals::node_changes`].
+        32 => pub node_changes: u64,
+    }
+}
+
+impl NodeStatus {
+    /// Returns the certificates and names that the node refuses.
+    pub fn refusals(&self) -> Refusals {
+        Refusals {
+            revoked: self.revoked.iter().filter_map(|serial| serial.parse().ok()).collect(),
+            removed: self.removed.iter().filter_map(|name| Identity::from_dns_name(name)).collect(),
+            node_changes: self.node_changes,
+        }
+    }
+
+    pub(super) fn set_refusals(&mut self, refusals: &Refusals) {
+        self.revoked = refusals.revoked.iter().map(ToString::to_string).collect();
+        self.removed = refusals.removed.iter().map(Identity::dns_name).collect();
+        self.node_changes = refusals.node_changes;
     }
 }

@@ -20,6 +20,7 @@ mod tasks;
 use std::sync::Arc;
 
 use cairn_catalog::command::{CloseSession, Command, CommandBody, OpenSession};
+use cairn_catalog::format::Release;
 use cairn_catalog::reply::{Refusal, Reply};
 use cairn_runtime::{Instant, OnExit};
 use cairn_types::{LogIndex, NodeId, SessionId, ShardId};
@@ -38,6 +39,14 @@ pub struct SessionOwner {
     pub node: NodeId,
     /// Human-readable purpose of the session, such as "gateway".
     pub purpose: String,
+    pub release: Release,
+}
+
+impl SessionOwner {
+    /// Describes a process of the current release.
+    pub fn new(node: NodeId, purpose: &str) -> Self {
+        Self { node, purpose: purpose.to_owned(), release: Release::Current }
+    }
 }
 
 /// An open session and its successors. It is cheap to clone, and all clones are the same session.
@@ -157,7 +166,12 @@ pub(crate) async fn register(
     owner: &SessionOwner,
     deadline: Instant,
 ) -> Result<SessionId, MetadataError> {
-    let open = OpenSession { node: owner.node, purpose: owner.purpose.clone(), ..OpenSession::default() };
+    let open = OpenSession {
+        node: owner.node,
+        purpose: owner.purpose.clone(),
+        release: owner.release.info(),
+        ..OpenSession::default()
+    };
     match client.submit(Route::ROOT, CommandBody::OpenSession(open), deadline).await? {
         Reply::SessionOpened(session) => Ok(session),
         _ => Err(MetadataError::UnexpectedAnswer { shard: ShardId::ROOT }),

@@ -18,9 +18,12 @@ use crate::service::RenewCall;
 pub(super) async fn renew(state: Arc<State>) {
     let context = state.client.context().clone();
     loop {
-        let woken =
-            select3(context.tasks.shutdown_requested(), state.fenced.notified(), context.clock.sleep(RENEW_INTERVAL))
-                .await;
+        let woken = select3(
+            context.tasks.shutdown_requested(),
+            state.fenced.notified(),
+            context.clock.sleep_about(RENEW_INTERVAL),
+        )
+        .await;
         let incarnation = state.incarnation();
         let deadline = context.clock.now() + BACKGROUND_TIMEOUT;
         match woken {
@@ -72,8 +75,10 @@ async fn reopen(state: &State, fenced: &Incarnation, deadline: Instant) {
 pub(super) async fn raise_floors(state: Arc<State>) {
     let context = state.client.context().clone();
     loop {
-        let pause =
-            cairn_runtime::select::select(context.tasks.shutdown_requested(), context.clock.sleep(RESOLVE_INTERVAL));
+        let pause = cairn_runtime::select::select(
+            context.tasks.shutdown_requested(),
+            context.clock.sleep_about(RESOLVE_INTERVAL),
+        );
         if let cairn_runtime::select::Either::Left(()) = pause.await {
             return;
         }

@@ -10,6 +10,7 @@ mod members;
 mod reads;
 mod recoveries;
 mod restarts;
+mod restores;
 mod retries;
 mod sessions;
 mod storage_suite;

@@ -9,7 +9,7 @@ use crate::limits::{ELECTION_MIN, LEADERS_SETTLE};
 
 #[test]
 fn no_write_waits_for_an_election_after_a_node_has_handed_over() {
-    for seed in 0..3 {
+    for seed in 0..6 {
         SimWorld::run(seed, |world| async move {
             let mut cluster = TestCluster::created(&world, 3).await;
             let (session, clock) = (cluster.session().await, Context::current().clock);
@@ -18,7 +18,9 @@ fn no_write_waits_for_an_election_after_a_node_has_handed_over() {
             cluster.sleep(LEADERS_SETTLE + seconds(10)).await;
             let leader = cluster.leader(cluster.shard_of(bucket).await).await;
             cluster.node(leader).hand_over().await;
-            cluster.crash(leader).await;
+            // The process ends, which closes its connections. After a power cut, a client would wait for a timeout.
+            cluster.nodes[leader] = None;
+            cluster.hosts[leader].kill().await;
             for _ in 0..20 {
                 let began = clock.now();
                 cluster.put(&session, bucket, "a", "hello").await.unwrap();

@@ -131,7 +131,7 @@ fn a_delete_whose_session_was_fenced_before_its_reply_came_is_not_repeated() {
         // A new client has never seen the shard's leader, so it keeps retrying until its deadline. This mimics a
         // process that was suspended during the call.
         let client = MetadataClient::new(Context::current(), cluster.client.directory().clone());
-        let suspended = SessionOwner { node: NodeId(98), purpose: "suspended".into() };
+        let suspended = SessionOwner::new(NodeId(98), "suspended");
         let session = WriterSession::open(client, suspended, cluster.deadline(60)).await.unwrap();
         world.net().cut_one_way(leader, here);
         let (route, deadline) = (Route::Shard(shard), cluster.deadline(200));

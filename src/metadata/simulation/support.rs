@@ -182,7 +182,7 @@ impl TestCluster {
     }
 
     pub(super) async fn session(&self) -> WriterSession {
-        let owner = SessionOwner { node: NodeId(99), purpose: "test".into() };
+        let owner = SessionOwner::new(NodeId(99), "test");
         WriterSession::open(self.client.clone(), owner, self.deadline(60)).await.unwrap()
     }
 

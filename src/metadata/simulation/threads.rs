@@ -74,7 +74,7 @@ fn a_key_can_be_read_at_every_moment_while_it_is_overwritten() {
     runtime.block_on(async {
         let (node, client) = open_node(folder.path()).await;
         create_cluster(&client, new_cluster(1), deadline()).await.unwrap();
-        let owner = SessionOwner { node: NodeId(99), purpose: "test".into() };
+        let owner = SessionOwner::new(NodeId(99), "test");
         let session = Arc::new(WriterSession::open(client.clone(), owner, deadline()).await.unwrap());
         let bucket = create_bucket(&session, new_bucket("first"), deadline()).await.unwrap();
         let first = publish(bucket, "a", "first", Precondition::default());

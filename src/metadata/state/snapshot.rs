@@ -48,6 +48,10 @@ impl SnapshotReader {
         Ok(Self { state, view, range, rest })
     }
 
+    pub(crate) fn view(&self) -> Arc<dyn KvRead> {
+        Arc::clone(&self.view)
+    }
+
     /// Returns the key ranges that are left to read, in the order of keys.
     pub(super) fn ranges(&self) -> Vec<Range<Bytes>> {
         self.rest.iter().rev().cloned().collect()

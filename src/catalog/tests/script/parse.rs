@@ -67,6 +67,7 @@ impl<'a> Words<'a> {
             "off" => VersioningMode::Off,
             "on" => VersioningMode::Enabled,
             "suspended" => VersioningMode::Suspended,
+            "excluded" => VersioningMode::Excluded,
             other => panic!("v={other}"),
         }
     }
@@ -190,7 +191,7 @@ pub(crate) fn command(words: &Words<'_>) -> CommandBody {
     match words.verb {
         "update" | "append" | "rename" => edits::command(words),
         "put" | "replace" | "delete" | "create" | "part" | "complete" | "abort" => of_keys(words),
-        "init" | "node" | "node-state" | "hold" | "revoke" | "disk" | "disk-state" | "missing" | "maps" => {
+        "init" | "node" | "node-state" | "hold" | "finish-restore" | "revoke" | "disk" | "disk-state" | "missing" | "maps" => {
             root::of_members(words)
         }
         "bucket" | "document" | "bucket-state" | "finish" => root::of_buckets(words),
@@ -340,6 +341,7 @@ fn of_shards(words: &Words<'_>) -> CommandBody {
         "open" => CommandBody::OpenSession(OpenSession {
             node: NodeId(words.number("node").unwrap_or(1)),
             purpose: "gateway".into(),
+            release: words.release(),
             ..OpenSession::default()
         }),
         "renew" => CommandBody::RenewSession(RenewSession {

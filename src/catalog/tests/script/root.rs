@@ -30,6 +30,7 @@ pub(crate) fn of_members(words: &Words<'_>) -> CommandBody {
             claim: words.bytes("claim"),
             node,
             profile: NodeProfile {
+                name: words.text("name").unwrap_or("").into(),
                 zone: words.text("zone").unwrap_or("").into(),
                 roles: words.text("role").into_iter().map(Into::into).collect(),
                 release: words.release(),
@@ -40,6 +41,7 @@ pub(crate) fn of_members(words: &Words<'_>) -> CommandBody {
         })),
         "node-state" => CommandBody::SetNodeState(SetNodeState { node, state: NodeState::Removed }),
         "hold" => CommandBody::HoldNode(HoldNode { node, until: UnixMillis(words.number("until").unwrap_or(0)) }),
+        "finish-restore" => CommandBody::FinishRestore(Default::default()),
         "revoke" => CommandBody::RevokeCertificate(RevokeCertificate {
             serial: words.text("serial").unwrap_or("").into(),
             expires: UnixMillis(words.number("expires").unwrap_or(0)),

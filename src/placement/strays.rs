@@ -1,0 +1,96 @@
+//! Corrects a map that was restored from a backup, because places may have moved since the backup was taken.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cairn_types::{DiskId, FragmentIndex, GroupId};
+
+use crate::cluster_map::{ClusterMap, FailureDomain, Filling, PlacementGroup};
+
+/// Fragments that were found only on disks where the map does not expect them.
+#[derive(Default, Debug)]
+pub struct StrayFragments(BTreeMap<GroupId, BTreeMap<FragmentIndex, FragmentsByDisk>>);
+
+type FragmentsByDisk = BTreeMap<DiskId, u64>;
+
+impl StrayFragments {
+    pub fn add(&mut self, group: GroupId, index: FragmentIndex, disk: DiskId) {
+        *self.0.entry(group).or_default().entry(index).or_default().entry(disk).or_default() += 1;
+    }
+
+    /// Changes the map so that readers find the fragments. Each place goes to the disk with most of its stray
+    /// fragments, unless the group would then have two disks in one failure domain. All other disks that may have
+    /// fragments become former disks, even if they do not answer now (P3).
+    pub fn put_on(&self, map: &mut ClusterMap) {
+        for (id, places) in &self.0 {
+            let Some(before) = map.group(*id) else { continue };
+            // The epoch rises beyond `since`, so that fillers expect older blobs on the new disks too.
+            let since = before.epoch.next();
+            let mut group = PlacementGroup { epoch: since.next(), ..before.clone() };
+            for (index, found) in places {
+                let (fullest, _) = found.iter().max_by_key(|(_, count)| **count).expect("`add` has named a disk");
+                group.disks[usize::from(index.get())] = *fullest;
+            }
+            if !is_spread(map, &group) {
+                group.disks.clone_from(&before.disks);
+            }
+            group.filling.retain(|filling| places.keys().all(|index| index.get() != filling.index));
+            for (index, found) in places {
+                let mut former: BTreeSet<DiskId> = before.holders(*index, before.epoch).into_iter().collect();
+                former.retain(|disk| !map.is_gone(*disk));
+                former.extend(found.keys());
+                former.remove(&group.disks[usize::from(index.get())]);
+                if !former.is_empty() {
+                    let former = former.into_iter().collect();
+                    group.filling.push(Filling { index: index.get(), former, since, ..Filling::default() });
+                }
+            }
+            group.filling.sort_by_key(|filling| filling.index);
+            map.put_group(group);
+        }
+    }
+}
+
+/// Returns whether the disks of the group are in distinct failure domains (P1).
+fn is_spread(map: &ClusterMap, group: &PlacementGroup) -> bool {
+    let nodes = group.disks.iter().filter_map(|disk| map.node_of(*disk));
+    let domains = match group.domain {
+        FailureDomain::Disk => BTreeSet::from_iter(&group.disks).len(),
+        FailureDomain::Node => nodes.map(|node| node.id).collect::<BTreeSet<_>>().len(),
+        FailureDomain::Zone => nodes.map(|node| &node.zone).collect::<BTreeSet<_>>().len(),
+    };
+    domains == group.disks.len()
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_types::{Geometry, NodeId};
+
+    use super::{ClusterMap, DiskId, FailureDomain, GroupId, PlacementGroup, StrayFragments};
+    use crate::cluster_map::{Disk, Node};
+
+    /// Returns the holders of a place, the present disk first. The place was on disk 10, and its fragment is `found` on
+    /// another disk. The group's other place is on disk 20. Disks 20 and 21 share a node.
+    fn holders_after(found: u64) -> Vec<u64> {
+        let mut map = ClusterMap::default();
+        for disk in [10, 20, 21, 30] {
+            map.put_node(Node { id: NodeId(disk / 10), ..Node::default() });
+            map.put_disk(Disk { id: DiskId(disk), node: NodeId(disk / 10), ..Disk::default() });
+        }
+        let (geometry, disks) = (Geometry::new(1, 1).unwrap(), vec![DiskId(10), DiskId(20)]);
+        map.put_group(PlacementGroup { geometry, disks, domain: FailureDomain::Node, ..PlacementGroup::default() });
+        let (mut strays, index) = (StrayFragments::default(), geometry.index(0).unwrap());
+        strays.add(GroupId(0), index, DiskId(found));
+        strays.put_on(&mut map);
+        map.groups[0].holders(index, map.groups[0].epoch).iter().map(|disk| disk.0).collect()
+    }
+
+    #[test]
+    fn a_place_goes_to_the_disk_that_has_its_fragments() {
+        assert_eq!(holders_after(30), [30, 10]);
+    }
+
+    #[test]
+    fn a_disk_in_the_domain_of_another_place_only_becomes_a_former_disk() {
+        assert_eq!(holders_after(21), [10, 21]);
+    }
+}
