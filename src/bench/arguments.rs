@@ -77,7 +77,7 @@ pub struct RunArguments {
     /// Process id of the server, to report its CPU time, memory and writes.
     #[arg(long)]
     pub pid: Option<u32>,
-    /// Address of the server's metrics, such as http://127.0.0.1:9001/metrics, to report its disk syncs.
+    /// Address of the server's metrics, such as http://127.0.0.1:9002/metrics, to report its disk syncs.
     #[arg(long)]
     pub metrics_url: Option<MetricsAddress>,
     /// Print JSON instead of a table.

@@ -267,9 +267,9 @@ mod tests {
 
     #[test]
     fn metrics_are_at_the_usual_path_unless_the_address_has_another() {
-        let address: MetricsAddress = "http://127.0.0.1:9001".parse().unwrap();
+        let address: MetricsAddress = "http://127.0.0.1:9002".parse().unwrap();
         assert_eq!(address.path, "/metrics");
-        let address: MetricsAddress = "http://127.0.0.1:9001/m/x".parse().unwrap();
-        assert_eq!((address.path.as_str(), address.endpoint.address().as_str()), ("/m/x", "127.0.0.1:9001"));
+        let address: MetricsAddress = "http://127.0.0.1:9002/m/x".parse().unwrap();
+        assert_eq!((address.path.as_str(), address.endpoint.address().as_str()), ("/m/x", "127.0.0.1:9002"));
     }
 }

@@ -15,6 +15,9 @@ pub const INDEX_RESERVE_BYTES: u64 = 256 * MIB;
 /// Default memory for cached leads. A lead takes 16 bytes for each cell and about 150 more.
 pub const LEAD_CACHE_BYTES_DEFAULT: usize = 32 * MIB as usize;
 
+/// Bytes that are read at once when a fragment is verified. A device needs long reads to reach its bandwidth.
+pub const VERIFY_READ_BYTES: usize = 16 * cairn_erasure::limits::CELL_BYTES;
+
 /// Reads up to this length use the page cache, longer ones bypass it.
 pub const CACHED_READ_BYTES_MAX: usize = 256 * KIB as usize;
 

@@ -177,6 +177,8 @@ record! {
         4 => pub ended_ms: u64,
         /// Bytes read in this round.
         5 => pub bytes: u64,
+        /// Whether this round has skipped a segment.
+        6 => pub has_skipped: bool,
     }
 }
 

@@ -59,6 +59,8 @@ pub struct ScrubProgress {
     pub ended: UnixMillis,
     /// Bytes read in this round.
     pub bytes: u64,
+    /// Whether a segment before `next` was left unread. Such a round never counts as complete.
+    pub has_skipped: bool,
 }
 
 /// A running scrub of one segment.
@@ -94,6 +96,7 @@ impl FragmentStore {
             began: UnixMillis(row.began_ms),
             ended: UnixMillis(row.ended_ms),
             bytes: row.bytes,
+            has_skipped: row.has_skipped,
         }
     }
 
@@ -105,6 +108,7 @@ impl FragmentStore {
             began_ms: progress.began.0,
             ended_ms: progress.ended.0,
             bytes: progress.bytes,
+            has_skipped: progress.has_skipped,
         };
         self.applier.apply(vec![Change::ScrubProgress(row)]).await.map_err(GetError::Mark)
     }

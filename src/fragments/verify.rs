@@ -4,6 +4,7 @@
 //! D6: a fragment is good only if every cell was read and matches its digest. A damaged fragment is marked in the
 //! index. It counts as missing until it is written again, but its good cells are still served.
 
+use bytes::Bytes;
 use cairn_erasure::cell_digest;
 use cairn_journal::{Place, ReadError};
 use cairn_runtime::disk::ReadMode;
@@ -14,7 +15,7 @@ use crate::batch::Change;
 use crate::error::GetError;
 use crate::keys::FragmentKey;
 use crate::lead::Lead;
-use crate::limits::READ_TRIES_MAX;
+use crate::limits::{READ_TRIES_MAX, VERIFY_READ_BYTES};
 use crate::rows::FragmentRow;
 use crate::store::FragmentStore;
 
@@ -82,7 +83,7 @@ impl FragmentStore {
         }
     }
 
-    /// Checks a record against its digests. Reads one cell at a time, because a whole fragment may need too much
+    /// Checks a record against its digests. Reads a few cells at a time, because a whole fragment may need too much
     /// memory.
     async fn compare(&self, key: FragmentKey, place: Place) -> Result<bool, ReadError> {
         let head = self.journal.read_head(place, ReadMode::Direct).await?;
@@ -93,9 +94,14 @@ impl FragmentStore {
         {
             return Ok(false);
         }
+        let mut unchecked = Bytes::new();
         for stripe in layout.stripes() {
             let range = layout.cell_in_payload(stripe);
-            let cell = self.journal.read_payload(place, range.start as u32, range.len(), ReadMode::Direct).await?;
+            if unchecked.len() < range.len() {
+                let len = VERIFY_READ_BYTES.min(layout.payload_len() - range.start);
+                unchecked = self.journal.read_payload(place, range.start as u32, len, ReadMode::Direct).await?;
+            }
+            let cell = unchecked.split_to(range.len());
             if lead.digest(stripe.0) != Some(cell_digest(lead.blob, stripe, index, &cell)) {
                 return Ok(false);
             }

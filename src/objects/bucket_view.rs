@@ -1,21 +1,34 @@
 //! A bucket with the configuration that the caller knows.
 
+use std::sync::Arc;
+
 use cairn_catalog::command::{BucketScope, KeyScope};
 use cairn_catalog::rows::VersioningMode;
+use cairn_s3::configuration::VersioningExclusions;
 use cairn_types::{BucketId, ConfigVersion, ObjectKey};
 
 /// A bucket, and the configuration under which the caller authorised its request. A shard that knows a newer
 /// configuration refuses the request with [`BucketRefusal::Stale`](crate::BucketRefusal::Stale). The caller then
 /// reloads the bucket, authorises the request again, and retries.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub struct BucketView {
     pub id: BucketId,
     pub config_version: ConfigVersion,
     pub versioning: VersioningMode,
+    pub exclusions: Option<Arc<VersioningExclusions>>,
     pub object_lock: bool,
 }
 
 impl BucketView {
+    /// Returns the versioning mode for a command that changes `keys`. The command keeps versions unless all of its keys
+    /// are excluded.
+    pub(crate) fn versioning_of(&self, keys: &[&ObjectKey]) -> VersioningMode {
+        match &self.exclusions {
+            Some(excluded) if keys.iter().all(|key| excluded.contains(key.as_str())) => VersioningMode::Excluded,
+            _ => self.versioning,
+        }
+    }
+
     pub(crate) fn scope(&self) -> BucketScope {
         BucketScope { bucket: self.id, config_version: self.config_version }
     }

@@ -32,7 +32,7 @@ impl Objects {
         let scope = bucket.key_scope(&delete.key);
         let body = CommandBody::DeleteObject(Box::new(DeleteObject {
             scope: scope.clone(),
-            versioning: bucket.versioning,
+            versioning: bucket.versioning_of(&[&scope.key]),
             target: delete.target,
             conditions: delete.conditions,
             bypass_governance: delete.bypass_governance,

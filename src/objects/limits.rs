@@ -120,6 +120,9 @@ pub const APPEND_TRIES_MAX: usize = 4;
 /// Bytes of a body that one window of a read covers.
 pub const WINDOW_BYTES: u64 = MIB;
 
+/// Bytes of a window while the memory for downloads is used up. Every connection may hold one such window.
+pub const NARROW_WINDOW_BYTES: u64 = 128 * KIB;
+
 /// Windows that a read fetches ahead while memory is free. Otherwise a window is fetched only when the client asks for
 /// it.
 pub const WINDOWS_AHEAD: usize = 3;

@@ -8,7 +8,7 @@ use cairn_catalog::reply::Reply;
 use cairn_metadata::{MetadataClient, MetadataError, Route, WriterSession};
 use cairn_runtime::buffers::BufferPool;
 use cairn_runtime::permits::ByteBudget;
-use cairn_runtime::{Context, Instant, OnExit};
+use cairn_runtime::{Context, Instant, OnExit, trace};
 use cairn_storage::FragmentServices;
 use cairn_types::ShardId;
 
@@ -58,9 +58,10 @@ impl Objects {
         let (suspect_queue, suspects) = SuspectQueue::new();
         let core = Arc::new(Core {
             pool: BufferPool::new(usize::try_from(settings.stage_bytes() / 2).unwrap_or(usize::MAX)),
-            stage_budget: ByteBudget::new(settings.stage_bytes()),
-            waiting_budget: ByteBudget::new(settings.stage_bytes() / WAITING_BEGINNINGS_PART),
-            read_budget: ByteBudget::new(settings.readahead_bytes()),
+            stage_budget: ByteBudget::new(settings.stage_bytes()).shown_as("upload_bytes"),
+            waiting_budget: ByteBudget::new(settings.stage_bytes() / WAITING_BEGINNINGS_PART)
+                .shown_as("waiting_upload_bytes"),
+            read_budget: ByteBudget::new(settings.readahead_bytes()).shown_as("read_ahead_bytes"),
             latencies: Latencies::default(),
             hashers: Hashers::default(),
             suspect_queue,
@@ -129,7 +130,7 @@ impl Core {
             }
             result
         };
-        match self.context.tasks.spawn("publish", OnExit::Ignore, task).await {
+        match self.context.tasks.spawn("publish", OnExit::Ignore, trace::inherit(task)).await {
             Ok(result) => result.map_err(SubmitError::Metadata),
             Err(_) => Err(SubmitError::Stopped),
         }

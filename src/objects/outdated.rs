@@ -3,6 +3,8 @@
 //! An example: a server began with one disk and now has six. New blobs get 4 + 2. The old ones have a single fragment
 //! each, until this task has replaced them. Blobs in 4 + 2 stay as they are when the target becomes 8 + 4.
 //!
+//! Like all moving of data, the task pauses while more than a third of the disks are missing.
+//!
 //! # Crash
 //! No progress is stored. Each pass starts with the first blob that is still outdated.
 
@@ -12,6 +14,7 @@ use cairn_catalog::query::{Answer, ListRuns, ListedRun, Query, RunBlobs};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::BlobPlace;
 use cairn_metadata::{MetadataError, Route};
+use cairn_placement::limits::MISSING_DISKS_MAX_DIVISOR;
 use cairn_runtime::OnExit;
 use cairn_runtime::select::{Either, select};
 use cairn_types::{ErrorKind, GroupId, HasKind, Label, ShardId};
@@ -28,7 +31,7 @@ impl Objects {
         let tasks = self.0.context.tasks.clone();
         self.0.context.tasks.spawn("encode blobs again", OnExit::Report, async move {
             let turn = || async {
-                objects.0.context.clock.sleep(REENCODE_INTERVAL).await;
+                objects.0.context.clock.sleep_about(REENCODE_INTERVAL).await;
                 if let Err(error) = objects.reencode_outdated().await {
                     tracing::debug!(%error, "could not look for outdated blobs");
                 }
@@ -37,13 +40,17 @@ impl Objects {
         });
     }
 
-    async fn reencode_outdated(&self) -> Result<(), MetadataError> {
+    pub(crate) async fn reencode_outdated(&self) -> Result<(), MetadataError> {
         let table = self.0.placement.table(&self.0.context).await?;
         let map = table.map();
         let groups = map.groups.iter().filter(|group| map.is_outdated(group));
         let outdated: BTreeSet<GroupId> = groups.map(|group| group.id).collect();
         let deadline = self.0.catalog_deadline();
         if outdated.is_empty() || !self.session().is_oldest(deadline).await? {
+            return Ok(());
+        }
+        // The old blobs would not be deleted, and the restore may need the space.
+        if self.metadata().has_unfinished_restore(deadline).await? {
             return Ok(());
         }
         for shard in &self.metadata().shard_map(deadline).await?.shards {
@@ -58,7 +65,7 @@ impl Objects {
     /// Re-encodes all of a shard's blobs that are in `outdated` groups.
     async fn reencode_shard(&self, shard: ShardId, outdated: &BTreeSet<GroupId>) -> Result<(), MetadataError> {
         let mut query = ListRuns { max: RUNS_PER_PAGE, ..ListRuns::default() };
-        loop {
+        while self.may_move_data().await {
             let asked = Query::ListRuns(query.clone());
             let deadline = self.0.catalog_deadline();
             let Answer::Runs(page) = self.metadata().query(Route::Shard(shard), asked, deadline).await? else {
@@ -75,9 +82,19 @@ impl Objects {
             blobs.for_each_concurrent(REENCODES_AT_ONCE, |(label, blob)| self.reencode_gently(label, blob)).await;
             query.after = page.next;
             if query.after.is_empty() {
-                return Ok(());
+                break;
             }
         }
+        Ok(())
+    }
+
+    /// Returns whether enough disks are up to move data.
+    async fn may_move_data(&self) -> bool {
+        let Ok(table) = self.0.placement.table(&self.0.context).await else { return false };
+        let map = table.map();
+        let disks = || map.disks.iter().filter(|disk| !map.is_gone(disk.id));
+        let missing = disks().filter(|disk| !self.0.services.is_up(disk.id)).count();
+        missing * MISSING_DISKS_MAX_DIVISOR <= disks().count()
     }
 
     async fn blobs_of(&self, shard: ShardId, run: ListedRun) -> Result<Vec<BlobPlace>, MetadataError> {
@@ -98,6 +115,10 @@ impl Objects {
 
     /// Re-encodes a blob, then pauses for as long as that took, to leave capacity for clients.
     async fn reencode_gently(&self, label: Label, old: BlobPlace) {
+        // A single run may have thousands of blobs, so the check for each page is too rare.
+        if !self.may_move_data().await {
+            return;
+        }
         let clock = &self.0.context.clock;
         let began = clock.now();
         match self.reencode(&label, &old).await {

@@ -84,7 +84,7 @@ impl PlacementView {
             if let Err(error) = self.refresh(context).await {
                 tracing::debug!(%error, "could not look up the placement map");
             }
-            context.clock.sleep(MAP_REFRESH).await;
+            context.clock.sleep_about(MAP_REFRESH).await;
         };
         // Shutdown also ends a lookup that is under way: it could wait long for a metadata node of this process that
         // has already stopped.

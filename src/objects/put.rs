@@ -50,7 +50,7 @@ impl Objects {
         let scope = bucket.key_scope(&put.key);
         let body = CommandBody::PublishVersion(Box::new(PublishVersion {
             scope: scope.clone(),
-            versioning: bucket.versioning,
+            versioning: bucket.versioning_of(&[&scope.key]),
             precondition: put.precondition,
             facts: staged.body_facts(put.checksum.as_ref(), &self.0.context.entropy),
             meta: put.meta,
@@ -65,7 +65,7 @@ impl Objects {
         let scope = bucket.key_scope(&replace.key);
         let body = CommandBody::ReplaceMetadata(Box::new(ReplaceMetadata {
             scope: scope.clone(),
-            versioning: bucket.versioning,
+            versioning: bucket.versioning_of(&[&scope.key]),
             precondition: replace.precondition,
             source: replace.source,
             meta: replace.meta,

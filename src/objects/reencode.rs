@@ -26,7 +26,17 @@ impl Objects {
     /// # Cancel safety
     /// Dropping the call may leave an orphan, which is collected.
     pub async fn reencode(&self, label: &Label, old: &BlobPlace) -> Result<BlobPlace, ReencodeError> {
-        let staged = self.0.stage_again(label, old).await?;
+        self.reencode_from(label, old, None).await
+    }
+
+    /// Works like [`Objects::reencode`]. If the caller has the blob's bytes in `known`, the old fragments may be gone.
+    pub async fn reencode_from(
+        &self,
+        label: &Label,
+        old: &BlobPlace,
+        known: Option<&[u8]>,
+    ) -> Result<BlobPlace, ReencodeError> {
+        let staged = self.0.stage_again(label, old, known).await?;
         // Only used to find the shard: the command depends on no configuration.
         let scope = KeyScope { bucket: label.bucket, key: label.key.clone(), ..KeyScope::default() };
         let (label, old, new) = (label.clone(), old.blob, staged.place.clone());

@@ -34,8 +34,8 @@ impl Objects {
         let scope = bucket.key_scope(&rename.key);
         let body = CommandBody::RenameObject(Box::new(Command {
             scope: scope.clone(),
+            versioning: bucket.versioning_of(&[&rename.source, &rename.key]),
             source: rename.source,
-            versioning: bucket.versioning,
             source_conditions: rename.source_conditions,
             conditions: rename.conditions,
             owner: rename.owner,

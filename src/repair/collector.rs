@@ -63,6 +63,9 @@ impl Collector {
 }
 
 async fn whole_round(round: &Round) -> CollectionReport {
+    if let Err(error) = round.check_may_delete().await {
+        return CollectionReport::failed(error);
+    }
     let mut collected = CollectionReport::default();
     let snapshot = garbage::unroll(round, &mut collected).await;
     collected.add(sweep::sweep(round).await);

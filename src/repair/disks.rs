@@ -46,6 +46,8 @@ impl<'a> Disks<'a> {
 
     /// Deletes fragments. When the call returns, the deletions are durable.
     pub(crate) async fn delete(&self, disk: DiskId, names: &[FragmentName]) -> Result<(), DiskFailure> {
+        // Every deletion passes here. A check at the start of the round is too early: a round can outlast a restore.
+        self.round.check_may_delete().await.map_err(DiskFailure::Later)?;
         for some in names.chunks(FRAGMENTS_PER_CALL) {
             let call = |service: Arc<dyn FragmentService>, until| {
                 let some = some.to_vec();
@@ -91,7 +93,7 @@ impl<'a> Disks<'a> {
         accepted(disk, DiskStep::Verify, names, &good)
     }
 
-    async fn call<T, F>(
+    pub(crate) async fn call<T, F>(
         &self,
         disk: DiskId,
         step: DiskStep,

@@ -23,6 +23,9 @@ pub enum ShardStep {
     ListDegraded,
     /// Note that a missing fragment became durable late.
     ClearDegraded,
+    ReadCluster,
+    /// Find the objects that lost blobs belong to.
+    NameObjects,
 }
 
 impl fmt::Display for ShardStep {
@@ -36,6 +39,8 @@ impl fmt::Display for ShardStep {
             Self::CheckFragments => "check fragments",
             Self::ListDegraded => "list degraded blobs",
             Self::ClearDegraded => "note late fragments",
+            Self::ReadCluster => "read the row of the cluster",
+            Self::NameObjects => "find the names of objects",
         })
     }
 }
@@ -99,6 +104,8 @@ pub enum CollectError {
         /// Number of fragments.
         fragments: u64,
     },
+    #[error("nothing is deleted after a restore until you run `cairn admin metadata finish-restore`")]
+    UnfinishedRestore,
     /// The round reached its time limit, or unrolling one row took too many steps.
     #[error("the round reached its limit of time or steps; the next round goes on")]
     Deadline,
@@ -110,6 +117,7 @@ impl HasKind for CollectError {
             Self::Maps(source) | Self::OldestReads(source) | Self::Shard { source, .. } => source.kind(),
             Self::Disk { source, .. } => source.kind(),
             Self::NoPlacementMap | Self::NoOwner { .. } | Self::Deadline => ErrorKind::Unavailable,
+            Self::UnfinishedRestore => ErrorKind::Conflict,
             Self::UnknownGroup { .. } => ErrorKind::Bug,
         }
     }

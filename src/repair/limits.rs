@@ -117,9 +117,6 @@ pub const REBUILD_AFTER_DEFAULT: Duration = Duration::from_secs(15 * 60);
 /// the work done so far, and most stalled or full disks recover within seconds.
 pub const WRITES_REFUSED_MAX: Duration = Duration::from_secs(60);
 
-/// No place moves while more than 1/N of all disks are missing, where N is this value.
-pub const MISSING_DISKS_MAX_DIVISOR: usize = 3;
-
 /// Maximum number of places that one plan moves. The map that gateways fetch changes at most once for each plan.
 pub const MOVES_PER_TURN_MAX: usize = 1_024;
 
@@ -131,6 +128,16 @@ pub const RATE_WINDOW: Duration = Duration::from_secs(60);
 
 /// Runs per query when all blobs are compared with the disks.
 pub const RUNS_PER_PAGE: u32 = 256;
+
+/// One step of the check after a restore ends when it has seen this many unreadable blobs. They stay in memory, and
+/// each step that has some lists all disks once.
+pub const UNREADABLE_PER_STEP_MAX: usize = 20_000;
+
+/// The same limit in bytes. A step may have to copy them all, which takes a quarter of an hour at 20 MB/s.
+pub const UNREADABLE_BYTES_PER_STEP_MAX: u64 = 16 << 30;
+
+/// Time after which a step of that check takes no further runs.
+pub const CHECK_STEP_TIME: Duration = Duration::from_secs(600);
 
 /// Maximum number of failures that a report lists. Further failures are only counted.
 pub const FAILURES_NAMED_MAX: usize = 64;

@@ -107,6 +107,12 @@ impl Places {
         (present != disk && is_whole).then_some(present)
     }
 
+    /// Returns all disks that are not removed.
+    pub(crate) fn all_disks(&self) -> Vec<DiskId> {
+        let map = self.map.read();
+        map.disks.iter().map(|disk| disk.id).filter(|disk| is_not_gone(&map, *disk)).collect()
+    }
+
     /// Returns the disks to sweep: all disks except the fenced and removed ones.
     pub(crate) fn disks_to_sweep(&self) -> Vec<DiskId> {
         let map = self.map.read();

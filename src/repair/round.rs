@@ -48,6 +48,15 @@ impl Round {
         if self.core.context.clock.now() < self.deadline { Ok(()) } else { Err(CollectError::Deadline) }
     }
 
+    /// Fails while a restore is unfinished. Until then, orphans are the only trace of the writes after the backup.
+    pub(crate) async fn check_may_delete(&self) -> Result<(), CollectError> {
+        match self.core.client.has_unfinished_restore(self.call_deadline()).await {
+            Ok(false) => Ok(()),
+            Ok(true) => Err(CollectError::UnfinishedRestore),
+            Err(source) => Err(CollectError::Shard { shard: ShardId::ROOT, step: ShardStep::ReadCluster, source }),
+        }
+    }
+
     /// Waits until `when`, but not longer than the round's deadline.
     pub(crate) async fn sleep_until(&self, when: Instant) {
         self.core.context.clock.sleep_until(when.min(self.deadline)).await;

@@ -15,6 +15,7 @@ use cairn_types::NodeId;
 use crate::collected::CollectionReport;
 use crate::collector::Collector;
 use crate::degraded;
+use crate::error::CollectError;
 use crate::garbage::{self, GarbageSnapshot};
 use crate::limits::{DEGRADED_PAGES_PER_TURN, GARBAGE_TURN_MAX, SHARD_CALL_MAX, SWEEP_TURN_MAX};
 use crate::pace::Pace;
@@ -56,6 +57,9 @@ impl Collector {
             Ok(round) => round,
             Err(collected) => return collected,
         };
+        if round.check_may_delete().await == Err(CollectError::UnfinishedRestore) {
+            return degraded::clear(&round, Some(DEGRADED_PAGES_PER_TURN)).await;
+        }
         let mut collected = CollectionReport::default();
         let snapshot = garbage::unroll(&round, &mut collected).await;
         let grace = self.0.settings.reader_grace;
@@ -74,6 +78,9 @@ impl Collector {
 
     async fn sweep_turn(&self, disks: &mut OwnDisks) -> CollectionReport {
         match self.begin(SWEEP_TURN_MAX).await {
+            Ok(round) if round.check_may_delete().await == Err(CollectError::UnfinishedRestore) => {
+                CollectionReport::default()
+            }
             Ok(round) => disks.sweep(&round).await,
             Err(collected) => collected,
         }

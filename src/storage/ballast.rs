@@ -56,7 +56,7 @@ impl Ballast {
                     "the ballast could not be made or removed; the next check tries again"
                 );
             }
-            let pause = context.clock.sleep(BALLAST_INTERVAL);
+            let pause = context.clock.sleep_about(BALLAST_INTERVAL);
             if let Either::Left(()) = select(context.tasks.shutdown_requested(), pause).await {
                 return;
             }

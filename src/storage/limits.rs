@@ -4,9 +4,6 @@ use std::time::Duration;
 
 use cairn_types::{GIB, KIB, MIB};
 
-/// Default number of blobs that a disk receives at once: enough to keep a device busy, few enough to bound memory.
-pub const BLOBS_IN_FLIGHT_DEFAULT: u32 = 32;
-
 /// Longest time that a node keeps room (memory for an incoming fragment) reserved for another process.
 pub const RESERVATION_KEEP_MAX: Duration = Duration::from_secs(120);
 

@@ -84,7 +84,7 @@ impl DiskCompaction {
 
     async fn run(&mut self) {
         loop {
-            self.context.clock.sleep(MAINTENANCE_INTERVAL).await;
+            self.context.clock.sleep_about(MAINTENANCE_INTERVAL).await;
             if let Err(error) = self.store.make_space().await {
                 tracing::warn!(disk = %self.disk, %error, "spare segments could not be given back");
             }

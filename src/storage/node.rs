@@ -5,8 +5,7 @@
 //! the fragments that a disk holds in memory never exceed its budget.
 //!
 //! # Limits
-//! By default, each disk's memory budget is sized for [`crate::limits::BLOBS_IN_FLIGHT_DEFAULT`] blobs of the default
-//! size.
+//! The caller chooses each disk's memory budget (the key `disk-queue-size`).
 
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -19,6 +18,7 @@ use cairn_erasure::limits::CELL_BYTES;
 use cairn_fragments::{Fragment, FragmentStore, GetError, PutError, SweptFloor, WriteError};
 use cairn_runtime::disk::{Disk, Space};
 use cairn_runtime::permits::{ByteBudget, BytePermit};
+use cairn_runtime::trace::Span;
 use cairn_runtime::{Clock, Instant};
 use cairn_types::{BlobId, DiskId, Epoch, FragmentIndex, GroupId, MIB, SessionId};
 use futures::future::join;
@@ -30,6 +30,7 @@ use crate::limits::SPACE_WAIT_MAX;
 use crate::probe::{DeviceState, Probe};
 use crate::service::{
     Cells, DiskStatus, FoundFragment, FragmentService, ListRange, PutFragment, ReadCells, Reservation, RoomGuard,
+    Traffic,
 };
 use crate::stall::StallWatch;
 
@@ -131,7 +132,9 @@ impl StorageNode {
     /// Starts serving an additional disk.
     pub fn add(&self, disk: MountedDisk) {
         let MountedDisk { id, store, directory } = disk;
-        let room = ByteBudget::new(self.room_bytes);
+        // Prometheus misses the first increase of a counter unless it has seen the counter at 0.
+        metrics::counter!("cairn_rebuilt_bytes_total", "disk" => id.0.to_string()).increment(0);
+        let room = ByteBudget::new(self.room_bytes).shown_as("disk_room_bytes");
         let mut disks = self.disks.write();
         let neighbour = disks.values().find(|other| other.directory.device() == directory.device());
         let shared = neighbour.map(|other| Arc::clone(&other.bandwidth));
@@ -253,6 +256,7 @@ impl FragmentService for StorageNode {
             let _transfer = mounted.bandwidth.begin(fragment.traffic, bytes as u64).await;
             mounted.watch_progress(&self.clock, mounted.store.put(fragment_of(fragment))).await
         };
+        let put = Span::step("write fragment").with_number("cairn.disk", room.disk.0).run(put);
         // After the deadline the fragment may still become durable, just as after a lost answer.
         let put = self.clock.until(deadline, put).await.map_err(|_| StorageError::Lost)?;
         drop(room);
@@ -267,6 +271,7 @@ impl FragmentService for StorageNode {
             let read = mounted.store.get_cells(cells.blob, cells.index, first, cells.stripes);
             mounted.watch_progress(&self.clock, read).await
         };
+        let read = Span::step("read cells").with_number("cairn.disk", disk.0).run(read);
         let read = self.clock.until(deadline, read).await.map_err(|_| StorageError::Busy)?;
         let read = read.map_err(|error| get_error(&error))?;
         Ok(Cells { payload: read.payload, digests: read.digests })
@@ -288,8 +293,12 @@ impl FragmentService for StorageNode {
         deadline: Instant,
     ) -> Result<Vec<bool>, StorageError> {
         let mounted = self.disk(disk)?;
-        let verified =
-            self.clock.until(deadline, mounted.store.verify(&fragments)).await.map_err(|_| StorageError::Busy)?;
+        let verify = async {
+            // The lengths are unknown here, so the read takes a turn but counts as a short one.
+            let _transfer = mounted.bandwidth.begin(Traffic::Rebuild, 0).await;
+            mounted.store.verify(&fragments).await
+        };
+        let verified = self.clock.until(deadline, verify).await.map_err(|_| StorageError::Busy)?;
         verified.map_err(|error| get_error(&error))
     }
 

@@ -112,7 +112,7 @@ impl DiskScrub {
     async fn round(&mut self, now: UnixMillis) -> Result<(), Stopped> {
         let mut progress = self.store.scrub_progress();
         if progress.next.is_none() {
-            progress = ScrubProgress { began: now, bytes: 0, ..progress };
+            progress = ScrubProgress { began: now, bytes: 0, has_skipped: false, ..progress };
         }
         let from = progress.next;
         self.schedule = self.context.clock.now();
@@ -127,7 +127,7 @@ impl DiskScrub {
                 self.pause(MAINTENANCE_INTERVAL).await?;
             }
         }
-        let is_complete = self.retry_failed(&mut progress).await?;
+        let is_complete = self.retry_failed(&mut progress).await? && !progress.has_skipped;
         self.recheck_all_suspects().await?;
         if !is_complete {
             self.save(ScrubProgress { next: None, ..progress }).await;
@@ -139,7 +139,7 @@ impl DiskScrub {
             disk = %self.disk, bytes = progress.bytes,
             "scrub round finished: every byte of the disk was read"
         );
-        metrics::gauge!("cairn_scrub_last_round_seconds", "disk" => self.disk.0.to_string())
+        metrics::gauge!("cairn_scrub_last_round_timestamp_seconds", "disk" => self.disk.0.to_string())
             .set(progress.ended.seconds() as f64);
         Ok(())
     }
@@ -285,7 +285,8 @@ impl DiskScrub {
         // If every restart went back to a failing segment, a process that restarts often would never end the round.
         let failed = self.failed.first().copied().filter(|_| !self.is_overdue(&progress));
         let unfinished = self.suspects.iter().map(|suspect| suspect.position).chain(failed);
-        let progress = ScrubProgress { next: unfinished.chain(progress.next).min(), ..progress };
+        let has_skipped = progress.has_skipped || (failed.is_none() && !self.failed.is_empty());
+        let progress = ScrubProgress { next: unfinished.chain(progress.next).min(), has_skipped, ..progress };
         if let Err(error) = self.store.set_scrub_progress(progress).await {
             tracing::warn!(disk = %self.disk, %error, "progress of the scrub could not be saved");
         }

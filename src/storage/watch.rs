@@ -34,7 +34,7 @@ impl StorageDirectory {
             let mut late = BTreeSet::new();
             loop {
                 directory.ping(&mut late).await;
-                if let Either::Left(()) = select(tasks.shutdown_requested(), clock.sleep(PING_INTERVAL)).await {
+                if let Either::Left(()) = select(tasks.shutdown_requested(), clock.sleep_about(PING_INTERVAL)).await {
                     return;
                 }
             }

@@ -91,7 +91,7 @@ impl Disk {
 fn synced_writes(file: &File, start: Instant, time: Duration) -> Result<u64> {
     let buffer = AlignedBuffer::new(PAGE);
     let mut count = 0;
-    while start.elapsed() < time {
+    while count == 0 || start.elapsed() < time {
         file.write_all_at(buffer.bytes(), count * PAGE as u64 % SYNCED_FILE)?;
         file.sync_data()?;
         count += 1;

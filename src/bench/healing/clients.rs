@@ -20,8 +20,6 @@ use crate::target::Target;
 
 /// Number of objects that the clients read.
 const OBJECTS_READ: u64 = 500;
-/// Time for which the clients are measured without a rebuild.
-const TIME_ALONE: Duration = Duration::from_secs(15);
 /// Clients check at this interval whether they should stop.
 const SLICE: Duration = Duration::from_secs(2);
 
@@ -49,15 +47,6 @@ impl Clients {
         let get = Load { workload: Workload::Get, pace, stop: Stop::After(SLICE), ..small };
         let put = Load { workload: Workload::Put, keys: Arc::new(KeySet::new("written")), ..get.clone() };
         Ok(Self { get, put })
-    }
-
-    /// Runs the clients while the server has nothing else to do.
-    pub(super) fn alone(&self, target: &Target) -> Result<Served> {
-        let wait = || {
-            thread::sleep(TIME_ALONE);
-            Ok(())
-        };
-        self.during(target, wait).map(|((), served)| served)
     }
 
     /// Runs the clients until `work` returns.

@@ -12,6 +12,8 @@ use crate::server_process::ServerProcess;
 
 /// Pause between two looks at the server.
 const LOOK_INTERVAL: Duration = Duration::from_millis(250);
+/// Time for which the clients are measured without a rebuild.
+const HEALTHY_TIME: Duration = Duration::from_secs(15);
 /// Predictions this close to the end are ignored: the summary counts whole seconds and is up to 2 s old.
 const JUDGED_SECONDS_MIN: f64 = 5.0;
 
@@ -60,6 +62,18 @@ pub(super) fn wait_for_page(server: &ServerProcess, is_wanted: impl Fn(&Page) ->
         }
         thread::sleep(LOOK_INTERVAL);
     }
+}
+
+/// Polls a healthy server as [`Course::watch`] polls a rebuilding one. Polling starts processes and so slows the
+/// clients down: it must be part of both measurements.
+pub(super) fn watch_healthy(server: &ServerProcess) -> Result<()> {
+    let start = Instant::now();
+    while start.elapsed() < HEALTHY_TIME {
+        Page::of(server)?;
+        server.page("/metrics")?;
+        thread::sleep(LOOK_INTERVAL);
+    }
+    Ok(())
 }
 
 /// The course of one rebuild or move.

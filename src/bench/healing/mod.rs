@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result};
 
 use self::clients::Clients;
-use self::course::{Course, wait_for_page};
+use self::course::{Course, wait_for_page, watch_healthy};
 use self::figures::Figures;
 use crate::arguments::HealingArguments;
 use crate::command::FLOOR_TIME;
@@ -37,7 +37,7 @@ pub(crate) fn run(arguments: &HealingArguments) -> Result<()> {
     let idle = Course::watch(&server)?;
 
     eprintln!("rebuild, under load …");
-    let before = clients.alone(&server.target())?;
+    let ((), before) = clients.during(&server.target(), || watch_healthy(&server))?;
     let server = machine.lose_last_disk(server)?;
     let (loaded, during) = clients.during(&server.target(), || Course::watch(&server))?;
 

@@ -17,7 +17,7 @@ use super::fetch::fetch;
 use super::run_in_task::run_in_task;
 use super::walk::{Walk, Window};
 use crate::error::ReadError;
-use crate::limits::{WINDOW_BYTES, WINDOWS_AHEAD};
+use crate::limits::{NARROW_WINDOW_BYTES, WINDOW_BYTES, WINDOWS_AHEAD};
 use crate::objects::Core;
 
 /// The bytes of a range of one version, in pieces of at most a cell, without copies. The stream ends after its first
@@ -42,9 +42,14 @@ impl BodyStream {
         decryptor: Option<Decryptor>,
         open: Option<Arc<OpenRead>>,
     ) -> Self {
-        let is_long = range.end.saturating_sub(range.start) > WINDOW_BYTES;
-        let memory = if is_long { core.read_budget.try_take(WINDOWS_AHEAD as u64 * WINDOW_BYTES) } else { None };
-        let ahead = if memory.is_some() { WINDOWS_AHEAD } else { 1 };
+        let length = range.end.saturating_sub(range.start);
+        // Reading ahead stops when half of the memory is taken. The other half gives further clients one window.
+        let reads_ahead = length > WINDOW_BYTES && core.read_budget.free_bytes() > core.settings.readahead_bytes() / 2;
+        let windows = if reads_ahead { WINDOWS_AHEAD } else { 1 };
+        let needs_memory = length > NARROW_WINDOW_BYTES;
+        let memory =
+            needs_memory.then(|| core.read_budget.try_take(length.min(windows as u64 * WINDOW_BYTES))).flatten();
+        let (walk, ahead) = if needs_memory && memory.is_none() { (walk.narrow(), 1) } else { (walk, windows) };
         let version = walk.version();
         let windows = stream::try_unfold(walk, |mut walk| async move {
             let window = walk.next().await?;

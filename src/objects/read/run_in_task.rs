@@ -3,7 +3,7 @@
 use std::future::Future;
 
 use cairn_runtime::select::{Either, select};
-use cairn_runtime::{Context, OnExit};
+use cairn_runtime::{Context, OnExit, trace};
 use tokio::sync::oneshot;
 
 use crate::error::ReadError;
@@ -19,6 +19,7 @@ where
     W: Future<Output = Result<T, ReadError>> + Send + 'static,
 {
     let (mut sender, receiver) = oneshot::channel();
+    let work = trace::inherit(work);
     context.tasks.spawn("read ahead", OnExit::Ignore, async move {
         if let Either::Right(result) = select(sender.closed(), work).await {
             // The receiver may have been dropped just now.

@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 
 use super::run_in_task::run_in_task;
 use crate::error::ReadError;
-use crate::limits::WINDOW_BYTES;
+use crate::limits::{NARROW_WINDOW_BYTES, WINDOW_BYTES};
 use crate::objects::{Core, unexpected_answer};
 
 /// A piece of a body that is fetched in one step.
@@ -45,6 +45,7 @@ pub(super) struct Walk {
     stretches: VecDeque<BodyStretch>,
     position: u64,
     end: u64,
+    is_narrow: bool,
     /// Encryption salt of the part that contains the last window.
     salt: Bytes,
 }
@@ -64,7 +65,19 @@ impl Walk {
         range: Range<u64>,
     ) -> Self {
         let version = Arc::new(VersionReader { core, scope: Mutex::new(scope), order });
-        Self { version, stretches: stretches.into(), position: range.start, end: range.end, salt: Bytes::new() }
+        Self {
+            version,
+            stretches: stretches.into(),
+            position: range.start,
+            end: range.end,
+            is_narrow: false,
+            salt: Bytes::new(),
+        }
+    }
+
+    /// Limits all windows to [`NARROW_WINDOW_BYTES`].
+    pub(super) fn narrow(self) -> Self {
+        Self { is_narrow: true, ..self }
     }
 
     /// Returns the reader of the version's manifest.
@@ -85,7 +98,8 @@ impl Walk {
             self.skip_passed();
         }
         let stretch = self.stretches.front().ok_or(ReadError::Manifest)?;
-        let window = window_of(stretch, self.position..self.end)?;
+        let end = if self.is_narrow { (self.position + 1).next_multiple_of(NARROW_WINDOW_BYTES) } else { self.end };
+        let window = window_of(stretch, self.position..end.min(self.end))?;
         self.salt = stretch.encryption_salt.clone();
         self.position += window.len();
         Ok(Some(window))

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use cairn_catalog::rows::{BlobPlace, StagedRun};
 use cairn_metadata::BlobTicket;
-use cairn_runtime::OnExit;
+use cairn_runtime::{OnExit, trace};
 use cairn_types::{DigestBuilder, Label};
 use tokio::sync::oneshot;
 
@@ -25,19 +25,21 @@ pub(crate) struct StagedBlob {
 
 impl Core {
     /// Stages the bytes of `old` as a new blob in the target geometry, with all of its fragments. `label` is the label
-    /// of the blob's run.
+    /// of the blob's run. The bytes are read from the disks, unless the caller has them in `known`.
     pub(crate) async fn stage_again(
         self: &Arc<Self>,
         label: &Label,
         old: &BlobPlace,
+        known: Option<&[u8]>,
     ) -> Result<StagedBlob, StageError<ReadError>> {
         let (group, ticket) = (self.choose_target_group().await?, self.session.next_blob());
-        let filled = self.fill_again(label, old, &group, &ticket).await?;
+        let filled = self.fill_again(label, old, known, &group, &ticket).await?;
         let (publish_signal, (sender, written)) = (PublishSignal::open(), oneshot::channel());
         let (geometry, label) = (group.geometry, label.clone());
         let run = label.run;
         let writer = Writer { core: Arc::clone(self), label, filled, ticket };
-        self.context.tasks.spawn("write blob", OnExit::Ignore, writer.write(group, publish_signal.watch(), sender));
+        let writing = writer.write(group, publish_signal.watch(), sender);
+        self.context.tasks.spawn("write blob", OnExit::Ignore, trace::inherit(writing));
         let written = written.await.map_err(|_| BlobError::Stopped)??;
         // The blob ended up in another geometry or lacks a fragment, because a group failed or a disk was slow. Keep
         // the old blob.
@@ -54,6 +56,7 @@ impl Core {
         self: &Arc<Self>,
         label: &Label,
         old: &BlobPlace,
+        known: Option<&[u8]>,
         group: &Group,
         ticket: &BlobTicket,
     ) -> Result<FilledBlob, StageError<ReadError>> {
@@ -61,11 +64,16 @@ impl Core {
         let memory = self.context.clock.within(ADMISSION_WAIT_MAX, memory).await.map_err(|_| StageError::Busy)?;
         let mut filler = BlobFiller::new(&self.pool, ticket.blob(), group.geometry, old.length);
         let mut digest = DigestBuilder::new(old.blob.digest_seed());
-        let mut reader = BlobReader::new(self, label, old);
-        while let Some(pieces) = reader.next().await.map_err(StageError::Body)? {
-            for piece in pieces {
-                digest.update(&piece);
-                filler.push_all(&piece);
+        let mut push = |piece: &[u8]| {
+            digest.update(piece);
+            filler.push_all(piece);
+        };
+        if let Some(bytes) = known {
+            push(bytes);
+        } else {
+            let mut reader = BlobReader::new(self, label, old);
+            while let Some(pieces) = reader.next().await.map_err(StageError::Body)? {
+                pieces.iter().for_each(|piece| push(piece));
             }
         }
         let filled = filler.finish(BlobMemory::new(memory)).filter(|_| digest.finish() == old.digest);

@@ -60,7 +60,21 @@ use crate::objects::Objects;
 impl Objects {
     /// Makes a body durable without making it visible. Reads the body to its end. Some errors, such as a wrong
     /// checksum, show only at the end of a body. If the last item of `body` is an error, nothing is staged.
-    pub async fn stage<S, E>(&self, target: StageTarget, body: S) -> Result<Staged, StageError<E>>
+    pub fn stage<S, E>(&self, target: StageTarget, body: S) -> impl Future<Output = Result<Staged, StageError<E>>>
+    where
+        S: Stream<Item = Result<Bytes, E>> + Send,
+        E: Error + Send + 'static,
+    {
+        self.stage_with_inline_limit(target, body, self.0.settings.inline_bytes())
+    }
+
+    /// Like [`Objects::stage`], but only a body of up to `inline_bytes` stays in memory. Longer ones go to the disks.
+    pub async fn stage_with_inline_limit<S, E>(
+        &self,
+        target: StageTarget,
+        body: S,
+        inline_bytes: u64,
+    ) -> Result<Staged, StageError<E>>
     where
         S: Stream<Item = Result<Bytes, E>> + Send,
         E: Error + Send + 'static,
@@ -69,7 +83,7 @@ impl Objects {
         let encryptor = target.seal.clone().map(|seal| Encryptor::new(seal, target.checksum));
         // The plaintext length decides whether a body is inline. The extra bytes of encryption do not count.
         let overhead = encryptor.as_ref().map_or(0, Encryptor::overhead);
-        let inline_max = (self.0.settings.inline_bytes() + overhead).min(INLINE_BYTES_MAX as u64);
+        let inline_max = (inline_bytes + overhead).min(INLINE_BYTES_MAX as u64);
         let checksums = target.seal.as_ref().map(|seal| seal.checksums.clone());
         let mut intake = Intake::new(target.length, encryptor, body)?;
         if let Some(pieces) = intake.read_if_short(inline_max).await? {

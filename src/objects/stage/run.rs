@@ -4,17 +4,18 @@ use std::collections::VecDeque;
 use std::error::Error;
 use std::future::{Future, pending};
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use bytes::{Buf, Bytes};
 use cairn_catalog::rows::{BlobPlace, StagedRun};
 use cairn_metadata::BlobTicket;
-use cairn_runtime::OnExit;
 use cairn_runtime::permits::BytePermit;
 use cairn_runtime::select::{Either, select};
+use cairn_runtime::{OnExit, trace};
 use cairn_types::{BlobId, Geometry, Label, RunId};
 use futures::Stream;
+use metrics::Counter;
 use tokio::sync::oneshot;
 
 use super::blob::{BlobFiller, BlobMemory, FilledBlob, memory_of};
@@ -33,6 +34,9 @@ use crate::limits::{
     SCARCE_LOOK_INTERVAL,
 };
 use crate::objects::Core;
+
+static COPIED_BYTES: LazyLock<Counter> =
+    LazyLock::new(|| metrics::counter!("cairn_copied_bytes_total", "step" => "stripe"));
 
 /// Stages one body as a run. For each blob it chooses a group, fills the blob from the client's bytes, and hands it to
 /// a task that writes it. The next blob is filled meanwhile.
@@ -130,7 +134,7 @@ impl RunStager {
                 self.pour(intake, &mut filler, &memory, end_early).await?;
             }
         }
-        metrics::counter!("cairn_copied_bytes_total", "step" => "stripe").increment(filler.len());
+        COPIED_BYTES.increment(filler.len());
         Ok(filler.finish(memory).expect("a blob is begun only if the body has another byte"))
     }
 
@@ -240,7 +244,7 @@ impl RunStager {
         let (sender, receiver) = oneshot::channel();
         let writer = Writer { core: Arc::clone(&self.core), label: self.label.clone(), filled, ticket };
         let writing = writer.write(group, self.publish_signal.watch(), sender);
-        self.core.context.tasks.spawn("write blob", OnExit::Ignore, writing);
+        self.core.context.tasks.spawn("write blob", OnExit::Ignore, trace::inherit(writing));
         self.in_flight.push_back(receiver);
         while self.in_flight.len() >= BLOBS_IN_FLIGHT {
             self.await_oldest().await?;

@@ -86,7 +86,7 @@ fn an_append_not_at_the_end_is_refused_and_changes_nothing() {
         let other = Precondition::Matches(ETag { text: "other".into(), ..ETag::default() });
         let refused = append_if(&cluster, "key", (BLOB, other), b"more").await;
         assert_eq!(refused, Err(PutError::PreconditionFailed));
-        let versioned = BucketView { versioning: VersioningMode::Enabled, ..cluster.bucket };
+        let versioned = BucketView { versioning: VersioningMode::Enabled, ..cluster.bucket.clone() };
         let staged = cluster.stage("key", b"more").await.unwrap();
         let (offset, precondition) = (BLOB as u64, Precondition::Exists(Nothing::default()));
         let wanted =

@@ -35,7 +35,7 @@ fn a_stale_view_is_refused_and_the_staged_bytes_stay() {
     on_cluster(6, |cluster| async move {
         let body = body(BLOB, 30);
         let staged = cluster.stage("key", &body).await.unwrap();
-        let old = BucketView { config_version: ConfigVersion(0), ..cluster.bucket };
+        let old = BucketView { config_version: ConfigVersion(0), ..cluster.bucket.clone() };
         let refused = cluster.objects.put(&old, put("key"), &staged).await;
         assert_eq!(refused, Err(PutError::Bucket(BucketRefusal::Stale(cluster.bucket.config_version))));
         cluster.objects.put(&cluster.bucket, put("key"), &staged).await.unwrap();

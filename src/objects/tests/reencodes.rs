@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cairn_catalog::rows::BlobPlace;
+use cairn_placement::Disk;
 use cairn_storage::FragmentService;
-use cairn_types::{BlobId, Geometry, Label, MIB};
+use cairn_types::{BlobId, DiskId, Geometry, Label, MIB};
 use futures::StreamExt;
 
 use super::support::{Cluster, Plan, body, collect, on_cluster_with};
@@ -111,5 +112,28 @@ fn a_blob_is_replaced_only_by_one_with_all_fragments() {
         cluster.set_down(|place| place == 2);
         assert_eq!(cluster.objects.reencode(&label, &blobs[0]).await, no_place, "a disk is down");
         assert_eq!(blobs_of(&cluster, "key").await.1, blobs);
+    });
+}
+
+#[test]
+fn reencoding_pauses_while_more_than_a_third_of_the_disks_are_missing() {
+    on_large_blobs(|cluster| async move {
+        let (wasteful, target) = (Geometry::new(1, 2).unwrap(), Geometry::new(4, 2).unwrap());
+        cluster.change_map(|map| map.target.geometry = wasteful).await;
+        cluster.objects.refresh_placement().await.unwrap();
+        cluster.put("key", &body(BLOB, 95)).await;
+        // The first six disks stay up, so the blob can be read and written all the time.
+        for (disks, expected) in [(10, wasteful), (9, target)] {
+            let change = cluster.change_map(|map| {
+                map.target.geometry = target;
+                map.disks.truncate(6);
+                (7..=disks).for_each(|id| map.put_disk(Disk { id: DiskId(id), ..map.disks[0].clone() }));
+            });
+            change.await;
+            cluster.objects.refresh_placement().await.unwrap();
+            (7..=disks).for_each(|id| cluster.objects.0.services.note(DiskId(id), false));
+            cluster.objects.reencode_outdated().await.unwrap();
+            assert_eq!(cluster.open("key").await.blobs()[0].geometry, expected, "6 of {disks} disks are up");
+        }
     });
 }

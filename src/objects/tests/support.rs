@@ -94,7 +94,7 @@ impl Cluster {
             devices.push(device);
         }
         set_groups(&client, Epoch(0), cluster_map(plan.nodes), deadline).await;
-        let owner = SessionOwner { node: NodeId(100), purpose: "test".into() };
+        let owner = SessionOwner::new(NodeId(100), "test");
         let session = WriterSession::open(client.clone(), owner, deadline).await.unwrap();
         let local =
             (1..).zip(&nodes).map(|(number, node)| (NodeId(number), Arc::clone(node) as Arc<dyn FragmentService>));
@@ -105,6 +105,7 @@ impl Cluster {
         let objects = Objects::new(context.clone(), session.clone(), services, settings);
         let scope = create_bucket(&session, new_bucket(), deadline).await.unwrap();
         let bucket = BucketView {
+            exclusions: None,
             id: scope.bucket,
             config_version: scope.config_version,
             versioning: VersioningMode::Off,

@@ -33,7 +33,7 @@ async fn locking(cluster: &Cluster) -> BucketView {
         config_version: scope.config_version,
         versioning: VersioningMode::Enabled,
         object_lock: true,
-        ..cluster.bucket
+        ..cluster.bucket.clone()
     }
 }
 
@@ -68,7 +68,7 @@ fn each_impossible_change_has_its_own_error() {
         assert_eq!(update(other).await, Err(UpdateError::NoSuchVersion));
         cluster.put("key", b"text").await;
         assert_eq!(update(latest("key", hold())).await, Err(UpdateError::ObjectLockOff));
-        let old = BucketView { config_version: cairn_types::ConfigVersion(0), ..cluster.bucket };
+        let old = BucketView { config_version: cairn_types::ConfigVersion(0), ..cluster.bucket.clone() };
         let stale = cluster.objects.update(&old, latest("key", vec![tags(&[])])).await;
         assert!(matches!(stale, Err(UpdateError::Bucket(crate::BucketRefusal::Stale(_)))));
     });

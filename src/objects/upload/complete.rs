@@ -141,7 +141,7 @@ impl Objects {
         let scope = bucket.key_scope(&complete.key);
         let body = CommandBody::CompleteUpload(Box::new(CompleteUpload {
             scope: scope.clone(),
-            versioning: bucket.versioning,
+            versioning: bucket.versioning_of(&[&scope.key]),
             precondition: complete.precondition.clone(),
             upload: complete.upload,
             parts,

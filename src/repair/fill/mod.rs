@@ -9,6 +9,7 @@
 //! The filler stores no state of its own. After a restart the leader sends the list of places again. Fragments that
 //! were written stay.
 
+mod backlog;
 mod group_lists;
 mod peers;
 mod place;
@@ -28,6 +29,7 @@ use cairn_storage::{DiskStatus, FragmentService, FragmentServices};
 use cairn_types::{NodeId, ShardId};
 use parking_lot::Mutex;
 
+pub use self::backlog::Backlog;
 use self::peers::Peers;
 use self::place::Place;
 use self::work::{Filled, Work};
@@ -61,7 +63,7 @@ impl Filler {
     }
 
     /// Starts the tasks that send reports and fill places. They run until shutdown.
-    pub fn start(self) {
+    pub fn start(self) -> Arc<Self> {
         let filler = Arc::new(self);
         let tasks = filler.context.tasks.clone();
         let reporting = Arc::clone(&filler);
@@ -74,12 +76,13 @@ impl Filler {
                 select(filler.context.tasks.shutdown_requested(), filler.fill_always()).await;
             });
         }
+        filler
     }
 
     async fn report_always(&self) {
         loop {
             self.report().await;
-            self.context.clock.sleep(REPORT_INTERVAL).await;
+            self.context.clock.sleep_about(REPORT_INTERVAL).await;
         }
     }
 
@@ -102,7 +105,7 @@ impl Filler {
     async fn fill_always(&self) {
         loop {
             let Some(name) = self.work.take(self.context.clock.now()) else {
-                self.context.clock.sleep(FILL_PAUSE).await;
+                self.context.clock.sleep_about(FILL_PAUSE).await;
                 continue;
             };
             let filled = self.fill(name).await.unwrap_or_else(|error| {
@@ -122,7 +125,7 @@ impl Filler {
             Place { peers, client, work, map: &map, group, index, name, refuses_writes: AtomicBool::default() }
                 .fill()
                 .await?;
-        if filled == Filled::NotYet {
+        if matches!(filled, Filled::NotYet | Filled::OnlyLostBlobsLeft) {
             // The disks may know a newer epoch of the group. Drop the cached map, so that the next attempt fetches a
             // new one.
             *self.map.lock() = Arc::default();

@@ -56,6 +56,8 @@ struct Pass {
     lacking: u64,
     /// Fragments that could not be written.
     failed: u64,
+    /// The failures for whose blobs the disks list too few fragments.
+    lost: u64,
     /// Blobs with too few fragments left, as many as a report has room for.
     stuck: Vec<StuckBlob>,
     /// Whether the comparison ended early, because more endangered places wait.
@@ -78,6 +80,9 @@ impl Place<'_> {
             self.report_stuck(pass.stuck).await;
             // A dead disk refuses writes and does not list its fragments. The other disks may still be enough.
             disks.retain(|disk| !pass.silent.contains(disk));
+            if pass.failed > 0 && pass.failed == pass.lost && pass.silent.is_empty() {
+                return Ok(Filled::OnlyLostBlobsLeft);
+            }
             if pass.failed > 0 || !disks.contains(&self.disk()) {
                 return Ok(Filled::NotYet);
             }
@@ -335,6 +340,7 @@ impl Place<'_> {
         }
         pass.failed += 1;
         if matches!(error, RestoreError::TooFew { .. }) {
+            pass.lost += u64::from(blob.copies.len() < usize::from(self.group.geometry.data()));
             self.note_stuck(blob, error, pass);
         }
     }

@@ -1,6 +1,6 @@
 //! Tracks the places that a node has been told to fill, and their progress for the node's reports.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cairn_erasure::BlobLayout;
 use cairn_metadata::limits::STUCK_BLOBS_MAX;
@@ -32,9 +32,10 @@ impl Left {
 pub(super) enum Filled {
     /// The disk has all fragments of the place.
     Whole,
-    /// Fragments may still be missing, because disks did not answer, or blobs cannot be rebuilt. The place is tried
-    /// again.
+    /// Fragments may still be missing, for example because disks did not answer. The place is tried again.
     NotYet,
+    /// Each blob that is still lacking has too few fragments on the disks. The place is tried again.
+    OnlyLostBlobsLeft,
     /// More endangered places come first. The place waits for its turn again.
     Interrupted,
 }
@@ -64,6 +65,10 @@ struct Content {
     order: Vec<PlaceName>,
     states: BTreeMap<PlaceName, State>,
     left: BTreeMap<PlaceName, Left>,
+    /// Places whose last attempt ended with [`Filled::OnlyLostBlobsLeft`].
+    only_lost: BTreeSet<PlaceName>,
+    /// Number of attempts in a row that ended with [`Filled::Whole`].
+    times_whole: BTreeMap<PlaceName, u64>,
     /// Bytes rebuilt since the process started.
     rebuilt_bytes: u64,
     /// Blobs that the last attempt at each place could not rebuild: at most [`STUCK_BLOBS_MAX`] in all.
@@ -90,6 +95,8 @@ impl Work {
         content.states = places.iter().map(|place| (*place, *known.get(place).unwrap_or(&State::Waiting))).collect();
         content.left.retain(|place, _| places.contains(place));
         content.stuck.retain(|place, _| places.contains(place));
+        content.times_whole.retain(|place, _| places.contains(place));
+        content.only_lost.retain(|place| places.contains(place));
         content.order = places;
     }
 
@@ -155,11 +162,28 @@ impl Work {
         *state = match filled {
             Filled::Whole => State::Whole(now + FILL_RETRY),
             Filled::Interrupted => State::Waiting,
-            Filled::NotYet => State::Paused(now + FILL_RETRY),
+            Filled::NotYet | Filled::OnlyLostBlobsLeft => State::Paused(now + FILL_RETRY),
         };
+        if filled == Filled::OnlyLostBlobsLeft {
+            content.only_lost.insert(place);
+        } else {
+            content.only_lost.remove(&place);
+        }
         if filled == Filled::Whole {
             content.left.remove(&place);
+            *content.times_whole.entry(place).or_default() += 1;
+        } else {
+            content.times_whole.remove(&place);
         }
+    }
+
+    /// Returns the places in which more work changes nothing: their remaining blobs cannot be rebuilt, or they were
+    /// found whole twice. Once is too little, because gateways avoid a disk for a moment after its return.
+    pub(super) fn exhausted_places(&self) -> BTreeSet<PlaceName> {
+        let content = self.0.lock();
+        let stuck = content.only_lost.iter().copied();
+        let whole = content.times_whole.iter().filter(|(_, times)| **times >= 2).map(|(place, _)| *place);
+        stuck.chain(whole).filter(|place| content.states.get(place) != Some(&State::Active)).collect()
     }
 
     /// Writes the state of all places into a report.
@@ -239,6 +263,23 @@ mod tests {
         work.set_places(vec![place(2)]);
         work.write_to(&mut report);
         assert_eq!(report.stuck.len(), 1);
+    }
+
+    #[test]
+    fn a_place_is_exhausted_while_attempts_restore_nothing() {
+        let (work, now) = (Work::default(), Instant::now());
+        work.set_places(vec![place(1), place(2)]);
+        work.set_stuck(place(1), vec![StuckBlob::default()]);
+        work.end(place(1), Filled::NotYet, now);
+        assert!(work.exhausted_places().is_empty(), "the other disks were only busy");
+        // The report may have no room for the blobs of this place.
+        work.set_stuck(place(1), Vec::new());
+        work.end(place(1), Filled::OnlyLostBlobsLeft, now);
+        work.end(place(2), Filled::Whole, now);
+        assert_eq!(work.exhausted_places(), [place(1)].into());
+        work.end(place(2), Filled::Whole, now);
+        work.restored(work.take(now + FILL_RETRY).unwrap(), 1);
+        assert_eq!(work.exhausted_places(), [place(2)].into());
     }
 
     #[test]

@@ -7,10 +7,11 @@ use cairn_catalog::query::{MemberDisk, Members};
 use cairn_catalog::rows::{DiskState, NodeState};
 use cairn_metadata::{DiskReport, Reports};
 use cairn_placement::DiskLoad;
+use cairn_placement::limits::MISSING_DISKS_MAX_DIVISOR;
 use cairn_runtime::Instant;
 use cairn_types::{DiskId, NodeId, UnixMillis};
 
-use crate::limits::{MISSING_DISKS_MAX_DIVISOR, WRITES_REFUSED_MAX};
+use crate::limits::WRITES_REFUSED_MAX;
 
 /// Whether a disk is available.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

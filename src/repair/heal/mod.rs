@@ -90,7 +90,7 @@ impl Healer {
         let mut rate = Rate::default();
         let mut refusals = WriteRefusals::default();
         loop {
-            self.context.clock.sleep(HEAL_INTERVAL).await;
+            self.context.clock.sleep_about(HEAL_INTERVAL).await;
             let Some(board) = (self.leading_board)() else {
                 rate = Rate::default();
                 refusals = WriteRefusals::default();

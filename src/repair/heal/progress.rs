@@ -69,8 +69,9 @@ impl Rate {
             self.samples.pop_front();
         }
         let bytes_per_second = self.bytes_per_second();
-        let age = now.saturating_duration_since(reported).as_secs();
-        let left_seconds = left_bytes.checked_div(bytes_per_second).map(|seconds| seconds.saturating_sub(age));
+        let age = now.saturating_duration_since(reported).as_secs_f64();
+        let left_seconds =
+            (bytes_per_second > 0).then(|| (left_bytes as f64 / bytes_per_second as f64 - age).round() as u64);
         Some(RebuildProgress {
             done_bytes: self.done,
             left_bytes,

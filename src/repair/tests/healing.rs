@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cairn_catalog::command::{CommandBody, RegisterDisk, RegisterNode, SetDiskState};
+use cairn_catalog::command::{CommandBody, HoldNode, RegisterDisk, RegisterNode, SetDiskState};
 use cairn_catalog::rows::{DiskState, NodeProfile};
 use cairn_metadata::{EndangeredBlobs, Health, Notice, Redundancy, Route};
 use cairn_placement::PlacementGroup;
 use cairn_storage::{FragmentService, FragmentServices};
-use cairn_types::{ClusterId, DiskId, GroupId, NodeId};
+use cairn_types::{ClusterId, DiskId, GroupId, NodeId, UnixMillis};
 
 use super::faulty::Behavior;
 use super::support::{Cluster, on_cluster};
@@ -199,7 +199,25 @@ fn a_device_that_hangs_is_shown_within_ten_seconds() {
             device.set_latency(Duration::from_secs(15)..Duration::from_secs(16));
             cluster.sleep(10).await;
             assert_eq!(cluster.endangered().await.by_spare_fragments, [(1, 3)].into(), "round {round}");
+            let hanging = cluster.health().await.disks.into_iter().filter(|disk| disk.hangs_briefly);
+            assert!(hanging.map(|disk| disk.disk).eq([DiskId(2)]), "`disk remove` relies on this flag");
             device.set_latency(Duration::ZERO..Duration::from_millis(1));
         }
+    });
+}
+
+#[test]
+fn the_disks_of_a_held_node_are_rebuilt_only_after_the_hold() {
+    on_cluster(9, |cluster| async move {
+        cluster.put("a", 3).await;
+        cluster.heal().await;
+        let until = UnixMillis(cluster.context.clock.wall().0 + 20 * MINUTE * 1_000);
+        let hold = CommandBody::HoldNode(HoldNode { node: node_of(2), until });
+        cluster.client.submit(Route::ROOT, hold, cluster.deadline(10)).await.unwrap();
+        cluster.set_behavior(2, Behavior::Down);
+        cluster.sleep(19 * MINUTE).await;
+        assert_eq!(cluster.group().await.disks, [1, 2, 3].map(DiskId));
+        cluster.sleep(2 * MINUTE).await;
+        assert_eq!(cluster.blobs_on(4).await.len(), 3);
     });
 }

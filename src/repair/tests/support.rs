@@ -381,7 +381,7 @@ async fn storage(context: &Context, disk: DiskId) -> Arc<Faulty> {
 }
 
 async fn open_session(client: &MetadataClient, deadline: Instant) -> WriterSession {
-    let owner = SessionOwner { node: NodeId(100), purpose: "test".into() };
+    let owner = SessionOwner::new(NodeId(100), "test");
     WriterSession::open(client.clone(), owner, deadline).await.unwrap()
 }
 

@@ -227,3 +227,21 @@ fn the_time_for_reading_shortens_the_pauses() {
         assert!(took.abs_diff(planned) < Duration::from_secs(1), "{took:?} instead of {planned:?}");
     });
 }
+
+#[test]
+fn a_round_that_skipped_a_segment_is_incomplete_after_a_restart_too() {
+    SimWorld::run(7, |_| async {
+        let mut scrub = scrub_of(&SimDisk::new("disk", 7), &SimKv::new()).await;
+        let (context, store) = (Context::current(), Arc::clone(&scrub.store));
+        let starts: Vec<_> = store.scrub_segments().iter().map(|&file| Position { file, offset: 0 }).collect();
+        let long_ago = UnixMillis(context.clock.wall().0.abs_diff(2_000 * SCRUB_INTERVAL.as_secs()));
+        scrub.failed.insert(starts[0]);
+        scrub.save(ScrubProgress { began: long_ago, next: Some(starts[1]), ..ScrubProgress::default() }).await;
+
+        let mut restarted = DiskScrub::new(context.clone(), DISK, Arc::clone(&store), scrub.lost);
+        assert!(restarted.round(context.clock.wall()).await.is_ok());
+        assert_eq!(store.scrub_progress().ended, UnixMillis::default());
+        assert!(restarted.round(context.clock.wall()).await.is_ok());
+        assert!(store.scrub_progress().ended > UnixMillis::default(), "the next round reads every segment");
+    });
+}

@@ -1,0 +1,237 @@
+//! Compares restored metadata with the disks, which have changed since the backup.
+//!
+//! A blob's fragments may be missing from their places for three reasons:
+//!
+//! 1. The places have moved. The fragments are on other disks, and the map is corrected.
+//! 2. The blob was encoded again. Its bytes are in a blob that the backup does not know, and are stored once more.
+//! 3. The object was deleted or overwritten, or too many disks are lost. The object is named in the report.
+//!
+//! # Crash
+//! The check deletes nothing, and may be repeated at any time.
+
+mod names;
+mod successors;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use cairn_catalog::query::{Answer, ListRuns, Query};
+use cairn_catalog::rows::BlobPlace;
+use cairn_metadata::MetadataError;
+use cairn_placement::StrayFragments;
+use cairn_runtime::Instant;
+use cairn_storage::{LostFragment, LostFragments};
+use cairn_types::{DiskId, Label, ShardId};
+
+pub use self::names::LostObject;
+use crate::collector::Collector;
+use crate::disks::{DiskFailure, Disks, FragmentName};
+use crate::error::{CollectError, ShardStep};
+use crate::limits::{
+    CHECK_STEP_TIME, FRAGMENTS_PER_CALL, RUNS_PER_PAGE, UNREADABLE_BYTES_PER_STEP_MAX, UNREADABLE_PER_STEP_MAX,
+};
+use crate::map::change_map;
+use crate::marks::DegradedMarks;
+use crate::pace::Pace;
+use crate::places::BlobGroup;
+use crate::round::{Round, unexpected_answer};
+
+/// The data path, as far as the check needs it.
+#[async_trait]
+pub trait BlobStore: Send + Sync {
+    /// Stores `bytes` as a new blob that replaces `old` in its run. The error is a message for people.
+    async fn store_again(&self, label: &Label, old: &BlobPlace, bytes: &[u8]) -> Result<(), String>;
+}
+
+/// The place at which a check continues. The default is the beginning.
+#[derive(Clone, Default, Debug)]
+pub struct CheckPosition {
+    /// Number of shards that are done.
+    pub shards_done: usize,
+    /// Position among the runs of the next shard.
+    pub after: Bytes,
+}
+
+/// The result of one step of the check.
+#[derive(Default, Debug)]
+pub struct RestoreCheck {
+    pub blobs: u64,
+    /// Fragments that were found on other disks than the map said.
+    pub moved_fragments: u64,
+    /// Blobs whose bytes were found in another blob.
+    pub reencoded_blobs: u64,
+    /// A large object may appear in several steps.
+    pub lost: Vec<LostObject>,
+    /// Objects whose bytes were found in another blob, but could not be stored again.
+    pub not_stored: Vec<LostObject>,
+    /// The reason for `not_stored`.
+    pub store_failure: Option<String>,
+    /// Disks that did not answer. Their fragments count as lost.
+    pub disks_down: BTreeSet<DiskId>,
+    /// `None` after the last step.
+    pub next: Option<CheckPosition>,
+}
+
+/// A blob, and the label of its run.
+struct RunBlob {
+    label: Label,
+    place: BlobPlace,
+}
+
+impl Collector {
+    /// Takes one step of the check. Steps bound the memory and the time of a call.
+    pub async fn check_restore(
+        &self,
+        from: CheckPosition,
+        store: &dyn BlobStore,
+        deadline: Instant,
+    ) -> Result<RestoreCheck, CollectError> {
+        // Disks that were added after the backup may have registered only now.
+        change_map(&self.0.client, deadline, |_| Ok::<_, MetadataError>(())).await.map_err(CollectError::Maps)?;
+        let round = Round::begin(Arc::clone(&self.0), Pace::Unlimited, deadline).await?;
+        let disks = round.disks();
+        let mut search = Search {
+            round: &round,
+            disks: &disks,
+            strays: StrayFragments::default(),
+            unreadable: Vec::new(),
+            result: RestoreCheck::default(),
+        };
+        search.result.next = search.walk(from).await?;
+        let Search { strays, mut unreadable, mut result, .. } = search;
+        let corrected = change_map(&self.0.client, deadline, |map| {
+            strays.put_on(map);
+            Ok::<_, MetadataError>(())
+        });
+        corrected.await.map_err(CollectError::Maps)?;
+        let rescue = successors::rescue(&round, &disks, store, &mut unreadable).await?;
+        result.not_stored = names::objects_of(&round, &rescue.not_stored).await?;
+        (result.reencoded_blobs, result.store_failure) = (rescue.stored, rescue.failure);
+        result.lost = names::objects_of(&round, &unreadable).await?;
+        result.disks_down = disks.down();
+        Ok(result)
+    }
+}
+
+/// Looks for the fragments of blobs: first in their places, then on all disks.
+struct Search<'a> {
+    round: &'a Round,
+    disks: &'a Disks<'a>,
+    strays: StrayFragments,
+    unreadable: Vec<RunBlob>,
+    result: RestoreCheck,
+}
+
+impl Search<'_> {
+    /// Goes through the runs until the step is full. Returns the position of the next step.
+    async fn walk(&mut self, mut at: CheckPosition) -> Result<Option<CheckPosition>, CollectError> {
+        let clock = &self.round.core.context.clock;
+        let end = clock.now() + CHECK_STEP_TIME;
+        while let Some(shard) = self.round.shards.get(at.shards_done) {
+            let bytes: u64 = self.unreadable.iter().map(|blob| blob.place.length).sum();
+            if clock.now() >= end
+                || self.unreadable.len() >= UNREADABLE_PER_STEP_MAX
+                || bytes >= UNREADABLE_BYTES_PER_STEP_MAX
+            {
+                return Ok(Some(at));
+            }
+            at.after = self.page(*shard, at.after).await?;
+            at.shards_done += usize::from(at.after.is_empty());
+        }
+        Ok(None)
+    }
+
+    /// Checks a page of runs. Returns the position of the next page, which is empty at the end of the shard.
+    async fn page(&mut self, shard: ShardId, after: Bytes) -> Result<Bytes, CollectError> {
+        let query = Query::ListRuns(ListRuns { after, max: RUNS_PER_PAGE, ..ListRuns::default() });
+        let Answer::Runs(page) = self.round.ask(shard, ShardStep::ListRuns, query).await?.answer else {
+            return Err(unexpected_answer(shard, ShardStep::ListRuns));
+        };
+        let mut blobs = Vec::new();
+        for mut run in page.runs {
+            for number in 1..=run.pages {
+                run.blobs.extend(self.round.run_page(shard, &run.label, number).await?.unwrap_or_default());
+            }
+            blobs.extend(run.blobs.into_iter().map(|place| RunBlob { label: run.label.clone(), place }));
+        }
+        self.result.blobs += blobs.len() as u64;
+        let mut present = self.find_in_places(&blobs).await?;
+        self.find_elsewhere(&blobs, &mut present).await?;
+        for blob in blobs {
+            let BlobPlace { blob: id, geometry, .. } = blob.place;
+            if geometry.indexes().filter(|index| present.contains(&(id, *index))).count() < usize::from(geometry.data())
+            {
+                self.unreadable.push(blob);
+            } else {
+                self.note_losses(&blob, &present).await;
+            }
+        }
+        Ok(page.next)
+    }
+
+    async fn find_in_places(&self, blobs: &[RunBlob]) -> Result<BTreeSet<FragmentName>, CollectError> {
+        let Round { places, core, .. } = self.round;
+        let mut wanted: BTreeMap<DiskId, Vec<FragmentName>> = BTreeMap::new();
+        for RunBlob { place, .. } in blobs {
+            places.ensure_known(core, BlobGroup::from(place), self.round.call_deadline()).await?;
+            for (disk, index) in places.holders(BlobGroup::from(place)) {
+                wanted.entry(disk).or_default().push((place.blob, index));
+            }
+        }
+        let mut present = BTreeSet::new();
+        for (disk, names) in wanted {
+            present.extend(self.find_on(disk, &names).await?);
+        }
+        Ok(present)
+    }
+
+    /// Asks all disks for the fragments that `present` lacks, and adds those that turn up.
+    async fn find_elsewhere(
+        &mut self,
+        blobs: &[RunBlob],
+        present: &mut BTreeSet<FragmentName>,
+    ) -> Result<(), CollectError> {
+        let mut groups = BTreeMap::new();
+        for RunBlob { place, .. } in blobs {
+            let names = place.geometry.indexes().map(|index| (place.blob, index));
+            groups.extend(names.filter(|name| !present.contains(name)).map(|name| (name, place.group)));
+        }
+        let absent: Vec<FragmentName> = groups.keys().copied().collect();
+        for disk in self.round.places.all_disks() {
+            for name in self.find_on(disk, &absent).await? {
+                self.strays.add(groups[&name], name.1, disk);
+                self.result.moved_fragments += u64::from(present.insert(name));
+            }
+        }
+        Ok(())
+    }
+
+    async fn find_on(&self, disk: DiskId, names: &[FragmentName]) -> Result<Vec<FragmentName>, CollectError> {
+        let mut found = Vec::new();
+        for some in names.chunks(FRAGMENTS_PER_CALL) {
+            found.extend(empty_if_down(self.disks.contained(disk, some.to_vec()).await)?);
+        }
+        Ok(found)
+    }
+
+    /// Records the fragments that a readable blob lacks, so that they are rebuilt.
+    async fn note_losses(&self, blob: &RunBlob, present: &BTreeSet<FragmentName>) {
+        let (RunBlob { label, place }, core) = (blob, &self.round.core);
+        for (disk, index) in self.round.places.disks_of(BlobGroup::from(place)) {
+            if !present.contains(&(place.blob, index)) && !place.missing.contains(index) {
+                let lost = LostFragment { disk, label: label.clone(), blob: place.blob, index };
+                DegradedMarks::new(core.context.clone(), core.client.clone()).note(&lost).await;
+            }
+        }
+    }
+}
+
+fn empty_if_down<T: Default>(answer: Result<T, DiskFailure>) -> Result<T, CollectError> {
+    match answer {
+        Ok(found) => Ok(found),
+        Err(DiskFailure::Down) => Ok(T::default()),
+        Err(DiskFailure::Later(error)) => Err(error),
+    }
+}
