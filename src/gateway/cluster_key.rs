@@ -98,7 +98,7 @@ impl ClusterKey {
     }
 
     /// Derives a key for one purpose. Data wrapped for one purpose cannot be unwrapped for another.
-    pub(crate) fn wrapping(&self, purpose: &str) -> WrappingKey {
+    pub fn wrapping(&self, purpose: &str) -> WrappingKey {
         self.wrapping.for_purpose(purpose)
     }
 

@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::task::{Context as PollContext, Poll};
 use std::time::Duration;
 
-use cairn_runtime::Clock;
+use cairn_runtime::{Clock, gauges};
 use futures::task::AtomicWaker;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
@@ -74,6 +74,12 @@ impl Connections {
     pub(crate) fn new(clock: Clock, max: usize) -> Self {
         let free = Arc::new(Semaphore::new(max));
         Self(Arc::new(Shared { clock, max, free, open: Mutex::default(), turn: AtomicU64::new(0) }))
+    }
+
+    /// Shows the limit and its use in the metrics.
+    pub(crate) fn shown_as(self, name: &'static str) -> Self {
+        gauges::limit(name, self.0.max as u64, &self.0, |shared| shared.open.lock().len() as u64);
+        self
     }
 
     pub(crate) fn count(&self) -> usize {

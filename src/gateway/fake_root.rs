@@ -10,10 +10,10 @@ use cairn_catalog::command::{Command, CommandBody};
 use cairn_catalog::query::{Answer, Query};
 use cairn_catalog::reply::Reply;
 use cairn_metadata::{
-    Answered, AppendAnswer, AppendCall, ChangeMembersCall, Directory, Health, HelloAnswer, HelloCall, HostCall,
-    JoinAnswer, JoinCall, MetadataClient, MetadataService, NodeStatus, RenewAnswer, RenewCall, ReportAnswer,
-    ReportCall, ServiceError, SessionOwner, SnapshotAnswer, SnapshotCall, TransferCall, VoteAnswer, VoteCall,
-    WriterSession,
+    Answered, AppendAnswer, AppendCall, ChangeMembersCall, Directory, ExportAnswer, ExportCall, Health, HelloAnswer,
+    HelloCall, HostCall, JoinAnswer, JoinCall, MetadataClient, MetadataService, NodeStatus, RenewAnswer, RenewCall,
+    ReportAnswer, ReportCall, ServiceError, SessionOwner, SnapshotAnswer, SnapshotCall, TransferCall, VoteAnswer,
+    VoteCall, WriterSession,
 };
 use cairn_objects::{Objects, Settings};
 use cairn_placement::ClusterMap;
@@ -57,7 +57,7 @@ impl FakeRoot {
 
     /// Returns a gateway that sends all its queries to this shard.
     pub(crate) async fn gateway(&self, context: &Context) -> Gateway {
-        let owner = SessionOwner { node: NodeId(1), purpose: "test".to_owned() };
+        let owner = SessionOwner::new(NodeId(1), "test");
         let deadline = context.clock.now() + Duration::from_secs(1);
         let session = WriterSession::open(self.client(context), owner, deadline).await.expect("a session opens");
         let settings = Settings::small_for_tests(4 * KIB, 256 * KIB, 16 * MIB);
@@ -161,6 +161,10 @@ impl MetadataService for FakeRoot {
     }
 
     async fn snapshot(&self, _: SnapshotCall, _: Instant) -> Result<SnapshotAnswer, ServiceError> {
+        Err(NEVER)
+    }
+
+    async fn export(&self, _: ExportCall, _: Instant) -> Result<ExportAnswer, ServiceError> {
         Err(NEVER)
     }
 

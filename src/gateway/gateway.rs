@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use cairn_metadata::MetadataClient;
@@ -16,6 +16,7 @@ use http::Request;
 use hyper::body::Incoming;
 
 use crate::account_names::AccountNames;
+use crate::archive_memory::ArchiveMemory;
 use crate::buckets::Buckets;
 use crate::cluster_key::ClusterKey;
 use crate::connections::{Connection, Connections};
@@ -27,7 +28,7 @@ use crate::kms::{BuiltInKeys, KeyCatalog, delete_due_keys};
 use crate::leaving::Leaving;
 use crate::limits::ACCEPT_PAUSE;
 use crate::metrics::Metrics;
-use crate::pipeline::{DocumentMemory, HttpDate, RefusalLog, RequestIdSource, answer};
+use crate::pipeline::{DocumentMemory, HttpDate, MinioPages, RefusalLog, RequestIdSource, answer};
 use crate::renames::Renames;
 use crate::settings::GatewaySettings;
 
@@ -56,6 +57,8 @@ struct Core {
     renames: Renames,
     signing_keys: SigningKeyCache,
     documents: DocumentMemory,
+    archive_memory: ArchiveMemory,
+    minio_pages: OnceLock<Box<dyn MinioPages>>,
     request_ids: RequestIdSource,
     date: HttpDate,
     metrics: Metrics,
@@ -86,17 +89,24 @@ impl Gateway {
             account_names: AccountNames::default(),
             renames: Renames::default(),
             signing_keys: SigningKeyCache::default(),
-            documents: DocumentMemory::default(),
+            documents: DocumentMemory::new(settings.limits.document_memory_bytes),
+            archive_memory: ArchiveMemory::new(settings.limits.archive_memory_bytes),
+            minio_pages: OnceLock::new(),
             request_ids: RequestIdSource::new(&context.entropy),
             date: HttpDate::default(),
             metrics: Metrics::default(),
             refusal_log: RefusalLog::default(),
-            connections: Connections::new(context.clock.clone(), settings.connections_max),
+            connections: Connections::new(context.clock.clone(), settings.connections_max).shown_as("s3_connections"),
             leaving: Leaving::new(context.clock.clone()),
             context,
             objects,
             settings,
         }))
+    }
+
+    /// Answers MinIO's health checks and `mc admin info` from now on. Only the first call has an effect.
+    pub fn show_minio_pages(&self, pages: impl MinioPages) {
+        self.0.minio_pages.get_or_init(|| Box::new(pages));
     }
 
     /// Answers requests on `listener` until [`Gateway::stop`] is called or the process is asked to shut down. Then
@@ -167,7 +177,7 @@ impl Gateway {
         let stopped = async {
             select(leaving.until_connection_may_close(&connection), connection.told_to_end()).await;
         };
-        serve_connection(clock.clone(), stream, stopped, handler).await;
+        serve_connection(clock.clone(), self.0.settings.limits, stream, stopped, handler).await;
     }
 
     async fn finish(&self) {
@@ -227,6 +237,14 @@ impl Gateway {
     /// The memory budget for documents in request bodies.
     pub(crate) fn documents(&self) -> &DocumentMemory {
         &self.0.documents
+    }
+
+    pub(crate) fn archive_memory(&self) -> &ArchiveMemory {
+        &self.0.archive_memory
+    }
+
+    pub(crate) fn minio_pages(&self) -> Option<&dyn MinioPages> {
+        self.0.minio_pages.get().map(Box::as_ref)
     }
 
     pub(crate) fn request_ids(&self) -> &RequestIdSource {

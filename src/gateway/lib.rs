@@ -22,8 +22,11 @@
 //! The syntax of requests and answers (`cairn-s3`), access decisions (`cairn-policy`), bytes and versions
 //! (`cairn-objects`), and the pages for health, metrics and status.
 
+mod access_log;
 mod account_names;
 pub mod admin;
+mod archive;
+mod archive_memory;
 mod buckets;
 mod cluster_key;
 mod connections;
@@ -43,7 +46,9 @@ mod pipeline;
 mod renames;
 mod settings;
 
+pub use access_log::AccessLog;
 pub use cluster_key::{ClusterKey, ClusterKeyError, SecretOwner, UnwrapError};
 pub use entrance::{Entrance, ProxyReport, TrustedProxies};
 pub use gateway::{Components, Gateway};
-pub use settings::{EncryptAll, GatewaySettings, GatewaySettingsError, InsecureSseC};
+pub use pipeline::{MinioPage, MinioPages};
+pub use settings::{ClientLimits, EncryptAll, GatewaySettings, GatewaySettingsError, InsecureSseC};

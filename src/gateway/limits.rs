@@ -18,6 +18,8 @@ pub const HEAD_BYTES_MAX: usize = REQUEST_LINE_BYTES_MAX
 const HEADER_SEPARATOR_BYTES: usize = 4;
 /// Read buffer of one connection in hyper: large enough to read a body in few calls.
 pub const READ_BUFFER_BYTES_MAX: usize = 256 * KIB as usize;
+/// Read buffer of one connection in a process with little memory.
+pub const READ_BUFFER_BYTES_MIN: usize = 64 * KIB as usize;
 
 /// Longest time from accepting a connection to the end of its PROXY header and TLS handshake. Enough for two round
 /// trips in which packets are lost.
@@ -131,14 +133,23 @@ pub const RENAME_TOKENS_MAX: usize = 4_096;
 /// Maximum number of distinct unknown header names to log and remember. A new SDK adds only a few, but an attacker
 /// could send any number.
 pub const IGNORED_HEADERS_LOGGED_MAX: usize = 256;
-/// Total memory for the documents (XML or JSON request bodies) of authenticated callers.
-pub const DOCUMENT_BYTES_MAX: u64 = 64 * MIB;
-/// Total memory for the documents of anonymous callers. It can be small, because the main use is batch deletes in
-/// public buckets.
-pub const ANONYMOUS_DOCUMENT_BYTES_MAX: u64 = 16 * MIB;
-/// Total memory for the fields of posted forms, which are read before the sender is known. Each form needs up to about
-/// 20 KiB.
-pub const FORM_BYTES_MAX: u64 = 64 * MIB;
+/// Default memory for archives whose files wait to be published: enough for 30,000 files of one account.
+pub const ARCHIVE_MEMORY_DEFAULT: u64 = 256 * MIB;
+/// Memory that an archive needs for its reader: the state of gzip, one piece of output and one extension header.
+pub const ARCHIVE_READER_BYTES: u64 = 256 * KIB;
+/// Memory that a staged file of an archive needs besides its key and metadata.
+pub const ARCHIVE_FILE_BYTES: u64 = 1_536;
+/// Memory for each further blob of such a file.
+pub const ARCHIVE_BLOB_BYTES: u64 = 256;
+/// Files of one archive that are published at the same time, so that they share syncs.
+pub const ARCHIVE_PUBLISHES_AT_ONCE: usize = 32;
+/// Most compressed bytes in one step of gzip. A step also ends after about 32 KiB of output.
+pub const INFLATE_STEP_BYTES: usize = 32 * KIB as usize;
+
+/// Default memory for documents (XML or JSON request bodies) and for the fields of posted forms.
+pub const DOCUMENT_MEMORY_DEFAULT: u64 = 144 * MIB;
+/// Least memory for documents. Anonymous callers get a ninth, which must hold the largest batch delete.
+pub const DOCUMENT_MEMORY_MIN: u64 = 9 * cairn_s3::limits::DELETE_OBJECTS_BODY_BYTES_MAX as u64;
 /// Initial memory reservation for a document, enough for most documents. The reservation doubles whenever more is
 /// needed.
 pub const DOCUMENT_STEP_BYTES: u64 = 4 * KIB;
@@ -151,7 +162,6 @@ pub const REFUSALS_LOGGED_MAX: u32 = 20;
 /// The period that [`REFUSALS_LOGGED_MAX`] applies to.
 pub const REFUSALS_LOGGED_EVERY: Duration = Duration::from_secs(10);
 
-const _: () = assert!(HEAD_BYTES_MAX < READ_BUFFER_BYTES_MAX);
+const _: () = assert!(HEAD_BYTES_MAX < READ_BUFFER_BYTES_MIN);
 const _: () = assert!(IDENTITY_FRESH_MAX.as_millis() + IDENTITY_WAIT_MAX.as_millis() < 5_000, "X6");
-const _: () = assert!(DOCUMENT_BYTES_MAX as usize >= 8 * cairn_s3::limits::COMPLETE_BODY_BYTES_MAX);
-const _: () = assert!(ANONYMOUS_DOCUMENT_BYTES_MAX as usize >= 4 * cairn_s3::limits::DELETE_OBJECTS_BODY_BYTES_MAX);
+const _: () = assert!(DOCUMENT_MEMORY_MIN as usize / 9 * 4 >= cairn_s3::limits::COMPLETE_BODY_BYTES_MAX);

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cairn_runtime::collections::FixedMap;
+use cairn_s3::S3ErrorCode;
 use http::StatusCode;
 use metrics::{Counter, Gauge, Histogram};
 use parking_lot::{Mutex, RwLock};
@@ -23,27 +24,23 @@ fn class_of(status: StatusCode) -> usize {
     }
 }
 
-/// The counters of all operations. Each operation's counters are looked up in the recorder only once.
+/// The counters of all operations. Each counter is looked up in the recorder only once.
 #[derive(Default)]
 pub(crate) struct Metrics {
     operations: RwLock<FixedMap<&'static str, Arc<OperationMetrics>>>,
+    refusals: RwLock<FixedMap<S3ErrorCode, Counter>>,
     /// The names of unknown headers that were already logged.
     ignored_headers: Mutex<BTreeSet<String>>,
 }
 
 struct OperationMetrics {
     by_class: [Counter; CLASSES.len()],
-    seconds: Histogram,
-    bytes_in: Counter,
-    bytes_out: Counter,
+    first_byte: Histogram,
+    last_byte: Histogram,
+    received_bytes: Counter,
+    sent_bytes: Counter,
+    incomplete: Counter,
     in_flight: Gauge,
-}
-
-pub(crate) struct Finished {
-    pub(crate) status: StatusCode,
-    pub(crate) took: Duration,
-    pub(crate) bytes_in: u64,
-    pub(crate) bytes_out: u64,
 }
 
 /// Counts a request as in flight until dropped.
@@ -55,6 +52,14 @@ impl Metrics {
         let metrics = self.of(operation);
         metrics.in_flight.increment(1.0);
         InFlight(metrics)
+    }
+
+    pub(crate) fn refused(&self, code: S3ErrorCode) {
+        if let Some(known) = self.refusals.read().get(&code) {
+            return known.increment(1);
+        }
+        let new = || metrics::counter!("cairn_s3_refusals_total", "code" => code.as_str());
+        self.refusals.write().entry(code).or_insert_with(new).increment(1);
     }
 
     /// Counts unknown headers in a request. Logs each name once, up to a limit.
@@ -81,12 +86,23 @@ impl Metrics {
 }
 
 impl InFlight {
-    /// Records the status, duration and byte counts of the finished request.
-    pub(crate) fn finish(self, finished: &Finished) {
-        self.0.by_class[class_of(finished.status)].increment(1);
-        self.0.seconds.record(finished.took.as_secs_f64());
-        self.0.bytes_in.increment(finished.bytes_in);
-        self.0.bytes_out.increment(finished.bytes_out);
+    /// Records that the head of the answer is ready.
+    pub(crate) fn answered(&self, status: StatusCode, took: Duration, received_bytes: u64) {
+        self.0.by_class[class_of(status)].increment(1);
+        self.0.first_byte.record(took);
+        self.0.received_bytes.increment(received_bytes);
+    }
+
+    pub(crate) fn sent(&self, bytes: u64) {
+        self.0.sent_bytes.increment(bytes);
+    }
+
+    pub(crate) fn completed(&self, took: Duration) {
+        self.0.last_byte.record(took);
+    }
+
+    pub(crate) fn broke_off(&self) {
+        self.0.incomplete.increment(1);
     }
 }
 
@@ -101,9 +117,11 @@ impl OperationMetrics {
         Self {
             by_class: CLASSES
                 .map(|class| metrics::counter!("cairn_s3_requests_total", "operation" => operation, "status" => class)),
-            seconds: metrics::histogram!("cairn_s3_request_seconds", "operation" => operation),
-            bytes_in: metrics::counter!("cairn_s3_received_bytes_total", "operation" => operation),
-            bytes_out: metrics::counter!("cairn_s3_sent_bytes_total", "operation" => operation),
+            first_byte: metrics::histogram!("cairn_s3_first_byte_seconds", "operation" => operation),
+            last_byte: metrics::histogram!("cairn_s3_request_seconds", "operation" => operation),
+            received_bytes: metrics::counter!("cairn_s3_received_bytes_total", "operation" => operation),
+            sent_bytes: metrics::counter!("cairn_s3_sent_bytes_total", "operation" => operation),
+            incomplete: metrics::counter!("cairn_s3_incomplete_answers_total", "operation" => operation),
             in_flight: metrics::gauge!("cairn_s3_requests_in_flight", "operation" => operation),
         }
     }

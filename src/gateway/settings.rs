@@ -1,10 +1,19 @@
 //! The settings of a gateway that an operator can change.
 
+use std::sync::Arc;
+
+use std::time::Duration;
+
 use cairn_s3::address::{AddressStyles, Addressing, AddressingError};
 use cairn_s3::auth::{AuthSettings, SigV2};
+use cairn_s3::limits::PUT_BYTES_MAX;
 
+use crate::access_log::AccessLog;
 use crate::entrance::Entrance;
-use crate::limits::CONNECTIONS_DEFAULT;
+use crate::limits::{
+    ARCHIVE_MEMORY_DEFAULT, BODY_WAIT_MAX, CONNECTIONS_DEFAULT, DOCUMENT_MEMORY_DEFAULT, IDLE_MAX,
+    READ_BUFFER_BYTES_MAX, WRITE_WAIT_MAX,
+};
 
 #[derive(Clone, Debug)]
 pub struct GatewaySettings {
@@ -12,9 +21,37 @@ pub struct GatewaySettings {
     pub(crate) addressing: Addressing,
     pub(crate) auth: AuthSettings,
     pub(crate) connections_max: usize,
+    pub(crate) limits: ClientLimits,
     pub(crate) encrypt_all: EncryptAll,
     pub(crate) insecure_sse_c: InsecureSseC,
     pub(crate) entrance: Entrance,
+    pub(crate) access_log: Option<Arc<dyn AccessLog>>,
+}
+
+/// The time and the memory that clients may take. `docs/config.md` explains each value.
+#[derive(Clone, Copy, Debug)]
+pub struct ClientLimits {
+    pub idle_timeout: Duration,
+    pub upload_timeout: Duration,
+    pub download_timeout: Duration,
+    pub connection_buffer_bytes: usize,
+    pub document_memory_bytes: u64,
+    pub archive_memory_bytes: u64,
+    pub archive_bytes_max: u64,
+}
+
+impl Default for ClientLimits {
+    fn default() -> Self {
+        Self {
+            idle_timeout: IDLE_MAX,
+            upload_timeout: BODY_WAIT_MAX,
+            download_timeout: WRITE_WAIT_MAX,
+            connection_buffer_bytes: READ_BUFFER_BYTES_MAX,
+            document_memory_bytes: DOCUMENT_MEMORY_DEFAULT,
+            archive_memory_bytes: ARCHIVE_MEMORY_DEFAULT,
+            archive_bytes_max: PUT_BYTES_MAX,
+        }
+    }
 }
 
 /// Whether to encrypt objects if neither the request nor the bucket asks for it.
@@ -59,9 +96,11 @@ impl GatewaySettings {
             addressing: Addressing::default(),
             auth: AuthSettings { region: region.to_owned(), sigv2: SigV2::default() },
             connections_max: CONNECTIONS_DEFAULT,
+            limits: ClientLimits::default(),
             encrypt_all: EncryptAll::default(),
             insecure_sse_c: InsecureSseC::default(),
             entrance: Entrance::default(),
+            access_log: None,
         })
     }
 
@@ -98,6 +137,18 @@ impl GatewaySettings {
     #[must_use]
     pub fn with_entrance(mut self, entrance: Entrance) -> Self {
         self.entrance = entrance;
+        self
+    }
+
+    #[must_use]
+    pub fn with_access_log(mut self, access_log: Option<Arc<dyn AccessLog>>) -> Self {
+        self.access_log = access_log;
+        self
+    }
+
+    #[must_use]
+    pub fn with_limits(mut self, limits: ClientLimits) -> Self {
+        self.limits = limits;
         self
     }
 

@@ -18,6 +18,7 @@
 
 pub mod acl;
 pub mod address;
+pub mod archive;
 pub mod auth;
 pub mod checksum;
 pub mod condition;

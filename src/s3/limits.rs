@@ -40,6 +40,10 @@ pub const TAG_VALUE_UNITS_MAX: usize = 256;
 /// Tags that the parser reads from one document before it gives up with `MalformedXML`. The much lower limits per
 /// bucket and per object are checked afterwards and have their own error.
 pub const TAG_ELEMENTS_MAX: usize = 1_000;
+/// Prefixes that a bucket excludes from versioning (MinIO's limit). Every write is compared with all of them.
+pub const EXCLUDED_PREFIXES_MAX: usize = 10;
+/// An extension header in a tar archive. A key and its metadata need 10 KiB at most.
+pub const TAR_EXTENSION_BYTES_MAX: u64 = 64 * KIB;
 /// Grants of one ACL (S3's limit).
 pub const ACL_GRANTS_MAX: usize = 100;
 /// Rules of a CORS configuration (S3's limit).

@@ -227,6 +227,10 @@ mod tests {
             unreachable!("no request of these tests is an administrator's")
         }
 
+        async fn working_disks(&self) -> std::collections::BTreeSet<DiskId> {
+            unreachable!("no request of these tests is an administrator's")
+        }
+
         async fn narrow_target(&self, _: Instant) -> Result<(), MetadataError> {
             unreachable!("no request of these tests is an administrator's")
         }
@@ -287,7 +291,7 @@ mod tests {
             let log = Log::default();
             let _guard = tracing::subscriber::set_default(log.clone());
             for _ in 0..100 {
-                let request = Request::post(TARGET).header("host", "127.0.0.1:9001").body(Bytes::new());
+                let request = Request::post(TARGET).header("host", "127.0.0.1:9002").body(Bytes::new());
                 assert_eq!(api.answer(request.expect("a request")).await.status, StatusCode::FORBIDDEN);
             }
             let logged = log.0.lock();

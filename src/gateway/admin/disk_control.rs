@@ -1,5 +1,7 @@
 //! The steps of disk commands that a gateway cannot take by itself.
 
+use std::collections::BTreeSet;
+
 use async_trait::async_trait;
 use cairn_catalog::query::MemberNode;
 use cairn_metadata::MetadataError;
@@ -15,6 +17,9 @@ pub trait DiskControl: Send + Sync + 'static {
     /// # Errors
     /// A sentence that tells the operator what to do.
     async fn order(&self, node: &MemberNode, order: DiskOrder) -> Result<Option<DiskId>, String>;
+
+    /// Asks all storage nodes which disks can be read right now.
+    async fn working_disks(&self) -> BTreeSet<DiskId>;
 
     /// Lowers the target geometry to the best one that the active disks allow.
     async fn narrow_target(&self, deadline: Instant) -> Result<(), MetadataError>;

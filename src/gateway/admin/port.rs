@@ -1,7 +1,7 @@
 //! The connections of the admin port, which every process has. Each connection carries one request.
 //!
 //! # Invariants
-//! Plain HTTP is served only if the port listens on a loopback address. L2: at most [`ADMIN_CONNECTIONS_MAX`]
+//! An admin port serves plain HTTP only on a loopback address. L2: at most [`ADMIN_CONNECTIONS_MAX`]
 //! connections are open. A connection that waits for its client is closed when another client needs its place, so
 //! stalled clients cannot block health checks.
 
@@ -36,14 +36,21 @@ pub struct AdminPort {
     clock: Clock,
     listener: Arc<dyn Listener>,
     tls: Option<HttpsAcceptor>,
+    serves_public_page: bool,
     connections: Connections,
     refusal_log: RefusalLog,
 }
 
 impl AdminPort {
     pub fn new(clock: Clock, listener: Arc<dyn Listener>, tls: Option<HttpsAcceptor>) -> Self {
+        let connections = Connections::new(clock.clone(), ADMIN_CONNECTIONS_MAX).shown_as("admin_connections");
+        Self { clock, listener, tls, serves_public_page: false, connections, refusal_log: RefusalLog::default() }
+    }
+
+    /// Returns a port for a page that holds no secret. Such a port serves plain HTTP on any address.
+    pub fn for_public_page(clock: Clock, listener: Arc<dyn Listener>, tls: Option<HttpsAcceptor>) -> Self {
         let connections = Connections::new(clock.clone(), ADMIN_CONNECTIONS_MAX);
-        Self { clock, listener, tls, connections, refusal_log: RefusalLog::default() }
+        Self { clock, listener, tls, serves_public_page: true, connections, refusal_log: RefusalLog::default() }
     }
 
     /// Answers requests with `handler`, for ever.
@@ -120,7 +127,7 @@ impl AdminPort {
             let missing = || io::Error::other("the client asks for TLS, but admin-tls-certificate is not set");
             let accepted = self.tls.as_ref().ok_or_else(missing)?.accept(Box::new(stream)).await?;
             Ok((accepted.stream, accepted.client_certificate))
-        } else if self.listener.local_address()?.ip().is_loopback() {
+        } else if self.serves_public_page || self.listener.local_address()?.ip().is_loopback() {
             Ok((Box::new(stream), None))
         } else {
             refuse_plain_http(stream).await

@@ -76,17 +76,17 @@ impl Administrator {
 
     /// Counts the blobs that would be lost if `disks` were removed. Other missing disks may never come back, so their
     /// fragments count as lost too.
+    ///
+    /// The nodes are asked directly, because the healer's summary is some seconds old. This also covers commands that
+    /// run in parallel: each removes only disks that are empty or away, so the last command to ask sees all losses.
     pub(super) async fn lost_without(&self, disks: &BTreeSet<DiskId>) -> Result<Loss, AdminError> {
-        let health = self.health(&BTreeSet::new()).await?;
-        let metadata = self.gateway.metadata();
-        let deadline = self.deadline();
+        let mut missing = missing_disks(&self.health(&BTreeSet::new()).await?);
         let map = self.present_map().await?;
-        let mut counts = Vec::new();
-        for shard in &metadata.shard_map(deadline).await.map_err(AdminError::Catalog)?.shards {
-            counts.extend(metadata.group_counts(shard.id, deadline).await.map_err(AdminError::Catalog)?);
-        }
+        let working = self.disks.working_disks().await;
+        missing.extend(map.disks.iter().map(|disk| disk.id).filter(|disk| !working.contains(disk)));
+        let counts = self.gateway.metadata().all_group_counts(self.deadline()).await.map_err(AdminError::Catalog)?;
         let outdated_map = AdminError::Catalog(MetadataError::Unavailable { shard: ShardId::ROOT });
-        loss(&map, disks, &counts, &missing_disks(&health)).ok_or(outdated_map)
+        loss(&map, disks, &counts, &missing).ok_or(outdated_map)
     }
 
     /// Refuses to empty the disks of `owner` if the rest of the cluster has no room for their data, or too few failure

@@ -1,13 +1,13 @@
 //! A bucket with its configuration, decoded for use by requests.
 
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use cairn_catalog::query::BucketFound;
 use cairn_catalog::rows::{BucketSettings, BucketState};
 use cairn_objects::BucketView;
 use cairn_policy::BucketAccess;
-use cairn_s3::configuration::Payer;
+use cairn_s3::configuration::{Payer, VersioningConfiguration, VersioningExclusions};
 use cairn_s3::cors::CorsConfiguration;
 use cairn_s3::encryption::BucketEncryption;
 use cairn_s3::lock::{DefaultRetention, ObjectLockConfiguration};
@@ -32,6 +32,8 @@ pub(crate) struct Bucket {
     pub(crate) encryption: Result<BucketEncryption, Unreadable>,
     /// The default retention of new objects. If it cannot be read, all writes are refused.
     pub(crate) retention: Result<Option<DefaultRetention>, Unreadable>,
+    /// The keys that get no versions. If the stored list cannot be read, all keys get versions.
+    exclusions: Option<Arc<VersioningExclusions>>,
     pub(crate) documents: Vec<(String, Bytes)>,
     pub(crate) is_closing: bool,
     /// The CORS rules, parsed on first use.
@@ -62,6 +64,7 @@ impl Bucket {
             settings: row.settings,
             encryption,
             retention,
+            exclusions: exclusions_of(&documents),
             documents,
             is_closing: row.state == BucketState::Deleting,
             cors: OnceLock::new(),
@@ -74,6 +77,7 @@ impl Bucket {
             id: self.id,
             config_version: self.config_version,
             versioning: self.settings.versioning,
+            exclusions: self.exclusions.clone(),
             object_lock: self.settings.object_lock,
         }
     }
@@ -111,6 +115,11 @@ fn encryption_of(documents: &[(String, Bytes)]) -> Result<BucketEncryption, Unre
         Some(document) => BucketEncryption::parse(document)
             .map_err(|error| Unreadable::new("encryption configuration", &error.message)),
     }
+}
+
+fn exclusions_of(documents: &[(String, Bytes)]) -> Option<Arc<VersioningExclusions>> {
+    let document = document_of(documents, BucketConfiguration::Versioning.parameter())?;
+    Some(Arc::new(VersioningConfiguration::parse(document).ok()?.exclusions))
 }
 
 fn retention_of(

@@ -37,6 +37,7 @@ mod put_object;
 mod rename_object;
 mod rows;
 mod sts;
+mod unpack_archive;
 mod upload_part;
 mod upload_part_copy;
 

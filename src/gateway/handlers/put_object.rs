@@ -2,6 +2,7 @@
 
 use cairn_objects::PutObject as Publish;
 use cairn_s3::S3Error;
+use cairn_s3::archive::Unpacking;
 use cairn_s3::checksum::ObjectChecksum;
 use cairn_s3::encryption::ShownEncryption;
 use cairn_s3::operation::PutObject;
@@ -12,6 +13,7 @@ use super::append_object::append_object;
 use super::encryption::{new_encryption, whole_seal};
 use super::new_object::{BodyIntegrity, admit_lock, check_lock, with_lock, with_settings};
 use super::rows::{etag, meta, new_id, precondition, with_condition};
+use super::unpack_archive::unpack_archive;
 use crate::encryption::shown;
 use crate::pipeline::{
     Answer, AuthorisedBucket, BodyChecks, Exchange, Payload, Refused, StagedBody, retry_on_bucket_change,
@@ -24,6 +26,9 @@ pub(crate) async fn put_object(
     put: PutObject,
     payload: Payload<'_>,
 ) -> Result<Answer, S3Error> {
+    if Unpacking::is_requested(&put) {
+        return Box::pin(unpack_archive(exchange, bucket, put, payload)).await;
+    }
     if let Some(offset) = put.write_offset {
         return Box::pin(append_object(exchange, bucket, (put, offset), payload)).await;
     }

@@ -87,15 +87,15 @@ pub(super) fn parts_count(version: &VersionRow) -> Option<u32> {
 pub(super) fn shown_id(bucket: &Bucket, id: VersionId) -> Option<VersionId> {
     match bucket.settings.versioning {
         VersioningMode::Off => None,
-        VersioningMode::Enabled | VersioningMode::Suspended => Some(id),
+        VersioningMode::Enabled | VersioningMode::Suspended | VersioningMode::Excluded => Some(id),
     }
 }
 
-/// Returns the version id to show after an upload: none while versioning is off or suspended.
+/// Returns the version id to show after an upload: none while versioning is off or suspended, or excludes the key.
 pub(super) fn new_id(bucket: &Bucket, id: VersionId) -> Option<VersionId> {
     match bucket.settings.versioning {
-        VersioningMode::Off | VersioningMode::Suspended => None,
-        VersioningMode::Enabled => Some(id),
+        VersioningMode::Off | VersioningMode::Suspended | VersioningMode::Excluded => None,
+        VersioningMode::Enabled => Some(id).filter(|id| *id != VersionId::Null),
     }
 }
 

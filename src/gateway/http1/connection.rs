@@ -19,12 +19,14 @@ use hyper_util::rt::TokioIo;
 use super::gate::Gate;
 use super::link::Link;
 use super::response_body::BodyCut;
-use crate::limits::{HEADERS_MAX, READ_BUFFER_BYTES_MAX};
+use crate::limits::HEADERS_MAX;
+use crate::settings::ClientLimits;
 
 /// Answers the requests of a connection with `handler`, one after the other, until the client or the gateway closes it.
 /// When `stopped` becomes ready, finishes the current request and closes the connection.
 pub(crate) async fn serve_connection<F, B>(
     clock: Clock,
+    limits: ClientLimits,
     stream: BoxStream,
     stopped: impl Future<Output = ()>,
     handler: impl Fn(Arc<Link>, Request<Incoming>) -> F,
@@ -33,7 +35,7 @@ pub(crate) async fn serve_connection<F, B>(
     B: Body<Data = Bytes, Error = BodyCut> + 'static,
 {
     let link = Arc::new(Link::default());
-    let gate = Gate::new(stream, Arc::clone(&link), clock);
+    let gate = Gate::new(stream, Arc::clone(&link), clock, limits);
     let service = service_fn(move |request| {
         let answer = handler(Arc::clone(&link), request);
         async move { Ok::<_, Infallible>(answer.await) }
@@ -45,7 +47,7 @@ pub(crate) async fn serve_connection<F, B>(
             .half_close(true)
             .header_read_timeout(None)
             .max_headers(HEADERS_MAX)
-            .max_buf_size(READ_BUFFER_BYTES_MAX)
+            .max_buf_size(limits.connection_buffer_bytes)
             .serve_connection(TokioIo::new(gate), service)
     );
     let ended = match select(connection.as_mut(), stopped).await {

@@ -19,9 +19,8 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use super::head_check::{BadHead, BodyLength, HeadCheck, check, too_slow};
 use super::link::Link;
 use super::stall_timer::StallTimer;
-use crate::limits::{
-    BODY_PROGRESS_BYTES, BODY_WAIT_MAX, HEAD_MAX, IDLE_MAX, LINGER_BYTES_MAX, LINGER_MAX, WRITE_WAIT_MAX,
-};
+use crate::limits::{BODY_PROGRESS_BYTES, HEAD_MAX, LINGER_BYTES_MAX, LINGER_MAX};
+use crate::settings::ClientLimits;
 
 /// The harmless request that hyper gets in place of a refused head.
 const SUBSTITUTE_GET: &[u8] = b"GET / HTTP/1.1\r\nhost: refused\r\nconnection: close\r\n\r\n";
@@ -36,6 +35,7 @@ const PIECE_BYTES: usize = 4_096;
 pub(super) struct Gate<S> {
     stream: S,
     link: Arc<Link>,
+    limits: ClientLimits,
     phase: Phase,
     /// Number of heads that hyper got, including substitutes.
     heads: u64,
@@ -64,11 +64,12 @@ enum Phase {
 }
 
 impl<S> Gate<S> {
-    pub(super) fn new(stream: S, link: Arc<Link>, clock: Clock) -> Self {
+    pub(super) fn new(stream: S, link: Arc<Link>, clock: Clock, limits: ClientLimits) -> Self {
         let stall_timer = || StallTimer::new(clock.clone());
         Self {
             stream,
             link,
+            limits,
             phase: Phase::Head,
             heads: 0,
             held: Vec::new(),
@@ -153,9 +154,9 @@ impl<S> Gate<S> {
     /// Called when no input is available. Returns `Pending` until the timeout of the current phase expires.
     fn poll_stalled(&mut self, context: &mut PollContext<'_>) -> Poll<io::Result<()>> {
         let limit = match self.phase {
-            Phase::Head if self.held.is_empty() => IDLE_MAX,
+            Phase::Head if self.held.is_empty() => self.limits.idle_timeout,
             Phase::Head => HEAD_MAX,
-            Phase::Body(_) | Phase::Chunked => BODY_WAIT_MAX,
+            Phase::Body(_) | Phase::Chunked => self.limits.upload_timeout,
             Phase::Refused => return Poll::Pending,
         };
         if !self.reading.is_over(limit, context) {
@@ -293,7 +294,7 @@ impl<S: AsyncWrite + Unpin> Gate<S> {
                 self.writing.renew();
                 Poll::Ready(result)
             }
-            Poll::Pending if self.writing.is_over(WRITE_WAIT_MAX, context) => {
+            Poll::Pending if self.writing.is_over(self.limits.download_timeout, context) => {
                 Poll::Ready(Err(io::ErrorKind::TimedOut.into()))
             }
             Poll::Pending => Poll::Pending,

@@ -88,18 +88,18 @@ impl Body for ResponseBody {
 }
 
 /// A body that keeps a guard value alive until the body has been sent.
-pub(crate) struct Guarded<G> {
-    body: ResponseBody,
+pub(crate) struct Guarded<B, G> {
+    body: B,
     _guard: G,
 }
 
-impl<G> Guarded<G> {
-    pub(crate) fn new(body: ResponseBody, guard: G) -> Self {
+impl<B, G> Guarded<B, G> {
+    pub(crate) fn new(body: B, guard: G) -> Self {
         Self { body, _guard: guard }
     }
 }
 
-impl<G: Unpin> Body for Guarded<G> {
+impl<B: Body<Data = Bytes, Error = BodyCut> + Unpin, G: Unpin> Body for Guarded<B, G> {
     type Data = Bytes;
     type Error = BodyCut;
 

@@ -58,7 +58,8 @@ impl Identities {
     /// the catalog does not answer.
     pub(crate) async fn find(&self, id: &str) -> Result<Arc<Identity>, S3Error> {
         let now = self.0.context.clock.now();
-        let known = self.0.kept.read().get(id).cloned();
+        // An expired entry cannot replace a late answer, so its lookup gets as much time as a first one.
+        let known = self.0.kept.read().get(id).filter(|known| now < known.asked + IDENTITY_STALE_MAX).cloned();
         let Some(known) = known else {
             if self.is_unknown(id, now) {
                 return Err(refusal(id, &LookupError::Unknown));
@@ -73,7 +74,7 @@ impl Identities {
             return Ok(Arc::clone(&known.identity));
         }
         match self.look_up(id, now + IDENTITY_WAIT_MAX).await {
-            Err(error) if error.kind().is_retriable() && age < IDENTITY_STALE_MAX => {
+            Err(error) if error.kind().is_retriable() => {
                 tracing::warn!(%error, "an access key cannot be looked up in the catalog; its cached identity is used");
                 Ok(Arc::clone(&known.identity))
             }

@@ -4,7 +4,7 @@ use cairn_policy::Action;
 use cairn_s3::acl::RequestedAcl;
 use cairn_s3::lock::RequestedLock;
 use cairn_s3::operation::{
-    BucketConfiguration, CopyTags, CreateBucket, ObjectLockSetting, ObjectSettings, ObjectTarget, Operation,
+    BucketConfiguration, CopyTags, CreateBucket, ObjectLockSetting, ObjectSettings, ObjectTarget, Operation, PutObject,
 };
 use cairn_types::{ObjectKey, UploadId};
 
@@ -47,10 +47,7 @@ pub(super) fn rights_of(operation: &Operation) -> Vec<Right> {
         Operation::TagResource(_) => on_bucket(Action::TagResource),
         Operation::UntagResource(_) => on_bucket(Action::UntagResource),
 
-        Operation::PutObject(put) => {
-            let right = Right::on_object(Action::PutObject, &put.key, None);
-            rights_of_new_object(right, &put.key, &put.settings, !put.tags.is_empty())
-        }
+        Operation::PutObject(put) => rights_of_put(put, &put.key),
         Operation::CopyObject(copy) => {
             let has_tags = matches!(&copy.tags, CopyTags::Replace(tags) if !tags.is_empty());
             let right = Right::on_object(Action::PutObject, &copy.key, None);
@@ -108,6 +105,11 @@ pub(super) fn rights_of(operation: &Operation) -> Vec<Right> {
             on_version_of(&put.object, (Action::PutObjectLegalHold, Action::PutObjectLegalHold))
         }
     }
+}
+
+/// Returns the rights for writing `key` with the settings of `put`.
+pub(super) fn rights_of_put(put: &PutObject, key: &ObjectKey) -> Vec<Right> {
+    rights_of_new_object(Right::on_object(Action::PutObject, key, None), key, &put.settings, !put.tags.is_empty())
 }
 
 fn on_version_of(object: &ObjectTarget, actions: (Action, Action)) -> Vec<Right> {

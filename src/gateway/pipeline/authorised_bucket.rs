@@ -9,11 +9,13 @@ use cairn_metadata::record_configuration;
 use cairn_objects::{BucketRefusal, BucketView, LookupError, ReadRequest, UploadError};
 use cairn_policy::{Action, BucketPolicy, Decision, Denied, Principal};
 use cairn_s3::configuration::Payer;
+use cairn_s3::operation::PutObject;
 use cairn_s3::tagging::TagSet;
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::{AccountId, BucketId, BucketName, ObjectKey, UploadId, VersionId, VersionOrder};
 
 use super::accounts::known_account;
+use super::authorise::rights_of_put;
 use super::errors::{Refused, catalog_failed};
 use super::exchange::Exchange;
 use super::right::{ObjectCheck, Right, RightTarget};
@@ -241,6 +243,18 @@ impl AuthorisedBucket {
             Self { rights, object_check: ObjectCheck::BeforeHandler, admitted: Admitted::NotYet, ..self.clone() };
         one.authorise().await?;
         Ok(one)
+    }
+
+    /// Checks the rights for one key of the archive that `put` sends. Returns a copy of `self` for writing that key.
+    ///
+    /// # Errors
+    /// `AccessDenied`; `ServiceUnavailable` if the bytes that were staged for `self` no longer fit the bucket.
+    pub(crate) async fn for_unpacked(&self, put: &PutObject, key: &ObjectKey) -> Result<Self, S3Error> {
+        let (exchange, rights) = (self.exchange.with_new_deadline(), rights_of_put(put, key));
+        let mut one = Self { exchange, rights, is_pinned: true, ..self.clone() };
+        one.authorise().await?;
+        let fits = one.bucket.id == self.bucket.id && one.bucket.encryption == self.bucket.encryption;
+        if fits { Ok(one) } else { Err(S3ErrorCode::ServiceUnavailable.into()) }
     }
 
     /// Returns whether the caller has an additional right on the version that passed `admit`. The bucket is not looked

@@ -15,9 +15,7 @@ use http::header::CONTENT_LENGTH;
 use super::exchange::Caller;
 use crate::gateway::Gateway;
 use crate::http1::RequestBody;
-use crate::limits::{
-    ANONYMOUS_DOCUMENT_BYTES_MAX, DOCUMENT_BYTES_MAX, DOCUMENT_STEP_BYTES, DOCUMENT_WAIT_MAX, FORM_BYTES_MAX,
-};
+use crate::limits::{DOCUMENT_STEP_BYTES, DOCUMENT_WAIT_MAX};
 
 /// The known facts about a document's sender, before the document is read.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -44,17 +42,17 @@ pub(crate) struct DocumentMemory {
     in_document: ByteBudget,
 }
 
-impl Default for DocumentMemory {
-    fn default() -> Self {
+impl DocumentMemory {
+    /// Divides `bytes` among the senders. Anonymous callers need little: mainly batch deletes in public buckets.
+    pub(crate) fn new(bytes: u64) -> Self {
+        let ninth = bytes / 9;
         Self {
-            authenticated: ByteBudget::new(DOCUMENT_BYTES_MAX),
-            anonymous: ByteBudget::new(ANONYMOUS_DOCUMENT_BYTES_MAX),
-            in_document: ByteBudget::new(FORM_BYTES_MAX),
+            authenticated: ByteBudget::new(4 * ninth).shown_as("document_bytes"),
+            anonymous: ByteBudget::new(ninth).shown_as("anonymous_document_bytes"),
+            in_document: ByteBudget::new(4 * ninth).shown_as("form_bytes"),
         }
     }
-}
 
-impl DocumentMemory {
     pub(super) fn room_for(&self, sender: Sender) -> DocumentRoom {
         let share = match sender {
             Sender::Authenticated => &self.authenticated,
@@ -167,10 +165,11 @@ mod tests {
     use cairn_s3::limits::{COMPLETE_BODY_BYTES_MAX, DELETE_OBJECTS_BODY_BYTES_MAX};
 
     use super::{DocumentMemory, Sender};
+    use crate::limits::DOCUMENT_MEMORY_MIN;
 
     #[test]
     fn a_document_reserves_little_memory_until_its_bytes_arrive() {
-        let memory = DocumentMemory::default();
+        let memory = DocumentMemory::new(DOCUMENT_MEMORY_MIN);
         let slow: Vec<_> = (0..1_000)
             .map(|_| {
                 let mut room = memory.room_for(Sender::Authenticated);
@@ -184,7 +183,7 @@ mod tests {
 
     #[test]
     fn anonymous_callers_cannot_exhaust_the_memory_of_others() {
-        let memory = DocumentMemory::default();
+        let memory = DocumentMemory::new(DOCUMENT_MEMORY_MIN);
         let mut taken = Vec::new();
         let refused = loop {
             let mut room = memory.room_for(Sender::Anonymous);

@@ -17,6 +17,7 @@ use super::ruling::rule_on_account;
 use crate::buckets::{Freshness, Moment, QualifiedName};
 use crate::gateway::Gateway;
 use crate::identity::Identity;
+use crate::limits::CATALOG_WAIT_MAX;
 
 /// The owner of objects that anonymous callers write. AWS uses the same id, which belongs to no account.
 const NOBODY: &str = "65a011a29cdf8ec533ec3d1ccaae921c";
@@ -87,6 +88,16 @@ impl Exchange {
     /// `AccessDenied` for anonymous callers.
     pub(crate) fn account(&self) -> Result<(&CanonicalId, AccountId), S3Error> {
         self.caller.principal().account().ok_or_else(|| S3ErrorCode::AccessDenied.into())
+    }
+
+    /// Returns a copy whose time for the catalog begins now, for a later step of a long request.
+    pub(crate) fn with_new_deadline(&self) -> Self {
+        Self { deadline: self.gateway.context().clock.now() + CATALOG_WAIT_MAX, ..self.clone() }
+    }
+
+    /// Returns whether the signature is one that the owner of the key may have handed to somebody else.
+    pub(crate) fn is_presigned(&self) -> bool {
+        self.circumstances.signature.as_ref().is_some_and(|facts| facts.scheme.is_presigned())
     }
 
     /// Adds the bucket, key or parameter that an error is about.

@@ -23,6 +23,7 @@ use super::document::Sender;
 use super::exchange::{Caller, Exchange};
 use super::form_file::FormFile;
 use super::payload::Payload;
+use super::report::Notes;
 use crate::encryption::refuse_insecure;
 use crate::gateway::Gateway;
 use crate::handlers;
@@ -52,6 +53,9 @@ pub(super) async fn serve_form(
     let posted = PostedObject::parse(post.bucket.clone(), &fields)?;
     let expected_owner = posted.expected_bucket_owner.or(expected_owner);
     let mut exchange = Exchange { is_paying: posted.is_requester_paying, ..incoming.exchange(caller, signature) };
+    if let Some(notes) = Notes::of(&exchange.circumstances.parts) {
+        notes.key.get_or_init(|| posted.put.key.clone());
+    }
     Arc::make_mut(&mut exchange.circumstances).body = BodyConditionValues {
         tags: Some(posted.put.tags.clone()),
         form: Some(posted.headers),

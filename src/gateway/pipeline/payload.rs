@@ -12,6 +12,7 @@ use cairn_s3::payload::{BodyProof, PayloadDecoder, PayloadPlan, PayloadSummary};
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::{BucketId, ObjectKey};
 use futures::Stream;
+use futures::stream::BoxStream;
 use http::HeaderMap;
 use http::header::{CONTENT_LENGTH, TRANSFER_ENCODING};
 
@@ -57,6 +58,17 @@ impl<'b> Payload<'b> {
 
     pub(super) fn of_form(file: FormFile<'b>) -> Self {
         Self(Source::File(file))
+    }
+
+    /// Returns the decoded bytes as a fused stream. They must not be trusted until the stream has ended: its last item
+    /// is an error if the body does not match its signature or `checksum`.
+    pub(crate) fn into_stream(
+        self,
+        checksum: Option<BodyChecksum>,
+    ) -> Result<BoxStream<'b, Result<Bytes, S3Error>>, S3Error> {
+        let (incoming, plan) = self.0.begin(checksum)?;
+        let decoder = Some(PayloadDecoder::new(plan));
+        Ok(Box::pin(Decoded { incoming, decoder, pieces: Vec::new(), summary: Arc::default() }))
     }
 
     /// Reads the body to its end and stores it durably, without making it visible to readers. A body with a wrong

@@ -108,8 +108,9 @@ impl Window {
     }
 }
 
-/// Logs a refused request, unless its line would exceed the limit.
+/// Counts a refused request. Logs it too, unless its line would exceed the limit.
 pub(super) fn log_refusal(gateway: &Gateway, request: &RefusedRequest<'_>) {
+    gateway.metrics().refused(request.error.code);
     let (severity, log) = (Severity::of(request.error.code), gateway.refusal_log());
     let window = match severity {
         Severity::Answer => return,
@@ -134,7 +135,7 @@ pub(super) fn log_refusal(gateway: &Gateway, request: &RefusedRequest<'_>) {
 }
 
 /// Returns the bucket and key that a request names, even if the request could not be parsed as an operation.
-fn place(gateway: &Gateway, head: Option<&RequestHead<'_>>) -> (Option<BucketName>, Option<ObjectKey>) {
+pub(super) fn place(gateway: &Gateway, head: Option<&RequestHead<'_>>) -> (Option<BucketName>, Option<ObjectKey>) {
     match head.and_then(|head| gateway.settings().addressing.resolve(head).ok()).map(|address| address.resource) {
         Some(Resource::Object { bucket, key }) => (Some(bucket), Some(key)),
         Some(Resource::Bucket(bucket)) => (Some(bucket), None),

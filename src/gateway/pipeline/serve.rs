@@ -1,8 +1,11 @@
 //! The entry point for requests from hyper. Runs the pipeline and adds the common response headers. Also counts and
 //! logs requests, and decides whether the connection stays open.
 
+use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 
+use cairn_runtime::trace;
+use cairn_s3::archive::Unpacking;
 use cairn_s3::operation::{Operation, S3Request};
 use cairn_s3::response::sts_error_response;
 use cairn_s3::{RequestHead, S3Error};
@@ -10,25 +13,28 @@ use cairn_types::BucketName;
 use http::header::{CONNECTION, DATE, SERVER};
 use http::request::Parts;
 use http::{HeaderName, HeaderValue, Request, Response};
-use http_body::Body;
 use hyper::body::Incoming;
 use tracing::Instrument;
 
 use super::answer::Answer;
 use super::cross_origin::PageRequest;
 use super::dispatch::serve;
+use super::minio::{MinioCall, minio_refusal};
 use super::refusal_log::{RefusedRequest, log_refusal};
+use super::report::{Notes, Report, ReportedBody};
 use super::request_id::RequestId;
 use crate::connections::UnauthenticatedSender;
 use crate::entrance::Client;
 use crate::gateway::Gateway;
 use crate::http1::{Link, RequestBody, ResponseBody};
-use crate::metrics::Finished;
 
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-amz-request-id");
 const HOST_ID: HeaderName = HeaderName::from_static("x-amz-id-2");
 const SERVER_NAME: HeaderValue = HeaderValue::from_static("Cairn");
 const CLOSE: HeaderValue = HeaderValue::from_static("close");
+
+/// Stands for the operation of a request that cannot be parsed.
+const UNKNOWN: &str = "Unknown";
 
 /// Answers one request. Errors of all later steps arrive here and become S3 error documents.
 pub(crate) async fn answer(
@@ -36,41 +42,57 @@ pub(crate) async fn answer(
     link: Arc<Link>,
     client: Client,
     request: Request<Incoming>,
-) -> Response<ResponseBody> {
+) -> Response<ReportedBody> {
     let number = link.next();
     let (mut parts, incoming) = request.into_parts();
     let mut body = RequestBody::new(incoming, parts.extensions.remove::<UnauthenticatedSender>());
-    let parts = Arc::new(parts);
     let request_id = gateway.request_ids().next();
     if let Some(error) = link.refusal(number) {
         // The gate refused the head. hyper saw a harmless substitute, so `parts` says nothing about the real request.
+        let report = Report::begin(&gateway, &mut parts, client, request_id, UNKNOWN);
         let (head, operation, caller) = (None, None, None);
         log_refusal(
             &gateway,
             &RefusedRequest { request_id: &request_id, client, error: &error, head, operation, caller },
         );
         let answer = refuse(&gateway, &parts, &request_id, &error, false);
-        return finish(&gateway, answer, &request_id, Ending::Close);
+        let status = answer.head.status;
+        return finish(&gateway, answer, &request_id, Ending::Close).map(|sent| report.answered(status, 0, sent));
     }
     let head = RequestHead::new(&parts.method, &parts.uri, &parts.headers);
+    if let Some(call) = MinioCall::of(&gateway, &head) {
+        let report = Report::begin(&gateway, &mut parts, client, request_id, call.name());
+        let answer = Box::pin(answer_minio(&gateway, call, &parts, client, &request_id)).await;
+        let (status, ending) = (answer.head.status, Ending::of(&link, number, &body));
+        return finish(&gateway, answer, &request_id, ending).map(|sent| report.answered(status, 0, sent));
+    }
     let parsed = S3Request::parse(&head, &gateway.settings().addressing);
     let (operation, is_sts) = match &parsed {
+        Ok(S3Request { operation: Operation::PutObject(put), .. }) if Unpacking::is_requested(put) => {
+            ("UnpackArchive", false)
+        }
         Ok(request) => (request.operation.name(), matches!(request.operation, Operation::Sts)),
-        Err(_) => ("Unknown", false),
+        Err(_) => (UNKNOWN, false),
     };
     if let Ok(request) = &parsed {
         gateway.metrics().ignored(&request.ignored_headers);
     }
+    let report = Report::begin(&gateway, &mut parts, client, request_id, operation);
+    let parts = Arc::new(parts);
+    let head = RequestHead::new(&parts.method, &parts.uri, &parts.headers);
     let page = PageRequest::of(&gateway, &head, &parsed);
     let bucket = parsed.as_ref().ok().and_then(|request| request.operation.bucket()).map(BucketName::as_str);
     let span = tracing::info_span!("request", request_id = request_id.as_str(), operation, bucket);
-    let in_flight = gateway.metrics().begin(operation);
-    let began = gateway.context().clock.now();
-    let resolved = OnceLock::new();
-    let served = serve(&gateway, &parts, client, &mut body, parsed, (request_id, &resolved)).instrument(span).await;
-    let resolved = resolved.into_inner();
+    let unreported = OnceLock::new();
+    let resolved = Notes::of(&parts).map_or(&unreported, |notes| &notes.resolved);
+    let served = {
+        // Pinned here, so that the wrappers do not copy this large future.
+        let serving = pin!(serve(&gateway, &parts, client, &mut body, parsed, (request_id, resolved)));
+        trace::within(report.span(), serving).instrument(span).await
+    };
+    let resolved = resolved.get();
     let mut answer = served.unwrap_or_else(|error| {
-        let caller = resolved.as_ref().map(|resolved| &resolved.caller);
+        let caller = resolved.map(|resolved| &resolved.caller);
         let (head, operation) = (Some(head), Some(operation));
         log_refusal(
             &gateway,
@@ -79,25 +101,31 @@ pub(crate) async fn answer(
         refuse(&gateway, &parts, &request_id, &error, is_sts)
     });
     if let Some(page) = page {
+        let namespace = resolved.map(|resolved| resolved.namespace.clone());
         // Boxed, so that the futures of requests without an `Origin` stay small.
-        Box::pin(page.add_headers(&gateway, resolved.map(|resolved| resolved.namespace), &mut answer)).await;
+        Box::pin(page.add_headers(&gateway, namespace, &mut answer)).await;
     }
     let ending = Ending::of(&link, number, &body);
-    let finished = Finished {
-        status: answer.head.status,
-        took: gateway.context().clock.now() - began,
-        bytes_in: body.bytes(),
-        bytes_out: answer.body.size_hint().exact().unwrap_or(0),
-    };
-    tracing::debug!(
-        request_id = request_id.as_str(),
-        operation,
-        status = finished.status.as_u16(),
-        took_us = finished.took.as_micros() as u64,
-        "answered"
-    );
-    in_flight.finish(&finished);
-    finish(&gateway, answer, &request_id, ending)
+    let status = answer.head.status;
+    finish(&gateway, answer, &request_id, ending).map(|sent| report.answered(status, body.bytes(), sent))
+}
+
+async fn answer_minio(
+    gateway: &Gateway,
+    call: MinioCall,
+    parts: &Parts,
+    client: Client,
+    request_id: &RequestId,
+) -> Answer {
+    let head = RequestHead::new(&parts.method, &parts.uri, &parts.headers);
+    call.answer(gateway, &head, Notes::of(parts)).await.unwrap_or_else(|error| {
+        let (head, operation) = (Some(head), Some(call.name()));
+        log_refusal(gateway, &RefusedRequest { request_id, client, error: &error, head, operation, caller: None });
+        if let Some(notes) = Notes::of(parts) {
+            notes.error.get_or_init(|| error.code);
+        }
+        minio_refusal(&error)
+    })
 }
 
 /// Whether the connection stays open after an answer.
@@ -121,6 +149,9 @@ impl Ending {
 }
 
 fn refuse(gateway: &Gateway, parts: &Parts, request_id: &RequestId, error: &S3Error, is_sts: bool) -> Answer {
+    if let Some(notes) = Notes::of(parts) {
+        notes.error.get_or_init(|| error.code);
+    }
     if is_sts {
         return sts_error_response(error, request_id.as_str()).into();
     }

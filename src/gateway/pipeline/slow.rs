@@ -21,6 +21,7 @@ use http::StatusCode;
 use super::answer::Answer;
 use super::exchange::Exchange;
 use super::refusal_log::{RefusedRequest, log_refusal};
+use super::report::Notes;
 use crate::http1::{BodyCut, ResponseBody};
 use crate::limits::{KEEP_ALIVE_AFTER, KEEP_ALIVE_EVERY};
 
@@ -75,6 +76,9 @@ async fn step(rest: Rest, exchange: Arc<Exchange>) -> Option<(Result<Bytes, Body
 /// Logs an error that came after the answer had begun. Earlier errors are logged in `serve.rs`.
 fn log_late_refusal(exchange: &Exchange, error: &S3Error) {
     let circumstances = &exchange.circumstances;
+    if let Some(notes) = Notes::of(&circumstances.parts) {
+        notes.error.get_or_init(|| error.code);
+    }
     let request = RefusedRequest {
         request_id: &exchange.request_id,
         client: circumstances.client,

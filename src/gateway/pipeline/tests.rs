@@ -104,7 +104,7 @@ async fn send(context: &Context, gateway: &Gateway, head: &str, body: &str) -> S
     context.tasks.spawn("connection", OnExit::Ignore, async move {
         let peer = Client::plain(IpAddr::V4(Ipv4Addr::LOCALHOST));
         let handler = |link, request| answer(gateway.clone(), link, peer, request);
-        serve_connection(clock, Box::new(server), pending::<()>(), handler).await;
+        serve_connection(clock, crate::ClientLimits::default(), Box::new(server), pending::<()>(), handler).await;
     });
     let length = body.len();
     let request = format!("{head}\r\nhost: 127.0.0.1:9000\r\ncontent-length: {length}\r\n\r\n{body}");

@@ -68,7 +68,7 @@ impl Addressing {
 
     /// Returns the bucket name from the request's host, if the host is a subdomain of a configured domain. SigV2 signs
     /// this name, so authentication and routing must both get it from this function.
-    pub(crate) fn host_bucket(&self, head: &RequestHead<'_>) -> Result<Option<BucketName>, S3Error> {
+    pub fn host_bucket(&self, head: &RequestHead<'_>) -> Result<Option<BucketName>, S3Error> {
         let host = without_port(super::request_host(head)?).trim_end_matches('.').to_ascii_lowercase();
         let label = self.domains.iter().find_map(|domain| {
             let before = host.strip_suffix(domain.as_str())?;

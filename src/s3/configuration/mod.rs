@@ -21,7 +21,7 @@ pub use ownership_controls::OwnershipControls;
 pub use policy_text::{BucketPolicyText, PolicyStatus};
 pub use public_access_block::PublicAccessBlock;
 pub use request_payment::{Payer, RequestPayment};
-pub use versioning::{VersioningConfiguration, VersioningStatus};
+pub use versioning::{VersioningConfiguration, VersioningExclusions, VersioningStatus};
 
 #[cfg(test)]
 mod tests;

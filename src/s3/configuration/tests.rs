@@ -13,18 +13,18 @@ fn refused<T: std::fmt::Debug>(outcome: Result<T, S3Error>, input: &str) -> S3Er
     outcome.expect_err(input).code
 }
 
-fn versioning(inner: &str) -> Result<VersioningStatus, S3Error> {
+fn versioning(inner: &str) -> Result<VersioningConfiguration, S3Error> {
     VersioningConfiguration::parse(format!("<VersioningConfiguration>{inner}</VersioningConfiguration>").as_bytes())
 }
 
 #[test]
 fn versioning_is_enabled_or_suspended() {
     for status in [VersioningStatus::Enabled, VersioningStatus::Suspended] {
-        let document = VersioningConfiguration { status: Some(status) };
-        assert_eq!(VersioningConfiguration::parse(document.to_xml().as_bytes()), Ok(status));
+        let document = VersioningConfiguration { status: Some(status), ..VersioningConfiguration::default() };
+        assert_eq!(VersioningConfiguration::parse(document.to_xml().as_bytes()), Ok(document));
     }
     let off = versioning("<MfaDelete>Disabled</MfaDelete><Status>Enabled</Status>");
-    assert_eq!(off, Ok(VersioningStatus::Enabled));
+    assert_eq!(off.unwrap().status, Some(VersioningStatus::Enabled));
     for (inner, code) in [
         ("", S3ErrorCode::IllegalVersioningConfigurationException),
         ("<MfaDelete>Disabled</MfaDelete>", S3ErrorCode::IllegalVersioningConfigurationException),
@@ -32,7 +32,7 @@ fn versioning_is_enabled_or_suspended() {
         ("<Status>Disabled</Status>", S3ErrorCode::MalformedXML),
         ("<Status/>", S3ErrorCode::MalformedXML),
         ("<Status>Enabled</Status><Status>Enabled</Status>", S3ErrorCode::MalformedXML),
-        ("<Status>Enabled</Status><ExcludeFolders>true</ExcludeFolders>", S3ErrorCode::MalformedXML),
+        ("<Status>Enabled</Status><PurgeOnDelete>on</PurgeOnDelete>", S3ErrorCode::MalformedXML),
         ("<Status>Enabled</Status><MfaDelete>Maybe</MfaDelete>", S3ErrorCode::MalformedXML),
         ("<Status>Enabled</Status><MfaDelete>Enabled</MfaDelete>", S3ErrorCode::NotImplemented),
     ] {
@@ -40,6 +40,21 @@ fn versioning_is_enabled_or_suspended() {
     }
     assert_eq!(refused(VersioningConfiguration::parse(b""), "empty"), S3ErrorCode::MissingRequestBodyError);
     assert_eq!(refused(VersioningConfiguration::parse(b"<Versioning/>"), "root"), S3ErrorCode::MalformedXML);
+}
+
+#[test]
+fn exclusions_match_prefixes_with_stars_and_folders() {
+    let prefixes =
+        ["tmp", "jobs/*/_work/"].map(|text| format!("<ExcludedPrefixes><Prefix>{text}</Prefix></ExcludedPrefixes>"));
+    let inner = format!("<Status>Enabled</Status>{}<ExcludeFolders>true</ExcludeFolders>", prefixes.concat());
+    let document = versioning(&inner).unwrap();
+    for key in ["tmp", "tmpfile", "jobs/a/b/_work/c", "photos/"] {
+        assert!(document.exclusions.contains(key), "{key}");
+    }
+    for key in ["tm", "a/tmp", "jobs/_work/c", "jobs/a/_work", "photos/cat"] {
+        assert!(!document.exclusions.contains(key), "{key}");
+    }
+    assert_eq!(VersioningConfiguration::parse(document.to_xml().as_bytes()), Ok(document));
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! The `?versioning` document of a bucket.
 
 use crate::error::{S3Error, S3ErrorCode};
+use crate::limits::EXCLUDED_PREFIXES_MAX;
 use crate::xml::{Document, XmlWriter, malformed};
 
 /// The versioning state of a bucket.
@@ -12,10 +13,59 @@ pub enum VersioningStatus {
     Suspended,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
+#[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct VersioningConfiguration {
     /// `None` if versioning was never set.
     pub status: Option<VersioningStatus>,
+    pub exclusions: VersioningExclusions,
+}
+
+/// The keys that get no versions although versioning is enabled. This is an extension of MinIO.
+#[derive(Clone, PartialEq, Eq, Default, Debug)]
+pub struct VersioningExclusions {
+    /// In a prefix, `*` stands for any text.
+    prefixes: Vec<String>,
+    /// Whether keys that end with a slash are excluded.
+    folders: bool,
+}
+
+impl VersioningExclusions {
+    pub fn is_empty(&self) -> bool {
+        self.prefixes.is_empty() && !self.folders
+    }
+
+    pub fn contains(&self, key: &str) -> bool {
+        (self.folders && key.ends_with('/')) || self.prefixes.iter().any(|prefix| begins_with(key, prefix))
+    }
+
+    /// Reads the children of an element `ExcludedPrefixes`.
+    fn read_prefixes(&mut self, document: &mut Document<'_>) -> Result<(), S3Error> {
+        while let Some(name) = document.next_child()? {
+            if name != "Prefix" {
+                return Err(malformed());
+            }
+            let prefix = document.text()?;
+            // `mc` sends an empty prefix for a list that ends with a comma. That would exclude every key.
+            if prefix.is_empty() {
+                return Err(illegal("An excluded prefix must not be empty."));
+            }
+            if self.prefixes.len() == EXCLUDED_PREFIXES_MAX {
+                return Err(illegal(&format!("At most {EXCLUDED_PREFIXES_MAX} prefixes can be excluded.")));
+            }
+            self.prefixes.push(prefix);
+        }
+        Ok(())
+    }
+}
+
+fn begins_with(key: &str, pattern: &str) -> bool {
+    let mut pieces = pattern.split('*');
+    let Some(rest) = pieces.next().and_then(|first| key.strip_prefix(first)) else { return false };
+    pieces.try_fold(rest, |rest, piece| Some(rest.split_once(piece)?.1)).is_some()
+}
+
+fn illegal(message: &str) -> S3Error {
+    S3Error::with_message(S3ErrorCode::IllegalVersioningConfigurationException, message.to_owned())
 }
 
 impl VersioningStatus {
@@ -37,15 +87,18 @@ impl VersioningConfiguration {
     ///
     /// # Errors
     ///
-    /// `IllegalVersioningConfigurationException` without a status; `NotImplemented` for MFA delete, because the cluster
-    /// does not support MFA devices; `MalformedXML`; `MissingRequestBodyError`.
-    pub fn parse(body: &[u8]) -> Result<VersioningStatus, S3Error> {
+    /// `IllegalVersioningConfigurationException` without a status, or with invalid exclusions; `NotImplemented` for MFA
+    /// delete, because the cluster does not support MFA devices; `MalformedXML`; `MissingRequestBodyError`.
+    pub fn parse(body: &[u8]) -> Result<Self, S3Error> {
         let mut document = Document::open(body, "VersioningConfiguration")?;
-        let (mut status, mut mfa_delete) = (None, None);
+        let (mut status, mut mfa_delete, mut folders) = (None, None, None);
+        let mut exclusions = VersioningExclusions::default();
         while let Some(name) = document.next_child()? {
             match name.as_str() {
                 "Status" if status.is_none() => status = Some(VersioningStatus::parse(document.text()?.trim())?),
                 "MfaDelete" if mfa_delete.is_none() => mfa_delete = Some(document.text()?),
+                "ExcludeFolders" if folders.is_none() => folders = Some(document.boolean()?),
+                "ExcludedPrefixes" => exclusions.read_prefixes(&mut document)?,
                 _ => return Err(malformed()),
             }
         }
@@ -57,13 +110,24 @@ impl VersioningConfiguration {
             }
             Some(_) => return Err(malformed()),
         }
-        status.ok_or_else(|| S3ErrorCode::IllegalVersioningConfigurationException.into())
+        exclusions.folders = folders == Some(true);
+        match status {
+            None => Err(S3ErrorCode::IllegalVersioningConfigurationException.into()),
+            Some(VersioningStatus::Suspended) if !exclusions.is_empty() => {
+                Err(illegal("Keys can be excluded only while versioning is enabled."))
+            }
+            Some(_) => Ok(Self { status, exclusions }),
+        }
     }
 
     /// Writes the document.
-    pub fn to_xml(self) -> String {
+    pub fn to_xml(&self) -> String {
         let mut xml = XmlWriter::new("VersioningConfiguration");
         xml.optional("Status", self.status.map(VersioningStatus::as_str));
+        for prefix in &self.exclusions.prefixes {
+            xml.open("ExcludedPrefixes").text("Prefix", prefix).close();
+        }
+        xml.optional("ExcludeFolders", self.exclusions.folders.then_some("true"));
         xml.finish()
     }
 }

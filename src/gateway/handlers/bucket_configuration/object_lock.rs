@@ -29,6 +29,10 @@ pub(super) fn change(bucket: &Bucket, document: &[u8]) -> Result<Change, S3Error
         let message = "Versioning must be 'Enabled' on the bucket to apply a Object Lock configuration";
         return Err(S3Error::with_message(S3ErrorCode::InvalidBucketState, message));
     }
+    if bucket.document(BucketConfiguration::Versioning.parameter()).is_some() {
+        let message = "Object Lock needs versions of all keys. Enable versioning without exclusions first.";
+        return Err(S3Error::with_message(S3ErrorCode::InvalidBucketState, message));
+    }
     let settings = BucketSettings { object_lock: true, ..bucket.settings.clone() };
     Ok(Change::with_settings(Bytes::from(configuration.to_xml()), settings))
 }

@@ -1,7 +1,10 @@
-//! `?versioning`: stored as a setting in the bucket's row, since shards read it.
+//! `?versioning`: stored as a setting in the bucket's row, since shards read it. The document is stored too if it
+//! excludes keys from versioning.
 
+use bytes::Bytes;
 use cairn_catalog::rows::{BucketSettings, VersioningMode};
 use cairn_s3::configuration::{VersioningConfiguration, VersioningStatus};
+use cairn_s3::operation::BucketConfiguration;
 use cairn_s3::response::Response;
 use cairn_s3::{S3Error, S3ErrorCode};
 use http::StatusCode;
@@ -11,25 +14,33 @@ use crate::buckets::Bucket;
 
 /// Returns the configuration, which has no status if the bucket never had versioning.
 pub(super) fn shown(bucket: &Bucket) -> Response {
+    if let Some(document) = bucket.document(BucketConfiguration::Versioning.parameter()) {
+        return Response::xml(StatusCode::OK, document.clone());
+    }
     let status = match bucket.settings.versioning {
         VersioningMode::Off => None,
-        VersioningMode::Enabled => Some(VersioningStatus::Enabled),
+        VersioningMode::Enabled | VersioningMode::Excluded => Some(VersioningStatus::Enabled),
         VersioningMode::Suspended => Some(VersioningStatus::Suspended),
     };
-    Response::xml(StatusCode::OK, VersioningConfiguration { status }.to_xml())
+    Response::xml(StatusCode::OK, VersioningConfiguration { status, ..VersioningConfiguration::default() }.to_xml())
 }
 
-/// Enables or suspends versioning. A bucket with object lock must keep versioning enabled, since locks protect
-/// versions.
+/// Enables or suspends versioning. A bucket with object lock must keep versioning enabled for all keys, since locks
+/// protect versions.
 pub(super) fn change(bucket: &Bucket, document: &[u8]) -> Result<Change, S3Error> {
-    let versioning = match VersioningConfiguration::parse(document)? {
-        VersioningStatus::Enabled => VersioningMode::Enabled,
-        VersioningStatus::Suspended => VersioningMode::Suspended,
+    let wanted = VersioningConfiguration::parse(document)?;
+    let versioning = match wanted.status {
+        Some(VersioningStatus::Enabled) => VersioningMode::Enabled,
+        Some(VersioningStatus::Suspended) | None => VersioningMode::Suspended,
     };
-    if bucket.settings.object_lock && versioning != VersioningMode::Enabled {
+    if bucket.settings.object_lock && (versioning != VersioningMode::Enabled || !wanted.exclusions.is_empty()) {
         let message =
             "An Object Lock configuration is present on this bucket, so the versioning state cannot be changed.";
         return Err(S3Error::with_message(S3ErrorCode::InvalidBucketState, message));
     }
-    Ok(Change::settings(BucketSettings { versioning, ..bucket.settings.clone() }))
+    let settings = BucketSettings { versioning, ..bucket.settings.clone() };
+    Ok(match wanted.exclusions.is_empty() {
+        true => Change::removal_with(settings),
+        false => Change::with_settings(Bytes::from(wanted.to_xml()), settings),
+    })
 }

@@ -60,7 +60,7 @@ fn connect(context: &Context) -> (DuplexStream, watch::Sender<bool>) {
         let stopped = async move {
             let _ = stopped.wait_for(|stop| *stop).await;
         };
-        serve_connection(clock, Box::new(server), stopped, handler).await;
+        serve_connection(clock, crate::ClientLimits::default(), Box::new(server), stopped, handler).await;
     });
     (client, stop)
 }

@@ -6,7 +6,7 @@ use cairn_runtime::{Context, sim};
 use cairn_s3::S3ErrorCode;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
 
-use super::{Gate, Link, SUBSTITUTE_GET};
+use super::{ClientLimits, Gate, Link, SUBSTITUTE_GET};
 
 const GOOD: &[u8] =
     b"PUT /b/k HTTP/1.1\r\nhost: h\r\ncontent-length: 5\r\n\r\n12345GET /b/k HTTP/1.1\r\nhost: h\r\n\r\n";
@@ -15,7 +15,7 @@ const BAD: &[u8] = b"GET /b/k HTTP/1.1\r\nhost: h\r\ncontent-length: x\r\n\r\nGE
 /// Sends `pieces` one by one and returns the bytes that pass the gate.
 async fn passed(context: &Context, pieces: Vec<Vec<u8>>, link: &Arc<Link>) -> Vec<u8> {
     let (mut client, server) = duplex(1 << 16);
-    let mut gate = Gate::new(server, Arc::clone(link), context.clock.clone());
+    let mut gate = Gate::new(server, Arc::clone(link), context.clock.clone(), ClientLimits::default());
     let sender = context.clone();
     context.tasks.spawn("client", cairn_runtime::OnExit::Ignore, async move {
         for piece in pieces {
@@ -76,7 +76,7 @@ fn a_head_that_arrives_too_slowly_times_out() {
     sim::run(4, |context| async move {
         let link = Arc::<Link>::default();
         let (mut client, server) = duplex(64);
-        let mut gate = Gate::new(server, Arc::clone(&link), context.clock.clone());
+        let mut gate = Gate::new(server, Arc::clone(&link), context.clock.clone(), ClientLimits::default());
         let sender = context.clone();
         context.tasks.spawn("client", cairn_runtime::OnExit::Ignore, async move {
             while client.write_all(b"a").await.is_ok() {
@@ -99,7 +99,7 @@ fn a_body_that_stops_or_trickles_times_out() {
         sim::run(5, move |context| async move {
             let link = Arc::<Link>::default();
             let (mut client, server) = duplex(1 << 16);
-            let mut gate = Gate::new(server, Arc::clone(&link), context.clock.clone());
+            let mut gate = Gate::new(server, Arc::clone(&link), context.clock.clone(), ClientLimits::default());
             let sender = context.clone();
             context.tasks.spawn("client", cairn_runtime::OnExit::Ignore, async move {
                 client.write_all(b"PUT /b/k HTTP/1.1\r\ncontent-length: 100000\r\n\r\n").await.unwrap();
@@ -122,7 +122,7 @@ fn a_body_that_stops_or_trickles_times_out() {
 fn idle_time_does_not_shorten_the_timeout_of_the_next_body() {
     sim::run(7, |context| async move {
         let (mut client, server) = duplex(1 << 16);
-        let mut gate = Gate::new(server, Arc::default(), context.clock.clone());
+        let mut gate = Gate::new(server, Arc::default(), context.clock.clone(), ClientLimits::default());
         let sender = context.clone();
         context.tasks.spawn("client", cairn_runtime::OnExit::Ignore, async move {
             let pause = |seconds| sender.clock.sleep(std::time::Duration::from_secs(seconds));
@@ -145,7 +145,7 @@ fn idle_time_does_not_shorten_the_timeout_of_the_next_body() {
 fn an_idle_connection_ends_quietly() {
     sim::run(6, |context| async move {
         let (_client, server) = duplex(64);
-        let mut gate = Gate::new(server, Arc::default(), context.clock.clone());
+        let mut gate = Gate::new(server, Arc::default(), context.clock.clone(), ClientLimits::default());
         assert_eq!(gate.read(&mut [0; 16]).await.unwrap(), 0);
     });
 }

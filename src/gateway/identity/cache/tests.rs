@@ -186,3 +186,15 @@ fn inactive_keys_and_bad_session_tokens_are_refused() {
         }
     });
 }
+
+#[test]
+fn a_key_that_was_unused_for_minutes_waits_for_a_slow_root_shard() {
+    sim::run(3, |context| async move {
+        let (identities, root) = in_use(&context).await;
+        context.clock.sleep(Duration::from_secs(120)).await;
+        root.answer(silent);
+        let asked = context.clock.now();
+        assert_eq!(code(&identities).await, Some(S3ErrorCode::ServiceUnavailable));
+        assert!(context.clock.now() - asked > Duration::from_secs(2));
+    });
+}

@@ -1,0 +1,37 @@
+//! The lines of the access log. `docs/operations.md` describes the fields.
+//!
+//! # Invariants
+//! X5: a line has only the fields below. Signatures, tokens and customers' keys travel in the query, in headers and in
+//! form fields, so the log never copies those as a whole.
+
+use std::fmt::Debug;
+use std::net::IpAddr;
+
+use serde::Serialize;
+
+/// Receives one line for each request.
+pub trait AccessLog: Debug + Send + Sync + 'static {
+    /// Takes a JSON object without a line break. Must return at once, even if it has to drop the line.
+    fn write(&self, line: &[u8]);
+}
+
+#[derive(Serialize)]
+pub(crate) struct AccessLine<'a> {
+    pub(crate) time: String,
+    pub(crate) request_id: &'a str,
+    pub(crate) client: IpAddr,
+    pub(crate) account: Option<String>,
+    pub(crate) user: Option<&'a str>,
+    pub(crate) operation: &'a str,
+    pub(crate) namespace: Option<&'a str>,
+    pub(crate) bucket: Option<&'a str>,
+    pub(crate) key: Option<&'a str>,
+    pub(crate) status: Option<u16>,
+    pub(crate) error_code: Option<&'a str>,
+    pub(crate) received_bytes: u64,
+    pub(crate) sent_bytes: u64,
+    pub(crate) complete: bool,
+    pub(crate) first_byte_us: Option<u128>,
+    pub(crate) last_byte_us: u128,
+    pub(crate) trace_id: Option<String>,
+}

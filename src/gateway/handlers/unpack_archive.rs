@@ -1,0 +1,152 @@
+//! `PutObject` of an archive whose files become objects.
+//!
+//! # Invariants
+//! X1: all files are authorised and staged, and the whole body is verified, before the first object is published.
+//!
+//! # Crash
+//! The objects are published one by one. After a failure or a disconnect in that phase, only some of them exist.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use cairn_catalog::rows::Encryption;
+use cairn_objects::limits::BLOB_BYTES_SCARCE;
+use cairn_objects::{PutObject as Publish, StageTarget, Staged};
+use cairn_s3::archive::{UnpackedObject, Unpacking, invalid_archive};
+use cairn_s3::checksum::Md5;
+use cairn_s3::condition::ETag;
+use cairn_s3::operation::PutObject;
+use cairn_s3::response::PutObjectOutput;
+use cairn_s3::{S3Error, S3ErrorCode};
+use cairn_types::{ObjectKey, UnixMillis};
+use futures::{StreamExt, TryStreamExt, stream};
+
+use super::acl::ResolvedAcl;
+use super::encryption::{new_encryption, whole_seal};
+use super::new_object::{BodyIntegrity, check_lock, with_lock, with_settings};
+use super::rows::{meta, precondition};
+use crate::archive::ArchiveReader;
+use crate::archive_memory::ArchiveRoom;
+use crate::limits::{ARCHIVE_BLOB_BYTES, ARCHIVE_FILE_BYTES, ARCHIVE_PUBLISHES_AT_ONCE, ARCHIVE_READER_BYTES};
+use crate::pipeline::{Answer, AuthorisedBucket, Exchange, Payload, Refused, retry_on_bucket_change};
+
+/// Stores each file of the archive as an object. The archive itself is not stored.
+pub(super) async fn unpack_archive(
+    exchange: &Exchange,
+    bucket: &mut AuthorisedBucket,
+    put: PutObject,
+    payload: Payload<'_>,
+) -> Result<Answer, S3Error> {
+    if put.write_offset.is_some() {
+        return Err(invalid_archive("it was sent as an append"));
+    }
+    // Anonymous callers are refused: with gzip, they could store a thousand times as much as they send.
+    let (_, account) = exchange.account()?;
+    if exchange.is_presigned() {
+        let message = "A presigned URL is valid for one key, so it cannot unpack an archive.";
+        return Err(S3Error::with_message(S3ErrorCode::AccessDenied, message));
+    }
+    // With an outdated policy, a forbidden key would be noticed only after other keys have been published.
+    bucket.reload().await?;
+    let now = exchange.gateway.context().clock.wall();
+    let integrity = if put.has_body_checksum() { BodyIntegrity::Proved } else { BodyIntegrity::Unproved };
+    check_lock(bucket.bucket(), &put.settings.lock, (now, integrity))?;
+    let acl = ResolvedAcl::of(exchange, &put.settings.acl).await?;
+    let upload = Upload { exchange, bucket, put: &put, acl, now, integrity };
+
+    let mut memory = exchange.gateway.archive_memory().room_for(account);
+    memory.reserve(ARCHIVE_READER_BYTES)?;
+    let mut md5 = Md5::new();
+    let body = payload.into_stream(put.checksum)?.inspect_ok(|piece| md5.update(piece)).boxed();
+    let archive = ArchiveReader::open(body, exchange.gateway.settings().limits.archive_bytes_max).await?;
+    let files = upload.stage_all(archive, &mut memory).await?;
+    let md5 = md5.finish();
+    put.content_md5.map_or(Ok(()), |sent| sent.verify(&md5))?;
+
+    let files = stream::iter(files.into_values()).map(Ok);
+    files.try_for_each_concurrent(ARCHIVE_PUBLISHES_AT_ONCE, |file| upload.publish(*file)).await?;
+    Ok(PutObjectOutput { etag: ETag::new(md5.to_hex()), checksum: None, version_id: None }.into_response().into())
+}
+
+/// The parts of the request that apply to all files.
+struct Upload<'a> {
+    exchange: &'a Exchange,
+    bucket: &'a AuthorisedBucket,
+    put: &'a PutObject,
+    acl: ResolvedAcl,
+    now: UnixMillis,
+    integrity: BodyIntegrity,
+}
+
+struct StagedFile {
+    object: UnpackedObject,
+    encryption: Option<Encryption>,
+    staged: Staged,
+}
+
+impl Upload<'_> {
+    /// Stages all files. If a path appears twice, the later file wins, as with the command `tar`.
+    async fn stage_all(
+        &self,
+        mut archive: ArchiveReader<'_>,
+        memory: &mut ArchiveRoom<'_>,
+    ) -> Result<BTreeMap<ObjectKey, Box<StagedFile>>, S3Error> {
+        let (unpacking, mut files) = (Unpacking::of(self.put), BTreeMap::new());
+        while let Some(entry) = archive.next_entry().await? {
+            // With a large policy, one access check can take milliseconds.
+            tokio::task::yield_now().await;
+            let Some(object) = unpacking.object_of(&entry)? else { continue };
+            let key = object.key.clone();
+            let file = self.stage(object, entry.size, &mut archive, memory).await;
+            let file = file.map_err(|error| error.element("Key", key.as_str()))?;
+            files.insert(key, Box::new(file));
+        }
+        Ok(files)
+    }
+
+    async fn stage(
+        &self,
+        object: UnpackedObject,
+        size: u64,
+        archive: &mut ArchiveReader<'_>,
+        memory: &mut ArchiveRoom<'_>,
+    ) -> Result<StagedFile, S3Error> {
+        let mut bucket = self.bucket.for_unpacked(self.put, &object.key).await?;
+        let exchange = self.exchange.with_new_deadline();
+        let encryption = new_encryption(&exchange, &bucket, &self.put.settings.encryption).await?;
+        let objects = exchange.gateway.objects();
+        let is_inline = size <= objects.settings().inline_bytes() && memory.is_plentiful();
+        let inline_bytes = if is_inline { size } else { 0 };
+        let context_bytes = encryption.as_ref().map_or(0, |new| new.row.context.len());
+        let texts = (object.text_bytes() + context_bytes) as u64;
+        memory.reserve(ARCHIVE_FILE_BYTES + texts + inline_bytes + size / BLOB_BYTES_SCARCE * ARCHIVE_BLOB_BYTES)?;
+
+        let data = stream::try_unfold(archive, move |archive| async move {
+            let Some(piece) = archive.next_data().await? else { return Ok::<_, S3Error>(None) };
+            // Without the copy, a small file would keep the connection's whole read buffer alive.
+            Ok(Some((if is_inline { Bytes::copy_from_slice(&piece) } else { piece }, archive)))
+        });
+        let seal = whole_seal(encryption.as_ref());
+        let target =
+            StageTarget { bucket: bucket.pin(), key: object.key.clone(), length: Some(size), checksum: None, seal };
+        let staged = objects.stage_with_inline_limit(target, data.fuse(), inline_bytes).await.map_err(Refused::from)?;
+        Ok(StagedFile { object, encryption: encryption.map(|new| new.row), staged })
+    }
+
+    async fn publish(&self, file: StagedFile) -> Result<(), S3Error> {
+        let StagedFile { object: UnpackedObject { key, headers, user_metadata }, encryption, staged } = file;
+        let (put, writer) = (self.put, self.exchange.writer());
+        let mut bucket = self.bucket.for_unpacked(put, &key).await?;
+        let mut meta = with_settings(meta(&writer, headers, user_metadata), put.tags.clone(), &put.settings);
+        meta.encryption = encryption;
+        let publish = Publish { key, precondition: precondition(&put.precondition), meta, checksum: None };
+        let published = retry_on_bucket_change!(bucket, |view| async {
+            let mut publish = publish.clone();
+            check_lock(bucket.bucket(), &put.settings.lock, (self.now, self.integrity))?;
+            self.acl.stamp(&bucket.bucket().access, &writer, &mut publish.meta)?;
+            publish.meta = with_lock(publish.meta, bucket.bucket(), &put.settings.lock, self.now)?;
+            self.exchange.gateway.objects().put(&view, publish, &staged).await.map_err(Refused::from)
+        });
+        published.map(drop).map_err(|error| error.element("Key", publish.key.as_str()))
+    }
+}

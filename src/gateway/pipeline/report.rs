@@ -1,0 +1,206 @@
+//! Follows a request until the last byte of its answer, and reports it to the metrics, the access log and its trace.
+//!
+//! A report ends when it is dropped. So every request is reported exactly once, also if its client disconnects.
+
+use std::pin::Pin;
+use std::sync::{Arc, OnceLock};
+use std::task::{Context as PollContext, Poll, ready};
+use std::time::Duration;
+
+use bytes::Bytes;
+use cairn_policy::Principal;
+use cairn_runtime::trace::{self, Span, SpanId, TRACEPARENT};
+use cairn_runtime::{Clock, Instant};
+use cairn_s3::{RequestHead, S3ErrorCode};
+use cairn_types::{BucketName, ObjectKey, UnixMillis};
+use http::StatusCode;
+use http::request::Parts;
+use http_body::{Body, Frame, SizeHint};
+
+use super::dispatch::ResolvedCaller;
+use super::refusal_log::place;
+use super::request_id::RequestId;
+use crate::access_log::AccessLine;
+use crate::entrance::Client;
+use crate::gateway::Gateway;
+use crate::http1::{BodyCut, ResponseBody};
+use crate::metrics::InFlight;
+
+pub(super) struct Report {
+    clock: Clock,
+    began: Instant,
+    in_flight: InFlight,
+    progress: Progress,
+    /// `None` unless the request is logged or traced.
+    details: Option<Box<Details>>,
+}
+
+#[derive(Default)]
+struct Progress {
+    status: Option<StatusCode>,
+    first_byte: Option<Duration>,
+    received_bytes: u64,
+    sent_bytes: u64,
+    is_complete: bool,
+}
+
+struct Details {
+    gateway: Gateway,
+    span: Span,
+    time: UnixMillis,
+    request_id: RequestId,
+    client: Client,
+    operation: &'static str,
+    bucket: Option<BucketName>,
+    notes: Arc<Notes>,
+}
+
+/// Facts that later steps of the pipeline learn. They find the notes in the extensions of the request.
+#[derive(Default)]
+pub(super) struct Notes {
+    pub(super) resolved: OnceLock<ResolvedCaller>,
+    /// A posted form names its key in the body.
+    pub(super) key: OnceLock<ObjectKey>,
+    /// A slow operation can fail after status 200 was sent.
+    pub(super) error: OnceLock<S3ErrorCode>,
+}
+
+impl Notes {
+    /// Returns `None` unless the request is logged or traced.
+    pub(super) fn of(parts: &Parts) -> Option<&Self> {
+        parts.extensions.get::<Arc<Self>>().map(Arc::as_ref)
+    }
+}
+
+impl Report {
+    pub(super) fn begin(
+        gateway: &Gateway,
+        parts: &mut Parts,
+        client: Client,
+        request_id: RequestId,
+        operation: &'static str,
+    ) -> Self {
+        let clock = gateway.context().clock.clone();
+        let span = Span::request(operation, || parts.headers.get(TRACEPARENT)?.to_str().ok());
+        let details = (span.id().is_some() || gateway.settings().access_log.is_some()).then(|| {
+            let (bucket, key) = place(gateway, Some(&RequestHead::new(&parts.method, &parts.uri, &parts.headers)));
+            let notes = Arc::new(Notes { key: key.map(OnceLock::from).unwrap_or_default(), ..Notes::default() });
+            parts.extensions.insert(Arc::clone(&notes));
+            let (gateway, time) = (gateway.clone(), clock.wall());
+            Box::new(Details { gateway, span, time, request_id, client, operation, bucket, notes })
+        });
+        let in_flight = gateway.metrics().begin(operation);
+        Self { began: clock.now(), clock, in_flight, progress: Progress::default(), details }
+    }
+
+    pub(super) fn span(&self) -> Option<SpanId> {
+        self.details.as_ref()?.span.id()
+    }
+
+    /// Notes that the answer is ready. The returned body carries the report to its end.
+    pub(super) fn answered(mut self, status: StatusCode, received_bytes: u64, body: ResponseBody) -> ReportedBody {
+        let took = self.clock.now() - self.began;
+        self.in_flight.answered(status, took, received_bytes);
+        let is_complete = body.is_end_stream();
+        self.progress =
+            Progress { status: Some(status), first_byte: Some(took), received_bytes, sent_bytes: 0, is_complete };
+        ReportedBody { body, report: self }
+    }
+}
+
+impl Drop for Report {
+    fn drop(&mut self) {
+        let took = self.clock.now() - self.began;
+        if self.progress.is_complete {
+            self.in_flight.completed(took);
+        } else {
+            self.in_flight.broke_off();
+        }
+        if let Some(details) = self.details.take() {
+            details.log(&self.progress, took);
+            details.end_span(&self.progress);
+        }
+    }
+}
+
+impl Details {
+    fn log(&self, progress: &Progress, took: Duration) {
+        let Some(log) = &self.gateway.settings().access_log else { return };
+        let resolved = self.notes.resolved.get();
+        let principal = resolved.map(|resolved| resolved.caller.principal());
+        let line = AccessLine {
+            time: self.time.to_string(),
+            request_id: self.request_id.as_str(),
+            client: self.client.address,
+            account: principal.and_then(Principal::account).map(|(_, account)| account.to_string()),
+            user: if let Some(Principal::User { name, .. }) = principal { Some(name) } else { None },
+            operation: self.operation,
+            namespace: resolved.map(|resolved| resolved.namespace.as_str()).filter(|name| !name.is_empty()),
+            bucket: self.bucket.as_ref().map(BucketName::as_str),
+            key: self.notes.key.get().map(ObjectKey::as_str),
+            status: progress.status.map(u16::from),
+            error_code: self.notes.error.get().map(|code| code.as_str()),
+            received_bytes: progress.received_bytes,
+            sent_bytes: progress.sent_bytes,
+            complete: progress.is_complete,
+            first_byte_us: progress.first_byte.as_ref().map(Duration::as_micros),
+            last_byte_us: took.as_micros(),
+            trace_id: self.span.id().map(|id| hex::encode(id.trace)),
+        };
+        log.write(&serde_json::to_vec(&line).expect("strings and numbers always serialise"));
+    }
+
+    /// Ends the span. The attributes follow the semantic conventions of OpenTelemetry.
+    fn end_span(self, progress: &Progress) {
+        let error = self.notes.error.get();
+        let mut span = self
+            .span
+            .with_text("aws.request_id", self.request_id.as_str())
+            .with_text("client.address", self.client.address)
+            .with_number("http.request.body.size", progress.received_bytes)
+            .with_number("http.response.body.size", progress.sent_bytes);
+        if let Some(status) = progress.status {
+            span = span.with_number("http.response.status_code", status.as_u16());
+        }
+        if let Some(bucket) = &self.bucket {
+            span = span.with_text("aws.s3.bucket", bucket.as_str());
+        }
+        if let Some(code) = error {
+            span = span.with_text("cairn.error_code", code.as_str());
+        }
+        if !progress.is_complete || error.is_some_and(|code| code.status().is_server_error()) {
+            span.mark_failed();
+        }
+    }
+}
+
+/// A body that counts its bytes as the connection takes them.
+pub(crate) struct ReportedBody {
+    body: ResponseBody,
+    report: Report,
+}
+
+impl Body for ReportedBody {
+    type Data = Bytes;
+    type Error = BodyCut;
+
+    fn poll_frame(self: Pin<&mut Self>, context: &mut PollContext<'_>) -> Poll<Option<Result<Frame<Bytes>, BodyCut>>> {
+        let Self { body, report } = self.get_mut();
+        let frame = ready!(trace::enter(report.span(), || Pin::new(&mut *body).poll_frame(context)));
+        if let Some(Ok(frame)) = &frame {
+            let bytes = frame.data_ref().map_or(0, Bytes::len) as u64;
+            report.progress.sent_bytes += bytes;
+            report.in_flight.sent(bytes);
+        }
+        report.progress.is_complete = frame.is_none() || body.is_end_stream();
+        Poll::Ready(frame)
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
+}
