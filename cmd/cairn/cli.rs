@@ -7,7 +7,7 @@ use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 
 use crate::config::{self, Role, keys_of};
 use crate::examples::with_examples;
-use crate::{admin, bench, cluster, roles};
+use crate::{admin, bench, cluster, kubernetes, roles, telemetry};
 
 pub(crate) fn run() -> Result<()> {
     let matches = command().get_matches();
@@ -16,6 +16,7 @@ pub(crate) fn run() -> Result<()> {
         ("cluster", matches) => cluster::run(matches),
         ("admin", matches) => admin::run(matches),
         ("bench", matches) => bench::run(matches),
+        ("kubernetes", matches) => kubernetes::run(matches),
         (role, matches) => {
             let role = role_named(role).expect("every other subcommand is a role");
             roles::run(role, &resolve(role, matches)?)
@@ -34,6 +35,7 @@ pub(crate) fn command() -> Command {
         .subcommand(config_subcommand())
         .subcommand(cluster::command())
         .subcommand(admin::command())
+        .subcommand(kubernetes::command())
         .subcommand(bench::command());
     with_examples(command, "cairn")
 }
@@ -89,6 +91,7 @@ fn config_subcommand() -> Command {
                 ),
         )
         .subcommand(Command::new("reference").about("Prints the description of every key, as in docs/config.md"))
+        .subcommand(Command::new("metrics").about("Prints the description of every metric, as in docs/metrics.md"))
 }
 
 fn role_named(name: &str) -> Option<Role> {
@@ -110,6 +113,10 @@ fn resolve(role: Role, matches: &ArgMatches) -> Result<config::Resolved> {
 
 fn config_command(matches: &ArgMatches) -> Result<()> {
     let (verb, matches) = matches.subcommand().expect("clap requires a subcommand");
+    if verb == "metrics" {
+        print!("{}", telemetry::metrics::reference());
+        return Ok(());
+    }
     if verb == "reference" {
         print!("{}", config::reference());
         return Ok(());

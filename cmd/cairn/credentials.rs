@@ -15,9 +15,13 @@ use crate::config::RootPairSource;
 pub(crate) const ROOT_PAIR_FILE: &str = "root-credentials";
 
 /// Secrets that attackers try first: defaults and examples of S3 servers and clients. In lower case.
-const WELL_KNOWN: [&str; 25] = [
+const WELL_KNOWN: [&str; 29] = [
     "minioadmin",
+    "minioadmin123",
     "minio123",
+    "miniosecret",
+    "miniopassword",
+    "changeme123",
     "miniostorage",
     "minio-secret-key",
     "rustfsadmin",
@@ -44,6 +48,7 @@ const WELL_KNOWN: [&str; 25] = [
 ];
 
 /// The key pair of the root account. It does not implement `Debug`, to keep the secret out of logs.
+#[derive(PartialEq)]
 pub(crate) struct RootPair {
     pub(crate) access_key: String,
     pub(crate) secret_key: String,
@@ -51,12 +56,21 @@ pub(crate) struct RootPair {
 
 /// Returns the key pair that the operator has configured, or `None` if there is none. Fails if the pair is weak.
 pub(crate) fn configured(source: &RootPairSource) -> Result<Option<RootPair>> {
+    let pair = configured_even_if_weak(source)?;
+    if let Some(weakness) = pair.as_ref().and_then(RootPair::weakness) {
+        bail!("root-secret-key: {weakness}, choose another one");
+    }
+    Ok(pair)
+}
+
+/// Like [`configured`], but leaves the check of [`RootPair::weakness`] to the caller.
+pub(crate) fn configured_even_if_weak(source: &RootPairSource) -> Result<Option<RootPair>> {
     let access = value("root-access-key", source.access_key.as_deref(), source.access_key_file.as_deref())?;
     let secret = source.secret_key.as_ref().map(|secret| secret.0.as_str());
     let secret = value("root-secret-key", secret, source.secret_key_file.as_deref())?;
     match (access, secret) {
         (None, None) => Ok(None),
-        (Some(access_key), Some(secret_key)) => check(RootPair { access_key, secret_key }).map(Some),
+        (Some(access_key), Some(secret_key)) => RootPair { access_key, secret_key }.checked().map(Some),
         _ => bail!("root-access-key and root-secret-key must be set together: one of them is missing"),
     }
 }
@@ -73,38 +87,43 @@ fn value(key: &str, plain: Option<&str>, file: Option<&Path>) -> Result<Option<S
     }
 }
 
-/// Refuses a pair that is easy to guess. Access keys may have up to 128 characters, as on AWS, so that operators can
-/// reuse a key pair from another S3 server.
-fn check(pair: RootPair) -> Result<RootPair> {
-    let name = &pair.access_key;
-    let letters = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_'));
-    if name.is_empty() {
-        bail!("root-access-key: is empty");
+impl RootPair {
+    /// Checks lengths and characters. Access keys may have up to 128 characters, as on AWS, so that operators can reuse
+    /// a key pair from another S3 server.
+    pub(crate) fn checked(self) -> Result<Self> {
+        let name = &self.access_key;
+        let letters =
+            name.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.' | b'@'));
+        if name.is_empty() {
+            bail!("root-access-key: is empty");
+        }
+        if !(3..=128).contains(&name.len()) || !letters {
+            bail!("root-access-key: must be 3 to 128 letters, digits or the signs - _ . @");
+        }
+        let secret = &self.secret_key;
+        if secret.is_empty() {
+            bail!("root-secret-key: is empty");
+        }
+        if !(8..=128).contains(&secret.len()) {
+            bail!("root-secret-key: has {} characters, not 8 to 128", secret.len());
+        }
+        if !secret.bytes().all(|byte| byte.is_ascii_graphic()) {
+            bail!("root-secret-key: has spaces or characters that are not ASCII");
+        }
+        Ok(self)
     }
-    if !(3..=128).contains(&name.len()) || !letters {
-        bail!("root-access-key: must be 3 to 128 letters, digits, - or _");
+
+    /// Returns the reason why the secret is easy to guess, or `None` if there is none.
+    pub(crate) fn weakness(&self) -> Option<&'static str> {
+        let lower = self.secret_key.to_ascii_lowercase();
+        if lower == self.access_key.to_ascii_lowercase() {
+            Some("is the access key itself")
+        } else if WELL_KNOWN.contains(&lower.as_str()) {
+            Some("is publicly known")
+        } else {
+            lower.bytes().all(|byte| Some(&byte) == lower.as_bytes().first()).then_some("repeats a single character")
+        }
     }
-    let secret = &pair.secret_key;
-    if secret.is_empty() {
-        bail!("root-secret-key: is empty");
-    }
-    if !(8..=128).contains(&secret.len()) {
-        bail!("root-secret-key: has {} characters, not 8 to 128", secret.len());
-    }
-    if !secret.bytes().all(|byte| byte.is_ascii_graphic()) {
-        bail!("root-secret-key: has spaces or characters that are not ASCII");
-    }
-    let lower = secret.to_ascii_lowercase();
-    if lower == name.to_ascii_lowercase() {
-        bail!("root-secret-key: is the access key itself");
-    }
-    if WELL_KNOWN.contains(&lower.as_str()) {
-        bail!("root-secret-key: is publicly known, choose another one");
-    }
-    if lower.bytes().all(|byte| Some(&byte) == lower.as_bytes().first()) {
-        bail!("root-secret-key: repeats a single character");
-    }
-    Ok(pair)
 }
 
 pub(crate) fn generate(entropy: &Entropy) -> RootPair {

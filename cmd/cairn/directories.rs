@@ -5,8 +5,13 @@
 //! index/       index of the fragments
 //! metadata/    log and identity of the metadata member that lives here, if any
 //! rows/        state of that member
+//! restoring/   the member that `cairn admin metadata restore` is building
 //! peers        in a metadata node: the last known addresses of the other metadata nodes, one on each line
-//! revoked      in a metadata node: the serial numbers of revoked certificates, one on each line
+//! revoked      in a metadata or storage node: the serial numbers of revoked certificates, one on each line
+//! given-up     in a storage node: the ids of the metadata members that a recovery gave up, one on each line
+//! removed      in a metadata node: the number of changes of nodes, and then the removed names, one on each line
+//! finishing    in a metadata node: exists while `cairn cluster upgrade finish` is incomplete (see `release.rs`)
+//! given-up-below  in a storage node: a restore has given up all metadata nodes with ids below this one
 //! format       the format number of the data, and a release that knows it (see `release.rs`)
 //! claim        16 random bytes by which the cluster recognises the directory, also before it is a disk
 //! node         16 random bytes by which the cluster recognises the process; all its directories have a copy
@@ -25,32 +30,78 @@ use anyhow::{Context as _, Result};
 use bytes::Bytes;
 use cairn_runtime::Entropy;
 use cairn_runtime::disk::Disk;
+use cairn_runtime::limits::DISK_POOL_BYTES;
 use cairn_runtime::production::RealDisk;
-use cairn_tls::Serial;
+use cairn_tls::{Identity, Refusals, Serial};
 use cairn_types::{Address, NodeId};
 
-use crate::credentials;
+use crate::credentials::{self, ROOT_PAIR_FILE};
+use crate::founding::CLUSTER_KEY_FILE;
+use crate::release::FORMAT_FILE;
 
 pub(crate) const FRAGMENTS: &str = "fragments";
 pub(crate) const INDEX: &str = "index";
 pub(crate) const METADATA: &str = "metadata";
 pub(crate) const ROWS: &str = "rows";
+pub(crate) const RESTORING: &str = "restoring";
 
 const PEERS: &str = "peers";
 const REVOKED: &str = "revoked";
+const GIVEN_UP: &str = "given-up";
+const GIVEN_UP_BELOW: &str = "given-up-below";
+const REMOVED: &str = "removed";
 const CLAIM: &str = "claim";
 const NODE: &str = "node";
 const ADDED: &str = "added";
 const TEST_FILE: &str = "test-write";
 
+/// The files and folders that `cairn server` uses in a data directory.
+pub(crate) const OWN_NAMES: &[&str] = &[
+    FRAGMENTS,
+    INDEX,
+    METADATA,
+    ROWS,
+    FORMAT_FILE,
+    CLAIM,
+    NODE,
+    ADDED,
+    GIVEN_UP,
+    GIVEN_UP_BELOW,
+    REVOKED,
+    REMOVED,
+    RESTORING,
+    CLUSTER_KEY_FILE,
+    ROOT_PAIR_FILE,
+];
+
 /// Length of a test write: enough to need new blocks of the device.
 const TEST_WRITE_BYTES: usize = 1 << 20;
 
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "{0} holds MinIO's data (.minio.sys), which Cairn cannot read. Nothing was changed there. Run MinIO on this volume \
+     and Cairn on an empty one, then copy the objects with `mc mirror OLD NEW`: see \"Coming from MinIO\" in \
+     docs/operations.md"
+)]
+pub(crate) struct HoldsMinioData(PathBuf);
+
+/// Fails if MinIO has used a directory. A new cluster in that directory would look as if all objects were lost.
+pub(crate) fn refuse_minio_data(directory: &Path) -> Result<()> {
+    anyhow::ensure!(!directory.join(".minio.sys").exists(), HoldsMinioData(directory.to_owned()));
+    Ok(())
+}
+
 /// Opens a folder of a data directory. Creates the folder if it is missing.
 pub(crate) fn open(directory: &Path, folder: &str) -> Result<Arc<dyn Disk>> {
+    open_with_pool(directory, folder, DISK_POOL_BYTES)
+}
+
+/// Like [`open`], but the disk keeps at most `pool_bytes` of idle buffers.
+pub(crate) fn open_with_pool(directory: &Path, folder: &str, pool_bytes: usize) -> Result<Arc<dyn Disk>> {
     let path = directory.join(folder);
     std::fs::create_dir_all(&path).with_context(|| format!("cannot create {}", path.display()))?;
-    let disk = RealDisk::open(&path).with_context(|| format!("cannot open {}", path.display()))?;
+    let disk =
+        RealDisk::open_with_pool(&path, pool_bytes).with_context(|| format!("cannot open {}", path.display()))?;
     Ok(Arc::new(disk))
 }
 
@@ -75,21 +126,62 @@ pub(crate) fn known_peers(directory: &Path) -> Result<BTreeSet<Address>> {
     read_lines(&directory.join(PEERS))
 }
 
-/// Returns the revoked certificates that a metadata node knew of before its restart.
-pub(crate) fn known_revocations(directory: &Path) -> Result<BTreeSet<Serial>> {
-    read_lines(&directory.join(REVOKED))
+/// Returns the revoked certificates and removed names that are stored in a directory.
+pub(crate) fn known_refusals(directory: &Path) -> Result<Refusals> {
+    let lines: BTreeSet<String> = read_lines(&directory.join(REMOVED))?;
+    Ok(Refusals {
+        revoked: read_lines(&directory.join(REVOKED))?,
+        removed: lines.iter().filter_map(|line| Identity::from_dns_name(line)).collect(),
+        node_changes: lines.iter().find_map(|line| line.parse().ok()).unwrap_or(0),
+    })
+}
+
+/// Stores the revoked certificates and the removed names.
+pub(crate) fn keep_refusals(directory: &Path, refusals: &Refusals) -> Result<()> {
+    keep_revocations(directory, &refusals.revoked)?;
+    let names: String = refusals.removed.iter().map(|identity| identity.dns_name() + "\n").collect();
+    credentials::write_private(&directory.join(REMOVED), &format!("{}\n{names}", refusals.node_changes))
 }
 
 /// Adds to the stored revocations. None is dropped, because the root shard may forget some in a recovery.
-pub(crate) fn keep_revocations(directory: &Path, serials: &[String]) -> Result<()> {
+pub(crate) fn keep_revocations(directory: &Path, serials: &BTreeSet<Serial>) -> Result<()> {
     let path = directory.join(REVOKED);
-    let mut all: BTreeSet<String> = read_lines(&path)?;
-    all.extend(serials.iter().cloned());
-    credentials::write_private(&path, &Vec::from_iter(all).join("\n"))
+    let stored = read_lines(&path)?;
+    if serials.is_subset(&stored) {
+        return Ok(());
+    }
+    let lines: String = serials.union(&stored).map(|serial| serial.to_string() + "\n").collect();
+    credentials::write_private(&path, &lines)
+}
+
+/// Returns the metadata members that a storage node knew as given up before its restart.
+pub(crate) fn known_given_up(directory: &Path) -> Result<BTreeSet<NodeId>> {
+    let ids: BTreeSet<u64> = read_lines(&directory.join(GIVEN_UP))?;
+    Ok(ids.into_iter().map(NodeId).collect())
+}
+
+/// Adds to the stored list of members that were given up.
+pub(crate) fn keep_given_up(directory: &Path, mut members: BTreeSet<NodeId>) -> Result<()> {
+    members.extend(known_given_up(directory)?);
+    let lines: String = members.iter().map(|member| member.0.to_string() + "\n").collect();
+    credentials::write_private(&directory.join(GIVEN_UP), &lines)
+}
+
+/// Returns the id below which a restore has given up all metadata nodes; 0 if there was no restore.
+pub(crate) fn known_given_up_below(directory: &Path) -> Result<NodeId> {
+    Ok(NodeId(read_lines(&directory.join(GIVEN_UP_BELOW))?.pop_last().unwrap_or_default()))
+}
+
+/// Raises the stored id below which all metadata nodes are given up.
+pub(crate) fn keep_given_up_below(directory: &Path, below: NodeId) -> Result<()> {
+    if below <= known_given_up_below(directory)? {
+        return Ok(());
+    }
+    credentials::write_private(&directory.join(GIVEN_UP_BELOW), &format!("{}\n", below.0))
 }
 
 /// Parses each line of a file, and skips damaged lines. A missing file counts as empty.
-fn read_lines<T: FromStr + Ord>(path: &Path) -> Result<BTreeSet<T>> {
+pub(crate) fn read_lines<T: FromStr + Ord>(path: &Path) -> Result<BTreeSet<T>> {
     let bytes = match std::fs::read(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
         bytes => bytes.with_context(|| format!("cannot read {}", path.display()))?,
@@ -109,9 +201,14 @@ pub(crate) fn keep_peers(directory: &Path, peers: &BTreeSet<Address>) -> Result<
 /// Renames the folders of a metadata member that an operator has given up, so that a new member can take its place
 /// here. The old member never runs again.
 pub(crate) fn set_metadata_aside(directory: &Path, member: NodeId) -> Result<()> {
+    rename_metadata(directory, &format!("of-member-{}", member.0))
+}
+
+/// Appends `suffix` to the names of a member's folders.
+pub(crate) fn rename_metadata(directory: &Path, suffix: &str) -> Result<()> {
     // The folder with the identity moves last, so that the next start finishes the work after a crash.
     for folder in [ROWS, METADATA] {
-        let (from, to) = (directory.join(folder), directory.join(format!("{folder}-of-member-{}", member.0)));
+        let (from, to) = (directory.join(folder), directory.join(format!("{folder}-{suffix}")));
         if from.exists() {
             if to.exists() {
                 std::fs::remove_dir_all(&to).with_context(|| format!("cannot delete {}", to.display()))?;

@@ -2,6 +2,7 @@
 //! its operators (`cluster`, `admin`, `config`, `bench`).
 
 mod admin;
+mod backup_file;
 mod bench;
 mod braces;
 mod cli;
@@ -9,8 +10,10 @@ mod cluster;
 mod config;
 mod credentials;
 mod directories;
+mod dropin;
 mod examples;
 mod founding;
+mod kubernetes;
 mod release;
 mod roles;
 mod root_key;
@@ -22,11 +25,16 @@ use std::process::ExitCode;
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 fn main() -> ExitCode {
-    match cli::run() {
+    dropin::run().unwrap_or_else(|| exit_code("cairn", cli::run()))
+}
+
+/// Prints the error of a program, and returns its exit status.
+fn exit_code(program: &str, result: anyhow::Result<()>) -> ExitCode {
+    match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             if !error.is::<roles::AlreadyLogged>() {
-                eprintln!("cairn: {error:#}");
+                eprintln!("{program}: {error:#}");
             }
             ExitCode::FAILURE
         }

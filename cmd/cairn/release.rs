@@ -3,18 +3,24 @@
 //! Each data directory has a file `format` with one line: a format number and a release that knows it, such as
 //! `1 0.1.0`. A process reads this file before it opens anything else in the directory. The line never changes its
 //! layout, because the oldest release must understand the file of the newest.
+//!
+//! A metadata node marks its directory before the cluster has the new format. Until then it also keeps the cluster's
+//! format in the file `finishing`, so that the release after the next cannot start there.
 
 use std::io::ErrorKind;
 use std::path::Path;
 
 use anyhow::{Context as _, Result};
 use cairn_catalog::format::{FIRST_FORMAT, Release, first_release_of};
+use cairn_catalog::query::{MemberNode, OpenSessions};
 use cairn_catalog::rows::{FormatRow, ReleaseInfo};
+use cairn_metadata::NodeStatus;
 use cairn_types::FormatNumber;
 
-use crate::credentials;
+use crate::{credentials, directories};
 
-const FORMAT_FILE: &str = "format";
+pub(crate) const FORMAT_FILE: &str = "format";
+const FINISHING_FILE: &str = "finishing";
 
 /// Returns the release that this process acts as. An optimised build always acts as itself.
 pub(crate) fn own() -> Release {
@@ -61,7 +67,7 @@ pub(crate) fn check_knows(running: &ReleaseInfo, required: &ReleaseInfo) -> Resu
 }
 
 /// Checks that `running` is at most one format ahead. Only neighbouring releases are made to work together.
-pub(crate) fn check_skips_nothing(running: &ReleaseInfo, found: FormatNumber) -> Result<(), WrongRelease> {
+fn check_skips_nothing(running: &ReleaseInfo, found: FormatNumber) -> Result<(), WrongRelease> {
     if running.format <= found.next() {
         return Ok(());
     }
@@ -85,6 +91,44 @@ pub(crate) fn mark_directory(directory: &Path, required: &ReleaseInfo) -> Result
     credentials::write_private(&directory.join(FORMAT_FILE), &format!("{} {}\n", required.format, required.name))
 }
 
+/// Checks that a metadata node of release `running` may open its directory. The node cannot ask the root shard first.
+pub(crate) fn check_metadata_directory(running: &ReleaseInfo, directory: &Path) -> Result<()> {
+    let Some(mark) = read_mark(directory)? else { return Ok(()) };
+    check_knows(running, &mark).with_context(|| format!("cannot use {}", directory.display()))?;
+    let finishing = directories::read_lines::<u32>(&directory.join(FINISHING_FILE))?;
+    let reached = finishing.first().copied().map_or(mark.format, FormatNumber);
+    Ok(check_skips_nothing(running, reached)?)
+}
+
+/// Marks the directory of a metadata node, and notes whether the cluster has reached the required format.
+pub(crate) fn mark_metadata_directory(directory: &Path, root: &FormatRow) -> Result<()> {
+    let (required, finishing) = (required_by(root), directory.join(FINISHING_FILE));
+    if root.format < required.format {
+        credentials::write_private(&finishing, &format!("{}\n", root.format))?;
+    } else if finishing.try_exists()? {
+        std::fs::remove_file(&finishing).with_context(|| format!("cannot delete {}", finishing.display()))?;
+    }
+    mark_directory(directory, &required)
+}
+
+/// Returns the release that the next `finish` leads to. An interrupted `finish` keeps its target, and no format is
+/// skipped.
+pub(crate) fn upgrade_target<'a>(root: &FormatRow, mut running: impl Iterator<Item = &'a ReleaseInfo>) -> ReleaseInfo {
+    let required = required_by(root);
+    let next = running.find(|release| release.format == root.format.next() && release.format > required.format);
+    next.cloned().unwrap_or(required)
+}
+
+/// Returns the release of each process of a node. Gateways may share a name, so each of their sessions counts. A
+/// metadata node registers only some seconds after its start, so its own `answer` is preferred.
+pub(crate) fn running_on(member: &MemberNode, answer: Option<&NodeStatus>, open: &OpenSessions) -> Vec<ReleaseInfo> {
+    if member.row.profile.has_role("gateway") {
+        let own = open.sessions.iter().filter(|session| session.row.node == member.node);
+        return own.map(|session| session.row.release.clone()).collect();
+    }
+    vec![answer.map_or(&member.row.profile.release, |answer| &answer.release).clone()]
+}
+
 fn read_mark(directory: &Path) -> Result<Option<ReleaseInfo>> {
     let path = directory.join(FORMAT_FILE);
     let text = match std::fs::read_to_string(&path) {
@@ -98,7 +142,10 @@ fn read_mark(directory: &Path) -> Result<Option<ReleaseInfo>> {
 
 #[cfg(test)]
 mod tests {
-    use super::{FormatNumber, FormatRow, ReleaseInfo, WrongRelease, check_can_join, check_directory, mark_directory};
+    use super::{
+        FormatNumber, FormatRow, ReleaseInfo, WrongRelease, check_can_join, check_directory, check_metadata_directory,
+        mark_directory, mark_metadata_directory, upgrade_target,
+    };
 
     fn release(format: u32) -> ReleaseInfo {
         ReleaseInfo::new(format!("{format}.0"), FormatNumber(format))
@@ -135,5 +182,20 @@ mod tests {
         mark_directory(directory, &release(99)).expect("written");
         mark_directory(directory, &release(1)).expect("left alone");
         assert!(format!("{:#}", check_directory(directory).expect_err("unknown")).contains("install release 99.0"));
+    }
+
+    #[test]
+    fn an_interrupted_finish_lets_no_metadata_node_skip_a_release() {
+        let made = tempfile::tempdir().expect("made");
+        let root =
+            |format| FormatRow { format: FormatNumber(format), required: Some(release(6)), ..FormatRow::default() };
+        let admitted = || [5, 6, 7, 8].map(|format| check_metadata_directory(&release(format), made.path()).is_ok());
+        let running = [release(8), release(7), release(6)];
+        mark_metadata_directory(made.path(), &root(5)).expect("written");
+        assert_eq!(admitted(), [false, true, false, false]);
+        assert_eq!(upgrade_target(&root(5), running.iter()), release(6));
+        mark_metadata_directory(made.path(), &root(6)).expect("written");
+        assert_eq!(admitted(), [false, true, true, false]);
+        assert_eq!(upgrade_target(&root(6), running.iter()), release(7));
     }
 }

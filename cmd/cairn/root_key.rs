@@ -45,11 +45,47 @@ pub(crate) async fn give(
     pair: &RootPair,
     deadline: Instant,
 ) -> Result<Vec<String>> {
+    store(context, client, key, pair, ACTIVE_KEYS_PER_USER_MAX - 1, deadline).await
+}
+
+/// Makes `pair` the only active key pair of the root account.
+pub(crate) async fn replace(
+    context: &Context,
+    client: &MetadataClient,
+    key: &ClusterKey,
+    pair: &RootPair,
+    deadline: Instant,
+) -> Result<()> {
+    store(context, client, key, pair, 0, deadline).await.map(drop)
+}
+
+/// Returns the active key pairs of an account.
+pub(crate) async fn active_pairs(
+    client: &MetadataClient,
+    key: &ClusterKey,
+    account: &CanonicalId,
+    deadline: Instant,
+) -> Result<Vec<RootPair>> {
+    let open = |(access_key, row): (String, AccessKeyRow)| {
+        let secret = key.unwrap(SecretOwner::of_row(&access_key, &row), &row.wrapped_secret).ok()?;
+        (row.state == AccessKeyState::Active).then(|| RootPair { access_key, secret_key: secret.expose().to_owned() })
+    };
+    Ok(keys_of(client, account, deadline).await?.into_iter().filter_map(open).collect())
+}
+
+async fn store(
+    context: &Context,
+    client: &MetadataClient,
+    key: &ClusterKey,
+    pair: &RootPair,
+    others_kept: usize,
+    deadline: Instant,
+) -> Result<Vec<String>> {
     let account = register::cluster(context, client, deadline).await?.root_account;
     let node = register::members(client, deadline).await?.nodes.first().context("the cluster has no node")?.node;
-    let owner = SessionOwner { node, purpose: "root key".to_owned() };
+    let owner = SessionOwner { node, purpose: "root key".to_owned(), release: crate::release::own() };
     let session = WriterSession::open(client.clone(), owner, deadline).await.context("cannot open a session")?;
-    let given = put(context, &session, key, pair, &account, deadline).await;
+    let given = put(context, &session, key, pair, &account, others_kept, deadline).await;
     if let Err(error) = session.close(deadline).await {
         tracing::debug!(%error, "the session could not be closed; it ends when its lease expires");
     }
@@ -62,6 +98,7 @@ async fn put(
     key: &ClusterKey,
     pair: &RootPair,
     account: &CanonicalId,
+    others_kept: usize,
     deadline: Instant,
 ) -> Result<Vec<String>> {
     let mut others = keys_of(session.client(), account, deadline).await?;
@@ -78,7 +115,7 @@ async fn put(
         deleted.with_context(|| format!("cannot delete access key {id}"))?;
         made_room.push(id.clone());
     }
-    for (id, row) in active.into_iter().skip(ACTIVE_KEYS_PER_USER_MAX - 1) {
+    for (id, row) in active.into_iter().skip(others_kept) {
         let row = AccessKeyRow { state: AccessKeyState::Inactive, ..row };
         submit(session, &id, row, deadline).await?;
         made_room.push(id);

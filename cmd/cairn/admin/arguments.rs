@@ -6,10 +6,10 @@ use anyhow::Result;
 use cairn_gateway::admin::{AccountReference, NameError, UserName};
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 
-use crate::cluster::certificates_argument;
+use crate::cluster::{certificates_argument, metadata_argument};
 
 pub(super) fn endpoint_argument() -> Arg {
-    Arg::new("endpoint").long("endpoint").env("CAIRN_ADMIN_ENDPOINT").default_value("http://127.0.0.1:9001").help(
+    Arg::new("endpoint").long("endpoint").env("CAIRN_ADMIN_ENDPOINT").default_value("http://127.0.0.1:9002").help(
         "URL of the admin listener of a gateway or `cairn server`. With --certificates, any process shows the status",
     )
 }
@@ -30,6 +30,9 @@ pub(super) fn api_command(name: &'static str, about: &'static str) -> Command {
         endpoint_argument(),
         ca_file,
         certificates_argument().required(false),
+        metadata_argument()
+            .required(false)
+            .help("with --certificates: metadata nodes that tell whether the endpoint is revoked"),
         json_argument(),
     ])
 }

@@ -1,28 +1,29 @@
-//! Formats the status page as metrics, in the text format of Prometheus.
+//! Turns the status page into the metrics of the whole cluster.
 //!
-//! The text is generated from scratch each time, so that a removed node or disk leaves no metrics behind. If a value is
+//! The samples are made from scratch each time, so that a removed node or disk leaves no metrics behind. If a value is
 //! unknown, its sample is omitted; `cairn_problems{kind="unknown"}` signals that data is missing.
 
-use std::fmt::{Display, Write as _};
+use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cairn_runtime::gauges::Samples;
 use cairn_runtime::{Clock, Instant};
 use tokio::sync::Mutex;
 
 use super::problems::{ProblemKind, problems};
-use super::status::{DiskLine, StatusPage, StatusSource};
+use super::status::{DiskLine, ShardLine, StatusPage, StatusSource};
+use crate::telemetry::metrics::Page;
 
-/// How long the metrics text is cached. Building a status page sends a request to every node, and Prometheus may scrape
+/// How long the samples are cached. Building a status page sends a request to every node, and Prometheus may scrape
 /// every gateway.
 const FRESH_MAX: Duration = Duration::from_secs(10);
 
 pub(super) struct ClusterMetrics {
     clock: Clock,
     source: Arc<dyn StatusSource>,
-    /// The cached text and its creation time. The lock is held during a refresh, so concurrent requests wait for the
-    /// new text.
-    last: Mutex<Option<(Instant, String)>>,
+    /// The cached samples and their time. The lock is held during a refresh, so concurrent requests share it.
+    last: Mutex<Option<(Instant, Samples)>>,
 }
 
 impl ClusterMetrics {
@@ -30,108 +31,75 @@ impl ClusterMetrics {
         Self { clock, source, last: Mutex::default() }
     }
 
-    pub(super) async fn text(&self) -> String {
+    pub(super) async fn add_to(&self, page: &mut Page) {
         let mut last = self.last.lock().await;
-        if let Some((made, text)) = &*last
+        if let Some((made, samples)) = &*last
             && self.clock.now() < *made + FRESH_MAX
         {
-            return text.clone();
+            return page.add_samples(samples);
         }
-        let text = exposition(&self.source.status().await);
-        *last = Some((self.clock.now(), text.clone()));
-        text
+        let samples = samples_of(&self.source.status().await);
+        page.add_samples(&samples);
+        *last = Some((self.clock.now(), samples));
     }
 }
 
-fn exposition(page: &StatusPage) -> String {
-    let mut out = Exposition::default();
-    out.gauge("cairn_node_up", "Whether a node answers.");
+fn samples_of(page: &StatusPage) -> Samples {
+    let mut out = Samples::default();
     for node in &page.nodes {
-        out.sample(&[("node", &node.node), ("name", &node.name), ("role", &node.role)], u64::from(node.up));
+        out.add("cairn_node_up", &[("node", &node.node), ("name", &node.name), ("role", &node.role)], node.up.into());
     }
-    disks(&page.disks, &mut out);
-    out.gauge("cairn_shard_has_leader", "Whether a shard has a leader: without one it takes no writes.");
-    for shard in &page.shards {
-        out.sample(&[("shard", &shard.shard)], u64::from(shard.leader.is_some()));
-    }
-    out.gauge("cairn_shard_lag_entries", "Log entries that a member of a shard lacks.");
-    for shard in &page.shards {
-        for member in &shard.members {
-            let labels: [(&str, &dyn Display); 2] = [("shard", &shard.shard), ("node", &member.node)];
-            member.lag_entries.into_iter().for_each(|lag| out.sample(&labels, lag));
-        }
-    }
+    page.disks.iter().for_each(|disk| add_disk(disk, &mut out));
+    page.shards.iter().for_each(|shard| add_shard(shard, &mut out));
     let counts = [
-        ("cairn_degraded_versions", "Object versions and parts below full redundancy.", page.degraded_versions),
-        ("cairn_degraded_blobs", "Blobs below full redundancy.", page.degraded_blobs),
-        ("cairn_garbage_rows", "Deleted objects and parts whose space is still to be collected.", page.garbage_rows),
-        ("cairn_impaired_groups", "Placement groups with a missing disk.", page.groups.as_ref().map(|it| it.impaired)),
+        ("cairn_degraded_versions", page.degraded_versions),
+        ("cairn_degraded_blobs", page.degraded_blobs),
+        ("cairn_garbage_rows", page.garbage_rows),
+        ("cairn_impaired_groups", page.groups.as_ref().map(|groups| groups.impaired)),
     ];
-    for (name, help, value) in counts {
-        out.gauge(name, help);
-        value.into_iter().for_each(|value| out.sample(&[], value));
+    for (name, value) in counts {
+        value.into_iter().for_each(|value| out.add(name, &[], value));
     }
-    out.gauge("cairn_problems", "What an operator must act on; `cairn admin status` says more.");
     let found = problems(page);
     for kind in ProblemKind::ALL {
         let count = found.iter().filter(|problem| problem.kind == kind).count() as u64;
-        out.sample(&[("kind", &kind.label())], count);
+        out.add("cairn_problems", &[("kind", &kind.label())], count);
     }
-    out.text
+    out
 }
 
-type DiskValue = fn(&DiskLine) -> u64;
-
-fn disks(disks: &[DiskLine], out: &mut Exposition) {
-    out.gauge("cairn_disk_active", "Whether a disk takes new data.");
-    for disk in disks {
-        let is_active = disk.state == "active" && disk.missing_bytes == 0;
-        out.sample(&[("disk", &disk.disk), ("node", &disk.node), ("state", &disk.state)], u64::from(is_active));
+fn add_disk(disk: &DiskLine, out: &mut Samples) {
+    let labels: [(_, &dyn Display); 2] = [("disk", &disk.disk), ("node", &disk.node)];
+    let is_active = disk.state == "active" && disk.missing_bytes == 0;
+    out.add("cairn_disk_active", &[labels[0], labels[1], ("state", &disk.state)], is_active.into());
+    // The status page shows zeros for an unreachable disk, but the real values are unknown.
+    if matches!(disk.state.as_str(), "down" | "missing") {
+        return;
     }
-    let values: [(&str, &str, DiskValue); 4] = [
-        ("cairn_disk_capacity_bytes", "Bytes of a disk's device.", |disk| disk.capacity_bytes),
-        ("cairn_disk_used_bytes", "Bytes that a disk's fragments take, deleted ones included.", |disk| disk.used_bytes),
-        ("cairn_disk_live_bytes", "Payload bytes of a disk's fragments.", |disk| disk.live_bytes),
-        ("cairn_disk_missing_bytes", "Bytes to free before a full disk accepts writes.", |disk| disk.missing_bytes),
-    ];
-    for (name, help, value) in values {
-        out.gauge(name, help);
-        // Skip unreachable disks. The status page shows zeros for them, but the real values are unknown.
-        for disk in disks.iter().filter(|disk| !matches!(disk.state.as_str(), "down" | "missing")) {
-            out.sample(&[("disk", &disk.disk), ("node", &disk.node)], value(disk));
+    out.add("cairn_disk_capacity_bytes", &labels, disk.capacity_bytes);
+    out.add("cairn_disk_free_bytes", &labels, disk.free_bytes);
+    out.add("cairn_disk_used_bytes", &labels, disk.used_bytes);
+    out.add("cairn_disk_live_bytes", &labels, disk.live_bytes);
+    out.add("cairn_disk_missing_bytes", &labels, disk.missing_bytes);
+    out.add("cairn_disk_fragments", &labels, disk.fragments);
+}
+
+fn add_shard(shard: &ShardLine, out: &mut Samples) {
+    // Without a majority there is no election, so the survivors go on naming the last leader.
+    let working = || shard.members.iter().filter(|member| member.failure.is_none());
+    let has_majority = 2 * working().count() > shard.members.len();
+    let has_leader = has_majority && working().any(|member| Some(member.node) == shard.leader);
+    out.add("cairn_shard_has_leader", &[("shard", &shard.shard)], has_leader.into());
+    for member in &shard.members {
+        if let Some(lag) = member.lag_entries {
+            out.add("cairn_shard_lag_entries", &[("shard", &shard.shard), ("node", &member.node)], lag);
         }
     }
-}
-
-/// The text so far, and the metric that new samples belong to.
-#[derive(Default)]
-struct Exposition {
-    text: String,
-    name: &'static str,
-}
-
-impl Exposition {
-    /// Begins a metric. The samples that follow belong to it.
-    fn gauge(&mut self, name: &'static str, help: &str) {
-        self.name = name;
-        writeln!(self.text, "# HELP {name} {help}\n# TYPE {name} gauge").expect("a String write cannot fail");
-    }
-
-    fn sample(&mut self, labels: &[(&str, &dyn Display)], value: u64) {
-        let label = |(name, value): &(&str, &dyn Display)| format!("{name}=\"{}\"", escaped(&value.to_string()));
-        let labels = labels.iter().map(label).collect::<Vec<_>>().join(",");
-        let labels = if labels.is_empty() { labels } else { format!("{{{labels}}}") };
-        writeln!(self.text, "{}{labels} {value}", self.name).expect("a String write cannot fail");
-    }
-}
-
-fn escaped(value: &str) -> String {
-    value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n")
 }
 
 #[cfg(test)]
 mod tests {
-    use super::exposition;
+    use super::{Page, samples_of};
     use crate::admin::{DiskLine, MemberLine, NodeLine, ShardLine, StatusPage};
 
     #[test]
@@ -158,7 +126,9 @@ mod tests {
             degraded_versions: Some(3),
             ..StatusPage::default()
         };
-        let text = exposition(&page);
+        let mut shown = Page::default();
+        shown.add_samples(&samples_of(&page));
+        let text = shown.to_string();
         for line in [
             "# TYPE cairn_node_up gauge",
             "cairn_node_up{node=\"4\",name=\"a\\\"b\",role=\"storage\"} 0",

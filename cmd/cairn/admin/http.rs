@@ -1,4 +1,4 @@
-//! A minimal HTTP client for requests to an admin listener.
+//! A minimal HTTP client for requests to an admin listener or to the API of Kubernetes.
 
 use std::io::{Read, Write};
 use std::net::{TcpStream, ToSocketAddrs};
@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use cairn_tls::{ADMIN_HOST_NAME, CertificateFacts, Credentials, Role, https_client_config};
+use cairn_tls::{ADMIN_HOST_NAME, CertificateFacts, Credentials, Refusals, Role, https_client_config};
 use http::Uri;
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, ClientConnection, StreamOwned};
@@ -16,67 +16,67 @@ const CONNECT_WAIT_MAX: Duration = Duration::from_secs(5);
 /// This timeout is long because some commands answer only after a slow job has finished.
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(3_600);
 /// The files in which Debian, Red Hat and SUSE keep the certificate authorities that the system trusts.
-const SYSTEM_AUTHORITIES: [&str; 3] =
+pub(crate) const SYSTEM_AUTHORITIES: [&str; 3] =
     ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem"];
 
 /// An admin listener, and the way to connect to it.
-pub(super) struct Endpoint {
+pub(crate) struct Endpoint {
     /// The URL as the user wrote it.
-    pub(super) url: String,
+    pub(crate) url: String,
     /// Host and port.
-    pub(super) address: String,
+    pub(crate) address: String,
     tls: Option<Tls>,
 }
 
 struct Tls {
     config: Arc<ClientConfig>,
     host: ServerName<'static>,
-    /// Whether the handshake accepts any certificate of the cluster.
-    is_operator: bool,
+    /// Set for an operator, whose handshake accepts any certificate of the cluster.
+    refusals: Option<Refusals>,
 }
 
-pub(super) struct Request<'a> {
-    pub(super) method: &'a str,
-    pub(super) path: &'a str,
+pub(crate) struct Request<'a> {
+    pub(crate) method: &'a str,
+    pub(crate) path: &'a str,
     /// All headers except `host` and `content-length`, which are added when the request is sent.
-    pub(super) headers: Vec<(String, String)>,
-    pub(super) body: &'a [u8],
+    pub(crate) headers: Vec<(String, String)>,
+    pub(crate) body: &'a [u8],
 }
 
-pub(super) struct Answer {
-    pub(super) status: u16,
+pub(crate) struct Answer {
+    pub(crate) status: u16,
     /// The first line of the response, for error messages.
-    pub(super) line: String,
-    pub(super) body: String,
+    pub(crate) line: String,
+    pub(crate) body: String,
 }
 
 impl Endpoint {
     /// Parses an `http://` or `https://` URL. TLS trusts the authorities in `ca_file`, or else those of the system.
-    pub(super) fn new(url: &str, ca_file: Option<&PathBuf>) -> Result<Self> {
+    pub(crate) fn new(url: &str, ca_file: Option<&PathBuf>) -> Result<Self> {
         let (mut endpoint, host) = Self::parse(url)?;
         if url.starts_with("https://") {
             let of_system = || SYSTEM_AUTHORITIES.into_iter().map(Path::new).find(|file| file.exists());
             let ca_file = ca_file.map(PathBuf::as_path).or_else(of_system);
             let config =
                 https_client_config(ca_file.context("this system lists no certificate authorities: pass --ca-file")?)?;
-            endpoint.tls = Some(Tls { config, host, is_operator: false });
+            endpoint.tls = Some(Tls { config, host, refusals: None });
         }
         Ok(endpoint)
     }
 
     /// Returns an endpoint that uses TLS with an operator's certificate, even if the URL begins with `http://`.
-    pub(super) fn for_operator(url: &str, credentials: &Credentials) -> Result<Self> {
+    pub(crate) fn for_operator(url: &str, credentials: &Credentials) -> Result<Self> {
         let (endpoint, _) = Self::parse(url)?;
         let tls = Tls {
             config: credentials.client_config(),
             host: ServerName::try_from(ADMIN_HOST_NAME)?,
-            is_operator: true,
+            refusals: Some(credentials.refusals()),
         };
         Ok(Self { tls: Some(tls), ..endpoint })
     }
 
     fn parse(url: &str) -> Result<(Self, ServerName<'static>)> {
-        let invalid = || format!("the endpoint {url:?} is not a URL such as https://cairn.example.org:9001");
+        let invalid = || format!("the endpoint {url:?} is not a URL such as https://cairn.example.org:9002");
         let parsed: Uri = url.parse().with_context(invalid)?;
         let host = parsed.host().with_context(invalid)?;
         let default_port = match url.split_once("://") {
@@ -111,24 +111,30 @@ impl Endpoint {
             "the TLS handshake failed (--ca-file names a private authority; --certificates does not work with \
              `cairn server`)",
         )?;
-        if tls.is_operator && request.method != "GET" {
-            require_gateway(&session)?;
+        if let Some(refusals) = &tls.refusals {
+            check_server(&session, refusals, request)?;
         }
         send(StreamOwned::new(session, stream), &self.address, request)
     }
 }
 
-/// Fails unless the server is a gateway. Another node could read the secrets in a command, and pretend to perform it.
-fn require_gateway(session: &ClientConnection) -> Result<()> {
+/// Fails if the server is revoked or removed. A command also needs a gateway, because another node could read the
+/// secrets in the command, and pretend to perform it.
+fn check_server(session: &ClientConnection, refusals: &Refusals, request: &Request<'_>) -> Result<()> {
     let certificate =
         session.peer_certificates().unwrap_or_default().first().context("the server has no certificate")?;
-    let holder = CertificateFacts::parse(certificate)?.identity;
-    anyhow::ensure!(holder.role() == Role::Gateway, "this command needs a gateway, but the server is {holder}");
+    let facts = CertificateFacts::parse(certificate)?;
+    refusals.check(&facts)?;
+    let holder = facts.identity;
+    anyhow::ensure!(
+        request.method == "GET" || holder.role() == Role::Gateway,
+        "this command needs a gateway, but the server is {holder}"
+    );
     Ok(())
 }
 
 /// Sends a request and returns the answer.
-pub(super) fn exchange(endpoint: &Endpoint, request: &Request<'_>) -> Result<Answer> {
+pub(crate) fn exchange(endpoint: &Endpoint, request: &Request<'_>) -> Result<Answer> {
     let answer = endpoint
         .send(request)
         .with_context(|| format!("cannot reach {} (set by --endpoint or CAIRN_ADMIN_ENDPOINT)", endpoint.url))?;

@@ -5,60 +5,24 @@
 
 use std::collections::BTreeMap;
 use std::future::ready;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use anyhow::{Context as _, Result};
 use bytes::Bytes;
 use cairn_gateway::admin::{AdminAnswer, AdminApi, AdminPort, PATH_PREFIX, require_operator};
-use cairn_metadata::MetadataClient;
 use cairn_runtime::select::{Either, select};
 use cairn_runtime::{Clock, Context, Instant, OnExit};
 use cairn_tls::{Credentials, HttpsAcceptor};
 use futures::TryFutureExt;
 use futures::future::BoxFuture;
 use http::{HeaderValue, Method, Request, Response, StatusCode, header};
-use metrics_exporter_prometheus::PrometheusHandle;
 use tokio::sync::Mutex;
 
 use super::exposition::ClusterMetrics;
+use super::health::{Probe, Readiness};
 use super::status::{StatusPage, StatusSource};
 use crate::config::Common;
-
-/// Whether the process is ready to serve requests, as reported by `/health/ready`. Clones share the state.
-#[derive(Clone, Default)]
-pub(crate) struct Readiness(Arc<Flags>);
-
-#[derive(Default)]
-struct Flags {
-    started: AtomicBool,
-    waits_for_cluster: AtomicBool,
-    metadata: OnceLock<MetadataClient>,
-}
-
-impl Readiness {
-    /// Marks the process as started (`true`) or as about to stop (`false`).
-    pub(crate) fn set(&self, started: bool) {
-        self.0.started.store(started, Ordering::SeqCst);
-    }
-
-    /// Sets whether the process is waiting to join a cluster. A waiting process is reported as not ready.
-    pub(crate) fn set_waits_for_cluster(&self, waits: bool) {
-        self.0.waits_for_cluster.store(waits, Ordering::SeqCst);
-    }
-
-    /// Reports the process as not ready while `client` finds no leader of the root shard. This costs no extra call,
-    /// because every role calls the root shard every few seconds anyway.
-    pub(crate) fn depend_on(&self, client: MetadataClient) {
-        self.0.metadata.get_or_init(|| client);
-    }
-
-    fn get(&self) -> bool {
-        self.0.started.load(Ordering::SeqCst)
-            && !self.0.waits_for_cluster.load(Ordering::SeqCst)
-            && !self.0.metadata.get().is_some_and(MetadataClient::is_root_leaderless)
-    }
-}
+use crate::telemetry;
 
 /// An admin operation that involves more than the catalog, such as garbage collection. Takes and returns JSON.
 pub(crate) type Job = Arc<dyn Fn(Bytes) -> BoxFuture<'static, Result<serde_json::Value>> + Send + Sync>;
@@ -66,7 +30,6 @@ pub(crate) type Job = Arc<dyn Fn(Bytes) -> BoxFuture<'static, Result<serde_json:
 pub(crate) struct AdminListener {
     pub(crate) readiness: Readiness,
     pub(crate) status: Arc<dyn StatusSource>,
-    pub(crate) metrics: PrometheusHandle,
     /// The jobs of this process, keyed by a URL path such as `heal/verify`. Metadata and storage nodes run none.
     pub(crate) jobs: BTreeMap<&'static str, Job>,
     /// `None` in metadata and storage nodes.
@@ -82,6 +45,7 @@ impl AdminListener {
     ) -> Result<Arc<AdminPort>> {
         let tls =
             HttpsAcceptor::start(context, &common.admin_certificates, credentials).context("admin-tls-certificate")?;
+        let tls = tls.map(|tls| tls.shown_as("admin"));
         let address = common.admin_listen;
         let listener = context.net.listen(address).await.with_context(|| format!("cannot listen on {address}"))?;
         Ok(Arc::new(AdminPort::new(context.clock.clone(), listener, tls)))
@@ -106,6 +70,7 @@ impl AdminListener {
 
     /// Serves requests until the process exits, so that health checks keep working during shutdown.
     pub(crate) fn start(self, context: &Context, port: Arc<AdminPort>) {
+        self.readiness.set_source(context, Arc::clone(&self.status));
         let (clock, source) = (context.clock.clone(), Arc::clone(&self.status));
         let cluster_metrics = self.api.as_ref().map(|_| ClusterMetrics::new(clock.clone(), Arc::clone(&source)));
         let status_pages = StatusPages { clock, source, last: Mutex::default() };
@@ -131,10 +96,10 @@ impl Routes {
         if !matches!(*request.method(), Method::GET | Method::HEAD) {
             return self.administer(request).await;
         }
+        if let Some(probe) = Probe::of(request.uri()) {
+            return Ok(self.listener.readiness.answer(probe).await);
+        }
         match request.uri().path() {
-            "/health/live" => Ok(text(StatusCode::OK, "")),
-            "/health/ready" if self.listener.readiness.get() => Ok(text(StatusCode::OK, "")),
-            "/health/ready" => Ok(text(StatusCode::SERVICE_UNAVAILABLE, "")),
             "/metrics" => Ok(text(StatusCode::OK, self.metrics().await)),
             "/admin/v1/status" => {
                 self.authenticate(request).await?;
@@ -156,11 +121,11 @@ impl Routes {
     }
 
     async fn metrics(&self) -> String {
-        let own = self.listener.metrics.render();
-        match &self.cluster_metrics {
-            Some(cluster) => own + &cluster.text().await,
-            None => own,
+        let mut page = telemetry::metrics::scrape(&self.status_pages.clock);
+        if let Some(cluster) = &self.cluster_metrics {
+            cluster.add_to(&mut page).await;
         }
+        page.to_string()
     }
 
     async fn heal(&self) -> Response<Bytes> {
@@ -213,7 +178,7 @@ impl StatusPages {
     }
 }
 
-fn text(status: StatusCode, body: impl Into<Bytes>) -> Response<Bytes> {
+pub(super) fn text(status: StatusCode, body: impl Into<Bytes>) -> Response<Bytes> {
     let mut response = Response::new(body.into());
     *response.status_mut() = status;
     response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8"));

@@ -2,22 +2,24 @@
 
 mod account;
 mod arguments;
+pub(crate) mod backup;
 mod client;
 mod collect;
 mod disk;
 mod exposition;
 mod heal;
-mod http;
+mod health;
+pub(crate) mod http;
 mod key;
 mod key_source;
 mod kms;
 mod listener;
 mod metadata;
-mod metrics;
 mod node;
 mod policy;
 mod problems;
 mod recover;
+mod restore;
 mod root_key;
 mod show;
 mod signed_client;
@@ -25,9 +27,10 @@ mod status;
 mod text;
 mod user;
 
+use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 
-use anyhow::Result;
+use anyhow::{Result, bail};
 use cairn_types::NodeId;
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 
@@ -39,9 +42,12 @@ use signed_client::SignedClient;
 use crate::{config, roles};
 
 pub(crate) use heal::HealPage;
-pub(crate) use listener::{AdminListener, Job, Readiness};
-pub(crate) use metrics::start_metrics;
-pub(crate) use status::{DiskLine, GroupCounts, MemberLine, NodeLine, ShardLine, StatusPage, StatusSource};
+pub(crate) use health::{Probe, Readiness};
+pub(crate) use http::SYSTEM_AUTHORITIES;
+pub(crate) use listener::{AdminListener, Job};
+pub(crate) use status::{
+    ClusterVerdict, DiskLine, GroupCounts, MemberLine, NodeLine, ShardLine, StatusPage, StatusSource, UpgradeLine,
+};
 
 const KEY_HELP: &str = "\
 Commands with --endpoint need an operator's certificate (--certificates) or an administrator's access key. Set
@@ -81,6 +87,8 @@ pub(crate) fn command() -> Command {
                 .about("Manages the metadata nodes, and repairs the metadata after failures")
                 .subcommand_required(true)
                 .subcommand(api_command("list", "Lists the metadata nodes, and how many shards each serves"))
+                .subcommands(backup::commands())
+                .subcommand(restore::command().arg(data().required(true)))
                 .subcommand(
                     api_command("add", "Adds a metadata node to a running cluster").arg(
                         Arg::new("address")
@@ -95,7 +103,7 @@ pub(crate) fn command() -> Command {
                             "Lets the last metadata member continue alone. Use this only if the others are lost for \
                              good",
                         )
-                        .arg(data().required(true)),
+                        .args([data().required(true), arguments::json_argument()]),
                 )
                 .subcommand(
                     api_command("remove", "Takes a metadata node out of all shards, after others have taken its place")
@@ -132,12 +140,16 @@ pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
             let member = || *matches.get_one::<u64>("member").expect("clap requires it");
             match verb {
                 "list" => signed(matches, metadata::list),
+                "backup" => signed(matches, |client, output| backup::take(client, output, matches)),
+                "restore" => restore::run(matches, &data(matches)?),
+                "check-restore" => signed(matches, |client, output| backup::check(client, output).map(drop)),
+                "finish-restore" => signed(matches, |client, output| backup::finish(client, output, matches)),
                 "add" => signed(matches, |client, output| metadata::add(client, output, matches)),
                 "remove" if !matches.contains_id("data") => {
                     signed(matches, |client, output| metadata::remove(client, output, member()))
                 }
-                "remove" => recover::remove(&data(matches)?, NodeId(member())),
-                _ => recover::recover(&data(matches)?),
+                "remove" => recover::remove(&data(matches)?, NodeId(member()), output(matches)),
+                _ => recover::recover(&data(matches)?, output(matches)),
             }
         }
         ("root-key", matches) => root_key::run(matches),
@@ -162,13 +174,26 @@ pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
 /// Runs a command whose requests need an administrator's key or an operator's certificate.
 fn signed(matches: &ArgMatches, command: impl FnOnce(&SignedClient, OutputFormat) -> Result<()>) -> Result<()> {
     let output = output(matches);
-    roles::run_client(async |context| command(&SignedClient::of(matches, context.clock)?, output))
+    roles::run_client(async |context| command(&SignedClient::of(matches, &context).await?, output))
 }
 
 /// Returns the directories in the argument `--data`.
 fn data(matches: &ArgMatches) -> Result<Vec<PathBuf>> {
     let given: Vec<String> = matches.get_many("data").into_iter().flatten().cloned().collect();
-    config::directories(&given)
+    let data = config::directories(&given)?;
+    refuse_root(&data)?;
+    Ok(data)
+}
+
+/// Fails if root is about to write in another user's directory. The server could not open the new files.
+fn refuse_root(data: &[PathBuf]) -> Result<()> {
+    for directory in data {
+        let uid = directory.metadata().map_or(0, |metadata| metadata.uid());
+        if uid != 0 && nix::unistd::geteuid().is_root() {
+            bail!("{} belongs to uid {uid}: run this command as that user, not as root", directory.display());
+        }
+    }
+    Ok(())
 }
 
 fn output(matches: &ArgMatches) -> OutputFormat {

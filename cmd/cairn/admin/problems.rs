@@ -3,7 +3,7 @@
 //! `cairn admin status` prints this list, `--check` turns it into an exit status, and `/metrics` counts it. So an alert
 //! never fires for something that the command does not show.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::show::gib;
 use super::status::{DiskLine, NodeLine, ShardLine, StatusPage};
@@ -27,11 +27,12 @@ pub(crate) enum ProblemKind {
     ShardWithoutLeader,
     MetadataMember,
     BelowFullRedundancy,
+    RestoreUnfinished,
     Unknown,
 }
 
 impl ProblemKind {
-    pub(crate) const ALL: [Self; 9] = [
+    pub(crate) const ALL: [Self; 10] = [
         Self::NodeDown,
         Self::DiskDown,
         Self::DiskMissing,
@@ -40,6 +41,7 @@ impl ProblemKind {
         Self::ShardWithoutLeader,
         Self::MetadataMember,
         Self::BelowFullRedundancy,
+        Self::RestoreUnfinished,
         Self::Unknown,
     ];
 
@@ -54,6 +56,7 @@ impl ProblemKind {
             Self::ShardWithoutLeader => "shard_without_leader",
             Self::MetadataMember => "metadata_member",
             Self::BelowFullRedundancy => "below_full_redundancy",
+            Self::RestoreUnfinished => "restore_unfinished",
             Self::Unknown => "unknown",
         }
     }
@@ -63,8 +66,16 @@ impl ProblemKind {
 pub(crate) fn problems(page: &StatusPage) -> Vec<Problem> {
     let nodes = page.nodes.iter().filter_map(of_node);
     let disks = page.disks.iter().filter_map(of_disk);
-    let shards = page.shards.iter().filter_map(of_shard);
-    nodes.chain(disks).chain(shards).chain(of_members(page)).chain(of_redundancy(page)).chain(unknowns(page)).collect()
+    let shards = page.shards.iter().filter_map(of_shard).chain(page.diverged_shards.iter().copied().map(of_divergence));
+    nodes
+        .chain(disks)
+        .chain(shards)
+        .chain(of_members(page))
+        .chain(of_catching_up(page))
+        .chain(of_redundancy(page))
+        .chain(of_restore(page))
+        .chain(unknowns(page))
+        .collect()
 }
 
 fn problem(kind: ProblemKind, text: String) -> Problem {
@@ -126,6 +137,12 @@ fn of_shard(line: &ShardLine) -> Option<Problem> {
     line.leader.is_none().then(|| problem(ProblemKind::ShardWithoutLeader, text()))
 }
 
+fn of_divergence(shard: u32) -> Problem {
+    let text =
+        format!("the members of shard {shard} have different rows: see \"Members differ\" in docs/operations.md");
+    problem(ProblemKind::MetadataMember, text)
+}
+
 /// Reports failed metadata members, once per node and reason instead of once per shard. Skips members on nodes that are
 /// down, because `of_node` already reports those nodes.
 fn of_members(page: &StatusPage) -> Vec<Problem> {
@@ -147,6 +164,13 @@ fn of_members(page: &StatusPage) -> Vec<Problem> {
     failed.into_iter().map(|failed| problem(ProblemKind::MetadataMember, text(failed))).collect()
 }
 
+fn of_catching_up(page: &StatusPage) -> Vec<Problem> {
+    let members = page.shards.iter().flat_map(|shard| &shard.members);
+    let nodes: BTreeSet<u64> = members.filter(|member| member.is_catching_up).map(|member| member.node).collect();
+    let text = |node| format!("metadata member {node} is catching up: wait before you stop another node");
+    nodes.into_iter().map(|node| problem(ProblemKind::MetadataMember, text(node))).collect()
+}
+
 fn of_redundancy(page: &StatusPage) -> Option<Problem> {
     let endangered = match (page.degraded_blobs, page.degraded_versions) {
         (Some(blobs @ 1..), _) => format!("{blobs} blobs"),
@@ -155,6 +179,15 @@ fn of_redundancy(page: &StatusPage) -> Option<Problem> {
     };
     let text = format!("{endangered} are below full redundancy: `cairn admin heal status` says what they need");
     Some(problem(ProblemKind::BelowFullRedundancy, text))
+}
+
+fn of_restore(page: &StatusPage) -> Option<Problem> {
+    let taken = page.unfinished_restore.as_ref()?;
+    let text = format!(
+        "the metadata was restored from the backup of {taken}: no space is freed until you run `cairn admin metadata \
+         finish-restore`"
+    );
+    Some(problem(ProblemKind::RestoreUnfinished, text))
 }
 
 /// Reports values that are missing from the page, because a missing value could hide a problem.
@@ -221,6 +254,13 @@ mod tests {
     fn blobs_of_a_removed_disk_are_a_problem_until_they_are_rebuilt() {
         let found = problems(&StatusPage { degraded_blobs: Some(12), ..well() });
         assert_eq!(found.iter().map(|problem| problem.kind).collect::<Vec<_>>(), [ProblemKind::BelowFullRedundancy]);
+    }
+
+    #[test]
+    fn a_member_that_catches_up_is_a_problem() {
+        let mut page = well();
+        page.shards[0].members.push(MemberLine { node: 1, is_catching_up: true, ..MemberLine::default() });
+        assert_eq!(problems(&page)[0].text, "metadata member 1 is catching up: wait before you stop another node");
     }
 
     #[test]

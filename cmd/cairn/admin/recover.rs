@@ -17,7 +17,9 @@ use cairn_metadata::{
 use cairn_runtime::Context;
 use cairn_runtime::production::{KvBudget, KvProfile, OpenDiskError, RocksKv};
 use cairn_types::{ClusterId, NodeId, ShardId};
+use serde::Serialize;
 
+use super::show::OutputFormat;
 use crate::directories;
 use crate::release::{self, WrongRelease};
 use crate::roles;
@@ -30,6 +32,7 @@ struct Member {
     /// Shards that the member has finished copying.
     shards: Vec<ShardId>,
     given_up: Vec<NodeId>,
+    given_up_below: NodeId,
     quarantine: Option<String>,
 }
 
@@ -39,66 +42,97 @@ impl Member {
     }
 }
 
+/// The result of a recovery, as `--json` prints it.
+#[derive(Serialize)]
+struct Recovery {
+    shards: Vec<ShardLine>,
+    /// Damage in the log of the member that continues.
+    faults: Vec<String>,
+}
+
+/// A shard that continues on a single member.
+#[derive(Serialize)]
+struct ShardLine {
+    shard: u32,
+    member: u64,
+    last_kept_entry: u64,
+    lost_members: Vec<u64>,
+}
+
+impl ShardLine {
+    fn new(member: NodeId, shard: &RecoveredShard) -> Self {
+        let lost_members = shard.lost_members.iter().map(|lost| lost.0).collect();
+        Self { shard: shard.shard.0, member: member.0, last_kept_entry: shard.last.0, lost_members }
+    }
+}
+
 /// Finds the metadata member that can continue alone, recovers its directory, and prints which changes are lost.
-pub(crate) fn recover(data: &[PathBuf]) -> Result<()> {
+pub(crate) fn recover(data: &[PathBuf], output: OutputFormat) -> Result<()> {
     roles::run_client(async |context| {
         let members = members(&context, data).await?;
         if let Some(survivors) = partial_survivors(&members)? {
-            return recover_each_shard(&context, &survivors).await;
+            return recover_each_shard(&context, &survivors, output).await;
         }
         let data_directory = &survivor(&members)?.data_directory;
         let MemberFiles { disk, kv, release } = open_files(data_directory)?;
         let recovered = recover_directory(&context, disk, kv, release).await;
         let recovered = recovered.with_context(|| format!("cannot recover {}", data_directory.display()))?;
-        println!("metadata member {} of cluster {} continues alone", recovered.node, recovered.cluster);
-        recovered.faults.iter().for_each(|fault| println!("its log was damaged: {fault}"));
-        recovered.shards.iter().for_each(print_shard);
-        println!("start the server again: it adds new metadata members");
-        Ok(())
+        let shards = recovered.shards.iter().map(|shard| ShardLine::new(recovered.node, shard)).collect();
+        let faults = recovered.faults.iter().map(ToString::to_string).collect();
+        output.print(&Recovery { shards, faults }, |_| {
+            let mut text =
+                format!("metadata member {} of cluster {} continues alone\n", recovered.node, recovered.cluster);
+            text.extend(recovered.faults.iter().map(|fault| format!("its log was damaged: {fault}\n")));
+            text.extend(recovered.shards.iter().map(describe_shard));
+            text + "start the server again: it adds new metadata members\n"
+        })
     })
 }
 
-async fn recover_each_shard(context: &Context, survivors: &[&Member]) -> Result<()> {
+async fn recover_each_shard(context: &Context, survivors: &[&Member], output: OutputFormat) -> Result<()> {
     let files = survivors.iter().map(|member| open_files(&member.data_directory)).collect::<Result<_>>()?;
     let recovered = recover_shards(context, files).await.context("the recovery is unfinished: run it again")?;
     ensure!(!recovered.alone.is_empty(), "a majority of each shard is here: just start");
+    let (mut lines, mut text) = (Vec::new(), String::new());
     for (node, shards) in &recovered.alone {
-        println!("metadata member {node} continues alone in these shards:");
-        shards.iter().for_each(print_shard);
+        lines.extend(shards.iter().map(|shard| ShardLine::new(*node, shard)));
+        let title = format!("metadata member {node} continues alone in these shards:\n");
+        text.extend([title].into_iter().chain(shards.iter().map(describe_shard)));
     }
-    println!("start the nodes of all these directories again, and then remove the lost nodes:");
-    recovered.given_up.iter().for_each(|node| println!("  cairn admin metadata remove {}", node.0));
-    Ok(())
+    text += "start the nodes of all these directories again, and then remove the lost nodes:\n";
+    text.extend(recovered.given_up.iter().map(|node| format!("  cairn admin metadata remove {}\n", node.0)));
+    output.print(&Recovery { shards: lines, faults: Vec::new() }, |_| text)
 }
 
-fn open_files(data_directory: &Path) -> Result<MemberFiles> {
+pub(super) fn open_files(data_directory: &Path) -> Result<MemberFiles> {
     let disk = directories::open(data_directory, directories::METADATA)?;
     let rows = directories::engine(data_directory, directories::ROWS);
     let kv = RocksKv::open(&rows, KvProfile::Metadata, &KvBudget::new(16 << 20, 16 << 20))?;
     Ok(MemberFiles { disk, kv: Arc::new(kv), release: release::own() })
 }
 
-fn print_shard(shard: &RecoveredShard) {
+fn describe_shard(shard: &RecoveredShard) -> String {
     let lost: Vec<String> = shard.lost_members.iter().map(ToString::to_string).collect();
-    println!(
-        "  shard {}: changes up to log entry {} are kept; later ones that only member {} had stored are lost",
+    format!(
+        "  shard {}: changes up to log entry {} are kept; later ones that only member {} had stored are lost\n",
         shard.shard,
         shard.last,
         lost.join(" and ")
-    );
+    )
 }
 
 /// Marks `member` as given up in the directories of all other members. They reject it from now on, and the server
 /// replaces it at the next start.
-pub(crate) fn remove(data: &[PathBuf], member: NodeId) -> Result<()> {
+pub(crate) fn remove(data: &[PathBuf], member: NodeId, output: OutputFormat) -> Result<()> {
     roles::run_client(async |context| {
         let members = members(&context, data).await?;
         for other in remaining_members(&members, member)? {
             let disk = directories::open(&other.data_directory, directories::METADATA)?;
             give_up_members(&disk, &[member]).await.context("cannot record that the member is given up")?;
         }
-        println!("metadata member {} is given up. Start the server again: it adds a new member", member.0);
-        Ok(())
+        output.print(&serde_json::json!({}), |_| {
+            format!("metadata member {} is given up. Start the server again: it adds a new member\n", member.0)
+        })
     })
 }
 
@@ -111,7 +145,7 @@ async fn members(context: &Context, data: &[PathBuf]) -> Result<Vec<Member>> {
             Ok(member) => members.extend(member),
             Err(error) if matches!(error.downcast_ref(), Some(OpenDiskError::InUse { .. })) => return Err(error),
             Err(error) if error.is::<WrongRelease>() => return Err(error),
-            Err(error) => println!("the metadata in {} cannot be read: {error:#}", data_directory.display()),
+            Err(error) => eprintln!("the metadata in {} cannot be read: {error:#}", data_directory.display()),
         }
     }
     if members.is_empty() {
@@ -121,7 +155,7 @@ async fn members(context: &Context, data: &[PathBuf]) -> Result<Vec<Member>> {
 }
 
 /// Returns `data` and the directories that `cairn admin disk add` gave to the server. These may hold members too.
-fn with_added_directories(data: &[PathBuf]) -> BTreeSet<PathBuf> {
+pub(super) fn with_added_directories(data: &[PathBuf]) -> BTreeSet<PathBuf> {
     let added = data.iter().flat_map(|directory| directories::added_directories(directory).unwrap_or_default());
     added.chain(data.iter().filter_map(|directory| std::path::absolute(directory).ok())).collect()
 }
@@ -139,6 +173,7 @@ async fn member(context: &Context, data_directory: &Path) -> Result<Option<Membe
         node: stopped.identity.node,
         shards: stopped.copied,
         given_up: stopped.identity.given_up,
+        given_up_below: stopped.identity.given_up_below,
         quarantine: stopped.quarantine,
     }))
 }
@@ -146,7 +181,8 @@ async fn member(context: &Context, data_directory: &Path) -> Result<Option<Membe
 /// Filters out every member that another member has marked as given up.
 fn not_given_up(members: &[Member]) -> Vec<&Member> {
     let given_up: BTreeSet<NodeId> = members.iter().flat_map(|member| &member.given_up).copied().collect();
-    members.iter().filter(|member| !given_up.contains(&member.node)).collect()
+    let first = members.iter().map(|member| member.given_up_below).max().unwrap_or_default();
+    members.iter().filter(|member| member.node >= first && !given_up.contains(&member.node)).collect()
 }
 
 /// Returns the undamaged members if their shards must be combined, and `None` if [`survivor`] decides. Fails if a
@@ -238,6 +274,7 @@ mod tests {
             node: NodeId(node),
             shards: (0..9).map(ShardId).collect(),
             given_up: Vec::new(),
+            given_up_below: NodeId(0),
             quarantine: quarantine.map(str::to_owned),
         }
     }

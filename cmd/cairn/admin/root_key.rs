@@ -14,7 +14,7 @@ use clap::{Arg, ArgAction, ArgMatches, Command};
 use super::arguments::json_argument;
 use super::show::{OutputFormat, fields};
 use crate::founding::{ClusterKeySource, check_cluster_key};
-use crate::{cluster, config, credentials, founding, roles, root_key};
+use crate::{cluster, credentials, founding, roles, root_key};
 
 const WAIT_MAX: Duration = Duration::from_secs(30);
 
@@ -37,10 +37,9 @@ pub(super) fn command() -> Command {
 /// running nodes.
 pub(super) fn run(matches: &ArgMatches) -> Result<()> {
     let source = ClusterKeySource::of(matches)?;
-    let given: Vec<String> = matches.get_many("data").into_iter().flatten().cloned().collect();
     let pair = credentials::generate(&roles::entropy());
     let retired = roles::run_client(async |context| {
-        if given.is_empty() {
+        if !matches.contains_id("data") {
             if !matches.contains_id("metadata") {
                 bail!("give --data for a stopped `cairn server`, or --metadata for running metadata nodes");
             }
@@ -50,7 +49,7 @@ pub(super) fn run(matches: &ArgMatches) -> Result<()> {
             let client = cluster::Contacts::of(matches)?.client(&context).await?;
             return give(&context, &client, &key, &pair).await;
         }
-        let data = config::directories(&given)?;
+        let data = super::data(matches)?;
         let source = source.or_else(|| founding::known_cluster_key(&data));
         let key = source.context("no directory contains the file cluster-key: name a copy with --cluster-key-file")?;
         let key = key.read(&context.entropy)?;

@@ -1,14 +1,11 @@
 //! Calls the admin API with requests that carry an administrator's signature or an operator's certificate.
 
-use std::path::PathBuf;
-
 use anyhow::{Context as _, Result, bail};
 use cairn_gateway::admin::{AdminFailure, Operation, PATH_PREFIX, SERVICE};
-use cairn_runtime::Clock;
+use cairn_runtime::{Clock, Context};
 use cairn_s3::auth::SecretKey;
 use cairn_s3::auth::sign::{Signer, UnsignedRequest};
 use cairn_s3::payload::PayloadMode;
-use cairn_tls::{Credentials, Role};
 use clap::ArgMatches;
 use http::{HeaderMap, HeaderValue, Method};
 use serde::de::DeserializeOwned;
@@ -17,6 +14,7 @@ use sha2::{Digest, Sha256};
 use super::arguments::required;
 use super::http::{Endpoint, Request, exchange};
 use super::key_source::{self, Administrator};
+use crate::cluster::Contacts;
 
 /// Region used to sign requests. Every admin listener accepts it, regardless of the cluster's real region.
 const REGION: &str = "us-east-1";
@@ -30,10 +28,11 @@ pub(super) struct SignedClient {
 
 impl SignedClient {
     /// Uses the operator's certificate if the command names one, and otherwise the key pair in the environment.
-    pub(super) fn of(matches: &ArgMatches, clock: Clock) -> Result<Self> {
-        let url = required(matches, "endpoint");
-        if let Some(folder) = matches.get_one::<PathBuf>("certificates") {
-            let endpoint = Endpoint::for_operator(url, &Credentials::read(folder, Role::Operator)?)?;
+    pub(super) async fn of(matches: &ArgMatches, context: &Context) -> Result<Self> {
+        let (url, clock) = (required(matches, "endpoint"), context.clock.clone());
+        if matches.contains_id("certificates") {
+            let trust = Contacts::of(matches)?.informed_trust(context).await?;
+            let endpoint = Endpoint::for_operator(url, &trust.credentials)?;
             return Ok(Self { endpoint, signer: None, clock });
         }
         let Administrator { access_key, secret_key } = key_source::from_environment()?;

@@ -2,6 +2,7 @@
 
 use async_trait::async_trait;
 use cairn_metadata::MetadataError;
+use cairn_types::NodeId;
 use serde::{Deserialize, Serialize};
 
 use super::heal::HealPage;
@@ -13,6 +14,18 @@ pub(crate) trait StatusSource: Send + Sync + 'static {
 
     /// Returns the healer's summary.
     async fn heal(&self) -> Result<HealPage, MetadataError>;
+
+    /// Asks all nodes whether writes are possible, and whether the cluster can do without the node `leaving`.
+    async fn verdict(&self, leaving: Option<NodeId>) -> ClusterVerdict;
+}
+
+/// The answer to a health check. The strings are reasons for operators.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) enum ClusterVerdict {
+    Fine,
+    Unavailable(String),
+    /// Writes are possible, but the node must stay.
+    NodeNeeded(String),
 }
 
 /// The status of a cluster. A count is `None` if it is unknown because a shard did not answer.
@@ -32,6 +45,13 @@ pub(crate) struct StatusPage {
     pub(crate) degraded_blobs: Option<u64>,
     /// Deleted objects and parts whose space is still to be freed.
     pub(crate) garbage_rows: Option<u64>,
+    /// While a restore is unfinished: the time at which its backup was taken.
+    pub(crate) unfinished_restore: Option<String>,
+    /// Shards whose members have written different rows for the same commands.
+    #[serde(default)]
+    pub(crate) diverged_shards: Vec<u32>,
+    /// Present while an upgrade is unfinished.
+    pub(crate) upgrade: Option<UpgradeLine>,
 }
 
 #[derive(Serialize, Deserialize, Default, Debug)]
@@ -56,6 +76,9 @@ pub(crate) struct DiskLine {
     pub(crate) directory: String,
     /// Size of the device.
     pub(crate) capacity_bytes: u64,
+    /// Free space of the device; 0 if the disk is full.
+    #[serde(default)]
+    pub(crate) free_bytes: u64,
     /// Bytes occupied by fragments, including deleted fragments whose space is not yet reclaimed.
     pub(crate) used_bytes: u64,
     /// Payload bytes of the fragments that are not deleted.
@@ -90,4 +113,15 @@ pub(crate) struct MemberLine {
     /// calculated.
     #[serde(default)]
     pub(crate) failure: Option<String>,
+    /// Whether the member still starts, or lacks many entries. Its node is not ready then.
+    #[serde(default)]
+    pub(crate) is_catching_up: bool,
+}
+
+#[derive(Serialize, Deserialize, Debug)]
+pub(crate) struct UpgradeLine {
+    /// The new release.
+    pub(crate) release: String,
+    /// False once `cairn cluster upgrade finish` has begun.
+    pub(crate) can_roll_back: bool,
 }

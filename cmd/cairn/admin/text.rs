@@ -15,6 +15,14 @@ pub(super) fn text(page: &StatusPage) -> String {
 fn write(page: &StatusPage, to: &mut String) -> fmt::Result {
     let or_unknown = |text: &Option<String>| text.clone().unwrap_or_else(unknown);
     writeln!(to, "cluster {} in {}", or_unknown(&page.cluster), or_unknown(&page.region))?;
+    if let Some(upgrade) = &page.upgrade {
+        let state = if upgrade.can_roll_back {
+            "the old release can still come back"
+        } else {
+            "if `cairn cluster upgrade finish` was interrupted, run it again"
+        };
+        writeln!(to, "the upgrade to release {} is not finished: {state}", upgrade.release)?;
+    }
     page.nodes.iter().try_for_each(|line| node(line, to))?;
     page.disks.iter().try_for_each(|line| disk(line, to))?;
     page.shards.iter().try_for_each(|line| shard(line, to))?;
@@ -86,6 +94,7 @@ mod tests {
             state: state.to_owned(),
             directory: format!("/mnt/{disk}"),
             capacity_bytes: 8 * GIB,
+            free_bytes: 6 * GIB,
             used_bytes: 2 * GIB,
             live_bytes: GIB,
             fragments: 700,
@@ -99,6 +108,7 @@ mod tests {
         let member = |(node, lag_entries)| MemberLine { node, lag_entries, ..MemberLine::default() };
         let members = members.map(member);
         let page = StatusPage {
+            unfinished_restore: None,
             cluster: Some("c1".to_owned()),
             region: Some("us-east-1".to_owned()),
             nodes: vec![NodeLine {
@@ -114,6 +124,8 @@ mod tests {
             degraded_versions: Some(3),
             degraded_blobs: Some(5),
             garbage_rows: None,
+            diverged_shards: Vec::new(),
+            upgrade: None,
         };
         let lines = [
             "cluster c1 in us-east-1",

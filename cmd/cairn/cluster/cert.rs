@@ -18,10 +18,13 @@ use super::cert_directory::{CertificateDirectory, LIFETIME_DEFAULT, OPERATOR};
 use super::contacts::{Contacts, certificates_argument, metadata_argument};
 use crate::admin::table;
 use crate::roles::{self, register};
-use crate::{braces, config};
+use crate::{braces, config, directories};
 
 /// Longest wait for the root shard.
 const WAIT_MAX: Duration = Duration::from_secs(30);
+
+/// Longest wait for the status of a metadata node.
+const STATUS_WAIT_MAX: Duration = Duration::from_secs(2);
 
 pub(super) fn command() -> Command {
     let directory = Arg::new("dir")
@@ -39,6 +42,7 @@ pub(super) fn command() -> Command {
         .help("lifetime of new certificates, such as 720h [default: five years]");
     let host = Arg::new("host").long("host").value_name("HOST").action(ArgAction::Append);
     let serial = Arg::new("serial").long("serial").value_name("SERIAL").value_parser(str::parse::<Serial>);
+    let again = Arg::new("again").long("again").action(ArgAction::SetTrue).conflicts_with_all(["name", "serial"]);
     let cluster = [metadata_argument(), certificates_argument()];
     let verb = |name: &'static str, about: &'static str| Command::new(name).about(about).arg(&directory);
     let verbs = [
@@ -55,8 +59,9 @@ pub(super) fn command() -> Command {
             .arg(Arg::new("step").value_name("STEP").required(true).value_parser(["begin", "reissue", "finish"]))
             .arg(lifetime),
         verb("revoke", "Makes a running cluster refuse all certificates of a name, or one certificate, for good")
-            .arg(names.required_unless_present("serial").conflicts_with("serial"))
+            .arg(names.required_unless_present_any(["serial", "again"]).conflicts_with("serial"))
             .arg(serial.help("serial number of the certificate, which may come from another tool"))
+            .arg(again.help("repeat all revocations that were made with this operator's folder, after a recovery"))
             .args(&cluster),
         Command::new("refused").about("Lists the revoked certificates and removed nodes of a cluster").args(&cluster),
         Command::new("readmit")
@@ -77,6 +82,7 @@ pub(super) fn run(matches: &ArgMatches) -> Result<()> {
         ("renew", matches) => renew(matches),
         ("list", matches) => list(matches),
         ("rotate", matches) => rotate(matches),
+        ("revoke", matches) if matches.get_flag("again") => revoke_again(matches),
         ("revoke", matches) => revoke(matches),
         ("refused", matches) => refused(matches),
         ("readmit", matches) => readmit(matches),
@@ -177,15 +183,40 @@ fn revoke(matches: &ArgMatches) -> Result<()> {
     with_cluster(matches, async |client, deadline| {
         if let (Some(serial), true) = (serial, chosen.is_empty()) {
             submit_revocation(client, serial, UnixMillis(0), deadline).await?;
+            note_for_operator(matches, serial);
             println!("certificate {serial} is revoked. It is not listed in {}", path(matches).display());
         }
         for facts in &chosen {
             submit_revocation(client, &facts.serial, facts.expires, deadline).await?;
+            note_for_operator(matches, &facts.serial);
             directory.iter().try_for_each(|directory| directory.note_revoked(&facts.serial))?;
             println!("certificate {} of {} is revoked", facts.serial, facts.identity);
         }
         Ok(())
     })
+}
+
+/// Adds a serial number to the file `revoked` in the operator's folder, which all commands read. The folder may be
+/// read-only, and the revocation holds anyway.
+fn note_for_operator(matches: &ArgMatches, serial: &Serial) {
+    if let Err(error) = directories::keep_revocations(operator_folder(matches), &[serial.clone()].into()) {
+        eprintln!("the revocation is not noted beside your certificate: {error:#}");
+    }
+}
+
+fn revoke_again(matches: &ArgMatches) -> Result<()> {
+    let noted = directories::known_refusals(operator_folder(matches))?.revoked;
+    with_cluster(matches, async |client, deadline| {
+        for serial in &noted {
+            submit_revocation(client, serial, UnixMillis(0), deadline).await?;
+        }
+        println!("{} certificates are revoked again", noted.len());
+        Ok(())
+    })
+}
+
+fn operator_folder(matches: &ArgMatches) -> &PathBuf {
+    matches.get_one("certificates").expect("clap requires the argument")
 }
 
 async fn submit_revocation(
@@ -206,7 +237,14 @@ async fn submit_revocation(
 }
 
 fn refused(matches: &ArgMatches) -> Result<()> {
-    let peers = known_peers(&with_cluster(matches, register::roster)?);
+    let peers = with_cluster(matches, async |client, deadline| {
+        let mut refusals = known_peers(&register::roster(client, deadline).await?).refusals;
+        // After a recovery, the nodes may know of revocations that the root shard has lost.
+        for (_, status) in client.status(cairn_runtime::Context::current().clock.now() + STATUS_WAIT_MAX).await {
+            refusals.revoked.extend(status.unwrap_or_default().refusals().revoked);
+        }
+        Ok(refusals)
+    })?;
     peers.revoked.iter().for_each(|serial| println!("certificate {serial} is revoked"));
     peers.removed.iter().for_each(|identity| println!("{identity} was removed"));
     Ok(())
@@ -215,7 +253,7 @@ fn refused(matches: &ArgMatches) -> Result<()> {
 /// Registers a new node without an address. The next empty node with this name takes its place.
 fn readmit(matches: &ArgMatches) -> Result<()> {
     with_cluster(matches, async |client, deadline| {
-        let removed = known_peers(&register::roster(client, deadline).await?).removed;
+        let removed = known_peers(&register::roster(client, deadline).await?).refusals.removed;
         let cluster = register::cluster(&cairn_runtime::Context::current(), client, deadline).await?.cluster;
         for identity in identities(matches)? {
             ensure!(removed.contains(&identity), "{identity} is not a removed node: see `cairn cluster cert refused`");

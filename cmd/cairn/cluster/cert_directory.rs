@@ -33,7 +33,7 @@ const ISSUED: &str = "ca/issued";
 pub(super) const OPERATOR: &str = "operator";
 
 /// Five years. Certificates that were made together expire together, which would stop the whole cluster.
-pub(super) const LIFETIME_DEFAULT: Duration = Duration::from_secs(5 * 365 * 86_400);
+pub(crate) const LIFETIME_DEFAULT: Duration = Duration::from_secs(5 * 365 * 86_400);
 
 pub(super) struct CertificateDirectory {
     path: PathBuf,
@@ -194,8 +194,7 @@ impl CertificateDirectory {
 
     fn authority(&self, file: &str) -> Result<Authority> {
         let path = self.path.join(file);
-        let read = || -> Result<Authority> { Ok(Authority::parse(&std::fs::read_to_string(&path)?)?) };
-        read().with_context(|| format!("cannot read {}", path.display()))
+        Authority::read(&path).with_context(|| format!("cannot read {}", path.display()))
     }
 
     fn has(&self, file: &str) -> bool {

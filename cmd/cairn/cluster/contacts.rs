@@ -12,7 +12,7 @@ use cairn_tls::Role;
 use cairn_types::Address;
 use clap::{Arg, ArgAction, ArgMatches, value_parser};
 
-use crate::roles::{self, Trust};
+use crate::roles::{self, Survey, Trust};
 
 /// Longest wait for the first answer of a metadata node.
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(2);
@@ -57,7 +57,7 @@ impl Contacts {
         self.metadata.iter().map(|text| Ok(text.parse()?)).collect()
     }
 
-    pub(super) fn trust(&self, context: &Context) -> Result<Trust> {
+    pub(crate) fn trust(&self, context: &Context) -> Result<Trust> {
         Trust::open(context, &self.certificates, Role::Operator)
     }
 
@@ -68,6 +68,19 @@ impl Contacts {
         let directory = Directory::new();
         roles::find(context, trust, self.addresses()?, None, directory.clone());
         Ok(MetadataClient::new(context.clone(), directory))
+    }
+
+    /// Returns the operator's trust, which refuses the peers that the metadata nodes refuse. Needs no leader.
+    pub(crate) async fn informed_trust(&self, context: &Context) -> Result<Trust> {
+        let trust = self.trust(context)?;
+        if !self.metadata.is_empty() && !Survey::new(context, trust.clone()).learn_refusals(&self.addresses()?).await {
+            self.check_certificates(context, &trust).await?;
+            bail!(
+                "cannot read the revoked certificates: no member answers at {} (set by --metadata or CAIRN_METADATA)",
+                self.metadata.join(", ")
+            );
+        }
+        Ok(trust)
     }
 
     async fn check_certificates(&self, context: &Context, trust: &Trust) -> Result<()> {

@@ -156,6 +156,7 @@ pub(crate) fn initialise(request: &InitRequest<'_>) -> Result<Initialised> {
         let mut waiting: Vec<(Address, NodeStatus)> = Vec::new();
         for address in request.contacts.addresses()? {
             let status = answer(&context, &transport, &address, deadline).await?;
+            require_single_node(&context, &transport, &address, &status).await?;
             if let Some((other, _)) = waiting.iter().find(|(_, other)| other.name == status.name) {
                 bail!("{other} and {address} both have the name {}: give each node its own certificate", status.name);
             }
@@ -207,6 +208,22 @@ async fn answer(
         }
         context.clock.sleep(PAUSE).await;
     }
+}
+
+/// Fails if a second node answers under the DNS name in `address`. The cluster would be made without that node.
+async fn require_single_node(
+    context: &Context,
+    transport: &Arc<dyn Transport>,
+    address: &Address,
+    first: &NodeStatus,
+) -> Result<()> {
+    for one in context.net.resolve(address).await.unwrap_or_default() {
+        let node = RemoteMetadata::new(Arc::clone(transport), Peer::contact(one));
+        if node.probe(context.clock.now() + ANSWER_WAIT_MAX).await.is_ok_and(|status| status.name != first.name) {
+            bail!("{address} stands for several metadata nodes: name each node by an address of its own");
+        }
+    }
+    Ok(())
 }
 
 /// Assigns node ids to the first members of the cluster. A node that has an id from an earlier attempt keeps it.

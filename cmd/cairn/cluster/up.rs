@@ -97,7 +97,7 @@ impl Supervisor<'_> {
         if self.file.is_unfinished {
             self.make_cluster()?;
         }
-        self.start_role("storage", "/health/ready")?;
+        self.start_role("storage", "/health/serving")?;
         // Run this step on every start, in case an earlier start was interrupted before reaching it. The step is
         // idempotent.
         init::grow(&self.file.contacts(), self.file.addresses("storage").len())?;

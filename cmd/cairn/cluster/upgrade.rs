@@ -56,7 +56,7 @@ pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
 }
 
 async fn finish(context: &Context, client: &MetadataClient, status: &Status) -> Result<()> {
-    let (target, obstacles) = (status.newest_release(), status.obstacles());
+    let (target, obstacles) = (status.target(), status.obstacles());
     if status.is_finished() && !has_shard_below(context, client, target.format).await? {
         println!("nothing to finish: the cluster has format {}, and no process knows a newer one", target.format);
         return Ok(());
@@ -101,6 +101,7 @@ struct Process {
     member: MemberNode,
     /// The answer of a metadata node.
     answer: Option<NodeStatus>,
+    release: ReleaseInfo,
 }
 
 impl Status {
@@ -133,11 +134,13 @@ impl Status {
             let is_in_use = member.row.profile.has_role("storage") || has_session;
             register::keeps_metadata(&map, member.node) || (is_in_use && member.row.state != NodeState::Removed)
         };
-        let process = |member: MemberNode| {
-            let mut answers = answers.iter().filter_map(|(_, answer)| answer.as_ref().ok());
-            Process { answer: answers.find(|answer| answer.node == member.node).cloned(), member }
-        };
-        Ok(Self { root, processes: members.nodes.into_iter().filter(takes_part).map(process).collect() })
+        let mut processes = Vec::new();
+        for member in members.nodes.into_iter().filter(takes_part) {
+            let answer = answers.iter().flat_map(|(_, answer)| answer).find(|answer| answer.node == member.node);
+            let process = |release| Process { member: member.clone(), answer: answer.cloned(), release };
+            processes.extend(release::running_on(&member, answer, &open).into_iter().map(process));
+        }
+        Ok(Self { root, processes })
     }
 
     fn metadata_nodes(&self) -> impl Iterator<Item = &Process> {
@@ -154,30 +157,28 @@ impl Status {
             .find(|one| one.answer.as_ref().is_none_or(|answer| answer.directory_format < target.format))
     }
 
-    fn newest_release(&self) -> ReleaseInfo {
-        let required = release::required_by(&self.root);
-        let newer = self.processes.iter().map(Process::release).filter(|release| release.format > required.format);
-        newer.max_by_key(|release| release.format).cloned().unwrap_or(required)
+    fn target(&self) -> ReleaseInfo {
+        release::upgrade_target(&self.root, self.processes.iter().map(|process| &process.release))
     }
 
     fn is_finished(&self) -> bool {
-        self.newest_release().format == self.root.format
+        self.target().format == self.root.format
     }
 
     fn can_roll_back(&self) -> bool {
-        self.newest_release().format > release::required_by(&self.root).format
+        self.target().format > release::required_by(&self.root).format
     }
 
     /// Returns the reasons why the upgrade cannot be finished now.
     fn obstacles(&self) -> Vec<String> {
-        let target = self.newest_release();
+        let target = self.target();
         self.processes.iter().filter_map(|one| Some(format!("{} {}", one.name(), one.obstacle(&target)?))).collect()
     }
 
     fn print(&self) {
         println!("the cluster has format {}", self.root.format);
         for process in &self.processes {
-            let (release, node) = (process.release(), process.member.node.0);
+            let (release, node) = (&process.release, process.member.node.0);
             println!("  {} (node {node}): release {}, knows format {}", process.name(), release.name, release.format);
         }
         let obstacles = self.obstacles();
@@ -218,12 +219,6 @@ impl Process {
         &self.member.row.profile.name
     }
 
-    /// Returns the release of the process. A metadata node registers only some seconds after its start, so its own
-    /// answer is preferred.
-    fn release(&self) -> &ReleaseInfo {
-        self.answer.as_ref().map_or(&self.member.row.profile.release, |answer| &answer.release)
-    }
-
     fn obstacle(&self, target: &ReleaseInfo) -> Option<String> {
         let has_failed = |shard: &ShardStatus| !shard.failure.is_empty();
         match &self.answer {
@@ -231,15 +226,15 @@ impl Process {
             Some(answer) if !answer.quarantine.is_empty() || answer.shards.iter().any(has_failed) => {
                 Some("is quarantined or has a failed shard: see `cairn admin status`".to_owned())
             }
-            _ if self.release().format < target.format => {
-                Some(format!("has release {}: start it with release {}", self.release().name, target.name))
+            _ if self.release.format < target.format => {
+                Some(format!("has release {}: start it with release {}", self.release.name, target.name))
             }
             _ => None,
         }
     }
 
     fn to_json(&self) -> Value {
-        let release = self.release();
+        let release = &self.release;
         json!({ "node": self.member.node.0, "name": self.name(), "release": release.name, "format": release.format.0 })
     }
 

@@ -3,11 +3,14 @@
 
 use std::fmt::Write;
 
+use super::fixed_limits;
 use super::key::{Count, Key, Role};
 
 const ALL: &[Role] = &Role::ALL;
 const NODES: &[Role] = &[Role::Metadata, Role::Storage, Role::Gateway];
 const S3: &[Role] = &[Role::Server, Role::Gateway];
+const MEMBERS: &[Role] = &[Role::Server, Role::Metadata];
+const DISKS: &[Role] = &[Role::Server, Role::Storage];
 const STORES: &[Role] = &[Role::Server, Role::Metadata, Role::Storage];
 
 const fn one(name: &'static str, roles: &'static [Role], value: &'static str, purpose: &'static str) -> Key {
@@ -56,7 +59,7 @@ const KEYS: &[Key] = &[
         "DNS name or IP address at which the other processes reach this node; by default `node-listen`",
     ),
     with_default(
-        "127.0.0.1:9001",
+        "127.0.0.1:9002",
         one("admin-listen", ALL, "address:port", "address of the health checks, the metrics and the admin API"),
     ),
     many(
@@ -171,7 +174,7 @@ const KEYS: &[Key] = &[
     one(
         "root-access-key",
         &[Role::Server],
-        "3 to 128 letters, digits, - and _",
+        "3 to 128 letters, digits and - _ . @",
         "access key of the root account; used only when the cluster is made",
     ),
     one("root-access-key-file", &[Role::Server], "path", "file that contains `root-access-key`"),
@@ -198,13 +201,97 @@ const KEYS: &[Key] = &[
             "greatest size of a segment, the file in which a disk keeps fragments",
         ),
     ),
+    one(
+        "memory",
+        ALL,
+        "size, 256MiB or more",
+        "budget for all caches and buffers; by default the limit of the container, or the memory of the machine",
+    ),
+    one("upload-memory", S3, "size, 24MiB or more", "bodies on their way to the disks; further uploads wait"),
+    one(
+        "download-memory",
+        S3,
+        "size, 1MiB or more",
+        "bodies on their way to clients; further downloads are read in smaller steps",
+    ),
+    one(
+        "document-memory",
+        S3,
+        "size, 18MiB or more",
+        "XML and JSON bodies, and the fields of forms; further requests get SlowDown",
+    ),
+    one(
+        "archive-memory",
+        S3,
+        "size, 1MiB or more",
+        "archives that are being unpacked; each file needs up to 4 KiB, and one account may use half",
+    ),
+    one(
+        "metadata-memory",
+        MEMBERS,
+        "size, 16MiB or more",
+        "cache of the metadata; in `cairn server` also of the disks' indexes",
+    ),
+    one(
+        "metadata-log-memory",
+        MEMBERS,
+        "size, 4MiB or more",
+        "recent log entries of each metadata member; beyond that, the member writes its rows to disk early",
+    ),
+    one(
+        "metadata-queue-memory",
+        MEMBERS,
+        "size, 2MiB or more",
+        "unanswered commands of each metadata member; further commands wait",
+    ),
+    one(
+        "write-buffer-memory",
+        STORES,
+        "size, 16MiB or more",
+        "changed rows of the metadata and of the disks' indexes, until they are written",
+    ),
+    one("index-memory", &[Role::Storage], "size, 16MiB or more", "cache of the disks' indexes"),
+    one(
+        "receive-memory",
+        &[Role::Storage],
+        "size, 32MiB or more",
+        "fragments that arrive from other processes; further fragments wait",
+    ),
+    one("disk-memory", DISKS, "size", "cached digests and idle buffers of each disk"),
     with_default(
-        "512MiB",
+        "128MiB",
         one(
-            "gateway-memory",
+            "disk-queue-size",
+            DISKS,
+            "size, 16MiB to 256MiB",
+            "fragments that one disk receives at once; further fragments wait",
+        ),
+    ),
+    with_default(
+        "2000",
+        one(
+            "collect-rate",
             S3,
-            "size, 64MiB or more",
-            "memory for the payload of all requests together; further requests wait",
+            "number, 100 or more",
+            "fragments of deleted objects that are freed per second and disk",
+        ),
+    ),
+    with_default(
+        "2000",
+        one(
+            "sweep-rate",
+            DISKS,
+            "number, 100 or more",
+            "fragments that the search for orphans checks per second and disk",
+        ),
+    ),
+    with_default(
+        "5GiB",
+        one(
+            "archive-size-max",
+            S3,
+            "size, 0 to 1TiB",
+            "greatest size of an archive after decompression; 0 refuses all archives",
         ),
     ),
     with_default(
@@ -216,13 +303,32 @@ const KEYS: &[Key] = &[
             "objects up to this size are stored in the metadata, without fragments",
         ),
     ),
+    one(
+        "connections-max",
+        S3,
+        "number, 16 or more",
+        "client connections at once; a new one beyond that closes the connection that was idle longest",
+    ),
     with_default(
-        "4096",
+        "75s",
         one(
-            "connections-max",
+            "idle-timeout",
             S3,
-            "number, 16 or more",
-            "client connections at once; a new one beyond that closes the connection that was idle longest",
+            "duration, 1s or more",
+            "time after which an idle connection is closed; keep it above the load balancer's",
+        ),
+    ),
+    with_default(
+        "30s",
+        one("upload-timeout", S3, "duration, 1s or more", "longest wait for the next 4 KiB of a request body"),
+    ),
+    with_default(
+        "60s",
+        one(
+            "download-timeout",
+            S3,
+            "duration, 1s or more",
+            "longest wait for a client that has stopped reading its answer",
         ),
     ),
     with_default(
@@ -242,12 +348,6 @@ const KEYS: &[Key] = &[
             "duration",
             "time after the first start of a new release during which the old release can come back",
         ),
-    ),
-    one(
-        "metadata-memory",
-        &[Role::Server, Role::Metadata],
-        "size, 16MiB to 1TiB",
-        "cache of the metadata's engine; by default a quarter of the memory that the process may use",
     ),
     with_default(
         "5min",
@@ -279,6 +379,21 @@ const KEYS: &[Key] = &[
         ),
     ),
     with_default("text", one("log-format", ALL, "text or json", "format of the log")),
+    one("access-log", S3, "file, or stdout", "where one JSON line for each request is written; off unless set"),
+    one(
+        "trace-endpoint",
+        ALL,
+        "URL, such as http://collector:4318",
+        "where traces are sent, as OTLP over HTTP; off unless set",
+    ),
+    with_default(
+        "0.01",
+        one("trace-ratio", ALL, "0 to 1", "share of S3 requests that is traced; a traceparent header overrides it"),
+    ),
+    with_default(
+        "/etc/ssl/certs/ca-certificates.crt",
+        one("trace-ca-file", ALL, "PEM file", "certificate authorities to trust if trace-endpoint uses HTTPS"),
+    ),
 ];
 
 /// Returns the keys that `role` uses.
@@ -296,6 +411,9 @@ Set a key with a flag (`--key`), an environment variable (`CAIRN_KEY`) or a line
 wins over the environment, and the environment over the file. Secrets have no flag, because every user of a machine can
 read the arguments of its processes. Put commas between the items of a list; in the file a list may also be an array.
 Sizes take the units B, KiB, MiB, GiB and TiB; durations take ms, s, min and h.
+
+The defaults of `connections-max` and of all keys that end in `-memory` are computed from `memory`: see
+[Sizing](operations.md#sizing). `cairn config print ROLE` shows the results.
 
 | Key | Roles | Value | Default | Purpose |
 |---|---|---|---|---|
@@ -322,7 +440,7 @@ pub(crate) fn reference() -> String {
         )
         .expect("writing to a String cannot fail");
     }
-    page
+    page + &fixed_limits::section()
 }
 
 #[cfg(test)]

@@ -8,12 +8,12 @@ use cairn_types::{KIB, MIB};
 /// Memory that is assumed on a system without `/proc`.
 const ASSUMED_BYTES: u64 = 512 * MIB;
 
-/// Returns the default of `metadata-memory`: a quarter of the machine's memory, or of the lowest limit among the
-/// control groups of this process. `root` is the directory that contains `proc` and `sys`.
-pub(super) fn default_cache_bytes(root: &Path) -> u64 {
+/// Returns the default of `memory`: the machine's memory, or the lowest limit among the control groups of this
+/// process. `root` is the directory that contains `proc` and `sys`.
+pub(super) fn available_bytes(root: &Path) -> u64 {
     let groups = read_to_string(root.join("proc/self/cgroup")).unwrap_or_default();
     let limits = groups.lines().filter_map(|line| group_limit(root, line));
-    limits.chain(machine_bytes(root)).min().unwrap_or(ASSUMED_BYTES) / 4
+    limits.chain(machine_bytes(root)).min().unwrap_or(ASSUMED_BYTES)
 }
 
 fn machine_bytes(root: &Path) -> Option<u64> {
@@ -38,21 +38,21 @@ fn group_limit(root: &Path, line: &str) -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
-    use super::{MIB, default_cache_bytes};
+    use super::{MIB, available_bytes};
 
     #[test]
-    fn the_default_cache_is_a_quarter_of_the_lowest_memory_limit() {
+    fn the_lowest_memory_limit_counts() {
         let root = tempfile::tempdir().unwrap();
         let mib_after_writing = |name: &str, text: &str| {
             let path = root.path().join(name);
             std::fs::create_dir_all(path.parent().unwrap()).unwrap();
             std::fs::write(path, text).unwrap();
-            default_cache_bytes(root.path()) / MIB
+            available_bytes(root.path()) / MIB
         };
-        assert_eq!(mib_after_writing("proc/self/cgroup", "4:memory:/box\n0::/slice/cairn\n"), 128);
-        assert_eq!(mib_after_writing("proc/meminfo", "MemTotal:  8388608 kB\nMemFree: 1 kB\n"), 2_048);
-        assert_eq!(mib_after_writing("sys/fs/cgroup/slice/cairn/memory.max", "max\n"), 2_048);
-        assert_eq!(mib_after_writing("sys/fs/cgroup/slice/memory.max", "4294967296\n"), 1_024);
-        assert_eq!(mib_after_writing("sys/fs/cgroup/memory/memory.limit_in_bytes", "1073741824\n"), 256);
+        assert_eq!(mib_after_writing("proc/self/cgroup", "4:memory:/box\n0::/slice/cairn\n"), 512);
+        assert_eq!(mib_after_writing("proc/meminfo", "MemTotal:  8388608 kB\nMemFree: 1 kB\n"), 8_192);
+        assert_eq!(mib_after_writing("sys/fs/cgroup/slice/cairn/memory.max", "max\n"), 8_192);
+        assert_eq!(mib_after_writing("sys/fs/cgroup/slice/memory.max", "4294967296\n"), 4_096);
+        assert_eq!(mib_after_writing("sys/fs/cgroup/memory/memory.limit_in_bytes", "1073741824\n"), 1_024);
     }
 }

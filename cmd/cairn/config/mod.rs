@@ -4,7 +4,9 @@
 //! A flag wins over the environment, the environment over the file, and the file over the default. All errors are
 //! reported at once.
 
+mod budget;
 mod fault;
+mod fixed_limits;
 mod key;
 mod keys;
 mod memory;
@@ -14,12 +16,13 @@ mod resolve;
 mod typed;
 mod value;
 
+pub(crate) use budget::{MemoryBudget, Part};
 pub(crate) use key::Role;
 pub(crate) use keys::{keys_of, reference};
 pub(crate) use print::print;
 pub(crate) use resolve::{Resolved, resolve};
 pub(crate) use typed::{
-    Common, GatewayConfig, MemberSettings, MetadataConfig, RootPairSource, S3Settings, Secret, ServerConfig,
-    StorageConfig, check, directories,
+    Common, DiskLimits, GatewayConfig, MemberSettings, MetadataConfig, RootPairSource, RootPairUse, S3Settings, Secret,
+    ServerConfig, StorageConfig, check, directories,
 };
 pub(crate) use value::duration;

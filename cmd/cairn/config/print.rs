@@ -5,13 +5,16 @@ use std::fmt::Write;
 use super::key::{Count, Role};
 use super::keys::keys_of;
 use super::resolve::{Resolved, Source};
+use super::typed::memory_budget;
 
 /// Returns the text of the file; secrets are redacted.
 pub(crate) fn print(role: Role, resolved: &Resolved) -> String {
     let mut page = format!("# cairn {}\n", role.name());
+    let budget = memory_budget(role, resolved);
     for key in keys_of(role) {
         let Some((values, source)) = resolved.with_source(key.name) else {
-            writeln!(page, "# {} is not set", key.name).expect("writing to a String cannot fail");
+            let computed = budget.value_of(key.name).map(|value| format!(": here it is {value}")).unwrap_or_default();
+            writeln!(page, "# {} is not set{computed}", key.name).expect("writing to a String cannot fail");
             continue;
         };
         let shown = match (key.secret, key.count, values) {

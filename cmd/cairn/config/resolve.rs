@@ -153,6 +153,7 @@ fn text(value: &toml::Value) -> Result<String, String> {
     match value {
         toml::Value::String(text) => Ok(text.clone()),
         toml::Value::Integer(number) => Ok(number.to_string()),
+        toml::Value::Float(number) => Ok(number.to_string()),
         toml::Value::Boolean(boolean) => Ok(boolean.to_string()),
         other => Err(format!("must be a text, a number or true or false, not a {}", other.type_str())),
     }
@@ -190,14 +191,14 @@ mod tests {
         let (_, faults) = resolve_gateway(
             Flags::new(),
             &[],
-            "lissten = 'x'\nlisten = 1.5\nsegment-size = '1GiB'\ncertificates = ['a']",
+            "lissten = 'x'\nlisten = {}\nsegment-size = '1GiB'\ncertificates = ['a']",
         );
         assert_eq!(
             faults.list(),
             [
                 "certificates: takes one value, not a list",
                 "lissten: unknown key; did you mean listen?",
-                "listen: must be a text, a number or true or false, not a float",
+                "listen: must be a text, a number or true or false, not a table",
                 "segment-size: gateway does not use this key, server does",
             ]
         );

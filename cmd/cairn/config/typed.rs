@@ -1,21 +1,27 @@
 //! Checks the values of a role and parses them into types.
 
 use std::net::SocketAddr;
+use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Result, bail};
-use cairn_gateway::{EncryptAll, InsecureSseC, ProxyReport, TrustedProxies};
+use cairn_gateway::{ClientLimits, EncryptAll, InsecureSseC, ProxyReport, TrustedProxies};
 use cairn_metadata::limits::MEMBER_SILENCE_MAX;
-use cairn_tls::CertificateFiles;
+use cairn_repair::CollectorSettings;
+use cairn_tls::{CertificateFiles, Credentials};
 use cairn_types::{Address, GIB, Host, KIB, MIB};
 
+use super::budget::{MEMORY_BYTES_MIN, MemoryBudget, PART_BYTES_MAX, Part};
 use super::fault::Faults;
 use super::key::Role;
 use super::resolve::{Resolved, Source, list};
 use super::{memory, value};
 use crate::braces;
+use crate::dropin::minio::DefaultBuckets;
 use crate::founding::ClusterKeySource;
+use crate::telemetry::access_log::Destination;
+use crate::telemetry::traces::{TraceEndpoint, TraceSettings};
 
 /// Settings of every role.
 #[derive(Clone, Debug)]
@@ -26,6 +32,7 @@ pub(crate) struct Common {
     pub(crate) stop_timeout: Duration,
     pub(crate) log_level: String,
     pub(crate) log_json: bool,
+    pub(crate) traces: Option<TraceSettings>,
 }
 
 /// Settings of the roles that serve S3: gateway and server.
@@ -35,6 +42,7 @@ pub(crate) struct S3Settings {
     /// Empty if the port speaks plain HTTP.
     pub(crate) certificates: Vec<CertificateFiles>,
     pub(crate) proxies: TrustedProxies,
+    pub(crate) access_log: Option<Destination>,
     /// Domains of this service. A request to the host `BUCKET.DOMAIN` is for the bucket `BUCKET`.
     pub(crate) domains: Vec<String>,
     pub(crate) path_style: bool,
@@ -47,12 +55,17 @@ pub(crate) struct S3Settings {
     /// File of the cluster key. Mutually exclusive with `cluster_key`.
     pub(crate) cluster_key_file: Option<PathBuf>,
     pub(crate) cluster_key: Option<Secret>,
-    pub(crate) memory_bytes: u64,
+    pub(crate) upload_bytes: u64,
+    pub(crate) download_bytes: u64,
+    pub(crate) limits: ClientLimits,
+    pub(crate) collector: CollectorSettings,
     /// Objects up to this size are stored in the metadata.
     pub(crate) inline_bytes_max: u64,
     pub(crate) connections_max: usize,
     /// Time for which connections are still accepted after the signal to stop.
     pub(crate) stop_delay: Duration,
+    /// Set only by `minio server`.
+    pub(crate) default_buckets: Option<DefaultBuckets>,
 }
 
 impl S3Settings {
@@ -76,6 +89,14 @@ pub(crate) struct RootPairSource {
     pub(crate) secret_key: Option<Secret>,
 }
 
+/// When the configured root key pair takes effect.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum RootPairUse {
+    FirstStart,
+    /// A changed pair replaces the stored one, as users of MinIO expect.
+    EveryStart,
+}
+
 /// A string whose content is hidden in `Debug` output.
 #[derive(Clone)]
 pub(crate) struct Secret(pub(crate) String);
@@ -89,9 +110,29 @@ impl std::fmt::Debug for Secret {
 /// Settings of the roles that keep metadata: metadata and server.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct MemberSettings {
-    pub(crate) cache_bytes: u64,
+    pub(crate) memory: MemoryBudget,
     /// Time after which a missing member is replaced.
     pub(crate) replace_after: Duration,
+}
+
+/// Limits of the roles that have disks: storage and server.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct DiskLimits {
+    pub(crate) memory: MemoryBudget,
+    /// Bytes of fragments that one disk receives at once.
+    pub(crate) queue_bytes: u64,
+    pub(crate) collector: CollectorSettings,
+}
+
+impl DiskLimits {
+    /// Returns the third of a disk's memory that holds idle buffers.
+    pub(crate) fn pool_bytes(&self) -> usize {
+        self.memory.bytes(Part::Disk) as usize / 3
+    }
+
+    pub(crate) fn lead_cache_bytes(&self) -> usize {
+        2 * self.pool_bytes()
+    }
 }
 
 /// Settings of `cairn server`.
@@ -105,9 +146,11 @@ pub(crate) struct ServerConfig {
     pub(crate) finish_upgrade_after: Duration,
     pub(crate) create_cluster: bool,
     pub(crate) segment_bytes: u64,
+    pub(crate) disk_limits: DiskLimits,
     pub(crate) rebuild_after: Duration,
     pub(crate) members: MemberSettings,
     pub(crate) root: RootPairSource,
+    pub(crate) root_pair_use: RootPairUse,
 }
 
 /// Settings of `cairn metadata`.
@@ -136,6 +179,7 @@ pub(crate) struct StorageConfig {
     pub(crate) metadata: Vec<Address>,
     pub(crate) zone: String,
     pub(crate) segment_bytes: u64,
+    pub(crate) disk_limits: DiskLimits,
 }
 
 /// Settings of `cairn gateway`.
@@ -147,25 +191,57 @@ pub(crate) struct GatewayConfig {
     pub(crate) metadata: Vec<Address>,
 }
 
-/// Checks the values of `role` without running anything.
+/// Checks the values of `role` and its certificate files, without running anything.
 pub(crate) fn check(role: Role, resolved: &Resolved) -> Result<(), Faults> {
-    match role {
+    let parsed = match role {
         Role::Server => ServerConfig::from_resolved(resolved).map(drop),
         Role::Metadata => MetadataConfig::from_resolved(resolved).map(drop),
         Role::Storage => StorageConfig::from_resolved(resolved).map(drop),
         Role::Gateway => GatewayConfig::from_resolved(resolved).map(drop),
+    };
+    let mut faults = parsed.err().unwrap_or_default();
+    if let Some((directory, role)) = resolved.one("certificates").zip(cairn_tls::Role::named(role.name())) {
+        faults.ok_or_add(
+            "certificates",
+            Credentials::read(Path::new(directory), role).map_err(|error| error.to_string()),
+        );
     }
+    for prefix in ["tls", "admin-tls"] {
+        for files in Reader::new(role, resolved).certificate_files(prefix) {
+            faults.ok_or_add(&format!("{prefix}-certificate"), files.check().map_err(|error| error.to_string()));
+        }
+    }
+    faults.check()
+}
+
+/// Returns the division of the memory. Invalid values count as not set.
+pub(super) fn memory_budget(role: Role, resolved: &Resolved) -> MemoryBudget {
+    Reader::new(role, resolved).memory
 }
 
 /// Parses the values of one role, and collects the errors.
 struct Reader<'a> {
     resolved: &'a Resolved,
     faults: Faults,
+    memory: MemoryBudget,
 }
 
 impl<'a> Reader<'a> {
-    fn new(resolved: &'a Resolved) -> Self {
-        Self { resolved, faults: Faults::default() }
+    fn new(role: Role, resolved: &'a Resolved) -> Self {
+        let mut faults = Faults::default();
+        let mut size = |key: &str, least, most| faults.ok_or_add(key, value::size(resolved.one(key)?, least, most));
+        let total =
+            size("memory", MEMORY_BYTES_MIN, u64::MAX).unwrap_or_else(|| memory::available_bytes(Path::new("/")));
+        let disks = expand(resolved.list("data")).map_or(0, |directories| directories.len());
+        let memory = MemoryBudget::divide(total, role, disks, |rule| size(rule.key, rule.least, PART_BYTES_MAX));
+        if memory.assigned > memory.total {
+            faults.add(format!(
+                "memory: the process has {} MiB, but the keys that end in -memory add up to {} MiB",
+                memory.total / MIB,
+                memory.assigned / MIB
+            ));
+        }
+        Self { resolved, faults, memory }
     }
 
     fn required<T>(&mut self, key: &str, parse: impl Fn(&str) -> Result<T, String>) -> Option<T> {
@@ -231,12 +307,8 @@ impl<'a> Reader<'a> {
     }
 
     fn members(&mut self) -> Option<MemberSettings> {
-        let cache_bytes = match self.resolved.one("metadata-memory") {
-            Some(text) => self.faults.ok_or_add("metadata-memory", value::size(text, 16 * MIB, 1_024 * GIB)),
-            None => Some(memory::default_cache_bytes(Path::new("/"))),
-        };
         let replace_after = self.required("metadata-replace-after", |text| value::duration(text, MEMBER_SILENCE_MAX));
-        Some(MemberSettings { cache_bytes: cache_bytes?, replace_after: replace_after? })
+        Some(MemberSettings { memory: self.memory, replace_after: replace_after? })
     }
 
     fn common(&mut self) -> Option<Common> {
@@ -245,12 +317,22 @@ impl<'a> Reader<'a> {
         let log_level = self.required("log-level", |text| Ok(text.to_owned()));
         let log_json = self.required("log-format", |text| value::choice(text, &["text", "json"]));
         Some(Common {
+            traces: self.traces(),
             admin_certificates: self.certificate_files("admin-tls"),
             admin_listen: admin_listen?,
             stop_timeout: stop_timeout?,
             log_level: log_level?,
             log_json: log_json? == "json",
         })
+    }
+
+    fn traces(&mut self) -> Option<TraceSettings> {
+        let ratio = self.required("trace-ratio", value::ratio);
+        let endpoint = TraceEndpoint::parse(self.resolved.one("trace-endpoint")?);
+        if endpoint.is_none() {
+            self.faults.add("trace-endpoint: must be a URL such as http://collector:4318, without password or query");
+        }
+        Some(TraceSettings { endpoint: endpoint?, ratio: ratio?, ca_file: self.path("trace-ca-file")? })
     }
 
     fn s3(&mut self) -> Option<S3Settings> {
@@ -260,13 +342,17 @@ impl<'a> Reader<'a> {
         let allow_sigv2 = self.required("allow-sigv2", value::boolean);
         let encrypt_all = self.required("encrypt-all", value::boolean);
         let insecure_sse_c = self.required("insecure-sse-c", insecure_sse_c);
-        let memory_bytes = self.required("gateway-memory", |text| value::size(text, 64 * MIB, 1 << 41));
+        let (limits, collector) = (self.client_limits(), self.collector("collect-rate"));
         let inline_bytes_max = self.required("inline-limit", |text| value::size(text, 0, 64 * KIB));
-        let connections_max = self.required("connections-max", |text| value::number(text, 16));
+        let connections_max = match self.resolved.one("connections-max") {
+            Some(text) => self.faults.ok_or_add("connections-max", value::number(text, 16)),
+            None => Some(self.memory.connections()),
+        };
         let stop_delay = self.required("stop-delay", |text| value::duration(text, Duration::ZERO));
         Some(S3Settings {
             certificates: self.certificate_files("tls"),
             proxies: self.proxies()?,
+            access_log: self.resolved.one("access-log").map(Destination::parse),
             listen: listen?,
             domains: self.resolved.list("domain").iter().map(|domain| domain.to_lowercase()).collect(),
             path_style: path_style?,
@@ -276,11 +362,40 @@ impl<'a> Reader<'a> {
             insecure_sse_c: insecure_sse_c?,
             cluster_key_file: self.path("cluster-key-file"),
             cluster_key: self.resolved.one("cluster-key").map(|key| Secret(key.to_owned())),
-            memory_bytes: memory_bytes?,
+            upload_bytes: self.memory.bytes(Part::Uploads),
+            download_bytes: self.memory.bytes(Part::Downloads),
+            limits: limits?,
+            collector: collector?,
             inline_bytes_max: inline_bytes_max?,
             connections_max: usize::try_from(connections_max?).unwrap_or(usize::MAX),
             stop_delay: stop_delay?,
+            default_buckets: None,
         })
+    }
+
+    fn client_limits(&mut self) -> Option<ClientLimits> {
+        let [idle, upload, download] = ["idle-timeout", "upload-timeout", "download-timeout"]
+            .map(|key| self.required(key, |text| value::duration(text, Duration::from_secs(1))));
+        Some(ClientLimits {
+            archive_bytes_max: self.required("archive-size-max", |text| value::size(text, 0, 1_024 * GIB))?,
+            idle_timeout: idle?,
+            upload_timeout: upload?,
+            download_timeout: download?,
+            connection_buffer_bytes: self.memory.connection_buffer_bytes(),
+            document_memory_bytes: self.memory.bytes(Part::Documents),
+            archive_memory_bytes: self.memory.bytes(Part::Archives),
+        })
+    }
+
+    fn disk_limits(&mut self) -> Option<DiskLimits> {
+        let queue_bytes = self.required("disk-queue-size", |text| value::size(text, 16 * MIB, 256 * MIB));
+        Some(DiskLimits { collector: self.collector("sweep-rate")?, memory: self.memory, queue_bytes: queue_bytes? })
+    }
+
+    fn collector(&mut self, rate_key: &str) -> Option<CollectorSettings> {
+        let rate = self.required(rate_key, |text| value::number(text, 100))?;
+        let fragments_per_second = NonZeroU32::new(u32::try_from(rate).unwrap_or(u32::MAX))?;
+        Some(CollectorSettings { fragments_per_second, ..CollectorSettings::default() })
     }
 
     /// Pairs the files of the keys `PREFIX-certificate` and `PREFIX-key`.
@@ -330,7 +445,7 @@ impl<'a> Reader<'a> {
 
 impl ServerConfig {
     pub(crate) fn from_resolved(resolved: &Resolved) -> Result<Self, Faults> {
-        let mut reader = Reader::new(resolved);
+        let mut reader = Reader::new(Role::Server, resolved);
         let (common, s3) = (reader.common(), reader.s3());
         // The other roles always have a certificate, from the cluster's CA.
         if common
@@ -343,6 +458,7 @@ impl ServerConfig {
         }
         let (data, region) = (reader.directories(), reader.required("region", value::region));
         let (segment_bytes, root) = (reader.segment_bytes(), reader.root());
+        let disk_limits = reader.disk_limits();
         let (rebuild_after, members) = (reader.rebuild_after(), reader.members());
         let create_cluster = reader.required("create-cluster", value::boolean);
         let finish_upgrade_after =
@@ -358,9 +474,11 @@ impl ServerConfig {
                 finish_upgrade_after: finish_upgrade_after?,
                 create_cluster: create_cluster?,
                 segment_bytes: segment_bytes?,
+                disk_limits: disk_limits?,
                 rebuild_after: rebuild_after?,
                 members: members?,
                 root,
+                root_pair_use: RootPairUse::FirstStart,
             })
         };
         let config = config();
@@ -370,7 +488,7 @@ impl ServerConfig {
 
 impl MetadataConfig {
     pub(crate) fn from_resolved(resolved: &Resolved) -> Result<Self, Faults> {
-        let mut reader = Reader::new(resolved);
+        let mut reader = Reader::new(Role::Metadata, resolved);
         let common = reader.common();
         let listen = reader.required("node-listen", value::address);
         let advertise = reader.advertise(listen);
@@ -402,12 +520,13 @@ impl MetadataConfig {
 
 impl StorageConfig {
     pub(crate) fn from_resolved(resolved: &Resolved) -> Result<Self, Faults> {
-        let mut reader = Reader::new(resolved);
+        let mut reader = Reader::new(Role::Storage, resolved);
         let common = reader.common();
         let listen = reader.required("node-listen", value::address);
         let advertise = reader.advertise(listen);
         let metadata = reader.addresses("metadata");
         let (data, segment_bytes) = (reader.directories(), reader.segment_bytes());
+        let disk_limits = reader.disk_limits();
         let certificates = reader.certificates();
         let zone = resolved.one("zone").unwrap_or("").to_owned();
         let config = || {
@@ -422,6 +541,7 @@ impl StorageConfig {
                 metadata: metadata?,
                 zone,
                 segment_bytes: segment_bytes?,
+                disk_limits: disk_limits?,
             })
         };
         let config = config();
@@ -431,7 +551,7 @@ impl StorageConfig {
 
 impl GatewayConfig {
     pub(crate) fn from_resolved(resolved: &Resolved) -> Result<Self, Faults> {
-        let mut reader = Reader::new(resolved);
+        let mut reader = Reader::new(Role::Gateway, resolved);
         let (common, s3, metadata) = (reader.common(), reader.s3(), reader.addresses("metadata"));
         if s3.as_ref().is_some_and(|s3| s3.cluster_key_file.is_none() && s3.cluster_key.is_none()) {
             reader.faults.add(

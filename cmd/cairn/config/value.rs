@@ -51,6 +51,11 @@ pub(crate) fn number(text: &str, least: u64) -> Result<u64, String> {
     if number < least { Err(format!("{text} is too small: the least is {least}")) } else { Ok(number) }
 }
 
+pub(crate) fn ratio(text: &str) -> Result<f64, String> {
+    let ratio = text.parse().ok().filter(|ratio| (0.0..=1.0).contains(ratio));
+    ratio.ok_or_else(|| format!("{text:?} is not a number from 0 to 1"))
+}
+
 pub(crate) fn boolean(text: &str) -> Result<bool, String> {
     text.parse().map_err(|_| format!("{text:?} is not true or false"))
 }

@@ -14,6 +14,7 @@ use bytes::Bytes;
 use cairn_catalog::query::{MemberDisk, MemberNode, Members};
 use cairn_catalog::rows::{DiskState, NodeProfile, NodeState};
 use cairn_fragments::DiskIdentity;
+use cairn_tls::Serial;
 use cairn_types::{ClusterId, DiskId, NodeId};
 
 /// The content of a data directory, read before anything is changed.
@@ -30,6 +31,10 @@ pub(crate) struct ExaminedDirectory {
     pub(crate) node_claim: Option<Bytes>,
     /// The directories that were added to that process by command.
     pub(crate) added_directories: Vec<PathBuf>,
+    /// The metadata members that this process must avoid since a recovery.
+    pub(crate) given_up: BTreeSet<NodeId>,
+    pub(crate) given_up_below: NodeId,
+    pub(crate) revoked: BTreeSet<Serial>,
 }
 
 /// How a process has learnt of a directory.
@@ -80,6 +85,9 @@ impl ExaminedDirectory {
             origin,
             node_claim: None,
             added_directories,
+            given_up: BTreeSet::new(),
+            given_up_below: NodeId(0),
+            revoked: BTreeSet::new(),
         }
     }
 
@@ -166,8 +174,14 @@ pub(crate) fn directory_uses(
         let mut own = disks.iter().filter(|disk| Some(disk.row.node) == node && disk.row.state != DiskState::Removed);
         own.any(|disk| disk.row.directory == *path)
     };
+    // After a restore, the cluster has forgotten the disks that this process got since the backup.
+    let is_forgotten = |one: &ExaminedDirectory| {
+        let is_own =
+            examined.iter().any(|other| other.origin == Origin::Configured && other.node_claim == one.node_claim);
+        is_own && one.node_claim.is_some() && one.cluster().is_some() && one.registered(disks, in_use).is_none()
+    };
     let decide = |(one, path): (&ExaminedDirectory, &String)| match (&one.content, one.registered(disks, in_use)) {
-        _ if one.origin == Origin::Added && !has_a_disk(path) => DirectoryUse::Unused,
+        _ if one.origin == Origin::Added && !has_a_disk(path) && !is_forgotten(one) => DirectoryUse::Unused,
         (Content::Unreadable(reason), _) => DirectoryUse::Unreadable(reason.clone()),
         (_, Some(disk)) if disk.row.state == DiskState::Removed => DirectoryUse::Removed(disk.disk),
         (Content::Disk(_), _) | (_, Some(_)) => DirectoryUse::Usable,

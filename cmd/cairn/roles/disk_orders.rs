@@ -3,6 +3,7 @@
 //! The gateway decides, and changes the rows of disks. But only a storage node can see whether a directory is empty, or
 //! open a disk. Each order can be repeated.
 
+use std::collections::BTreeSet;
 use std::path::{Component, Path};
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,6 +25,7 @@ use futures::future::join_all;
 use super::directory_use::{Content, DirectoryUse, Origin};
 use super::examine::in_directory;
 use super::local_disks::{DataDirectory, LocalDisks, OpenDisk};
+use super::status::ClusterStatus;
 use crate::directories;
 
 pub(super) const SERVICE_NAME: &str = "disks";
@@ -43,6 +45,7 @@ pub(super) struct OrderSender {
     pub(super) context: Context,
     pub(super) security: Security,
     pub(super) client: MetadataClient,
+    pub(super) status: Arc<ClusterStatus>,
     /// The disks of `cairn server`.
     pub(super) local: Option<Arc<LocalDisks>>,
 }
@@ -55,6 +58,10 @@ impl DiskControl for OrderSender {
             _ => self.send(node, &order).await,
         };
         done.map_err(|error| format!("{error:#}"))
+    }
+
+    async fn working_disks(&self) -> BTreeSet<DiskId> {
+        self.status.working_disks().await
     }
 
     async fn narrow_target(&self, deadline: Instant) -> Result<(), MetadataError> {

@@ -16,6 +16,7 @@ use cairn_types::{ClusterId, DiskId, NodeId, ShardId};
 use super::directory_use::ExaminedDirectory;
 use super::examine::{in_directory, make_space};
 use super::register;
+use crate::config::DiskLimits;
 use crate::founding::CLUSTER_KEY_FILE;
 use crate::{credentials, directories, release};
 
@@ -30,6 +31,7 @@ pub(crate) struct MountOptions {
     /// The text of the cluster key file, if each disk keeps a copy of it.
     pub(crate) cluster_key: Option<String>,
     pub(crate) segment_bytes: u64,
+    pub(crate) limits: DiskLimits,
 }
 
 /// A directory that this process has locked.
@@ -47,12 +49,13 @@ pub(super) async fn prepare_directory(
 ) -> Result<PreparedDirectory> {
     let (entropy, node_claim) = (options.context.entropy.clone(), options.node_claim.clone());
     let (cluster_key, expected) = (options.cluster_key.clone(), examined.claim.clone());
+    let pool_bytes = options.limits.pool_bytes();
     let prepare = move |directory: &Path| {
         ensure!(expected.is_none() || directories::known_claim(directory)? == expected, "it was unmounted meanwhile");
         make_space(directory);
         std::fs::create_dir_all(directory).context("cannot create the directory")?;
         let claim = directories::claim(directory, &entropy)?;
-        let fragments = directories::open(directory, directories::FRAGMENTS)?;
+        let fragments = directories::open_with_pool(directory, directories::FRAGMENTS, pool_bytes)?;
         directories::keep_node_claim(directory, &node_claim)?;
         directories::keep_added_directories(directory, &added)?;
         let key_file = directory.join(CLUSTER_KEY_FILE);
@@ -96,7 +99,8 @@ pub(super) async fn open_disk(
     if let Err(error) = in_directory(&examined.directory, move |path| release::mark_directory(path, &required)).await {
         tracing::warn!(disk = %id, "cannot mark the disk with the format of the cluster: {error:#}");
     }
-    let settings = StoreOptions { segment_bytes, on_fence, ..StoreOptions::new(id) };
+    let lead_cache_bytes = options.limits.lead_cache_bytes();
+    let settings = StoreOptions { segment_bytes, lead_cache_bytes, on_fence, ..StoreOptions::new(id) };
     let store = open_store(options, &examined.directory, settings, Arc::clone(&fragments)).await?;
     Ok(MountedDisk { id, store: Arc::new(store), directory: fragments })
 }

@@ -30,11 +30,10 @@ use super::members::{Members, RunningMembers};
 use super::open_member::MemberOpener;
 use super::registered_node::register_node;
 use super::s3_edge::{Edge, Listeners, start_edge};
-use super::status::ENGINE_CACHE_BYTES;
 use super::upgrade::{self, Participant};
-use super::{member_changes, metadata_nodes, register};
+use super::{member_changes, metadata_nodes, register, weak_secrets};
 use crate::admin::AdminListener;
-use crate::config::{MemberSettings, ServerConfig};
+use crate::config::{MemberSettings, MemoryBudget, RootPairUse, ServerConfig};
 use crate::credentials::{self, ROOT_PAIR_FILE, RootPair};
 use crate::founding::{self, CLUSTER_KEY_FILE, ClusterKeySource, Founding, check_cluster_key, known_cluster_key};
 use crate::root_key;
@@ -52,7 +51,7 @@ pub(crate) async fn start(process: Process, config: ServerConfig) -> Result<Stop
     if is_first && !config.create_cluster {
         bail!("no directory in `data` holds a disk, and `create-cluster` is false: mount the disks, or correct `data`");
     }
-    let root = credentials::configured(&config.root);
+    let root = credentials::configured_even_if_weak(&config.root);
 
     let (members, cluster, key_source) = if is_first {
         first_start(&context, &config, root?, &process.metadata).await?
@@ -68,6 +67,8 @@ pub(crate) async fn start(process: Process, config: ServerConfig) -> Result<Stop
             // Disks may have been mounted, or may have answered, during the wait for the metadata.
             data = examine(&config.data).await?;
         }
+        let given = root.as_ref().ok().and_then(Option::as_ref);
+        settle_root_pairs(&context, &members.client, &config, &cluster, &key, given).await?;
         warn_of_ignored(&members.client, &config, &cluster, &key, root, deadline(&context)).await;
         (members, cluster, key_source)
     };
@@ -98,9 +99,11 @@ async fn serve(process: Process, config: ServerConfig, parts: OpenedCluster) -> 
         node_claim: registered.claim,
         cluster_key: key_to_copy(&config, &key_source)?,
         segment_bytes: config.segment_bytes,
+        limits: config.disk_limits,
     };
     let readable = readable(&data);
-    let disks = LocalDisks::open(options, data).await?;
+    let open = Box::pin(LocalDisks::open(options, data));
+    let disks = AdminListener::refuse_during(&context, &listeners.admin, "the server opens its disks\n", open).await?;
     grow_map(&members.client, deadline(&context)).await?;
     let (nodes, settings) = (process.metadata.clone(), HealerSettings { rebuild_after: config.rebuild_after });
     let leading_board = Box::new(move || nodes.leading_board());
@@ -156,6 +159,9 @@ async fn first_start(
     given: Option<RootPair>,
     nodes: &RunningMembers,
 ) -> Result<(Arc<Members>, ClusterRow, ClusterKeySource)> {
+    if let Some(pair) = &given {
+        weak_secrets::check(pair, config)?;
+    }
     for directory in &config.data {
         std::fs::create_dir_all(directory).with_context(|| format!("cannot create {}", directory.display()))?;
     }
@@ -198,7 +204,7 @@ pub(crate) async fn open_offline(
     data: &[PathBuf],
     nodes: &RunningMembers,
 ) -> Result<MetadataClient> {
-    let settings = MemberSettings { cache_bytes: ENGINE_CACHE_BYTES as u64, replace_after: REPLACE_AFTER };
+    let settings = MemberSettings { memory: MemoryBudget::of_offline_command(), replace_after: REPLACE_AFTER };
     let data = examine(data).await?;
     let open = Members::open(MemberOpener::new(context, settings), &data, nodes);
     let opened = context.clock.within(2 * START_WAIT_MAX, open).await;
@@ -230,6 +236,29 @@ fn cluster_key_source(config: &ServerConfig, data: &[ExaminedDirectory]) -> Resu
 fn key_to_copy(config: &ServerConfig, source: &ClusterKeySource) -> Result<Option<String>> {
     let (ClusterKeySource::File(file), None) = (source, config.s3.cluster_key_source()?) else { return Ok(None) };
     std::fs::read_to_string(file).map(Some).with_context(|| format!("cannot read {}", file.display()))
+}
+
+/// Checks the root secrets that an existing cluster will accept. The stored secrets count, because the addresses may
+/// have changed since the first start. For `minio server`, a changed pair replaces the stored ones.
+async fn settle_root_pairs(
+    context: &Context,
+    client: &MetadataClient,
+    config: &ServerConfig,
+    cluster: &ClusterRow,
+    key: &ClusterKey,
+    given: Option<&RootPair>,
+) -> Result<()> {
+    let stored = root_key::active_pairs(client, key, &cluster.root_account, deadline(context)).await?;
+    let has_other_weak_pair = stored.iter().any(|other| Some(other) != given && other.weakness().is_some());
+    match (config.root_pair_use, given) {
+        (RootPairUse::EveryStart, Some(pair)) if !stored.contains(pair) || has_other_weak_pair => {
+            weak_secrets::check(pair, config)?;
+            root_key::replace(context, client, key, pair, deadline(context)).await?;
+            tracing::info!("the root key pair has changed: the earlier keys of the root account no longer work");
+            Ok(())
+        }
+        _ => stored.iter().try_for_each(|pair| weak_secrets::check(pair, config)),
+    }
 }
 
 /// Warns if the configured region or root key pair differs from the cluster's. These settings take effect only when a
@@ -281,6 +310,7 @@ fn announce(config: &ServerConfig, cluster: &ClusterRow, data: &[PathBuf]) {
                 region = cluster.region_name,
             );
         }
+        None if config.root.access_key.is_some() => {}
         None => println!(
             "the root key pair is not on these disks: use your copy, or make a new pair with `cairn admin root-key`"
         ),

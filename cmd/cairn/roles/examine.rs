@@ -17,17 +17,17 @@ use cairn_types::ClusterId;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 
-use super::directory_use::{Content, ExaminedDirectory, Origin};
-use crate::directories;
+use super::directory_use::{Content, ExaminedDirectory, Origin, absolute};
+use crate::directories::{self, HoldsMinioData};
 use crate::release::{self, WrongRelease};
 
 /// Once the start can go on without the slow directories, it waits for them this many times as long as the quick ones
 /// took. Without any wait, every start would leave healthy disks behind, and the first objects would lack fragments.
 const STRAGGLER_WAIT_FACTOR: u32 = 5;
 
-/// Bounds of that wait.
+/// Bounds of that wait, which begins anew with each answer.
 const STRAGGLER_WAIT_MIN: Duration = Duration::from_millis(500);
-const STRAGGLER_WAIT_MAX: Duration = Duration::from_secs(3);
+const STRAGGLER_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// Directories that a thread is reading. They are skipped, so that a hanging directory blocks only one thread.
 static BEING_READ: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
@@ -71,7 +71,7 @@ pub(super) async fn make_space_on_all(examined: &[ExaminedDirectory]) {
     join_until(calls, |done| done.iter().any(Option::is_some)).await;
 }
 
-/// Examines one directory. Fails only if a process has the directory open, or if a later release has marked it.
+/// Examines one directory. Fails only if a process has the directory open, or if MinIO or a later release has used it.
 pub(super) async fn examine_one(directory: &Path, origin: Origin) -> Result<ExaminedDirectory> {
     let being_read = || BEING_READ.lock().expect("no thread panics while it holds the lock");
     if !being_read().insert(directory.to_owned()) {
@@ -83,7 +83,7 @@ pub(super) async fn examine_one(directory: &Path, origin: Origin) -> Result<Exam
         found
     });
     match found.await {
-        Err(error) if error.is::<WrongRelease>() => Err(error),
+        Err(error) if error.is::<WrongRelease>() || error.is::<HoldsMinioData>() => Err(error),
         Err(error) if !matches!(error.downcast_ref(), Some(OpenDiskError::InUse { .. })) => {
             Ok(ExaminedDirectory::new(directory, origin, Content::Unreadable(format!("{error:#}"))))
         }
@@ -91,11 +91,18 @@ pub(super) async fn examine_one(directory: &Path, origin: Origin) -> Result<Exam
     }
 }
 
+/// Returns whether an examination still waits for the directory at this absolute path.
+pub(super) fn is_being_read(path: &Path) -> bool {
+    let all = BEING_READ.lock().expect("no thread panics while it holds the lock");
+    all.iter().any(|directory| Path::new(&absolute(directory)) == path)
+}
+
 fn silent(directory: &Path, origin: Origin) -> ExaminedDirectory {
     ExaminedDirectory::new(directory, origin, Content::Unreadable("the device does not answer".to_owned()))
 }
 
 fn read(directory: &Path, origin: Origin) -> Result<ExaminedDirectory> {
+    directories::refuse_minio_data(directory)?;
     // An unreadable `format` file is no reason to give up a disk. `open_disk` asks the root shard and rewrites it.
     if let Err(error) = release::check_directory(directory)
         && error.is::<WrongRelease>()
@@ -109,6 +116,9 @@ fn read(directory: &Path, origin: Origin) -> Result<ExaminedDirectory> {
         claim: directories::known_claim(directory)?,
         node_claim: directories::known_node_claim(directory)?,
         added_directories: directories::added_directories(directory)?,
+        given_up: directories::known_given_up(directory)?,
+        given_up_below: directories::known_given_up_below(directory)?,
+        revoked: directories::known_refusals(directory)?.revoked,
         ..ExaminedDirectory::new(directory, origin, content)
     })
 }
@@ -174,9 +184,8 @@ pub(super) async fn join_until<F: Future>(
     {
         results[at] = Some(result);
     }
-    let wait = (clock.now() - began) * STRAGGLER_WAIT_FACTOR;
-    let deadline = clock.now() + wait.clamp(STRAGGLER_WAIT_MIN, STRAGGLER_WAIT_MAX);
-    while let Ok(Some((at, result))) = clock.until(deadline, running.next()).await {
+    let wait = ((clock.now() - began) * STRAGGLER_WAIT_FACTOR).clamp(STRAGGLER_WAIT_MIN, STRAGGLER_WAIT_MAX);
+    while let Ok(Some((at, result))) = clock.within(wait, running.next()).await {
         results[at] = Some(result);
     }
     results
@@ -200,8 +209,9 @@ mod tests {
     #[test]
     fn a_hanging_directory_is_left_behind_soon_and_equally_slow_ones_are_awaited() {
         SimWorld::run(1, |_| async {
-            assert_eq!(start_with([10, 30, 600_000]).await, (2, 510));
-            assert_eq!(start_with([1_000, 2_000, 3_000]).await, (3, 3_000));
+            assert_eq!(start_with([10, 30, 600_000]).await, (2, 530));
+            assert_eq!(start_with([2_000, 2_100, 600_000]).await, (2, 3_100));
+            assert_eq!(start_with([1_000, 1_900, 2_800]).await, (3, 2_800));
         });
     }
 }

@@ -13,22 +13,22 @@ use std::time::Duration;
 
 use cairn_catalog::query::Members;
 use cairn_catalog::rows::NodeState;
-use cairn_metadata::{Directory, MetadataClient, MetadataNode, MetadataService, NodeStatus, RemoteMetadata};
+use cairn_metadata::{Directory, MetadataClient, MetadataNode, NodeStatus};
 use cairn_rpc::{Peer, Transport};
 use cairn_runtime::select::select;
 use cairn_runtime::{Context, OnExit};
+use cairn_tls::{Refusals, Serial};
 use cairn_types::{Address, ClusterId, NodeId};
-use futures::future::join_all;
 use parking_lot::Mutex;
 
+use super::given_up::{GivenUp, GivenUpMembers};
 use super::register;
+use super::survey::{ANSWER_WAIT_MAX, Survey, refusals_of};
 use super::trust::Trust;
 
 /// Pauses between two rounds of questions: while the root shard is silent, and after it has answered.
 const SEARCH_PAUSE: Duration = Duration::from_millis(200);
 const FOUND_PAUSE: Duration = Duration::from_secs(3);
-
-const ANSWER_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// Starts a task that keeps `directory` filled with the metadata nodes. `own` is the node of this process, if any.
 pub(crate) fn find(
@@ -38,11 +38,26 @@ pub(crate) fn find(
     own: Option<MetadataNode>,
     directory: Directory,
 ) {
+    let status = own.as_ref().map(MetadataNode::status).unwrap_or_default();
+    let listed = status.given_up.into_iter().collect();
+    let given_up = Arc::new(Mutex::new(GivenUpMembers { listed, below: status.given_up_below }));
+    find_avoiding(context, trust, contacts, own, directory, given_up);
+}
+
+/// Like [`find`], for a process that stores the list of given-up members itself.
+pub(super) fn find_avoiding(
+    context: &Context,
+    trust: Trust,
+    contacts: Vec<Address>,
+    own: Option<MetadataNode>,
+    directory: Directory,
+    given_up: GivenUp,
+) {
     let client = MetadataClient::new(context.clone(), directory);
-    let given_up = Mutex::new(own.iter().flat_map(|own| own.status().given_up).collect());
     let finder = Finder {
         context: context.clone(),
         transport: trust.metadata_transport(),
+        survey: Survey::new(context, trust.clone()),
         trust,
         client,
         contacts,
@@ -59,14 +74,15 @@ pub(crate) fn find(
 struct Finder {
     context: Context,
     transport: Arc<dyn Transport>,
+    survey: Survey,
     trust: Trust,
     client: MetadataClient,
     contacts: Vec<Address>,
     own: Option<MetadataNode>,
-    given_up: Mutex<BTreeSet<NodeId>>,
+    given_up: GivenUp,
     /// The nodes that answer at their registered addresses.
     confirmed: Mutex<BTreeMap<NodeId, Address>>,
-    /// The cluster of the first node that answered. An old address may belong to another cluster later.
+    /// The cluster of the first credible answer. An old address may belong to another cluster later.
     first_cluster: OnceLock<ClusterId>,
 }
 
@@ -74,8 +90,11 @@ impl Finder {
     async fn search_always(&self) {
         let clock = &self.context.clock;
         let mut registered_addresses = BTreeSet::new();
+        let mut is_root_silent = true;
         loop {
-            let answered = self.ask_all(registered_addresses.clone()).await;
+            let answers = self.ask_all(registered_addresses.clone()).await;
+            self.apply_refusals(&answers, is_root_silent);
+            let answered = self.note_addresses(answers);
             self.confirmed.lock().retain(|node, address| answered.get(address) == Some(node));
             self.store_given_up().await;
             let wait = if answered.is_empty() { SEARCH_PAUSE } else { ANSWER_WAIT_MAX };
@@ -83,63 +102,67 @@ impl Finder {
             if let Ok(registered) = &registered {
                 registered_addresses = self.follow(registered, &answered);
             }
-            clock.sleep(if registered.is_ok() { FOUND_PAUSE } else { SEARCH_PAUSE }).await;
+            is_root_silent = registered.is_err();
+            clock.sleep(if is_root_silent { SEARCH_PAUSE } else { FOUND_PAUSE }).await;
         }
     }
 
-    /// Asks all known addresses, and then the peers that they name. Returns which node answered at which address,
-    /// without quarantined nodes.
-    async fn ask_all(&self, mut known: BTreeSet<Address>) -> BTreeMap<Address, NodeId> {
-        known.extend(self.client.directory().addresses());
-        known.extend(self.contacts.iter().cloned());
-        let first = self.ask_each(&known).await;
-        let peers = first.values().flat_map(|status| &status.peers).filter_map(|peer| peer.parse().ok());
-        let unknown = peers.filter(|peer| !known.contains(peer)).collect();
-        let second = self.ask_each(&unknown).await;
-        // Follow no node before all have answered: the slowest may be the only one that knows of a recovery.
-        let mut answers = first.into_iter().chain(second).collect();
-        self.take_answers(&mut answers);
-        let working = answers.into_iter().filter(|(_, status)| status.quarantine.is_empty());
-        working.map(|(address, status)| (address, status.node)).collect()
+    /// Applies the refusals that the nodes report. While the root shard is silent, one node's word is enough. Otherwise
+    /// only the revocations of a majority count: a recovery may have lost those, but a single node may be deceived.
+    fn apply_refusals(&self, answers: &BTreeMap<Address, NodeStatus>, is_root_silent: bool) {
+        let lists: BTreeMap<_, _> = answers.values().map(|status| (&status.name, refusals_of(status))).collect();
+        if lists.is_empty() {
+            return;
+        }
+        let mut revoked: BTreeSet<_> = lists.values().flat_map(|list| &list.revoked).cloned().collect();
+        if is_root_silent {
+            for list in lists.into_values() {
+                self.trust.credentials.add_refusals(Refusals { revoked: BTreeSet::new(), ..list });
+            }
+        } else {
+            let votes = |serial: &Serial| lists.values().filter(|list| list.revoked.contains(serial)).count();
+            revoked.retain(|serial| 2 * votes(serial) > lists.len());
+        }
+        self.trust.credentials.set_reported_revocations(revoked);
     }
 
-    async fn ask_each(&self, addresses: &BTreeSet<Address>) -> BTreeMap<Address, NodeStatus> {
-        let answers = join_all(addresses.iter().map(|address| self.ask(address))).await;
-        addresses.iter().zip(answers).filter_map(|(address, status)| Some((address.clone(), status?))).collect()
-    }
-
-    /// Returns the status of the node at `address`. Returns `None` unless a node of this cluster answers.
-    async fn ask(&self, address: &Address) -> Option<NodeStatus> {
-        let deadline = self.context.clock.now() + ANSWER_WAIT_MAX;
-        let status =
-            RemoteMetadata::new(Arc::clone(&self.transport), Peer::contact(address.clone())).status(deadline).await;
-        let status = status.ok().filter(|status| status.node != NodeId(0))?;
-        let cluster = match &self.own {
-            Some(own) => own.identity()?.cluster,
-            None => *self.first_cluster.get_or_init(|| status.cluster),
+    /// Returns the credible answers of this cluster's nodes, and forgets the nodes that were given up.
+    async fn ask_all(&self, mut known: BTreeSet<Address>) -> BTreeMap<Address, NodeStatus> {
+        let cluster = match self.own.as_ref().map(MetadataNode::identity) {
+            Some(Some(own)) => Some(own.cluster),
+            // An empty node waits for its invitation.
+            Some(None) => return BTreeMap::new(),
+            None => self.first_cluster.get().copied(),
         };
-        (status.cluster == cluster && !self.trust.is_other_metadata_node(&status.name, status.node)).then_some(status)
+        known.extend(self.survey.resolve(&self.contacts).await);
+        known.extend(self.client.directory().addresses());
+        // Follow no node before all have answered: the slowest may be the only one that knows of a recovery.
+        let mut answers = self.survey.ask_all(known, cluster).await;
+        answers.retain(|_, status| status.cluster == *self.first_cluster.get_or_init(|| status.cluster));
+        for node in drop_given_up(&mut answers, self.client.directory().nodes(), &mut self.given_up.lock()) {
+            self.client.directory().remove(node);
+        }
+        answers
     }
 
-    /// Notes the addresses of the nodes that have answered, and forgets the nodes that were given up.
-    fn take_answers(&self, answers: &mut BTreeMap<Address, NodeStatus>) {
+    /// Notes the addresses of the nodes that have answered. Returns the node at each address, without quarantined ones.
+    fn note_addresses(&self, answers: BTreeMap<Address, NodeStatus>) -> BTreeMap<Address, NodeId> {
         let directory = self.client.directory();
-        for node in drop_given_up(answers, &mut self.given_up.lock()) {
-            directory.remove(node);
-        }
-        for (address, status) in answers {
+        for (address, status) in &answers {
             // A quarantined node may be an old copy of a node that works at another address.
             let is_usable = status.quarantine.is_empty() || directory.get(status.node).is_none();
             if is_usable && !self.confirmed.lock().contains_key(&status.node) {
                 directory.put_remote(status.node, &self.transport, Peer::named(address.clone(), &status.name));
             }
         }
+        let working = answers.into_iter().filter(|(_, status)| status.quarantine.is_empty());
+        working.map(|(address, status)| (address, status.node)).collect()
     }
 
     /// Tells the node of this process which members were given up.
     async fn store_given_up(&self) {
         let Some(own) = &self.own else { return };
-        let given_up = self.given_up.lock().clone();
+        let given_up = self.given_up.lock().listed.clone();
         if let Err(error) = own.give_up(&given_up).await {
             tracing::warn!(%error, "cannot record which metadata members were given up");
         }
@@ -178,17 +201,37 @@ impl Finder {
 
 /// Adds the nodes that the answers name as given up to `given_up`, and returns the new ones. Drops the answers of nodes
 /// that were given up and still take part in shards.
-fn drop_given_up(answers: &mut BTreeMap<Address, NodeStatus>, given_up: &mut BTreeSet<NodeId>) -> Vec<NodeId> {
-    let trusted = answers.values().filter(|status| status.quarantine.is_empty() && !given_up.contains(&status.node));
-    let mut named: Vec<NodeId> = trusted.flat_map(|status| status.given_up.iter().copied()).collect();
-    named.retain(|node| given_up.insert(*node));
+/// `known` are the nodes that this process calls so far: a restore may have given them up without naming them.
+fn drop_given_up(
+    answers: &mut BTreeMap<Address, NodeStatus>,
+    known: Vec<NodeId>,
+    given_up: &mut GivenUpMembers,
+) -> Vec<NodeId> {
+    let is_trusted = |status: &&NodeStatus| status.quarantine.is_empty() && !given_up.contains(&status.node);
+    let trusted: Vec<&NodeStatus> = answers.values().filter(is_trusted).collect();
+    given_up.below = trusted.iter().map(|status| status.given_up_below).fold(given_up.below, Ord::max);
+    let mut named: Vec<NodeId> = trusted.iter().flat_map(|status| status.given_up.iter().copied()).collect();
+    named.extend(known.into_iter().filter(|node| *node < given_up.below));
+    named.retain(|node| given_up.listed.insert(*node));
     answers.retain(|_, status| !status.quarantine.is_empty() || !given_up.contains(&status.node));
     named
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{BTreeMap, BTreeSet, NodeId, NodeStatus, drop_given_up};
+    use super::{BTreeMap, GivenUpMembers, NodeId, NodeStatus, drop_given_up};
+
+    #[test]
+    fn nodes_from_before_a_restore_are_avoided_even_while_the_restored_node_is_away() {
+        let mut given_up = GivenUpMembers::default();
+        let restored = NodeStatus { node: NodeId(100), given_up_below: NodeId(100), ..NodeStatus::default() };
+        let old = NodeStatus { node: NodeId(2), ..NodeStatus::default() };
+        for (status, kept) in [(restored, 1), (old, 0)] {
+            let mut answers = BTreeMap::from([("10.0.0.1:7000".parse().unwrap(), status)]);
+            drop_given_up(&mut answers, Vec::new(), &mut given_up);
+            assert_eq!(answers.len(), kept);
+        }
+    }
 
     #[test]
     fn old_nodes_are_avoided_even_if_they_answer_before_the_survivor_of_a_recovery() {
@@ -198,7 +241,7 @@ mod tests {
         };
         let old = [NodeId(1), NodeId(2)];
         let mut answers = BTreeMap::from([answer(1, &[]), answer(2, &[]), answer(3, &old)]);
-        assert_eq!(drop_given_up(&mut answers, &mut BTreeSet::new()), old);
+        assert_eq!(drop_given_up(&mut answers, Vec::new(), &mut GivenUpMembers::default()), old);
         assert_eq!(answers, [answer(3, &old)].into());
     }
 }

@@ -11,21 +11,20 @@ use cairn_runtime::production::{ProductionRuntime, stop_requested};
 use cairn_runtime::select::{Either, select};
 use cairn_runtime::{Context, OnExit};
 use cairn_tls::{Credentials, Role};
-use metrics_exporter_prometheus::PrometheusHandle;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use super::members::RunningMembers;
+use super::systemd::Systemd;
 use super::trust::Trust;
-use crate::admin::{Readiness, start_metrics};
+use crate::admin::Readiness;
 use crate::cluster::supervisor_ended;
-use crate::config::Common;
+use crate::config::{self, Common};
 use crate::telemetry;
 
 /// The parts of a process that every role gets when it starts.
 pub(crate) struct Process {
     pub(crate) context: Context,
     pub(crate) readiness: Readiness,
-    pub(crate) metrics: PrometheusHandle,
     /// The role adds its metadata members here, so that they are stopped even if the role fails to start.
     pub(crate) metadata: RunningMembers,
     /// `None` in `cairn server`, which has no connections to other processes.
@@ -56,12 +55,11 @@ pub(crate) type Stop = Pin<Box<dyn Future<Output = ()> + Send>>;
 pub(crate) struct AlreadyLogged;
 
 /// Runs a role until a signal stops it. If the role fails, the reason is the last line of the log.
-pub(crate) fn run(common: &Common, start: impl AsyncFnOnce(Process) -> Result<Stop>) -> Result<()> {
+pub(crate) fn run(role: config::Role, common: &Common, start: impl AsyncFnOnce(Process) -> Result<Stop>) -> Result<()> {
     telemetry::start(&common.log_level, common.log_json)?;
-    cairn_erasure::cpu_is_supported().context("this processor cannot run Cairn")?;
     raise_descriptor_limit();
     let runtime = ProductionRuntime::new(0).context("cannot start the process")?;
-    let result = runtime.block_on(async { run_until_stopped(common, runtime.context(), start).await });
+    let result = runtime.block_on(async { run_until_stopped(role, common, runtime.context(), start).await });
     runtime.shutdown(Duration::from_secs(2));
     result.map_err(|error| {
         tracing::error!("{error:#}");
@@ -78,21 +76,19 @@ pub(crate) fn client<T>(work: impl AsyncFnOnce(Context) -> Result<T>) -> Result<
 }
 
 async fn run_until_stopped(
+    role: config::Role,
     common: &Common,
     context: Context,
     start: impl AsyncFnOnce(Process) -> Result<Stop>,
 ) -> Result<()> {
     // The metrics start first, because components register their counters when they open disks.
-    let metrics = start_metrics(&context)?;
+    telemetry::metrics::start(&context.clock, role)?;
+    telemetry::traces::start(&context, role, common)?;
     let readiness = Readiness::default();
     let metadata = RunningMembers::default();
-    let process = Process {
-        context: context.clone(),
-        readiness: readiness.clone(),
-        metrics,
-        metadata: metadata.clone(),
-        trust: None,
-    };
+    let systemd = Systemd::from_environment().context("cannot use NOTIFY_SOCKET")?;
+    let process =
+        Process { context: context.clone(), readiness: readiness.clone(), metadata: metadata.clone(), trust: None };
     let stop = match select(told_to_stop(), start(process)).await {
         Either::Left(told) => {
             metadata.stop().await;
@@ -106,10 +102,12 @@ async fn run_until_stopped(
         Either::Right(Ok(stop)) => stop,
     };
     readiness.set(true);
+    systemd.started(&context, &readiness);
     tracing::info!("started");
     told_to_stop().await?;
     tracing::info!("stopping");
     readiness.set(false);
+    systemd.stopping();
     let tasks = context.tasks.clone();
     context.tasks.spawn("second signal", OnExit::Ignore, async move {
         if let Either::Right(Ok(())) = select(tasks.shutdown_requested(), stop_requested()).await {

@@ -5,15 +5,17 @@ use std::time::Duration;
 use anyhow::{Context as _, Result};
 use bytes::Bytes;
 use cairn_catalog::query::Roster;
-use cairn_catalog::rows::{NodeProfile, NodeState};
+use cairn_catalog::rows::{MapKind, NodeProfile, NodeState};
 use cairn_metadata::{Directory, MetadataClient, identity_of};
 use cairn_tls::Role;
 use cairn_types::Digest128;
 
 use super::frame::{Process, Stop};
+use super::restore_watch::Registration;
 use super::s3_edge::{Edge, Listeners, start_edge};
 use super::upgrade::{self, Participant};
 use super::{finder, metadata_nodes, register};
+use crate::admin::AdminListener;
 use crate::config::GatewayConfig;
 use crate::founding::check_cluster_key;
 use crate::release;
@@ -33,13 +35,17 @@ pub(crate) async fn start(mut process: Process, config: GatewayConfig) -> Result
     let cluster_key = key_source.read(&context.entropy)?;
 
     let deadline = context.clock.now() + CLUSTER_WAIT_MAX;
-    let cluster = register::cluster(&context, &client, deadline).await?;
+    let reason = "the gateway waits for the metadata\n";
+    let find = register::cluster_with(MapKind::Groups, &client, deadline);
+    let cluster = AdminListener::refuse_during(&context, &listeners.admin, reason, find).await?;
     check_cluster_key(&cluster, &cluster_key)?;
     upgrade::check_can_join(&client, &release::own().info(), deadline).await?;
     upgrade::watch(&context, &client, Participant::Gateway);
     let profile = register::profile(&trust.name(), config.s3.listen.to_string(), &["gateway"], "");
     let claim = claim_of(&profile, &trust.read_roster(&client, deadline).await?);
-    let node = register::node(&client, cluster.cluster, claim, profile, deadline).await?;
+    let node = register::node(&client, cluster.cluster, claim, profile.clone(), deadline).await?;
+    let restore = cluster.restore.map(|restore| restore.node);
+    Registration { node, profile, storage: None, restore }.watch(&context, client.clone());
     let jobs = metadata_nodes::jobs_of_gateway(&context, &client, trust);
     let edge =
         Edge { client, node, region: cluster.region_name, cluster_key, local: None, settings: config.s3.clone(), jobs };

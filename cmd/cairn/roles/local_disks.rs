@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use cairn_fragments::{DiskIdentity, OnFence};
-use cairn_repair::{Collector, CollectorSettings, DegradedMarks, Filler};
+use cairn_repair::{Collector, DegradedMarks, Filler};
 use cairn_runtime::select::select;
 use cairn_runtime::{Clock, Instant, OnExit, Tasks};
 use cairn_storage::{FragmentService, FragmentServices, Maintenance, StorageNode};
@@ -30,7 +30,6 @@ use super::directory_use::{Content, DirectoryUse, ExaminedDirectory, Origin, dir
 use super::disks::{MountOptions, open_disk, prepare_directory};
 use super::examine::{examine_one, in_directory, join_until, make_space_on_all};
 use super::register;
-use super::status::room_bytes;
 use crate::directories;
 
 /// Pause between two checks of a directory. The status must show an unmounted disk within 10 s.
@@ -91,8 +90,8 @@ impl LocalDisks {
         let context = options.context.clone();
         let lost = Arc::new(DegradedMarks::new(context.clone(), options.client.clone()));
         let disks = Arc::new(Self {
+            storage: Arc::new(StorageNode::new(context.clock.clone(), Vec::new(), options.limits.queue_bytes)),
             options,
-            storage: Arc::new(StorageNode::new(context.clock.clone(), Vec::new(), room_bytes())),
             maintenance: Maintenance::new(context.clone(), lost),
             possible_loss: Arc::default(),
             directories: Mutex::default(),
@@ -118,7 +117,7 @@ impl LocalDisks {
             }
             tracing::error!("{error:#}");
         }
-        warn_of_shared_devices(&all);
+        report_shared_devices(&all);
         all.into_iter().for_each(|directory| disks.watch(directory));
         Ok(disks)
     }
@@ -128,11 +127,11 @@ impl LocalDisks {
     }
 
     /// Starts to report to the cluster and to rebuild lost fragments. `services` reaches the disks of all nodes.
-    pub(crate) fn start(&self, services: Arc<dyn FragmentServices>) {
+    pub(crate) fn start(&self, services: Arc<dyn FragmentServices>) -> Arc<Filler> {
         let (context, client, node) = (self.options.context.clone(), self.options.client.clone(), self.options.node);
         let local = self.storage() as Arc<dyn FragmentService>;
         let collector =
-            Collector::new(context.clone(), client.clone(), Arc::clone(&services), CollectorSettings::default());
+            Collector::new(context.clone(), client.clone(), Arc::clone(&services), self.options.limits.collector);
         let find =
             find_losses(context.clock.clone(), collector.clone(), self.storage(), Arc::clone(&self.possible_loss));
         let tasks = context.tasks.clone();
@@ -142,7 +141,7 @@ impl LocalDisks {
             async move { select(tasks.shutdown_requested(), find).await },
         );
         context.tasks.spawn("sweep", OnExit::Report, collector.sweep_own_disks(node));
-        Filler::new(context, client, services, node, local).start();
+        Filler::new(context, client, services, node, local).start()
     }
 
     /// Writes everything to the disks of a process that stops.
@@ -192,7 +191,7 @@ impl LocalDisks {
     async fn check_always(self: &Arc<Self>, directory: &Arc<DataDirectory>) {
         let clock = &self.options.context.clock;
         while !self.forget_if_unused(directory) {
-            clock.sleep(CHECK_INTERVAL).await;
+            clock.sleep_about(CHECK_INTERVAL).await;
             if let Err(error) = self.check(directory).await {
                 tracing::error!("{error:#}");
                 clock.sleep(OPEN_RETRY).await;
@@ -383,12 +382,18 @@ async fn record_losses(collector: &Collector, storage: &StorageNode, deadline: I
     Ok(())
 }
 
-fn warn_of_shared_devices(all: &[Arc<DataDirectory>]) {
+/// Logs that directories share a device. A single device is usual in a trial. A mix points to a forgotten mount.
+fn report_shared_devices(all: &[Arc<DataDirectory>]) {
     let mut devices: Vec<u64> = all.iter().filter_map(|one| Some(one.open.try_lock().ok()?.as_ref()?.device)).collect();
     let directories = devices.len();
     devices.sort_unstable();
     devices.dedup();
-    if devices.len() < directories {
+    if devices.len() == 1 && directories > 1 {
+        tracing::info!(
+            "all {directories} data directories are on one device, which is fine for trying Cairn out. To survive the \
+             loss of a device, give each directory its own"
+        );
+    } else if devices.len() < directories {
         tracing::warn!(
             directories,
             devices = devices.len(),

@@ -69,7 +69,7 @@ pub(super) async fn run(members: Arc<Members>, disks: Arc<LocalDisks>) {
                 tracing::warn!("cannot check or replace the metadata members now: {reason}");
             }
             logged = failure;
-            context.clock.sleep(CHECK_INTERVAL).await;
+            context.clock.sleep_about(CHECK_INTERVAL).await;
         }
     };
     select(context.tasks.shutdown_requested(), always).await;

@@ -17,7 +17,7 @@ use anyhow::{Context as _, Result, bail};
 use bytes::Bytes;
 use cairn_catalog::rows::{ClusterRow, NodeProfile};
 use cairn_metadata::limits::{LOG_RESERVE_BYTES, VOTERS_MAX};
-use cairn_metadata::{HealthBoard, MetadataClient, MetadataNode, add_member};
+use cairn_metadata::{HealthBoard, IdentityRecord, MetadataClient, MetadataNode, add_member};
 use cairn_runtime::select::{Either, select};
 use cairn_runtime::{Instant, OnExit, TaskHandle};
 use cairn_types::{ClusterId, NodeId};
@@ -25,7 +25,7 @@ use futures::future::join_all;
 use parking_lot::Mutex;
 
 use super::directory_use::{ExaminedDirectory, absolute};
-use super::examine::{in_directory, join_until, make_space_on_all};
+use super::examine::{in_directory, is_being_read, join_until, make_space_on_all};
 use super::open_member::{MemberOpener, OpenMember, identity_in, set_aside};
 use super::register;
 use crate::directories;
@@ -77,6 +77,8 @@ pub(crate) struct Members {
     pub(super) opener: MemberOpener,
     pub(super) running: RunningMembers,
     pub(super) given_up: Mutex<BTreeSet<NodeId>>,
+    /// After a restore from a backup: all members with lower ids are given up too.
+    given_up_below: Mutex<NodeId>,
     /// The result of the last check of each directory, by absolute path.
     found: Mutex<BTreeMap<PathBuf, Found>>,
     /// Directories on which a task is working.
@@ -104,13 +106,15 @@ pub(super) fn member_count(disks: usize) -> usize {
 }
 
 impl Members {
-    fn new(opener: MemberOpener, running: &RunningMembers, cluster: ClusterId) -> Arc<Self> {
+    fn new(mut opener: MemberOpener, running: &RunningMembers, cluster: ClusterId) -> Arc<Self> {
+        opener.settings.heartbeat = cairn_metadata::limits::LOCAL_HEARTBEAT;
         Arc::new(Self {
             client: MetadataClient::new(opener.context.clone(), opener.directory.clone()),
             cluster,
             opener,
             running: running.clone(),
             given_up: Mutex::default(),
+            given_up_below: Mutex::default(),
             found: Mutex::default(),
             busy: Mutex::default(),
         })
@@ -130,7 +134,7 @@ impl Members {
         let disks = data.iter().filter(|one| one.cluster().is_some()).map(|one| identity_in(&one.directory));
         let identities = join_until(disks, |read| 2 * read.iter().flatten().count() >= read.len()).await;
         let identities = identities.into_iter().filter_map(|read| read?.ok()?).filter(|one| one.cluster == cluster);
-        members.given_up.lock().extend(identities.flat_map(|identity| identity.given_up));
+        identities.for_each(|identity| members.learn_given_up(identity));
         let paths: Vec<PathBuf> = data.iter().map(|one| one.path().into()).collect();
         let row = members.wait_for_majority(&paths).await;
         Ok((members, row))
@@ -215,7 +219,8 @@ impl Members {
         let paths: BTreeSet<PathBuf> = self.running.0.lock().keys().chain(paths).cloned().collect();
         self.found.lock().retain(|path, _| paths.contains(path));
         let begin = |path: &PathBuf| self.work_on(path, Arc::clone(self).check_one(path.clone()));
-        let checks: Vec<_> = paths.iter().filter_map(begin).collect();
+        // The start has already waited for a directory that hangs, so its check runs in the background at once.
+        let checks: Vec<_> = paths.iter().filter_map(|path| begin(path).filter(|_| !is_being_read(path))).collect();
         let _ = self.opener.context.clock.within(CHECK_INTERVAL, join_all(checks)).await;
     }
 
@@ -259,14 +264,14 @@ impl Members {
         if identity.cluster != self.cluster {
             bail!("its member belongs to another cluster, {}", identity.cluster);
         }
-        if self.given_up.lock().contains(&identity.node) {
+        if self.is_given_up(identity.node) {
             set_aside(&path, identity.node).await?;
             return in_directory(&path, without_member).await;
         }
         if self.opener.directory.get(identity.node).is_some() {
             bail!("its member, {}, already runs in another directory: take the copy away", identity.node.0);
         }
-        self.given_up.lock().extend(identity.given_up);
+        self.learn_given_up(identity);
         self.open_in(&path).await?;
         Ok(Found::Member)
     }
@@ -276,13 +281,23 @@ impl Members {
     async fn keeps_running(&self, path: &Path) -> Result<bool> {
         let Some(member) = self.running.get(path) else { return Ok(false) };
         let given_up = self.given_up.lock().clone();
-        if member.id().is_none_or(|id| given_up.contains(&id)) || member.has_left(path).await? {
+        if member.id().is_none_or(|id| self.is_given_up(id)) || member.has_left(path).await? {
             return Ok(false);
         }
         if let Err(error) = member.node.give_up(&given_up).await {
             tracing::warn!(%error, "cannot record in {} which metadata members were given up", path.display());
         }
         Ok(true)
+    }
+
+    fn learn_given_up(&self, identity: IdentityRecord) {
+        self.given_up.lock().extend(identity.given_up);
+        let mut below = self.given_up_below.lock();
+        *below = identity.given_up_below.max(*below);
+    }
+
+    fn is_given_up(&self, member: NodeId) -> bool {
+        member < *self.given_up_below.lock() || self.given_up.lock().contains(&member)
     }
 
     async fn open_in(&self, path: &Path) -> Result<MetadataNode> {
@@ -351,6 +366,6 @@ fn without_member(path: &Path) -> Result<Found> {
     Ok(if space.f_bavail * space.f_frsize < LOG_RESERVE_BYTES { Found::FullDisk } else { Found::FreeDisk { claim } })
 }
 
-fn profile(path: &Path) -> NodeProfile {
+pub(crate) fn profile(path: &Path) -> NodeProfile {
     register::profile(&format!("metadata in {}", path.display()), String::new(), &["metadata"], "")
 }

@@ -20,7 +20,7 @@ use cairn_types::NodeId;
 use super::examine::in_directory;
 use super::frame::{Process, Stop};
 use super::open_member::{MemberOpener, OpenMember, set_aside};
-use super::status::ClusterStatus;
+use super::status::{ClusterStatus, metadata_obstacle};
 use super::trust::Trust;
 use super::upgrade::{self, Participant};
 use super::{finder, register};
@@ -31,9 +31,6 @@ use crate::{directories, release};
 /// Pause between two checks of the node's row in the root shard, and the longest wait for one answer.
 const CHECK_INTERVAL: Duration = Duration::from_secs(3);
 
-/// Pause between two checks whether the node has started.
-const START_PAUSE: Duration = Duration::from_millis(100);
-
 /// Longest wait for the calls of peers to end, once the node has stopped.
 const CALLS_WAIT_MAX: Duration = Duration::from_secs(2);
 
@@ -42,9 +39,8 @@ pub(crate) async fn start(mut process: Process, config: MetadataConfig) -> Resul
     let context = process.context.clone();
     let trust = process.open_trust(&config.certificates, Role::Metadata)?;
     tracing::info!(name = trust.name(), "starting a metadata node");
-    if let Some(format) = in_directory(&config.data, release::check_directory).await? {
-        release::check_skips_nothing(&release::own().info(), format)?;
-    }
+    in_directory(&config.data, directories::refuse_minio_data).await?;
+    in_directory(&config.data, |data| release::check_metadata_directory(&release::own().info(), data)).await?;
     let admin_listener = AdminListener::bind(&context, &config.common, process.credentials()).await?;
     let opener = MemberOpener::new(&context, config.members);
     let client = MetadataClient::new(context.clone(), opener.directory.clone());
@@ -52,13 +48,12 @@ pub(crate) async fn start(mut process: Process, config: MetadataConfig) -> Resul
     let admin = AdminListener {
         readiness: process.readiness.clone(),
         status: Arc::new(ClusterStatus::new(&process, client.clone(), None)),
-        metrics: process.metrics.clone(),
         jobs: BTreeMap::new(),
         api: None,
     };
     admin.start(&context, admin_listener);
 
-    trust.recall_revocations(&config.data).await?;
+    trust.recall_refusals(&config.data).await?;
     trust.follow_roster(client.clone(), Some(config.data.clone()));
     let stop_timeout = config.common.stop_timeout;
     let role = MetadataRole { config, trust, opener, client, readiness: process.readiness };
@@ -108,11 +103,10 @@ impl MetadataRole {
         let healing = Context { tasks: healer.clone(), ..context.clone() };
         Healer::new(healing, self.client.clone(), leading_board, settings).start();
 
-        let handler = MetadataHandler::new(node.service()).named(self.trust.name());
+        let handler = MetadataHandler::new(node.service()).with_credentials(self.trust.credentials.clone());
         let router = Router::new(self.trust.security.clone()).with(SERVICE_NAME, Arc::new(handler));
         context.tasks.spawn("metadata service", OnExit::Ignore, serve_grpc(context.clone(), listener, router));
-        self.readiness.set_waits_for_cluster(true);
-        context.tasks.spawn("wait for membership", OnExit::Ignore, become_ready(node, self.readiness.clone()));
+        self.readiness.wait_for(move || metadata_obstacle(&node.status()));
         Ok(ServedNode { member, tasks: context.tasks, healer })
     }
 
@@ -121,6 +115,8 @@ impl MetadataRole {
         let tasks = Context::current().tasks;
         loop {
             let end = select(tasks.shutdown_requested(), self.until_given_up(&served.member.node)).await;
+            // This also drops a reference to the node, which could not close its files otherwise.
+            self.readiness.wait_for(|| Some("the metadata node stops".to_owned()));
             let Either::Right(old) = end else {
                 served.healer.shutdown(CALLS_WAIT_MAX).await;
                 // A node that stops soon after joining has not stored its peers yet, and could not find them again.
@@ -147,13 +143,14 @@ impl MetadataRole {
     async fn until_given_up(&self, node: &MetadataNode) -> NodeId {
         loop {
             if let Some(identity) = node.identity() {
+                self.readiness.set_node(identity.node);
                 match self.check_row(node, identity).await {
                     Ok(NodeState::Removed) => return identity.node,
                     Ok(NodeState::Active | NodeState::Draining) => {}
                     Err(error) => tracing::debug!("cannot check the row of this node: {error:#}"),
                 }
             }
-            self.opener.context.clock.sleep(CHECK_INTERVAL).await;
+            self.opener.context.clock.sleep_about(CHECK_INTERVAL).await;
         }
     }
 
@@ -186,17 +183,4 @@ impl MetadataRole {
         }
         in_directory(&self.config.data, move |data| directories::keep_peers(data, &peers)).await
     }
-}
-
-/// Reports the process as ready once the node has started and caught up, so that the next node may be restarted. A new
-/// node waits for `cairn cluster init` without a time limit.
-async fn become_ready(node: MetadataNode, readiness: Readiness) {
-    let Context { clock, tasks, .. } = Context::current();
-    let wait = async {
-        while node.started(clock.now() + CHECK_INTERVAL).await.is_err() || !node.has_caught_up() {
-            clock.sleep(START_PAUSE).await;
-        }
-        readiness.set_waits_for_cluster(false);
-    };
-    select(tasks.shutdown_requested(), wait).await;
 }

@@ -76,7 +76,8 @@ fn removing(context: Context, client: MetadataClient) -> Job {
     })
 }
 
-async fn add(context: &Context, client: &MetadataClient, trust: &Trust, address: &str) -> Result<NodeId> {
+/// Adds the metadata node at `address` to the cluster, and returns its id. May be repeated.
+pub(crate) async fn add(context: &Context, client: &MetadataClient, trust: &Trust, address: &str) -> Result<NodeId> {
     let parsed: Address = address.parse()?;
     let transport = trust.metadata_transport();
     let deadline = context.clock.now() + ANSWER_WAIT_MAX;

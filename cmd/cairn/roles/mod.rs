@@ -1,5 +1,7 @@
 //! The roles of the binary. Each role has a `start` function that builds its components; `frame` runs and stops them.
 
+mod backup_jobs;
+mod catch_up;
 mod directory_use;
 mod disk_orders;
 mod disks;
@@ -9,20 +11,26 @@ mod examine;
 mod finder;
 mod frame;
 mod gateway;
+mod given_up;
 mod local_disks;
 mod member_changes;
 mod members;
 mod metadata;
 mod metadata_nodes;
+mod minio_pages;
 mod open_member;
 pub(crate) mod register;
 mod registered_node;
+mod restore_watch;
 mod rights;
 mod s3_edge;
 mod status;
 mod storage;
+mod survey;
+mod systemd;
 mod trust;
 mod upgrade;
+mod weak_secrets;
 
 use std::sync::Arc;
 
@@ -32,10 +40,13 @@ use cairn_runtime::entropy::EntropySource;
 
 use crate::config::{GatewayConfig, MetadataConfig, Resolved, Role, ServerConfig, StorageConfig};
 
-pub(crate) use embedded::open_offline as open_metadata;
+pub(crate) use embedded::{open_offline as open_metadata, start as start_server};
+pub(crate) use examine::examine;
 pub(crate) use finder::find;
-pub(crate) use frame::{AlreadyLogged, client as run_client};
-pub(crate) use members::RunningMembers;
+pub(crate) use frame::{AlreadyLogged, client as run_client, run as run_process};
+pub(crate) use members::{RunningMembers, profile as member_profile};
+pub(crate) use metadata_nodes::add as add_metadata_node;
+pub(crate) use survey::Survey;
 pub(crate) use trust::Trust;
 
 /// Runs a role until it is told to stop.
@@ -43,19 +54,19 @@ pub(crate) fn run(role: Role, resolved: &Resolved) -> Result<()> {
     match role {
         Role::Server => {
             let config = ServerConfig::from_resolved(resolved)?;
-            frame::run(&config.common.clone(), async |process| embedded::start(process, config).await)
+            frame::run(role, &config.common.clone(), async |process| embedded::start(process, config).await)
         }
         Role::Metadata => {
             let config = MetadataConfig::from_resolved(resolved)?;
-            frame::run(&config.common.clone(), async |process| metadata::start(process, config).await)
+            frame::run(role, &config.common.clone(), async |process| metadata::start(process, config).await)
         }
         Role::Storage => {
             let config = StorageConfig::from_resolved(resolved)?;
-            frame::run(&config.common.clone(), async |process| storage::start(process, config).await)
+            frame::run(role, &config.common.clone(), async |process| storage::start(process, config).await)
         }
         Role::Gateway => {
             let config = GatewayConfig::from_resolved(resolved)?;
-            frame::run(&config.common.clone(), async |process| gateway::start(process, config).await)
+            frame::run(role, &config.common.clone(), async |process| gateway::start(process, config).await)
         }
     }
 }

@@ -14,8 +14,7 @@ use cairn_runtime::production::{KvBudget, KvProfile, RocksKv};
 use cairn_types::{MIB, NodeId};
 
 use super::examine::in_directory;
-use super::status::WRITE_BUFFER_BYTES;
-use crate::config::MemberSettings;
+use crate::config::{MemberSettings, Part};
 use crate::{directories, release};
 
 /// Longest wait for a member to close. Its device may be dead.
@@ -50,13 +49,16 @@ struct FolderId {
 
 impl MemberOpener {
     pub(super) fn new(context: &Context, settings: MemberSettings) -> Self {
-        tracing::info!("the cache of the metadata takes up to {} MiB", settings.cache_bytes / MIB);
+        let bytes = |part| settings.memory.bytes(part);
+        tracing::info!("the cache of the metadata takes up to {} MiB", bytes(Part::MetadataCache) / MIB);
         Self {
             context: context.clone(),
             directory: Directory::new(),
-            budget: KvBudget::new(usize::try_from(settings.cache_bytes).unwrap_or(usize::MAX), WRITE_BUFFER_BYTES),
+            budget: KvBudget::new(bytes(Part::MetadataCache) as usize, bytes(Part::WriteBuffers) as usize),
             settings: NodeSettings {
                 replace_after: settings.replace_after,
+                log_bytes_before_flush: bytes(Part::MetadataLog),
+                proposed_bytes_max: bytes(Part::MetadataQueue),
                 release: release::own(),
                 ..NodeSettings::default()
             },
@@ -68,6 +70,11 @@ impl MemberOpener {
         let budget = self.budget.clone();
         let files = in_directory(path, move |path| {
             release::check_directory(path)?;
+            anyhow::ensure!(
+                directories::has_metadata(path)? || !path.join(directories::RESTORING).exists(),
+                "a restore into {} was interrupted: run `cairn admin metadata restore` again",
+                path.display()
+            );
             let disk = directories::open(path, directories::METADATA)?;
             let rows = directories::engine(path, directories::ROWS);
             let engine = RocksKv::open(&rows, KvProfile::Metadata, &budget);

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use cairn_catalog::command::{CommandBody, RegisterDisk, RegisterNode};
 use cairn_catalog::query::{Answer, MemberNode, Members, Query, Roster};
 use cairn_catalog::reply::Reply;
-use cairn_catalog::rows::{ClusterRow, NodeProfile, Nothing};
+use cairn_catalog::rows::{ClusterRow, MapKind, NodeProfile, Nothing};
 use cairn_metadata::{MetadataClient, Route, shards_of};
 use cairn_placement::ShardMap;
 use cairn_runtime::{Context, Instant};
@@ -33,6 +33,25 @@ pub(crate) async fn cluster(context: &Context, client: &MetadataClient, deadline
             bail!("the metadata nodes answer, but there is no cluster yet: make it with `cairn cluster init`");
         }
         context.clock.sleep(std::time::Duration::from_millis(50)).await;
+    }
+}
+
+/// Waits until the root shard has a map, and then returns the cluster's row.
+///
+/// The shard map is the last step of `cairn cluster init`. A node that registered earlier could take the id of one of
+/// the first metadata nodes. The map of groups follows with `cairn cluster grow`.
+pub(super) async fn cluster_with(map: MapKind, client: &MetadataClient, deadline: Instant) -> Result<ClusterRow> {
+    let (context, needs_groups) = (Context::current(), matches!(map, MapKind::Groups));
+    loop {
+        let row = cluster(&context, client, deadline).await?;
+        let found = client.maps(deadline).await;
+        if found.is_ok_and(|maps| maps.shards.is_some() && (maps.groups.is_some() || !needs_groups)) {
+            return Ok(row);
+        }
+        context.clock.sleep(std::time::Duration::from_millis(100)).await;
+        if context.clock.now() >= deadline {
+            bail!("the cluster is incomplete: finish `cairn cluster init` and `cairn cluster grow`");
+        }
     }
 }
 

@@ -32,8 +32,23 @@ pub(super) async fn register_node(
     }
     let members = register::members(client, deadline).await?;
     let claim = node_claim(data);
-    let known = known_node(&members, claim.as_ref(), &profile).map(|node| node.row.claim.clone());
-    let claim = claim.or(known).unwrap_or_else(|| Bytes::copy_from_slice(&context.entropy.bytes::<16>()));
+    // A restore forgets a node that replaced another after the backup. Its name is then admitted a second time.
+    let readmitted = || known_node(&members, None, &profile).filter(|node| node.row.profile.address.is_empty());
+    let known = known_node(&members, claim.as_ref(), &profile).or_else(readmitted).map(|node| node.row.claim.clone());
+    let has_name = |other: &NodeProfile| other.name == profile.name && other.roles == ["storage"];
+    if known.is_none()
+        && let Some(other) = members.nodes.iter().rfind(|node| has_name(&node.row.profile))
+    {
+        anyhow::bail!(
+            "the name {} belongs to node {} at {}, whose disks are not here. Mount them, or give this node a \
+             certificate with a new name. If that node is gone for good, run `cairn admin node remove` and `cairn \
+             cluster cert readmit`",
+            profile.name,
+            other.node.0,
+            other.row.profile.address
+        );
+    }
+    let claim = known.or(claim).unwrap_or_else(|| Bytes::copy_from_slice(&context.entropy.bytes::<16>()));
     let node = register::node(client, cluster, claim.clone(), profile, deadline).await?;
     Ok(RegisteredNode { node, claim })
 }

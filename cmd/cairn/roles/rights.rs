@@ -13,6 +13,7 @@ pub(super) const METHOD_RIGHTS: &[MethodRight] = &[
     allow("metadata/renew", &[Gateway, Operator]),
     allow("metadata/join", &[Gateway, Operator]),
     allow("metadata/oldest-reads", &[Gateway]),
+    allow("metadata/export", &[Gateway]),
     allow("metadata/report", &[Storage]),
     allow("metadata/hello", &[Metadata]),
     allow("metadata/host", &[Metadata]),

@@ -11,7 +11,7 @@ use cairn_gateway::admin::{AdminApi, AdminPort};
 use cairn_gateway::{ClusterKey, Components, Entrance, Gateway, GatewaySettings};
 use cairn_metadata::{MetadataClient, SessionOwner, WriterSession};
 use cairn_objects::{Objects, Settings};
-use cairn_repair::{CollectionReport, Collector, CollectorSettings};
+use cairn_repair::{CollectError, CollectionReport, Collector};
 use cairn_rpc::{HttpTransport, Transport};
 use cairn_runtime::net::Listener;
 use cairn_runtime::{Context, OnExit};
@@ -21,15 +21,22 @@ use cairn_storage::{FragmentService, FragmentServices, StorageDirectory};
 use cairn_tls::HttpsAcceptor;
 use cairn_types::NodeId;
 
+use super::backup_jobs::BackupJobs;
 use super::disk_orders::OrderSender;
 use super::frame::{Process, Stop};
 use super::local_disks::LocalDisks;
+use super::minio_pages::ProcessPages;
 use super::status::ClusterStatus;
 use crate::admin::{AdminListener, Job};
+use crate::backup_file::BackupEncoder;
 use crate::config::{Common, S3Settings};
+use crate::telemetry::access_log::BufferedLog;
 
 /// How long to wait for the registration of a session.
 const SESSION_WAIT_MAX: Duration = Duration::from_secs(30);
+
+/// How long a stopping process waits for the last lines of the access log.
+const ACCESS_LOG_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// Timeout for a garbage collection round started by an administrator.
 const COLLECT_WAIT_MAX: Duration = Duration::from_secs(100);
@@ -67,6 +74,7 @@ impl Edge {
 pub(super) struct Listeners {
     s3: Arc<dyn Listener>,
     entrance: Entrance,
+    access_log: Option<Arc<BufferedLog>>,
     pub(super) admin: Arc<AdminPort>,
 }
 
@@ -76,7 +84,13 @@ impl Listeners {
         let tls = HttpsAcceptor::start(context, &settings.certificates, None).context("tls-certificate")?;
         Ok(Self {
             s3: context.net.listen(address).await.with_context(|| format!("cannot listen on {address}"))?,
-            entrance: Entrance { tls, proxies: settings.proxies.clone() },
+            entrance: Entrance { tls: tls.map(|tls| tls.shown_as("s3")), proxies: settings.proxies.clone() },
+            access_log: settings
+                .access_log
+                .clone()
+                .map(BufferedLog::open)
+                .transpose()
+                .context("access-log: cannot open the file")?,
             admin: AdminListener::bind(context, common, process.credentials()).await?,
         })
     }
@@ -91,43 +105,74 @@ pub(super) async fn start_edge(
 ) -> Result<Stop> {
     let context = process.context.clone();
     let deadline = context.clock.now() + SESSION_WAIT_MAX;
-    let owner = SessionOwner { node: edge.node, purpose: "gateway".to_owned() };
+    let owner = SessionOwner { node: edge.node, purpose: "gateway".to_owned(), release: crate::release::own() };
     let session = WriterSession::open(edge.client.clone(), owner, deadline).await.context("cannot open a session")?;
     let objects = Objects::new(context.clone(), session.clone(), Arc::clone(&services), data_path(&edge.settings)?);
     objects.refresh_placement().await.context("cannot read the map of placement groups")?;
     objects.start_reencoding();
-    let collector = Collector::new(context.clone(), edge.client.clone(), services, CollectorSettings::default());
+    let collector = Collector::new(context.clone(), edge.client.clone(), services, edge.settings.collector);
     let (background, own_session) = (collector.clone(), session.clone());
     context.tasks.spawn("collector", OnExit::Report, async move { background.run(own_session).await });
 
+    let backup_jobs = BackupJobs {
+        clock: context.clock.clone(),
+        client: edge.client.clone(),
+        collector: collector.clone(),
+        objects: objects.clone(),
+        encoder: BackupEncoder::new(&edge.cluster_key, context.entropy.clone()),
+        is_server: edge.local.is_some(),
+    };
     let components = Components { context: context.clone(), objects, cluster_key: edge.cluster_key };
-    let gateway =
-        Gateway::new(components, gateway_settings(&edge.region, &edge.settings)?.with_entrance(listeners.entrance));
+    let gateway = Gateway::new(
+        components,
+        gateway_settings(&edge.region, &edge.settings)?
+            .with_entrance(listeners.entrance)
+            .with_access_log(listeners.access_log.clone().map(|log| log as _)),
+    );
     let local = edge.local.as_ref().map(|disks| (edge.node, disks.storage() as _));
+    let status = Arc::new(ClusterStatus::new(process, edge.client.clone(), local));
+    gateway.show_minio_pages(ProcessPages {
+        clock: context.clock.clone(),
+        client: edge.client.clone(),
+        readiness: process.readiness.clone(),
+        status: Arc::clone(&status).into(),
+        node: edge.node,
+        started: context.clock.now(),
+    });
     let orders = OrderSender {
+        status: Arc::clone(&status),
         context: context.clone(),
         security: process.security(),
         client: edge.client.clone(),
         local: edge.local,
     };
     let mut jobs = edge.jobs;
+    jobs.extend(backup_jobs.by_path());
     jobs.insert("collect", collect(context.clone(), collector.clone()));
     jobs.insert("heal/verify", verify(context.clone(), collector));
+    process.readiness.set_node(edge.node);
     process.readiness.depend_on(edge.client.clone());
     let admin = AdminListener {
         readiness: process.readiness.clone(),
-        status: Arc::new(ClusterStatus::new(process, edge.client, local)),
-        metrics: process.metrics.clone(),
+        status,
         jobs,
         api: Some(AdminApi::new(gateway.clone(), Arc::new(orders))),
     };
     admin.start(&context, listeners.admin);
+    if let Some(buckets) = &edge.settings.default_buckets {
+        Box::pin(buckets.make(&context, &gateway, &edge.settings)).await?;
+    }
     let serving = gateway.clone();
     let served = context.tasks.spawn("s3 listener", OnExit::Ignore, async move { serving.serve(listeners.s3).await });
     Ok(Box::pin(async move {
         gateway.stop(edge.settings.stop_delay);
         if served.await.is_err() {
             tracing::warn!("the S3 listener ended before all requests were finished");
+        }
+        if let Some(log) = listeners.access_log
+            && context.clock.within(ACCESS_LOG_WAIT_MAX, log.close()).await.is_err()
+        {
+            tracing::warn!("the access log is too slow: its last lines are lost");
         }
         let deadline = context.clock.now() + Duration::from_secs(2);
         if let Err(error) = session.close(deadline).await {
@@ -136,11 +181,9 @@ pub(super) async fn start_edge(
     }))
 }
 
-/// Settings of the data path. A quarter of the memory is for reading ahead, the rest for bodies of uploads.
 fn data_path(settings: &S3Settings) -> Result<Settings> {
-    let read_ahead = settings.memory_bytes / 4;
-    Settings::new(settings.inline_bytes_max, BLOB_BYTES_DEFAULT, settings.memory_bytes - read_ahead, read_ahead)
-        .context("gateway-memory or inline-limit is not valid")
+    Settings::new(settings.inline_bytes_max, BLOB_BYTES_DEFAULT, settings.upload_bytes, settings.download_bytes)
+        .context("upload-memory or inline-limit is not valid")
 }
 
 fn gateway_settings(region: &str, settings: &S3Settings) -> Result<GatewaySettings> {
@@ -158,6 +201,7 @@ fn gateway_settings(region: &str, settings: &S3Settings) -> Result<GatewaySettin
         .with_sigv2(sigv2)
         .with_encrypt_all(settings.encrypt_all)
         .with_insecure_sse_c(settings.insecure_sse_c)
+        .with_limits(settings.limits)
         .with_connections_max(settings.connections_max)?;
     Ok(checked)
 }
@@ -170,6 +214,9 @@ fn collect(context: Context, collector: Collector) -> Job {
             // Run the round in a separate task, so that it finishes even if the client disconnects.
             let round = async move { collector.collect_once(deadline).await };
             let collected = context.tasks.spawn("collect now", OnExit::Ignore, round).await?;
+            if collected.failed.contains(&CollectError::UnfinishedRestore) {
+                return Err(CollectError::UnfinishedRestore.into());
+            }
             Ok(page(&collected))
         })
     })

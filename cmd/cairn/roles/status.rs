@@ -2,40 +2,31 @@
 //! down.
 
 mod lines;
+mod verdict;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use cairn_catalog::query::{Answer, ListDegraded, ListGarbage, Members, Query};
+use cairn_catalog::query::{Answer, ListDegraded, ListGarbage, Members, OpenSessions, Query};
 use cairn_catalog::rows::{self, Nothing};
 use cairn_metadata::{MetadataClient, MetadataError, NodeStatus, Redundancy, Route};
 use cairn_rpc::{HttpTransport, Peer, Transport};
 use cairn_runtime::{Context, Instant};
 use cairn_storage::{DiskStatus, FragmentService, RemoteStorage};
-use cairn_types::{NodeId, ShardId};
+use cairn_types::{DiskId, NodeId, ShardId};
 
 use self::lines::Responses;
+pub(super) use self::verdict::metadata_obstacle;
 use super::frame::Process;
-use crate::admin::{HealPage, StatusPage, StatusSource};
-
-/// Block cache that all key-value engines of a storage node share.
-pub(crate) const ENGINE_CACHE_BYTES: usize = 128 << 20;
-/// Write buffers that all key-value engines of a process share.
-pub(crate) const WRITE_BUFFER_BYTES: usize = 96 << 20;
+use crate::admin::{ClusterVerdict, HealPage, StatusPage, StatusSource};
 
 const PAGE_WAIT_MAX: Duration = Duration::from_secs(4);
 /// Longest wait of the page for the healer's summary. A new leader has none for some seconds.
 const SUMMARY_WAIT_MAX: Duration = Duration::from_secs(1);
 /// `heal status` waits longer: a new leader has no summary until it knows which disks are missing.
 const NEW_LEADER_WAIT_MAX: Duration = Duration::from_secs(15);
-
-/// Returns the memory budget in bytes for fragments on their way to one disk. It fits 32 fragments of 4 MiB, which is
-/// the fragment size of a 16 MiB blob in geometry 4+2.
-pub(crate) fn room_bytes() -> u64 {
-    u64::from(cairn_storage::limits::BLOBS_IN_FLIGHT_DEFAULT) * cairn_erasure::limits::BLOB_BYTES_DEFAULT / 4
-}
 
 /// Asks the whole cluster for its status.
 pub(crate) struct ClusterStatus {
@@ -56,6 +47,14 @@ impl ClusterStatus {
         Self { transport: Arc::new(HttpTransport::new(context.clone(), process.security())), context, client, local }
     }
 
+    /// Asks all storage nodes which disks can be read.
+    pub(super) async fn working_disks(&self) -> BTreeSet<DiskId> {
+        let deadline = || self.context.clock.now() + PAGE_WAIT_MAX;
+        let members = self.registered(deadline()).await;
+        let responses = Responses { storage: self.storage(&members, deadline()).await, ..Responses::default() };
+        responses.working_disks().map(|disk| disk.disk).collect()
+    }
+
     /// Returns the registered nodes and disks, and the responses of those that answered.
     async fn members(&self, deadline: Instant) -> (Members, Responses) {
         let members = async {
@@ -63,9 +62,10 @@ impl ClusterStatus {
             let storage = self.storage(&members, deadline).await;
             (members, storage)
         };
-        let (metadata, (members, storage), in_session) =
-            futures::join!(self.metadata(deadline), members, self.in_session(deadline));
-        (members, Responses { metadata, storage, in_session })
+        let (metadata, (members, storage), sessions) =
+            futures::join!(self.metadata(deadline), members, self.sessions(deadline));
+        let in_session = sessions.sessions.iter().map(|session| session.row.node).collect();
+        (members, Responses { metadata, storage, in_session, sessions })
     }
 
     async fn registered(&self, deadline: Instant) -> Members {
@@ -88,11 +88,11 @@ impl ClusterStatus {
         asked.filter_map(|(node, status)| Some((node, status.ok().filter(|status| status.node == node)?))).collect()
     }
 
-    /// Returns the nodes with a registered session. Every gateway has one while it runs.
-    async fn in_session(&self, deadline: Instant) -> BTreeSet<NodeId> {
+    /// Returns the registered sessions. Every gateway has one while it runs.
+    async fn sessions(&self, deadline: Instant) -> OpenSessions {
         match self.client.query(Route::ROOT, Query::OpenSessions(Nothing::default()), deadline).await {
-            Ok(Answer::OpenSessions(open)) => open.sessions.into_iter().map(|session| session.row.node).collect(),
-            _ => BTreeSet::new(),
+            Ok(Answer::OpenSessions(open)) => open,
+            _ => OpenSessions::default(),
         }
     }
 
@@ -174,9 +174,10 @@ impl StatusSource for ClusterStatus {
     async fn status(&self) -> StatusPage {
         let deadline = self.context.clock.now() + PAGE_WAIT_MAX;
         // All questions are asked at the same time, so that one slow node does not use up the time of the others.
-        let ((members, responses), cluster, map, (degraded_versions, garbage), degraded_blobs) = futures::join!(
+        let ((members, responses), cluster, format, map, (degraded_versions, garbage), degraded_blobs) = futures::join!(
             self.members(deadline),
             self.cluster(deadline),
+            self.client.format(ShardId::ROOT, deadline),
             self.client.cluster_map(deadline),
             self.counts(deadline),
             self.endangered_blobs()
@@ -184,6 +185,9 @@ impl StatusSource for ClusterStatus {
         let disks = lines::disks(&members, &responses);
         StatusPage {
             cluster: cluster.as_ref().map(|row| row.cluster.to_string()),
+            unfinished_restore: cluster
+                .as_ref()
+                .and_then(|row| Some(row.unfinished_restore()?.backup_taken.to_string())),
             region: cluster.map(|row| row.region_name),
             nodes: lines::nodes(&members, &responses),
             groups: map.ok().flatten().map(|(_, map)| lines::groups(&map, &disks)),
@@ -192,7 +196,14 @@ impl StatusSource for ClusterStatus {
             degraded_versions,
             degraded_blobs,
             garbage_rows: garbage,
+            diverged_shards: lines::diverged_shards(&responses),
+            upgrade: format.ok().and_then(|root| lines::upgrade(&root, &members, &responses)),
         }
+    }
+
+    async fn verdict(&self, leaving: Option<NodeId>) -> ClusterVerdict {
+        let verdict = self.survey(leaving).await;
+        verdict.unwrap_or_else(|error| ClusterVerdict::Unavailable(format!("the metadata does not answer: {error}")))
     }
 
     async fn heal(&self) -> Result<HealPage, MetadataError> {

@@ -9,9 +9,9 @@ use cairn_catalog::query::Roster;
 use cairn_catalog::rows::NodeProfile;
 use cairn_metadata::{MetadataClient, known_peers};
 use cairn_rpc::{GrpcTransport, Security, Transport};
-use cairn_runtime::select::select;
+use cairn_runtime::select::{select, select3};
 use cairn_runtime::{Context, Instant, OnExit};
-use cairn_tls::{Credentials, Identity, KnownPeers, Role};
+use cairn_tls::{Credentials, Identity, Refusals, Role};
 use cairn_types::NodeId;
 
 use super::examine::in_directory;
@@ -23,6 +23,9 @@ use crate::directories;
 /// even if one read fails.
 const ROSTER_INTERVAL: Duration = Duration::from_secs(2);
 
+/// Pause between two checks whether the refusals on disk are up to date.
+const STORE_INTERVAL: Duration = Duration::from_millis(250);
+
 /// A warning is logged each time that reading the roster has failed for this long.
 const ROSTER_WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -33,16 +36,18 @@ const EXPIRY_WARNING_INTERVAL: Duration = Duration::from_secs(3_600);
 #[derive(Clone)]
 pub(crate) struct Trust {
     context: Context,
-    pub(super) credentials: Credentials,
+    pub(crate) credentials: Credentials,
     pub(super) security: Security,
 }
 
 impl Trust {
-    /// Reads the certificate files in `directory`, and follows their changes.
+    /// Reads the certificate files in `directory`, and follows their changes. Applies the file `revoked`, if any.
     pub(crate) fn open(context: &Context, directory: &Path, role: Role) -> Result<Self> {
         let credentials = Credentials::read(directory, role)
             .with_context(|| format!("a certificate with the role {role} is needed (see `cairn cluster cert`)"))?;
+        credentials.add_refusals(directories::known_refusals(directory)?);
         credentials.follow(context);
+        credentials.register_gauges();
         let security = if cfg!(feature = "measure-without-tls") {
             tracing::warn!("this build is only for measuring: connections between processes are not protected");
             Security::NONE
@@ -75,36 +80,37 @@ impl Trust {
     }
 
     /// Reads the nodes and the revoked certificates from the root shard, and applies them to all connections.
-    pub(super) async fn read_roster(&self, client: &MetadataClient, deadline: Instant) -> Result<Roster> {
+    pub(crate) async fn read_roster(&self, client: &MetadataClient, deadline: Instant) -> Result<Roster> {
         let roster = register::roster(client, deadline).await?;
         self.credentials.learn(known_peers(&roster));
         Ok(roster)
     }
 
-    /// Applies the revocations that a metadata node stored before its restart. Such a node must answer calls before the
+    /// Applies the refusals that a metadata node stored before its restart. Such a node must answer calls before the
     /// root shard has a leader.
-    pub(super) async fn recall_revocations(&self, data: &Path) -> Result<()> {
-        let revoked = in_directory(data, directories::known_revocations).await?;
-        self.credentials.learn(KnownPeers { revoked, ..KnownPeers::default() });
+    pub(super) async fn recall_refusals(&self, data: &Path) -> Result<()> {
+        self.credentials.add_refusals(in_directory(data, directories::known_refusals).await?);
         Ok(())
     }
 
     /// Starts a task that reads the roster until shutdown, and watches the expiry of the certificate. A metadata node
-    /// passes its directory, in which the revocations are then stored.
+    /// passes its directory, in which the refusals are then stored.
     pub(super) fn follow_roster(&self, client: MetadataClient, data: Option<PathBuf>) {
         let trust = self.clone();
         self.context.tasks.spawn("follow the roster", OnExit::Report, async move {
-            let work = select(trust.read_roster_always(&client, data.as_deref()), trust.warn_of_expiry());
+            let work = select3(
+                trust.read_roster_always(&client),
+                trust.store_refusals_always(data.as_deref()),
+                trust.warn_of_expiry(),
+            );
             select(trust.context.tasks.shutdown_requested(), work).await;
         });
     }
 
-    async fn read_roster_always(&self, client: &MetadataClient, data: Option<&Path>) {
-        let mut stored = Vec::new();
+    async fn read_roster_always(&self, client: &MetadataClient) {
         let mut warn_at = self.context.clock.now() + ROSTER_WARNING_INTERVAL;
         loop {
             let next = self.context.clock.now() + ROSTER_INTERVAL;
-            self.publish_metrics();
             let read = self.read_roster(client, next).await;
             if read.is_ok() || next >= warn_at {
                 warn_at = next + ROSTER_WARNING_INTERVAL;
@@ -112,23 +118,28 @@ impl Trust {
                     tracing::warn!("this process cannot learn of revoked certificates and removed nodes: {error:#}");
                 }
             }
-            if let (Ok(roster), Some(data)) = (read, data)
-                && roster.revoked != stored
-            {
-                let revoked = roster.revoked.clone();
-                match in_directory(data, move |data| directories::keep_revocations(data, &revoked)).await {
-                    Ok(()) => stored = roster.revoked,
-                    Err(error) => tracing::warn!("cannot store the revoked certificates: {error:#}"),
-                }
-            }
             self.context.clock.sleep_until(next).await;
         }
     }
 
-    fn publish_metrics(&self) {
-        let expires = self.credentials.certificate().expires;
-        metrics::gauge!("cairn_certificate_expiry_timestamp_seconds").set(expires.seconds() as f64);
-        metrics::gauge!("cairn_trusted_authorities").set(self.credentials.authority_count() as f64);
+    /// Stores the refusals when they change. Runs beside the reading, so that a slow disk delays no revocation.
+    async fn store_refusals_always(&self, data: Option<&Path>) {
+        let Some(data) = data else { return std::future::pending().await };
+        let mut stored = Refusals::default();
+        loop {
+            let refusals = self.credentials.refusals();
+            if refusals != stored {
+                let keep = move |data: &Path| directories::keep_refusals(data, &refusals).map(|()| refusals);
+                match in_directory(data, keep).await {
+                    Ok(refusals) => stored = refusals,
+                    Err(error) => {
+                        tracing::warn!("cannot store the revoked certificates and removed names: {error:#}");
+                        self.context.clock.sleep(ROSTER_INTERVAL).await;
+                    }
+                }
+            }
+            self.context.clock.sleep(STORE_INTERVAL).await;
+        }
     }
 
     /// Warns during the last tenth of the certificate's lifetime.

@@ -74,7 +74,10 @@ impl Watcher {
                     }
                 }
             }
-            self.context.clock.sleep(if handled.format < self.own.format { UPGRADE_PAUSE } else { USUAL_PAUSE }).await;
+            self.context
+                .clock
+                .sleep_about(if handled.format < self.own.format { UPGRADE_PAUSE } else { USUAL_PAUSE })
+                .await;
         }
     }
 
@@ -84,7 +87,7 @@ impl Watcher {
         }
         if root.format < self.own.format && self.is_finish_due(root).await? {
             self.client.require_release(self.own.clone(), self.deadline()).await?;
-            self.mark_directories(&self.own).await?;
+            self.mark_directories(&FormatRow { required: Some(self.own.clone()), ..root.clone() }).await?;
             let map = self.client.refresh_shard_map(self.deadline()).await?;
             self.client.raise_format(&map, self.own.format, self.deadline()).await?;
             tracing::info!(
@@ -96,13 +99,14 @@ impl Watcher {
     }
 
     async fn handle_change(&self, root: &FormatRow) -> Result<()> {
+        metrics::gauge!("cairn_cluster_format").set(root.format.0);
         let required = release::required_by(root);
         if let Err(error) = release::check_knows(&self.own, &required) {
             // An orderly stop would go on serving for a while. Ending at once is as safe as a crash.
             tracing::error!("{error}");
             std::process::exit(1);
         }
-        self.mark_directories(&required).await?;
+        self.mark_directories(root).await?;
         if required.format < self.own.format {
             tracing::info!(
                 "the upgrade to release {} is not finished: release {} can still come back",
@@ -126,7 +130,8 @@ impl Watcher {
         Ok(waited >= *finish_after || release::required_by(root).format == self.own.format)
     }
 
-    async fn mark_directories(&self, required: &ReleaseInfo) -> Result<()> {
+    async fn mark_directories(&self, root: &FormatRow) -> Result<()> {
+        let required = &release::required_by(root);
         match &self.participant {
             Participant::Gateway => {}
             // A storage node may have lost all its disks. It asks the root shard before it opens one.
@@ -137,8 +142,8 @@ impl Watcher {
                 ensure!(!marked.is_empty(), "the file `format` cannot be written on any disk");
             }
             Participant::Metadata { node, directory } => {
-                let mark = required.clone();
-                in_directory(directory, move |directory| release::mark_directory(directory, &mark)).await?;
+                let root = root.clone();
+                in_directory(directory, move |directory| release::mark_metadata_directory(directory, &root)).await?;
                 node.set_directory_format(required.format);
             }
         }

@@ -2,14 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cairn_catalog::query::{MemberDisk, Members};
+use cairn_catalog::query::{MemberDisk, Members, OpenSessions};
 use cairn_catalog::rows;
 use cairn_metadata::{MemberStatus, NodeStatus, ShardStatus};
 use cairn_placement::ClusterMap;
 use cairn_storage::DiskStatus;
 use cairn_types::{DiskId, NodeId, ShardId};
 
-use crate::admin::{DiskLine, GroupCounts, MemberLine, NodeLine, ShardLine};
+use crate::admin::{DiskLine, GroupCounts, MemberLine, NodeLine, ShardLine, UpgradeLine};
+use crate::release;
 
 /// The nodes that answered, and those that hold a session.
 #[derive(Default)]
@@ -20,6 +21,7 @@ pub(super) struct Responses {
     /// Nodes with a registered session. Other nodes cannot query a gateway, so its session is the only sign that it is
     /// up. If a gateway is killed, its session ends when the lease expires.
     pub(super) in_session: BTreeSet<NodeId>,
+    pub(super) sessions: OpenSessions,
 }
 
 impl Responses {
@@ -28,8 +30,21 @@ impl Responses {
         self.metadata.contains_key(&node) || self.storage.contains_key(&node) || self.in_session.contains(&node)
     }
 
+    /// Returns the disks that can be read.
+    pub(super) fn working_disks(&self) -> impl Iterator<Item = &DiskStatus> {
+        self.storage.values().flatten().filter(|disk| !disk.has_failed())
+    }
+
+    /// Returns whether a healthy member still starts, or lacks many entries.
+    pub(super) fn is_catching_up(&self, node: NodeId, shard: ShardId) -> bool {
+        let is_level = |status: &NodeStatus| {
+            status.is_started && status.shards.iter().any(|theirs| theirs.shard == shard && !theirs.is_behind)
+        };
+        self.failure(node, shard).is_none() && !self.metadata.get(&node).is_some_and(is_level)
+    }
+
     /// Returns why a member of a shard has failed, or `None` if the member is healthy.
-    fn failure(&self, node: NodeId, shard: ShardId) -> Option<String> {
+    pub(super) fn failure(&self, node: NodeId, shard: ShardId) -> Option<String> {
         let Some(status) = self.metadata.get(&node) else { return Some("its node does not answer".to_owned()) };
         if !status.quarantine.is_empty() {
             return Some(format!("it is quarantined, because {}", status.quarantine));
@@ -81,6 +96,7 @@ pub(super) fn disks(members: &Members, responses: &Responses) -> Vec<DiskLine> {
                 state: state.to_owned(),
                 directory: member.row.directory.clone(),
                 capacity_bytes: status.map_or(member.row.capacity, |status| status.capacity_bytes),
+                free_bytes: status.map_or(0, |status| status.free_bytes),
                 used_bytes: status.map_or(0, |status| status.used_bytes),
                 live_bytes: status.map_or(0, |status| status.live_bytes),
                 fragments: status.map_or(0, |status| status.fragments),
@@ -125,9 +141,37 @@ fn shard(responses: &Responses, node: NodeId, status: &ShardStatus) -> ShardLine
         node: member.node.0,
         lag_entries: leads.then_some(member.lag),
         failure: responses.failure(member.node, status.shard),
+        is_catching_up: responses.is_catching_up(member.node, status.shard),
     };
     let leader = status.leader.map(|leader| leader.0);
     ShardLine { shard: status.shard.0, leader, members: status.members.iter().map(member).collect() }
+}
+
+/// Returns the shards in which two members report different digests at the same log index. A member quarantines itself
+/// only if a majority contradicts it, so this is the only sign when there is no majority.
+pub(super) fn diverged_shards(responses: &Responses) -> Vec<u32> {
+    let (mut first_seen, mut diverged) = (BTreeMap::new(), BTreeSet::new());
+    let working = responses.metadata.values().filter(|status| status.quarantine.is_empty());
+    for member in working.flat_map(|status| &status.shards).filter(|member| member.failure.is_empty()) {
+        for at in member.digests.iter().chain([&member.last_digest]) {
+            if *first_seen.entry((member.shard, at.index)).or_insert(at.digest) != at.digest {
+                diverged.insert(member.shard.0);
+            }
+        }
+    }
+    diverged.into_iter().collect()
+}
+
+/// Returns the upgrade that is under way, if any. `root` is the format row of the root shard.
+pub(super) fn upgrade(root: &rows::FormatRow, members: &Members, responses: &Responses) -> Option<UpgradeLine> {
+    let running = members.nodes.iter().filter(|member| responses.is_up(member.node));
+    let releases: Vec<_> = running
+        .flat_map(|member| release::running_on(member, responses.metadata.get(&member.node), &responses.sessions))
+        .collect();
+    let required = release::required_by(root);
+    let newest = releases.iter().chain([&required]).max_by_key(|release| release.format)?;
+    let can_roll_back = required.format <= root.format;
+    (newest.format > root.format).then(|| UpgradeLine { release: newest.name.clone(), can_roll_back })
 }
 
 #[cfg(test)]
@@ -135,11 +179,13 @@ mod tests {
     use cairn_catalog::query::MemberNode;
     use cairn_catalog::rows::{NodeProfile, NodeRow};
 
+    use cairn_metadata::DigestAt;
     use cairn_placement::PlacementGroup;
+    use cairn_types::{Digest128, LogIndex};
 
     use super::{
         BTreeSet, ClusterMap, DiskId, DiskLine, GroupCounts, MemberDisk, MemberStatus, Members, NodeId, NodeStatus,
-        Responses, ShardStatus, disks, groups, nodes, rows, shards,
+        Responses, ShardStatus, disks, diverged_shards, groups, nodes, rows, shards,
     };
 
     fn member(node: u64, roles: &[&str]) -> MemberNode {
@@ -198,6 +244,18 @@ mod tests {
     }
 
     #[test]
+    fn a_member_catches_up_until_its_node_has_started_and_is_level() {
+        let is_catching_up = |is_started, is_behind| {
+            let members = vec![MemberStatus { node: NodeId(1), ..MemberStatus::default() }];
+            let shard = ShardStatus { members, is_behind, ..ShardStatus::default() };
+            let metadata =
+                [(NodeId(1), NodeStatus { is_started, shards: vec![shard], ..NodeStatus::default() })].into();
+            shards(&Responses { metadata, ..Responses::default() })[0].members[0].is_catching_up
+        };
+        assert!(is_catching_up(false, false) && is_catching_up(true, true) && !is_catching_up(true, false));
+    }
+
+    #[test]
     fn a_group_with_a_disk_that_is_down_or_was_removed_is_impaired() {
         let line = |disk: u64, state: &str| DiskLine { disk, node: 1, state: state.to_owned(), ..DiskLine::default() };
         let group = |disks: [u64; 2]| PlacementGroup { disks: disks.map(DiskId).into(), ..PlacementGroup::default() };
@@ -225,5 +283,18 @@ mod tests {
         removed.row.state = rows::NodeState::Removed;
         let responses = Responses { in_session: BTreeSet::from([NodeId(3)]), ..Responses::default() };
         assert_eq!(up(vec![removed], &responses), []);
+    }
+
+    #[test]
+    fn a_shard_is_reported_if_all_three_members_have_different_digests() {
+        let diverged = |digests: [(u64, u128); 3]| {
+            let statuses = digests.map(|(index, digest)| {
+                let digests = vec![DigestAt { index: LogIndex(index), digest: Digest128(digest) }];
+                NodeStatus { shards: vec![ShardStatus { digests, ..ShardStatus::default() }], ..NodeStatus::default() }
+            });
+            diverged_shards(&Responses { metadata: (1..).map(NodeId).zip(statuses).collect(), ..Responses::default() })
+        };
+        assert_eq!(diverged([(256, 1), (256, 2), (256, 3)]), [0]);
+        assert!(diverged([(256, 1), (256, 1), (512, 3)]).is_empty());
     }
 }

@@ -1,4 +1,9 @@
-//! Logging.
+//! Logs, metrics, traces and the access log of a process.
+
+pub(crate) mod access_log;
+pub(crate) mod metrics;
+mod otlp;
+pub(crate) mod traces;
 
 use anyhow::{Context, Result};
 use tracing_subscriber::EnvFilter;

@@ -1,0 +1,214 @@
+//! The commands of `cairn admin metadata` that take a backup, and that check and finish a restore. They call the jobs
+//! in `roles/backup_jobs.rs`.
+
+use std::collections::BTreeSet;
+use std::fs::{File, OpenOptions};
+use std::io::{IsTerminal as _, Write};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, Result, ensure};
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+use cairn_gateway::admin::Operation;
+use clap::{Arg, ArgMatches, Command, value_parser};
+use serde::{Deserialize, Serialize};
+
+use super::arguments::{api_command, lose_argument};
+use super::show::{OutputFormat, fields, table};
+use super::signed_client::SignedClient;
+
+/// Asks for the next bytes of a backup file. Any gateway can continue a backup.
+#[derive(Serialize, Deserialize, Default)]
+pub(crate) struct ReadBackup {
+    /// The id of the backup; `None` begins a new one.
+    pub(crate) backup: Option<String>,
+    pub(crate) piece: u64,
+    /// The unfinished shards, each with the node that it is copied from.
+    pub(crate) sources: Vec<(u32, u64)>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct BackupBytes {
+    pub(crate) base64: String,
+    /// `None` at the end of the file.
+    pub(crate) next: Option<ReadBackup>,
+}
+
+/// Takes one step of comparing the metadata with the disks.
+#[derive(Serialize, Deserialize, Default)]
+pub(crate) struct CheckRestore {
+    pub(crate) shards_done: usize,
+    /// A position in the next shard, in base64.
+    pub(crate) after: String,
+}
+
+#[derive(Serialize, Deserialize, Default)]
+pub(crate) struct RestoreReport {
+    pub(crate) blobs: u64,
+    pub(crate) moved_fragments: u64,
+    pub(crate) reencoded_blobs: u64,
+    pub(crate) disks_down: BTreeSet<u64>,
+    pub(crate) lost: BTreeSet<LostLine>,
+    /// Objects whose data was found, but could not be stored again because of `store_failure`.
+    pub(crate) not_stored: BTreeSet<LostLine>,
+    pub(crate) store_failure: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) next: Option<CheckRestore>,
+}
+
+#[derive(Serialize, Deserialize, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct LostLine {
+    pub(crate) namespace: String,
+    pub(crate) bucket: String,
+    pub(crate) key: String,
+    pub(crate) version: Option<String>,
+    pub(crate) upload: Option<String>,
+}
+
+/// Allows fragments to be deleted again.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct FinishRestore {}
+
+impl Operation for ReadBackup {
+    const PATH: &'static str = "metadata/backup";
+    type Answer = BackupBytes;
+}
+
+impl Operation for CheckRestore {
+    const PATH: &'static str = "metadata/check-restore";
+    type Answer = RestoreReport;
+}
+
+impl Operation for FinishRestore {
+    const PATH: &'static str = "metadata/finish-restore";
+    type Answer = Self;
+}
+
+pub(super) fn commands() -> [Command; 3] {
+    [
+        api_command("backup", "Copies all metadata into an encrypted file, while the cluster serves")
+            .arg(file_argument().help("file to write, or - for the standard output")),
+        api_command("check-restore", "Finds data that has moved since the backup, and names the lost objects"),
+        api_command("finish-restore", "Checks a restore again, then lets Cairn delete the data that no object uses")
+            .arg(lose_argument().value_name("OBJECTS").help("accept this number of lost objects")),
+    ]
+}
+
+pub(super) fn file_argument() -> Arg {
+    Arg::new("file").value_name("FILE").required(true).value_parser(value_parser!(PathBuf))
+}
+
+/// Returns the argument `FILE`; `None` for the standard input or output.
+pub(super) fn file(matches: &ArgMatches) -> Option<&PathBuf> {
+    matches.get_one::<PathBuf>("file").filter(|path| path.as_os_str() != "-")
+}
+
+pub(super) fn take(client: &SignedClient, output: OutputFormat, matches: &ArgMatches) -> Result<()> {
+    let Some(path) = file(matches) else {
+        ensure!(!std::io::stdout().is_terminal(), "a terminal would damage the backup: send the output to a file");
+        let bytes = download(client, &mut std::io::stdout().lock())?;
+        eprintln!("the backup is complete: {bytes} bytes");
+        return Ok(());
+    };
+    let bytes = save(client, path).with_context(|| format!("no backup was written to {}", path.display()))?;
+    output.print(&serde_json::json!({ "bytes": bytes }), |_| format!("the backup is complete: {bytes} bytes\n"))
+}
+
+/// Writes a backup to `path`. An older file there is replaced only by a complete and durable backup.
+fn save(client: &SignedClient, path: &Path) -> Result<usize> {
+    let path = std::path::absolute(path)?;
+    ensure!(
+        path.symlink_metadata().ok().is_none_or(|old| old.is_file()),
+        "the name is taken by a link, folder or device"
+    );
+    let mut partial = path.clone().into_os_string();
+    partial.push(format!(".{:x}.partial", crate::roles::entropy().u64()));
+    let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&partial)?;
+    let saved = download(client, &mut file).and_then(|bytes| {
+        file.sync_all()?;
+        std::fs::rename(&partial, &path)?;
+        File::open(path.parent().expect("the absolute path of a file has a parent"))?.sync_all()?;
+        Ok(bytes)
+    });
+    saved.inspect_err(|_| drop(std::fs::remove_file(&partial)))
+}
+
+fn download(client: &SignedClient, to: &mut impl Write) -> Result<usize> {
+    let (mut next, mut length) = (Some(ReadBackup::default()), 0);
+    while let Some(request) = next {
+        let answer = client.call(&request)?;
+        let bytes = BASE64_STANDARD.decode(answer.base64)?;
+        to.write_all(&bytes)?;
+        (next, length) = (answer.next, length + bytes.len());
+    }
+    to.flush()?;
+    Ok(length)
+}
+
+/// Compares all metadata with the disks, prints the report and returns it.
+pub(super) fn check(client: &SignedClient, output: OutputFormat) -> Result<RestoreReport> {
+    let (mut next, mut report) = (Some(CheckRestore::default()), RestoreReport::default());
+    while let Some(request) = next {
+        let step = client.call(&request).context("the check is unfinished: run it again")?;
+        report.blobs += step.blobs;
+        report.moved_fragments += step.moved_fragments;
+        report.reencoded_blobs += step.reencoded_blobs;
+        report.disks_down.extend(step.disks_down);
+        report.lost.extend(step.lost);
+        report.not_stored.extend(step.not_stored);
+        report.store_failure = report.store_failure.or(step.store_failure);
+        next = step.next;
+    }
+    output.print(&report, text)?;
+    Ok(report)
+}
+
+pub(super) fn finish(client: &SignedClient, output: OutputFormat, matches: &ArgMatches) -> Result<()> {
+    let report = check(client, output)?;
+    ensure!(
+        report.not_stored.is_empty(),
+        "finishing would delete the only copy of {} objects that are not stored again yet. Bring missing disks back, \
+         add disks, or delete these objects",
+        report.not_stored.len()
+    );
+    let lost = report.lost.len() as u64;
+    ensure!(
+        lost <= *matches.get_one::<u64>("lose").expect("it has a default"),
+        "{lost} objects are lost. If a disk or a storage node is missing, bring it back. Otherwise accept the loss \
+         with --lose {lost}"
+    );
+    client.call(&FinishRestore {})?;
+    eprintln!("the restore is finished: data that no object uses is deleted from now on");
+    Ok(())
+}
+
+fn text(report: &RestoreReport) -> String {
+    let down: Vec<String> = report.disks_down.iter().map(ToString::to_string).collect();
+    let counts = fields(&[
+        ("blobs checked", &report.blobs.to_string()),
+        ("fragments found on other disks", &report.moved_fragments.to_string()),
+        ("blobs found in another encoding", &report.reencoded_blobs.to_string()),
+        ("disks that do not answer", &if down.is_empty() { "none".to_owned() } else { down.join(", ") }),
+        ("lost objects", &report.lost.len().to_string()),
+    ]);
+    let row = |lost: &LostLine| {
+        let bucket = match lost.namespace.as_str() {
+            "" => lost.bucket.clone(),
+            namespace => format!("{} (namespace {namespace})", lost.bucket),
+        };
+        let version = lost.upload.as_ref().map(|id| format!("open upload {id}")).or_else(|| lost.version.clone());
+        // Keys may contain characters that control the terminal.
+        [bucket, version.unwrap_or_default(), lost.key.escape_debug().to_string()]
+    };
+    let list =
+        |objects: &BTreeSet<LostLine>| table(["BUCKET", "VERSION", "KEY"], &Vec::from_iter(objects.iter().map(row)));
+    let mut sections = vec![counts];
+    if !report.lost.is_empty() {
+        sections.push(list(&report.lost));
+    }
+    if let Some(reason) = &report.store_failure {
+        sections.push(format!("found, but not stored again: {reason}\n{}", list(&report.not_stored)));
+    }
+    sections.join("\n")
+}

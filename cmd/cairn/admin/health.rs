@@ -1,0 +1,196 @@
+//! Answers the health checks of load balancers, Kubernetes and scripts. A refusal has its reason in the body.
+//!
+//! Anybody may send these checks, so they must be cheap. Questions about this process are answered from memory. For
+//! questions about the cluster, all callers share one survey.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use bytes::Bytes;
+use cairn_metadata::MetadataClient;
+use cairn_runtime::{Context, Instant, OnExit};
+use cairn_types::NodeId;
+use http::{Response, StatusCode, Uri};
+use parking_lot::Mutex;
+
+use super::listener::text;
+use super::status::{ClusterVerdict, StatusSource};
+
+/// Time for which the result of a survey is used.
+const VERDICT_AGE_MAX: Duration = Duration::from_secs(1);
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Probe {
+    /// The process runs.
+    Live,
+    /// The process has started, and reaches the metadata.
+    Serving,
+    /// The process serves, and has caught up.
+    Ready,
+    /// The cluster accepts writes.
+    Cluster,
+    /// This node may stop now.
+    Maintenance,
+}
+
+impl Probe {
+    /// Returns the probe that a request to the admin port asks for.
+    pub(super) fn of(uri: &Uri) -> Option<Self> {
+        // A misspelt value of `maintenance` must not select the weaker check of the cluster.
+        let is_maintenance = |pair: &str| pair.starts_with("maintenance") && pair != "maintenance=false";
+        match uri.path().strip_prefix("/health/")? {
+            "live" => Some(Self::Live),
+            "serving" => Some(Self::Serving),
+            "ready" => Some(Self::Ready),
+            "cluster" if uri.query().unwrap_or_default().split('&').any(is_maintenance) => Some(Self::Maintenance),
+            "cluster" => Some(Self::Cluster),
+            _ => None,
+        }
+    }
+}
+
+/// The health of this process. Clones share the state.
+#[derive(Clone, Default)]
+pub(crate) struct Readiness(Arc<State>);
+
+type Obstacle = Box<dyn Fn() -> Option<String> + Send>;
+
+/// The last verdict and its time. The lock is held during a survey.
+type LastVerdict = Arc<tokio::sync::Mutex<Option<(Instant, ClusterVerdict)>>>;
+
+#[derive(Default)]
+struct State {
+    started: AtomicBool,
+    obstacle: Mutex<Option<Obstacle>>,
+    metadata: OnceLock<MetadataClient>,
+    node: Mutex<Option<NodeId>>,
+    cluster: OnceLock<(Context, Arc<dyn StatusSource>)>,
+    writes: LastVerdict,
+    maintenance: LastVerdict,
+}
+
+impl Readiness {
+    /// Marks the process as started (`true`) or as about to stop (`false`).
+    pub(crate) fn set(&self, started: bool) {
+        self.0.started.store(started, Ordering::SeqCst);
+    }
+
+    /// Reports the process as not ready while `obstacle` returns a reason. Replaces the previous obstacle.
+    pub(crate) fn wait_for(&self, obstacle: impl Fn() -> Option<String> + Send + 'static) {
+        *self.0.obstacle.lock() = Some(Box::new(obstacle));
+    }
+
+    /// Reports the process as not ready while `client` finds no leader of the root shard. This costs no extra call,
+    /// because every role calls the root shard every few seconds anyway.
+    pub(crate) fn depend_on(&self, client: MetadataClient) {
+        self.0.metadata.get_or_init(|| client);
+    }
+
+    /// Names the node that [`Probe::Maintenance`] asks about.
+    pub(crate) fn set_node(&self, node: NodeId) {
+        *self.0.node.lock() = Some(node);
+    }
+
+    pub(super) fn set_source(&self, context: &Context, source: Arc<dyn StatusSource>) {
+        self.0.cluster.get_or_init(|| (context.clone(), source));
+    }
+
+    pub(crate) async fn answer(&self, probe: Probe) -> Response<Bytes> {
+        let unavailable = |reason: Option<String>| reason.map_or(ClusterVerdict::Fine, ClusterVerdict::Unavailable);
+        let node = *self.0.node.lock();
+        let verdict = match probe {
+            Probe::Live => ClusterVerdict::Fine,
+            Probe::Serving => unavailable(self.why_not_serving()),
+            Probe::Ready => unavailable(self.why_not_ready()),
+            Probe::Cluster => self.survey(&self.0.writes, None).await,
+            Probe::Maintenance if node.is_none() => unavailable(Some("the node has yet to join a cluster".to_owned())),
+            Probe::Maintenance => self.survey(&self.0.maintenance, node).await,
+        };
+        match verdict {
+            ClusterVerdict::Fine => text(StatusCode::OK, ""),
+            ClusterVerdict::Unavailable(reason) => text(StatusCode::SERVICE_UNAVAILABLE, reason + "\n"),
+            ClusterVerdict::NodeNeeded(reason) => text(StatusCode::PRECONDITION_FAILED, reason + "\n"),
+        }
+    }
+
+    fn why_not_serving(&self) -> Option<String> {
+        if self.0.metadata.get().is_some_and(MetadataClient::is_root_leaderless) {
+            return Some("the metadata does not answer: more than half of its members must run".to_owned());
+        }
+        (!self.0.started.load(Ordering::SeqCst)).then(|| "the process starts or stops".to_owned())
+    }
+
+    fn why_not_ready(&self) -> Option<String> {
+        // Roles set their obstacle before they count as started, so the obstacle must be read last.
+        let not_serving = self.why_not_serving();
+        self.0.obstacle.lock().as_ref().and_then(|obstacle| obstacle()).or(not_serving)
+    }
+
+    async fn survey(&self, last: &LastVerdict, leaving: Option<NodeId>) -> ClusterVerdict {
+        if let Some(reason) = self.why_not_serving() {
+            return ClusterVerdict::Unavailable(reason);
+        }
+        let (context, source) = self.0.cluster.get().expect("a started process has an admin listener");
+        let (clock, source) = (context.clock.clone(), Arc::clone(source));
+        let mut last = Arc::clone(last).lock_owned().await;
+        if let Some((made, verdict)) = &*last
+            && clock.now() < *made + VERDICT_AGE_MAX
+        {
+            return verdict.clone();
+        }
+        // The survey has a task of its own. Otherwise callers who hang up could start any number of surveys.
+        let survey = context.tasks.spawn("health survey", OnExit::Ignore, async move {
+            let verdict = source.verdict(leaving).await;
+            *last = Some((clock.now(), verdict.clone()));
+            verdict
+        });
+        survey.await.unwrap_or_else(|_| ClusterVerdict::Unavailable("the process stops".to_owned()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_metadata::MetadataError;
+    use cairn_runtime::sim::SimWorld;
+
+    use super::{Arc, ClusterVerdict, Context, Duration, Mutex, NodeId, Probe, Readiness, StatusSource};
+    use crate::admin::{HealPage, StatusPage};
+
+    /// Counts its surveys. Each takes a second.
+    #[derive(Default)]
+    struct SlowCluster(Mutex<u32>);
+
+    #[async_trait::async_trait]
+    impl StatusSource for SlowCluster {
+        async fn status(&self) -> StatusPage {
+            unreachable!("the status page is too expensive for a health check")
+        }
+
+        async fn heal(&self) -> Result<HealPage, MetadataError> {
+            unreachable!("the healer's summary is too old for a health check")
+        }
+
+        async fn verdict(&self, _: Option<NodeId>) -> ClusterVerdict {
+            *self.0.lock() += 1;
+            Context::current().clock.sleep(Duration::from_secs(1)).await;
+            ClusterVerdict::Fine
+        }
+    }
+
+    #[test]
+    fn a_flood_of_callers_who_hang_up_causes_few_surveys() {
+        SimWorld::run(1, |_| async {
+            let (context, readiness, cluster) =
+                (Context::current(), Readiness::default(), Arc::<SlowCluster>::default());
+            readiness.set_source(&context, Arc::clone(&cluster) as _);
+            readiness.set(true);
+            let end = context.clock.now() + Duration::from_secs(5);
+            while context.clock.now() < end {
+                let _ = context.clock.within(Duration::from_millis(5), readiness.answer(Probe::Cluster)).await;
+                context.clock.sleep(Duration::from_millis(5)).await;
+            }
+            assert_eq!(*cluster.0.lock(), 3);
+        });
+    }
+}

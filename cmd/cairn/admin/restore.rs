@@ -1,0 +1,157 @@
+//! `cairn admin metadata restore` makes a new metadata member from a backup, in the directory of a stopped process.
+//!
+//! # Crash
+//! The member is built in the folder `restoring`, and moves to its place only when the whole backup has proved good.
+//! After a crash, run the command again. Until then, no empty member starts in that directory.
+
+use std::fs::File;
+use std::io::{BufRead, BufReader};
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, Result, bail, ensure};
+use cairn_metadata::{BackupHeader, Restore, RestoredMember, read_identity};
+use cairn_runtime::Context;
+use cairn_tls::{Identity, Role};
+use cairn_types::NodeId;
+use clap::{Arg, ArgAction, ArgMatches, Command};
+
+use super::backup::{file, file_argument};
+use super::recover::{open_files, with_added_directories};
+use crate::backup_file::BackupReader;
+use crate::directories::{self, METADATA, RESTORING, ROWS};
+use crate::founding::{ClusterKeySource, cluster_key_argument, known_cluster_key};
+use crate::roles::{self, register};
+
+pub(super) fn command() -> Command {
+    Command::new("restore")
+        .about("Fills a stopped server or metadata node from a backup. All later changes are lost")
+        .arg(file_argument().help("the backup, or - for the standard input"))
+        .arg(cluster_key_argument())
+        .arg(Arg::new("name").long("name").help("for a metadata node: the name in its certificate"))
+        .arg(
+            Arg::new("replace")
+                .long("replace")
+                .action(ArgAction::SetTrue)
+                .help("move existing metadata aside instead of refusing"),
+        )
+}
+
+pub(super) fn run(matches: &ArgMatches, data: &[PathBuf]) -> Result<()> {
+    let source = ClusterKeySource::of(matches)?.or_else(|| known_cluster_key(data));
+    let source = source.context("a restore needs the cluster key: name its file with --cluster-key-file")?;
+    let input: Box<dyn BufRead> = match file(matches) {
+        Some(path) => {
+            Box::new(BufReader::new(File::open(path).with_context(|| format!("cannot open {}", path.display()))?))
+        }
+        None => Box::new(std::io::stdin().lock()),
+    };
+    let backup = BackupReader::open(input, &source.read(&roles::entropy())?)?;
+    let header = backup.header.clone();
+    let node = roles::run_client(async |context| {
+        let (target, member) = choose_target(&context, &header, data, matches.get_one("name")).await?;
+        std::fs::create_dir_all(&target).with_context(|| format!("cannot create {}", target.display()))?;
+        let folder = File::open(&target)?;
+        folder.try_lock().with_context(|| format!("is another restore working in {}?", target.display()))?;
+        if let Some(old) = old_members(&header, data).await?.first().filter(|_| !matches.get_flag("replace")) {
+            bail!(
+                "{} still has metadata. `cairn admin metadata recover` can continue from it, and loses less. To use \
+                 the backup anyway, add --replace",
+                old.display()
+            );
+        }
+        let node = build(&context, backup, &target, member).await?;
+        // Look again: a process may have been started meanwhile.
+        for old in old_members(&header, data).await?.iter().chain([&target]) {
+            directories::rename_metadata(old, &format!("before-restore-{}", node.0))?;
+        }
+        // The folder with the identity moves last.
+        for name in [ROWS, METADATA] {
+            std::fs::rename(target.join(RESTORING).join(name), target.join(name))?;
+            folder.sync_all()?;
+        }
+        std::fs::remove_dir_all(target.join(RESTORING))?;
+        Ok(node)
+    })?;
+    println!("metadata member {} has the metadata of cluster {} as of {}", node.0, header.cluster, header.taken);
+    println!("keys and certificates that were revoked after that time work again: revoke them again");
+    let process = if header.is_server { "the server" } else { "this node" };
+    println!("start {process}, then run `cairn admin metadata check-restore`");
+    Ok(())
+}
+
+/// Returns the directory for the new member, and the member's registration.
+async fn choose_target(
+    context: &Context,
+    header: &BackupHeader,
+    data: &[PathBuf],
+    name: Option<&String>,
+) -> Result<(PathBuf, RestoredMember)> {
+    let examined = roles::examine(data).await?;
+    for one in &examined {
+        if let Some(other) = one.cluster().filter(|other| *other != header.cluster) {
+            bail!("the backup is of cluster {}, but {} is a disk of cluster {other}", header.cluster, one.path());
+        }
+    }
+    let random = context.entropy.bytes::<16>();
+    if !header.is_server {
+        let ([directory], Some(name)) = (data, name) else {
+            bail!("the backup is of a cluster of many processes: give --data and --name of one metadata node");
+        };
+        Identity::new(Role::Metadata, name).map_err(anyhow::Error::msg).context("--name")?;
+        // The node registers its address when it starts.
+        let profile = register::profile(name, String::new(), &["metadata"], "");
+        return Ok((directory.clone(), RestoredMember { profile, claim: random.to_vec().into() }));
+    }
+    ensure!(name.is_none(), "the backup is of a `cairn server`: leave --name out");
+    let disk = examined.iter().find(|one| one.cluster().is_some());
+    let disk = disk.context("none of these directories is a disk of the server: mount the disks, or correct --data")?;
+    let directory = PathBuf::from(disk.path());
+    // The server finds the disk of a member by the beginning of the member's claim.
+    let claim = [&directories::claim(&directory, &context.entropy)?[..], &random].concat().into();
+    Ok((directory.clone(), RestoredMember { profile: roles::member_profile(&directory), claim }))
+}
+
+/// Returns the directories that have a member. Fails if a process uses one, or if one belongs to another cluster.
+async fn old_members(header: &BackupHeader, data: &[PathBuf]) -> Result<Vec<PathBuf>> {
+    let mut found = Vec::new();
+    for directory in with_added_directories(data).into_iter().filter(|directory| directory.join(METADATA).is_dir()) {
+        match read_identity(directories::open(&directory, METADATA)?.as_ref()).await {
+            Ok(None) => {}
+            Ok(Some(identity)) if identity.cluster != header.cluster => bail!(
+                "the backup is of cluster {}, but {} has the metadata of cluster {}",
+                header.cluster,
+                directory.display(),
+                identity.cluster
+            ),
+            Ok(Some(_)) | Err(_) => found.push(directory),
+        }
+    }
+    Ok(found)
+}
+
+/// Builds the member in the folder `restoring` of `target`.
+async fn build(
+    context: &Context,
+    mut backup: BackupReader<impl BufRead>,
+    target: &Path,
+    member: RestoredMember,
+) -> Result<NodeId> {
+    let staging = target.join(RESTORING);
+    let was_interrupted = staging.exists();
+    for folder in [ROWS, METADATA].map(|name| staging.join(name)).iter().filter(|folder| folder.exists()) {
+        std::fs::remove_dir_all(folder).with_context(|| format!("cannot delete {}", folder.display()))?;
+    }
+    let built: Result<NodeId> = async {
+        let mut restore = Restore::new(open_files(&staging)?, backup.header.clone());
+        while let Some(piece) = backup.next_piece()? {
+            restore.add(piece).await?;
+        }
+        Ok(restore.finish(context, member).await?)
+    }
+    .await;
+    // An interrupted restore may have moved half of its files. Then the folder must stay as a warning.
+    if built.is_err() && !was_interrupted {
+        let _ = std::fs::remove_dir_all(&staging);
+    }
+    built
+}

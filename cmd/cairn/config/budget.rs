@@ -1,0 +1,191 @@
+//! Divides the key `memory` among the caches and buffers of a process.
+//!
+//! A quarter stays undivided, for the program itself, rebuilding and the allocator. In a process that serves S3, up to
+//! another quarter is for connections. Each [`Part`] gets a share of the rest, unless its own key is set.
+
+use cairn_fragments::limits::LEAD_CACHE_BYTES_DEFAULT;
+use cairn_gateway::limits::{
+    ARCHIVE_MEMORY_DEFAULT, CONNECTIONS_DEFAULT, DOCUMENT_MEMORY_DEFAULT, DOCUMENT_MEMORY_MIN, READ_BUFFER_BYTES_MAX,
+    READ_BUFFER_BYTES_MIN,
+};
+use cairn_metadata::limits::{LOG_BYTES_BEFORE_FLUSH, PROPOSED_BYTES_MAX, VOTERS_MAX};
+use cairn_objects::limits::{NARROW_WINDOW_BYTES, READAHEAD_BYTES_DEFAULT, STAGE_BYTES_DEFAULT, STAGE_BYTES_MIN};
+use cairn_rpc::limits::RECEIVING_BYTES_MAX;
+use cairn_runtime::limits::DISK_POOL_BYTES;
+use cairn_types::{GIB, KIB, MIB};
+
+use super::key::Role;
+
+/// Smallest budget. The minimum sizes of all parts fit into it.
+pub(super) const MEMORY_BYTES_MIN: u64 = 256 * MIB;
+
+/// Largest value of a part's key.
+pub(super) const PART_BYTES_MAX: u64 = 1_024 * GIB;
+
+/// Memory of a busy connection besides its buffer: one window of a download, TLS, and the state of the request.
+const CONNECTION_STATE_BYTES: u64 = NARROW_WINDOW_BYTES + 64 * KIB;
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Part {
+    Uploads,
+    Downloads,
+    Documents,
+    Archives,
+    WriteBuffers,
+    MetadataLog,
+    MetadataQueue,
+    Disk,
+    Index,
+    Receiving,
+    /// Gets the memory that the other parts leave, up to its share.
+    MetadataCache,
+}
+
+pub(super) struct Rule {
+    pub(super) key: &'static str,
+    pub(super) least: u64,
+    /// The default stops growing here, because more memory rarely helps.
+    enough: u64,
+    /// The part's share of the budget, in units of 1/64, for the roles server, metadata, storage and gateway.
+    shares: [u64; 4],
+}
+
+impl Part {
+    pub(super) const ALL: [Self; 11] = [
+        Self::Uploads,
+        Self::Downloads,
+        Self::Documents,
+        Self::Archives,
+        Self::WriteBuffers,
+        Self::MetadataLog,
+        Self::MetadataQueue,
+        Self::Disk,
+        Self::Index,
+        Self::Receiving,
+        Self::MetadataCache,
+    ];
+
+    pub(super) fn rule(self) -> Rule {
+        let (key, least, enough, shares) = match self {
+            Self::Uploads => ("upload-memory", STAGE_BYTES_MIN, STAGE_BYTES_DEFAULT, [10, 0, 0, 16]),
+            Self::Downloads => ("download-memory", MIB, READAHEAD_BYTES_DEFAULT, [4, 0, 0, 8]),
+            Self::Documents => ("document-memory", DOCUMENT_MEMORY_MIN, DOCUMENT_MEMORY_DEFAULT, [2, 0, 0, 4]),
+            Self::Archives => ("archive-memory", MIB, ARCHIVE_MEMORY_DEFAULT, [2, 0, 0, 4]),
+            Self::WriteBuffers => ("write-buffer-memory", 16 * MIB, 96 * MIB, [4, 8, 6, 0]),
+            Self::MetadataLog => ("metadata-log-memory", 4 * MIB, LOG_BYTES_BEFORE_FLUSH, [3, 12, 0, 0]),
+            Self::MetadataQueue => ("metadata-queue-memory", 2 * MIB, PROPOSED_BYTES_MAX, [1, 4, 0, 0]),
+            Self::Disk => ("disk-memory", 0, (LEAD_CACHE_BYTES_DEFAULT + DISK_POOL_BYTES) as u64, [2, 0, 6, 0]),
+            Self::Index => ("index-memory", 16 * MIB, 128 * MIB, [0, 0, 6, 0]),
+            Self::Receiving => ("receive-memory", 32 * MIB, RECEIVING_BYTES_MAX, [0, 0, 16, 0]),
+            Self::MetadataCache => ("metadata-memory", 16 * MIB, PART_BYTES_MAX, [16, 16, 0, 0]),
+        };
+        Rule { key, least, enough, shares }
+    }
+
+    /// Returns how many times a process holds this part.
+    fn copies(self, disks: usize) -> u64 {
+        match self {
+            Self::Disk => disks.max(1) as u64,
+            Self::MetadataLog | Self::MetadataQueue => disks.clamp(1, VOTERS_MAX) as u64,
+            _ => 1,
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct MemoryBudget {
+    pub(super) total: u64,
+    /// The sum of all parts.
+    pub(super) assigned: u64,
+    parts: [u64; Part::ALL.len()],
+}
+
+impl MemoryBudget {
+    /// Divides `total` bytes. `given` returns the size of a part if the operator has set one.
+    pub(super) fn divide(total: u64, role: Role, disks: usize, mut given: impl FnMut(&Rule) -> Option<u64>) -> Self {
+        let total = total.max(MEMORY_BYTES_MIN);
+        let mut budget = Self { total, assigned: 0, parts: [0; Part::ALL.len()] };
+        let serves_s3 = matches!(role, Role::Server | Role::Gateway);
+        let connections = if serves_s3 { budget.connections() * budget.connection_bytes() } else { 0 };
+        for part in Part::ALL {
+            let (rule, copies) = (part.rule(), part.copies(disks));
+            let share = total / 64 * rule.shares[role as usize];
+            if share == 0 {
+                continue;
+            }
+            let left = (total / 4 * 3).saturating_sub(connections + budget.assigned);
+            let bytes = given(&rule).unwrap_or_else(|| (share.min(left) / copies).clamp(rule.least, rule.enough));
+            budget.parts[part as usize] = bytes;
+            budget.assigned += bytes * copies;
+        }
+        budget
+    }
+
+    /// Returns a small budget for an admin command that opens the metadata of a stopped server.
+    pub(crate) fn of_offline_command() -> Self {
+        Self::divide(512 * MIB, Role::Server, VOTERS_MAX, |_| None)
+    }
+
+    /// Returns the size of a part; 0 if the role has no such part.
+    pub(crate) fn bytes(&self, part: Part) -> u64 {
+        self.parts[part as usize]
+    }
+
+    /// Returns the default of `connections-max`.
+    pub(super) fn connections(&self) -> u64 {
+        (self.total / 4 / self.connection_bytes()).min(CONNECTIONS_DEFAULT as u64)
+    }
+
+    /// Returns the size of a connection's buffer, which reaches its maximum with a budget of 4 GiB.
+    pub(super) fn connection_buffer_bytes(&self) -> usize {
+        ((self.total / 16_384) as usize).clamp(READ_BUFFER_BYTES_MIN, READ_BUFFER_BYTES_MAX)
+    }
+
+    /// Returns the computed value of a key, as text for a configuration file.
+    pub(super) fn value_of(&self, key: &str) -> Option<String> {
+        let bytes = match key {
+            "connections-max" => return Some(self.connections().to_string()),
+            "memory" => self.total,
+            _ => self.bytes(Part::ALL.into_iter().find(|part| part.rule().key == key)?),
+        };
+        Some(format!("{}MiB", bytes / MIB))
+    }
+
+    fn connection_bytes(&self) -> u64 {
+        self.connection_buffer_bytes() as u64 + CONNECTION_STATE_BYTES
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{GIB, MIB, MemoryBudget, Part, Role};
+    use crate::config::keys_of;
+
+    #[test]
+    fn a_quarter_of_the_budget_stays_undivided() {
+        for role in Role::ALL {
+            for (total, disks) in [(512 * MIB, 1), (512 * MIB, 60), (3 * GIB, 6), (256 * GIB, 24)] {
+                let budget = MemoryBudget::divide(total, role, disks, |_| None);
+                let connections = if budget.bytes(Part::Uploads) > 0 { budget.connections() } else { 0 };
+                assert!(
+                    budget.assigned + connections * budget.connection_bytes() <= total / 4 * 3,
+                    "{role:?} {budget:?}"
+                );
+            }
+        }
+    }
+
+    #[test]
+    fn a_role_has_a_key_for_each_of_its_parts() {
+        for role in Role::ALL {
+            let budget = MemoryBudget::divide(GIB, role, 1, |_| None);
+            for part in Part::ALL {
+                assert_eq!(
+                    keys_of(role).any(|key| key.name == part.rule().key),
+                    budget.bytes(part) > 0,
+                    "{role:?} {part:?}"
+                );
+            }
+        }
+    }
+}

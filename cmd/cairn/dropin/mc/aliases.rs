@@ -1,0 +1,125 @@
+//! Aliases: short names for a server and its keys. They are kept in the same file as those of the real `mc`.
+
+use std::collections::BTreeMap;
+use std::io::ErrorKind;
+use std::path::PathBuf;
+use std::rc::Rc;
+
+use anyhow::{Context as _, Result, bail};
+use cairn_runtime::Context;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
+
+use super::location::{Location, Remote};
+use crate::credentials::write_private;
+use crate::dropin::http::{HttpClient, Verification};
+use crate::dropin::s3::{Keys, S3Client};
+
+const FILE: &str = "config.json";
+
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct Alias {
+    pub(super) url: String,
+    pub(super) access_key: String,
+    pub(super) secret_key: String,
+    /// Fields that only the real `mc` reads.
+    #[serde(flatten)]
+    other: Map<String, Value>,
+}
+
+impl Alias {
+    pub(super) fn new(url: String, Keys { access_key, secret_key }: Keys) -> Self {
+        let other = Map::from_iter([("api".into(), "S3v4".into()), ("path".into(), "auto".into())]);
+        Self { url, access_key, secret_key, other }
+    }
+
+    /// Parses `http://ACCESS:SECRET@HOST`. The secret is not escaped, so it may contain `/` and `@`.
+    fn from_variable(text: &str) -> Option<Self> {
+        let (scheme, rest) = text.split_once("://")?;
+        let (keys, host) = rest.rsplit_once('@').unwrap_or((":", rest));
+        let (access_key, secret_key) = keys.split_once(':')?;
+        let keys = Keys { access_key: access_key.into(), secret_key: secret_key.into() };
+        Some(Self::new(format!("{scheme}://{host}"), keys))
+    }
+}
+
+pub(super) struct Aliases {
+    context: Context,
+    folder: PathBuf,
+    pub(super) verification: Verification,
+    pub(super) stored: BTreeMap<String, Alias>,
+}
+
+impl Aliases {
+    /// Reads the aliases. Writes nothing, so that `mc ready local` works on a read-only file system.
+    pub(super) fn read(context: Context, folder: Option<PathBuf>) -> Result<Self> {
+        #[derive(Deserialize)]
+        struct File {
+            #[serde(alias = "hosts")]
+            aliases: BTreeMap<String, Alias>,
+        }
+
+        let folder = folder.unwrap_or_else(default_folder);
+        let path = folder.join(FILE);
+        let failed = || format!("cannot read {}", path.display());
+        let stored = match std::fs::read(&path) {
+            Err(error) if error.kind() == ErrorKind::NotFound => {
+                let local = Alias::from_variable("http://localhost:9000").expect("the URL has a scheme");
+                BTreeMap::from([("local".to_owned(), local)])
+            }
+            bytes => serde_json::from_slice::<File>(&bytes.with_context(failed)?).with_context(failed)?.aliases,
+        };
+        let authorities = std::fs::read_dir(folder.join("certs/CAs")).into_iter().flatten().flatten();
+        let authorities = authorities.map(|entry| entry.path()).filter(|path| path.is_file()).collect();
+        Ok(Self { context, folder, verification: Verification::Authorities(authorities), stored })
+    }
+
+    pub(super) fn write(&self) -> Result<()> {
+        std::fs::create_dir_all(&self.folder).with_context(|| format!("cannot create {}", self.folder.display()))?;
+        write_private(&self.folder.join(FILE), &format!("{:#}\n", json!({"version": "10", "aliases": self.stored})))
+    }
+
+    pub(super) fn client(&self, alias: Alias) -> Result<S3Client> {
+        let Alias { url, access_key, secret_key, .. } = alias;
+        let url = url.parse().context("the URL of the alias is not valid")?;
+        let keys = (!access_key.is_empty()).then_some(Keys { access_key, secret_key });
+        Ok(S3Client::new(HttpClient::new(&self.context, &url, &self.verification)?, keys))
+    }
+
+    /// Parses `ALIAS/BUCKET/KEY`. An argument that begins with no known alias is a local path.
+    pub(super) fn locate(&self, argument: &str) -> Result<Location> {
+        let (name, path) = argument.split_once('/').unwrap_or((argument, ""));
+        let alias = match (std::env::var(format!("MC_HOST_{name}")), self.stored.get(name)) {
+            (Ok(text), _) => Alias::from_variable(&text)
+                .with_context(|| format!("MC_HOST_{name} must have the form http://ACCESS:SECRET@HOST:PORT"))?,
+            (_, Some(alias)) => alias.clone(),
+            _ => return Ok(Location::Local(argument.into())),
+        };
+        let path = path.trim_start_matches('/').to_owned();
+        Ok(Location::Remote(Remote { client: Rc::new(self.client(alias)?), alias: name.to_owned(), path }))
+    }
+
+    pub(super) fn remote(&self, argument: &str) -> Result<Remote> {
+        match self.locate(argument)? {
+            Location::Remote(remote) => Ok(remote),
+            Location::Local(_) => bail!("`{argument}` does not begin with an alias: run `mc alias set` first"),
+        }
+    }
+
+    /// Parses an argument that must name a bucket, or something in a bucket.
+    pub(super) fn in_bucket(&self, argument: &str) -> Result<Remote> {
+        let remote = self.remote(argument)?;
+        if remote.bucket().is_empty() {
+            bail!("`{argument}` names no bucket: write ALIAS/BUCKET");
+        }
+        Ok(remote)
+    }
+}
+
+/// Returns `~/.mc`. A container that runs under an arbitrary uid has no home, and gets a folder in `/tmp`.
+fn default_folder() -> PathBuf {
+    let is_usable =
+        |home: &PathBuf| home.join(".mc").exists() || rustix::fs::access(home, rustix::fs::Access::WRITE_OK).is_ok();
+    std::env::home_dir().filter(is_usable).unwrap_or_else(std::env::temp_dir).join(".mc")
+}

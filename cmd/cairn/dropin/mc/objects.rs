@@ -1,0 +1,237 @@
+//! The commands `ls`, `cp`, `mirror` and `rm`.
+
+use anyhow::{Context as _, Result, bail};
+use clap::Args;
+use futures::StreamExt as _;
+use http::{HeaderMap, Method};
+use serde_json::json;
+use time::format_description::well_known::Rfc3339;
+use time::macros::format_description;
+
+use super::aliases::Aliases;
+use super::location::{Depth, Entry, Listing, Location};
+use super::{say, transfer};
+
+/// Number of files that are copied or removed at the same time.
+const TRANSFERS_MAX: usize = 8;
+
+#[derive(Args)]
+pub(super) struct Ls {
+    #[arg(required = true)]
+    targets: Vec<String>,
+    #[arg(short, long)]
+    recursive: bool,
+    /// Print one JSON object per line
+    #[arg(long)]
+    json: bool,
+}
+
+impl Ls {
+    pub(super) async fn run(self, aliases: &Aliases) -> Result<()> {
+        let depth = if self.recursive { Depth::Recursive } else { Depth::OneLevel };
+        for target in &self.targets {
+            let target = aliases.locate(target)?;
+            let listing = match &target {
+                Location::Remote(remote) if !target.is_folder().await? => remote.list_prefix(depth).await?,
+                _ => target.list(depth).await?,
+            };
+            for (name, entry) in listing.iter().filter(|(name, _)| !name.is_empty()) {
+                self.print(name, entry)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Prints the columns of the real `mc`, because scripts pick them by their position.
+    fn print(&self, name: &str, entry: &Entry) -> Result<()> {
+        let (kind, class) = if name.ends_with('/') { ("folder", "") } else { ("file", " STANDARD") };
+        if self.json {
+            let (size, time) = (entry.bytes, entry.modified.format(&Rfc3339)?);
+            return say(json!({"status": "success", "type": kind, "key": name, "size": size, "lastModified": time}));
+        }
+        let time = entry.modified.format(format_description!("[year]-[month]-[day] [hour]:[minute]:[second]"))?;
+        say(format_args!("[{time} UTC] {:>6}B{class} {name}", entry.bytes))
+    }
+}
+
+#[derive(Args)]
+pub(super) struct Cp {
+    /// The sources, then the target
+    #[arg(required = true)]
+    paths: Vec<String>,
+    /// Copy folders: `photos` copies the folder, `photos/` only its content
+    #[arg(short, long)]
+    recursive: bool,
+    /// Headers and metadata, such as "Cache-Control=max-age=60;owner=sales"
+    #[arg(long, value_parser = transfer::attributes, default_value = "")]
+    attr: HeaderMap,
+}
+
+impl Cp {
+    pub(super) async fn run(self, aliases: &Aliases) -> Result<()> {
+        let Some((target, sources @ [_, ..])) = self.paths.split_last() else { bail!("name a source and a target") };
+        let target = aliases.locate(target)?;
+        // A user who may only upload cannot list. Any other failure shows again in the upload.
+        let into_folder = sources.len() > 1 || target.name().is_empty() || target.is_folder().await.unwrap_or(false);
+        for source in sources {
+            let source = aliases.locate(source)?;
+            let inside = target.join(&source.name())?;
+            if source.is_file().await? {
+                transfer::copy(&source, if into_folder { &inside } else { &target }, &self.attr, None).await?;
+            } else if !source.is_folder().await? {
+                bail!("`{source}` does not exist");
+            } else if self.recursive {
+                let listing = source.list(Depth::Recursive).await?;
+                let copy =
+                    async |name: &str| transfer::copy(&source.join(name)?, &inside.join(name)?, &self.attr, None).await;
+                for_each(listing.keys().filter(|name| !name.is_empty()), copy).await?;
+            } else {
+                bail!("`{source}` is a folder: add --recursive");
+            }
+        }
+        Ok(())
+    }
+}
+
+#[derive(Args)]
+pub(super) struct Mirror {
+    source: String,
+    target: String,
+    /// Replace files that have changed, judged by their ETag or else by size and time
+    #[arg(long, alias = "force")]
+    overwrite: bool,
+    /// Remove files that the source does not have
+    #[arg(long)]
+    remove: bool,
+    /// Leave out names that match this pattern, such as "*.tmp"
+    #[arg(long)]
+    exclude: Vec<glob::Pattern>,
+}
+
+impl Mirror {
+    pub(super) async fn run(self, aliases: &Aliases) -> Result<()> {
+        let (source, target) = (aliases.locate(&self.source)?, aliases.locate(&self.target)?);
+        // A mistyped source must not look like an empty one: `--remove` would empty the target.
+        if !source.is_folder().await? {
+            bail!("there is no folder `{source}`");
+        }
+        if source.is_inside(&target)? {
+            bail!("`{source}` is inside `{target}`, so the mirror could change its own source");
+        }
+        if let (Location::Remote(server), Location::Local(folder)) = (&source, &target)
+            && server.path.is_empty()
+            && !self.target.starts_with(['.', '/'])
+            && !folder.exists()
+        {
+            bail!("`{target}` is not an alias: run `mc alias set` first. For a new folder, write `./{target}`");
+        }
+        let wanted = self.list(&source).await?;
+        prepare(&target, &wanted).await?;
+        let present = self.list(&target).await?;
+        let copy = async |name: &str| -> Result<()> {
+            let (from, to, entry) = (source.join(name)?, target.join(name)?, &wanted[name]);
+            if let Some(old) = present.get(name) {
+                if name.ends_with('/') || !is_outdated(&to, old, entry).await? {
+                    return Ok(());
+                }
+                if !self.overwrite {
+                    eprintln!("mc: `{name}` has changed, but is kept: add --overwrite to replace it");
+                    return Ok(());
+                }
+            }
+            // With the listed time, a file is older than any change that its source gets during the copy.
+            transfer::copy(&from, &to, &HeaderMap::new(), Some(entry.modified.into())).await
+        };
+        for_each(wanted.keys(), copy).await?;
+        let surplus = present.keys().filter(|name| self.remove && !wanted.contains_key(*name) && !source.skips(name));
+        for_each(surplus, async |name| target.join(name)?.remove().await).await
+    }
+
+    async fn list(&self, folder: &Location) -> Result<Listing> {
+        let mut listing = folder.list(Depth::Recursive).await?;
+        listing.retain(|name, _| !name.is_empty() && !self.exclude.iter().any(|pattern| pattern.matches(name)));
+        Ok(listing)
+    }
+}
+
+/// Creates the target of a mirror if it is a local folder. If the target is a whole server, creates its buckets.
+async fn prepare(target: &Location, wanted: &Listing) -> Result<()> {
+    match target {
+        Location::Local(folder) => transfer::create_folder(folder)?,
+        Location::Remote(server) if server.path.is_empty() => {
+            let mut buckets: Vec<_> = wanted.keys().filter_map(|name| Some(name.split_once('/')?.0)).collect();
+            buckets.dedup();
+            for bucket in buckets {
+                server.client.make_bucket(bucket, HeaderMap::new()).await?;
+            }
+        }
+        Location::Remote(_) => {}
+    }
+    Ok(())
+}
+
+async fn is_outdated(target: &Location, copy: &Entry, source: &Entry) -> Result<bool> {
+    let (Location::Remote(object), Some(old), Some(new)) = (target, &copy.etag, &source.etag) else {
+        return Ok(copy.bytes != source.bytes || copy.modified < source.modified);
+    };
+    // An ETag with a dash also depends on the size of the parts, so it can differ for the same content.
+    if old == new || !(old.contains('-') || new.contains('-')) {
+        return Ok(old != new);
+    }
+    let answer = object.client.send(object.call(Method::HEAD)).await;
+    let answer = answer.with_context(|| format!("cannot read `{target}`"))?;
+    Ok(answer.headers().get(transfer::SOURCE_ETAG).is_none_or(|noted| noted.as_bytes() != new.as_bytes()))
+}
+
+#[derive(Args)]
+pub(super) struct Rm {
+    #[arg(required = true)]
+    targets: Vec<String>,
+    /// Remove all objects in a folder or bucket
+    #[arg(short, long, requires = "force")]
+    recursive: bool,
+    /// Allow --recursive, and accept that an object is missing
+    #[arg(long)]
+    force: bool,
+    /// Allow removing the objects of all buckets
+    #[arg(long)]
+    dangerous: bool,
+}
+
+impl Rm {
+    pub(super) async fn run(self, aliases: &Aliases) -> Result<()> {
+        for target in &self.targets {
+            let remote = if self.dangerous { aliases.remote(target)? } else { aliases.in_bucket(target)? };
+            let target = Location::Remote(remote);
+            if target.is_file().await? {
+                target.remove().await?;
+            } else if !self.recursive && (!self.force || target.is_folder().await?) {
+                bail!("there is no object `{target}`. To remove a folder, add --recursive --force");
+            }
+            if self.recursive {
+                remove_content(&target).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+pub(super) async fn remove_content(folder: &Location) -> Result<()> {
+    for_each(folder.list(Depth::Recursive).await?.keys(), async |name| folder.join(name)?.remove().await).await
+}
+
+/// Does `work` for each name. After a failure it goes on with the other names, and fails at the end.
+async fn for_each(names: impl Iterator<Item = &String>, work: impl AsyncFn(&str) -> Result<()>) -> Result<()> {
+    let mut results = futures::stream::iter(names).map(|name| work(name)).buffer_unordered(TRANSFERS_MAX);
+    let mut failures = 0;
+    while let Some(result) = results.next().await {
+        if let Err(error) = result {
+            eprintln!("mc: {error:#}");
+            failures += 1;
+        }
+    }
+    if failures > 0 {
+        bail!("{failures} of the files failed");
+    }
+    Ok(())
+}

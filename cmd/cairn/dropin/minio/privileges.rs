@@ -1,0 +1,133 @@
+//! Gives up root. MinIO's image runs as root, so the volumes and key files of its users often belong to root.
+
+use std::fs::File;
+use std::io;
+use std::os::fd::IntoRawFd as _;
+use std::os::unix::fs::{MetadataExt as _, fchown};
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, Result};
+use nix::unistd::{geteuid, setgid, setgroups, setuid};
+use rustix::fs::{AtFlags, Dir, Gid, MemfdFlags, Mode, OFlags, Uid, chownat, memfd_create, openat};
+use rustix::io::Errno;
+
+use crate::config::ServerConfig;
+use crate::directories;
+
+/// The uid and gid of Cairn's images.
+const CAIRN_ID: u32 = 65_532;
+
+const ADVICE: &str = "Start the container as a user who may write to the volume, for example with `user: \"1000\"`";
+
+#[derive(Clone, Copy)]
+struct Owner {
+    uid: u32,
+    gid: u32,
+}
+
+/// Hands the data directories to an ordinary user, and becomes that user for good. Does nothing unless the process
+/// runs as root. Returns warnings for the log.
+pub(super) fn drop_root(config: &mut ServerConfig) -> Result<Vec<String>> {
+    if !geteuid().is_root() {
+        return Ok(Vec::new());
+    }
+    let mut key_files = Vec::new();
+    for path in config.s3.certificates.iter_mut().flat_map(|files| [&mut files.chain, &mut files.key]) {
+        key_files.push((File::open(&path).with_context(|| format!("cannot read {}", path.display()))?, path));
+    }
+    let owner = owner_of(&config.data);
+    for directory in &config.data {
+        hand_over(directory, owner)
+            .with_context(|| format!("cannot hand {} to uid {}. {ADVICE}", directory.display(), owner.uid))?;
+    }
+    setgroups(&[])
+        .and_then(|()| setgid(owner.gid.into()))
+        .and_then(|()| setuid(owner.uid.into()))
+        .with_context(|| format!("cannot change from root to uid {}. {ADVICE}", owner.uid))?;
+
+    let mut warnings = Vec::new();
+    for (file, path) in key_files.into_iter().filter(|(_, path)| File::open(path).is_err()) {
+        warnings.push(format!("uid {} cannot read {}: restart after renewing this file", owner.uid, path.display()));
+        *path = copy_in_memory(file)?;
+    }
+    Ok(warnings)
+}
+
+/// Returns the ordinary user who owns one of the directories, or else Cairn's own user. So a developer still owns the
+/// folder `./data` of a project.
+fn owner_of(data: &[PathBuf]) -> Owner {
+    let owned = data.iter().filter_map(|directory| directory.metadata().ok()).find(|metadata| metadata.uid() != 0);
+    let (uid, gid) = owned.map_or((CAIRN_ID, CAIRN_ID), |metadata| (metadata.uid(), metadata.gid()));
+    Owner { uid, gid: if gid == 0 { CAIRN_ID } else { gid } }
+}
+
+/// Changes the owner of a directory that belongs to root, and of Cairn's own files in it. Other files keep their owner.
+fn hand_over(directory: &Path, owner: Owner) -> io::Result<()> {
+    std::fs::create_dir_all(directory)?;
+    let directory = File::open(directory)?;
+    if directory.metadata()?.uid() != 0 {
+        return Ok(());
+    }
+    for name in directories::OWN_NAMES {
+        hand_over_entry(&directory, name.as_bytes(), owner)?;
+    }
+    // The directory comes last, so that the next start finishes the work after a crash.
+    fchown(&directory, Some(owner.uid), Some(owner.gid))
+}
+
+/// Changes the owner of `name` and of all that it contains. Uses open folders instead of paths, because somebody could
+/// replace a folder with a link meanwhile, and so get files outside the volume.
+fn hand_over_entry(parent: &File, name: &[u8], owner: Owner) -> io::Result<()> {
+    match openat(parent, name, OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC, Mode::empty()) {
+        Ok(folder) => {
+            let folder = File::from(folder);
+            for entry in Dir::read_from(&folder)? {
+                let entry = entry?;
+                let inner = entry.file_name().to_bytes();
+                if !matches!(inner, b"." | b"..") {
+                    hand_over_entry(&folder, inner, owner)?;
+                }
+            }
+        }
+        Err(Errno::NOTDIR | Errno::LOOP) => {}
+        Err(Errno::NOENT) => return Ok(()),
+        Err(error) => return Err(error.into()),
+    }
+    let (uid, gid) = (Uid::from_raw(owner.uid), Gid::from_raw(owner.gid));
+    Ok(chownat(parent, name, Some(uid), Some(gid), AtFlags::SYMLINK_NOFOLLOW)?)
+}
+
+/// Returns the path of a copy that only this process can read. The copy lives until the process ends.
+fn copy_in_memory(mut file: File) -> io::Result<PathBuf> {
+    let mut copy = File::from(memfd_create("tls", MemfdFlags::CLOEXEC)?);
+    io::copy(&mut file, &mut copy)?;
+    Ok(format!("/proc/self/fd/{}", copy.into_raw_fd()).into())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs::{self, File, Permissions};
+    use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
+
+    use super::{hand_over_entry, owner_of};
+
+    #[test]
+    fn a_link_that_replaces_a_folder_is_not_followed() {
+        // Each chown clears this bit, so the test also works without root.
+        const SET_UID: u32 = 0o4000;
+        let top = tempfile::tempdir().unwrap();
+        let path = |name: &str| top.path().join(name);
+        for folder in [path("own"), path("outside")] {
+            fs::create_dir_all(folder.join("inner")).unwrap();
+            let file = File::create(folder.join("inner/file")).unwrap();
+            file.set_permissions(Permissions::from_mode(SET_UID | 0o700)).unwrap();
+        }
+        let (opened, owner) = (File::open(path("own")).unwrap(), owner_of(&[path("own")]));
+        fs::rename(path("own"), path("moved")).unwrap();
+        symlink(path("outside"), path("own")).unwrap();
+        hand_over_entry(&opened, b"inner", owner).unwrap();
+        hand_over_entry(&File::open(top.path()).unwrap(), b"own", owner).unwrap();
+        assert_eq!(path("moved/inner/file").metadata().unwrap().mode() & SET_UID, 0);
+        assert_eq!(path("outside/inner/file").metadata().unwrap().mode() & SET_UID, SET_UID);
+    }
+}

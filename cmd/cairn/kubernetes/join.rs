@@ -1,0 +1,149 @@
+//! `cairn kubernetes join`: adds new metadata pods to the cluster, so that growing only takes a higher `replicas`.
+//!
+//! Storage nodes and gateways register themselves. A metadata node has no right to do so: an operator must add it.
+//! Only empty nodes are added, and never under a removed name, so this command does not undo an operator's removal.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Result;
+use cairn_catalog::query::MemberNode;
+use cairn_catalog::rows::NodeState;
+use cairn_metadata::{MetadataClient, RemoteMetadata};
+use cairn_rpc::{Peer, Transport};
+use cairn_runtime::Context;
+use cairn_runtime::production::stop_requested;
+use cairn_runtime::select::select;
+use cairn_types::NodeId;
+use clap::{ArgMatches, Command, value_parser};
+
+use super::{option, value};
+use crate::cluster::{Contacts, certificates_argument, metadata_argument};
+use crate::roles::{self, Trust, register};
+
+/// Pause between two searches for new pods, and the longest wait for one answer.
+const SEARCH_INTERVAL: Duration = Duration::from_secs(3);
+
+/// Pause after a node could not be added. It is long because each attempt may register another node id.
+const FAILURE_PAUSE: Duration = Duration::from_secs(30);
+
+pub(super) fn command() -> Command {
+    Command::new("join").about("Adds each new metadata pod to the cluster. Runs until it is stopped").args([
+        option("set", "name of the metadata pods' StatefulSet and of its headless service").required(true),
+        option("port", "port of the metadata nodes").default_value("7000").value_parser(value_parser!(u16)),
+        metadata_argument(),
+        certificates_argument(),
+    ])
+}
+
+pub(super) fn run(matches: &ArgMatches) -> Result<()> {
+    let contacts = Contacts::of(matches)?;
+    roles::run_client(async |context| {
+        let trust = contacts.trust(&context)?;
+        let mut joiner = Joiner {
+            client: contacts.client(&context).await?,
+            transport: trust.metadata_transport(),
+            context,
+            trust,
+            set: value::<String>(matches, "set").clone(),
+            port: *value(matches, "port"),
+            unfinished: BTreeSet::new(),
+            reported: BTreeSet::new(),
+        };
+        select(stop_requested(), joiner.search_always()).await;
+        Ok(())
+    })
+}
+
+struct Joiner {
+    context: Context,
+    client: MetadataClient,
+    trust: Trust,
+    transport: Arc<dyn Transport>,
+    set: String,
+    port: u16,
+    /// Addresses of the nodes whose addition has failed. Such a node may have an id already.
+    unfinished: BTreeSet<String>,
+    /// The unused nodes that the log has named.
+    reported: BTreeSet<NodeId>,
+}
+
+impl Joiner {
+    async fn search_always(&mut self) {
+        loop {
+            if let Err(error) = self.search().await {
+                println!("waiting for the cluster: {error:#}");
+            }
+            self.context.clock.sleep(SEARCH_INTERVAL).await;
+        }
+    }
+
+    /// Asks the pods in the order of their numbers, up to the first one that is both silent and unknown.
+    async fn search(&mut self) -> Result<()> {
+        let clock = self.context.clock.clone();
+        // The shard map appears when the cluster is complete. Until then, empty nodes belong to the setup job.
+        let map = self.client.refresh_shard_map(clock.now() + SEARCH_INTERVAL).await?;
+        for number in 0..=u16::MAX {
+            let name = format!("{}-{number}", self.set);
+            let address = format!("{name}.{}:{}", self.set, self.port);
+            let node = RemoteMetadata::new(Arc::clone(&self.transport), Peer::contact(address.parse()?));
+            let status = node.probe(clock.now() + SEARCH_INTERVAL).await.ok();
+            if let Some(status) = &status
+                && status.node != NodeId(0)
+                && !self.unfinished.contains(&address)
+            {
+                // An interrupted addition looks like a removal that is under way, so an operator must decide.
+                if !register::keeps_metadata(&map, status.node) && self.reported.insert(status.node) {
+                    println!("{name} is unused. Unless you are removing it, run `cairn admin metadata add {address}`");
+                }
+                continue;
+            }
+            // Read the roster after the probe: a node empties itself as soon as it is removed.
+            let roster = self.trust.read_roster(&self.client, clock.now() + SEARCH_INTERVAL).await?;
+            match (status, newest_state(&roster.nodes, &name)) {
+                (None, None) => break,
+                (Some(_), state) if state != Some(NodeState::Removed) => self.add(address).await,
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    async fn add(&mut self, address: String) {
+        match roles::add_metadata_node(&self.context, &self.client, &self.trust, &address).await {
+            Ok(node) => {
+                println!("{address} is added as metadata node {}", node.0);
+                self.unfinished.remove(&address);
+            }
+            Err(error) => {
+                println!("cannot add {address}: {error:#}");
+                self.unfinished.insert(address);
+                self.context.clock.sleep(FAILURE_PAUSE).await;
+            }
+        }
+    }
+}
+
+/// Returns the state of the newest node with this name. A failed addition or an emptied volume leaves older ones.
+fn newest_state(nodes: &[MemberNode], name: &str) -> Option<NodeState> {
+    let named = nodes.iter().filter(|node| node.row.profile.name == name);
+    named.max_by_key(|node| node.node).map(|node| node.row.state)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{MemberNode, NodeId, NodeState, newest_state};
+
+    #[test]
+    fn an_older_row_with_the_same_name_does_not_hide_a_removal() {
+        let nodes = [(4, NodeState::Active), (9, NodeState::Removed)].map(|(id, state)| {
+            let mut node = MemberNode { node: NodeId(id), ..MemberNode::default() };
+            node.row.profile.name.push_str("metadata-3");
+            node.row.state = state;
+            node
+        });
+        assert_eq!(newest_state(&nodes, "metadata-3"), Some(NodeState::Removed));
+        assert_eq!(newest_state(&nodes, "metadata-4"), None);
+    }
+}

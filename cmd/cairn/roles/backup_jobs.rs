@@ -1,0 +1,136 @@
+//! The admin jobs behind `cairn admin metadata backup`, `check-restore` and `finish-restore`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result};
+use async_trait::async_trait;
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+use cairn_catalog::command::CommandBody;
+use cairn_catalog::rows::{BlobPlace, Nothing};
+use cairn_gateway::admin::Operation;
+use cairn_metadata::{BackupHeader, BackupSource, MetadataClient, Route};
+use cairn_objects::Objects;
+use cairn_repair::{BlobStore, CheckPosition, Collector, LostObject};
+use cairn_runtime::Clock;
+use cairn_types::{ErrorKind, HasKind as _, Label, NodeId, ShardId};
+
+use crate::admin::Job;
+use crate::admin::backup::{BackupBytes, CheckRestore, FinishRestore, LostLine, ReadBackup, RestoreReport};
+use crate::backup_file::BackupEncoder;
+
+const ANSWER_WAIT_MAX: Duration = Duration::from_secs(60);
+
+/// Longest step of a check: a little less than `cairn admin` waits for an answer.
+const CHECK_STEP_MAX: Duration = Duration::from_secs(3_500);
+
+/// Attempts to store a rescued blob. One slow disk fails an attempt, because all fragments must be stored.
+const STORE_ATTEMPTS_MAX: u32 = 5;
+const STORE_PAUSE: Duration = Duration::from_secs(1);
+
+pub(super) struct BackupJobs {
+    pub(super) clock: Clock,
+    pub(super) client: MetadataClient,
+    pub(super) collector: Collector,
+    pub(super) objects: Objects,
+    pub(super) encoder: BackupEncoder,
+    pub(super) is_server: bool,
+}
+
+impl BackupJobs {
+    pub(super) fn by_path(self) -> [(&'static str, Job); 3] {
+        let jobs = Arc::new(self);
+        [jobs.job(Self::read_backup), jobs.job(Self::check_restore), jobs.job(Self::finish_restore)]
+    }
+
+    fn job<O, F>(self: &Arc<Self>, perform: fn(Arc<Self>, O) -> F) -> (&'static str, Job)
+    where
+        O: Operation + 'static,
+        F: Future<Output = Result<O::Answer>> + Send + 'static,
+    {
+        let jobs = Arc::clone(self);
+        let job: Job = Arc::new(move |body| {
+            let work = serde_json::from_slice(&body).map(|request| perform(Arc::clone(&jobs), request));
+            Box::pin(async move { Ok(serde_json::to_value(work.context("the request is not valid")?.await?)?) })
+        });
+        (O::PATH, job)
+    }
+
+    /// Returns one piece of each unfinished shard. Reading the shards in turn keeps all their views in use.
+    async fn read_backup(self: Arc<Self>, request: ReadBackup) -> Result<BackupBytes> {
+        let Some(backup) = &request.backup else { return self.begin_backup().await };
+        let id = backup.parse().context("the id of the backup is not valid")?;
+        let (mut bytes, mut sources) = (Vec::new(), Vec::new());
+        for (shard, node) in request.sources {
+            let source = BackupSource { shard: ShardId(shard), node: NodeId(node) };
+            let piece = self.client.backup_piece(id, source, request.piece, self.clock.now() + ANSWER_WAIT_MAX).await;
+            let piece = piece.with_context(|| format!("node {node} stopped copying shard {shard}: begin again"))?;
+            bytes.extend(self.encoder.piece(&piece));
+            sources.extend((!piece.is_last).then_some((shard, node)));
+        }
+        let next =
+            (!sources.is_empty()).then(|| ReadBackup { backup: request.backup, piece: request.piece + 1, sources });
+        Ok(BackupBytes { base64: BASE64_STANDARD.encode(bytes), next })
+    }
+
+    async fn begin_backup(&self) -> Result<BackupBytes> {
+        let header = self.client.begin_backup(self.clock.now() + ANSWER_WAIT_MAX).await?;
+        let header = BackupHeader { is_server: self.is_server, ..header };
+        let sources = header.sources.iter().map(|source| (source.shard.0, source.node.0)).collect();
+        let next = Some(ReadBackup { backup: Some(header.id.to_string()), piece: 0, sources });
+        Ok(BackupBytes { base64: BASE64_STANDARD.encode(self.encoder.header(&header)), next })
+    }
+
+    async fn check_restore(self: Arc<Self>, request: CheckRestore) -> Result<RestoreReport> {
+        let from =
+            CheckPosition { shards_done: request.shards_done, after: BASE64_STANDARD.decode(request.after)?.into() };
+        let step = self.collector.check_restore(from, self.as_ref(), self.clock.now() + CHECK_STEP_MAX).await?;
+        self.objects.refresh_placement().await?;
+        Ok(RestoreReport {
+            blobs: step.blobs,
+            moved_fragments: step.moved_fragments,
+            reencoded_blobs: step.reencoded_blobs,
+            disks_down: step.disks_down.iter().map(|disk| disk.0).collect(),
+            lost: step.lost.into_iter().map(line).collect(),
+            not_stored: step.not_stored.into_iter().map(line).collect(),
+            store_failure: step.store_failure,
+            next: step
+                .next
+                .map(|at| CheckRestore { shards_done: at.shards_done, after: BASE64_STANDARD.encode(at.after) }),
+        })
+    }
+
+    async fn finish_restore(self: Arc<Self>, request: FinishRestore) -> Result<FinishRestore> {
+        let finish = CommandBody::FinishRestore(Nothing::default());
+        self.client.submit(Route::ROOT, finish, self.clock.now() + ANSWER_WAIT_MAX).await?;
+        Ok(request)
+    }
+}
+
+#[async_trait]
+impl BlobStore for BackupJobs {
+    async fn store_again(&self, label: &Label, old: &BlobPlace, bytes: &[u8]) -> Result<(), String> {
+        let mut reason = String::new();
+        for _ in 0..STORE_ATTEMPTS_MAX {
+            match self.objects.reencode_from(label, old, Some(bytes)).await {
+                Ok(_) => return Ok(()),
+                // The object was deleted meanwhile.
+                Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
+                Err(error) => reason = format!("{:#}", anyhow::Error::new(error)),
+            }
+            self.clock.sleep(STORE_PAUSE).await;
+        }
+        Err(reason)
+    }
+}
+
+fn line(lost: LostObject) -> LostLine {
+    LostLine {
+        namespace: lost.namespace,
+        bucket: lost.bucket,
+        key: lost.key.as_str().to_owned(),
+        version: lost.version.map(|id| id.to_string()),
+        upload: lost.upload.map(|id| id.to_string()),
+    }
+}

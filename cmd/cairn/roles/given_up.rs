@@ -1,0 +1,87 @@
+//! Lets a storage node remember revoked certificates, and the metadata members that a recovery gave up.
+//!
+//! Two such members may return and elect a leader of their own. Their metadata lacks all later writes, so a storage
+//! node that followed them could delete the fragments of these writes as orphans.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cairn_runtime::OnExit;
+use cairn_runtime::select::select;
+use cairn_tls::{Credentials, Refusals};
+use cairn_types::NodeId;
+use parking_lot::Mutex;
+
+use super::directory_use::ExaminedDirectory;
+use super::examine::in_directory;
+use super::local_disks::LocalDisks;
+use crate::directories;
+
+/// Pause between two checks whether each disk has the whole list.
+const STORE_INTERVAL: Duration = Duration::from_secs(1);
+/// Pause after a failed write, for example to a full disk.
+const RETRY_PAUSE: Duration = Duration::from_secs(60);
+
+/// The members that were given up. The finder adds to the list, and never removes a member.
+pub(super) type GivenUp = Arc<Mutex<GivenUpMembers>>;
+
+#[derive(Clone, Default)]
+pub(super) struct GivenUpMembers {
+    pub(super) listed: BTreeSet<NodeId>,
+    /// A restore gives up all ids below this one, because its backup lacks the nodes that joined later.
+    pub(super) below: NodeId,
+}
+
+impl GivenUpMembers {
+    pub(super) fn contains(&self, node: &NodeId) -> bool {
+        *node < self.below || self.listed.contains(node)
+    }
+}
+
+/// Returns the members that any of the disks names. Adds the revoked certificates to `credentials`.
+pub(super) fn recall(data: &[ExaminedDirectory], credentials: &Credentials) -> GivenUp {
+    let revoked = data.iter().flat_map(|one| &one.revoked).cloned().collect();
+    credentials.add_refusals(Refusals { revoked, ..Refusals::default() });
+    let listed = data.iter().flat_map(|one| &one.given_up).copied().collect();
+    let below = data.iter().map(|one| one.given_up_below).max().unwrap_or_default();
+    Arc::new(Mutex::new(GivenUpMembers { listed, below }))
+}
+
+/// Starts a task that writes both lists to each open disk whenever one has grown.
+pub(super) fn keep(given_up: GivenUp, credentials: Credentials, disks: Arc<LocalDisks>) {
+    disks.options.context.tasks.clone().spawn("store given-up members", OnExit::Report, async move {
+        select(disks.options.context.tasks.shutdown_requested(), store_always(&given_up, &credentials, &disks)).await;
+    });
+}
+
+async fn store_always(given_up: &GivenUp, credentials: &Credentials, disks: &LocalDisks) {
+    let clock = &disks.options.context.clock;
+    let (mut stored, mut retries) = (BTreeMap::<_, (NodeId, usize)>::new(), BTreeMap::new());
+    loop {
+        for directory in disks.directories() {
+            let Some(disk) = directory.open.try_lock().ok().and_then(|open| Some(open.as_ref()?.id)) else { continue };
+            let (members, revoked) = (given_up.lock().clone(), credentials.refusals().revoked);
+            let state = (members.below, members.listed.len() + revoked.len());
+            let is_paused = retries.get(&disk).is_some_and(|at| clock.now() < *at);
+            if is_paused || stored.get(&disk).copied().unwrap_or_default() == state {
+                continue;
+            }
+            let write = move |path: &Path| {
+                directories::keep_given_up(path, members.listed)
+                    .and(directories::keep_given_up_below(path, members.below))
+                    .and(directories::keep_revocations(path, &revoked))
+            };
+            // A slow write goes on in its thread.
+            let written = clock.within(STORE_INTERVAL, in_directory(&directory.path, write)).await;
+            if let Err(error) = written.unwrap_or_else(|elapsed| Err(elapsed.into())) {
+                tracing::warn!(%disk, "cannot record the given-up members and revoked certificates: {error:#}");
+                retries.insert(disk, clock.now() + RETRY_PAUSE);
+            } else {
+                stored.insert(disk, state);
+            }
+        }
+        clock.sleep(STORE_INTERVAL).await;
+    }
+}

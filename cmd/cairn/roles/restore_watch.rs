@@ -1,0 +1,60 @@
+//! Notices that a restore has made the cluster forget this process or its disks.
+//!
+//! A process keeps its node id for as long as it runs, and registers its disks only when it opens them. So a forgotten
+//! process exits, and registers again at its next start. All other processes run on.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Result;
+use cairn_catalog::rows::NodeProfile;
+use cairn_metadata::MetadataClient;
+use cairn_runtime::select::select;
+use cairn_runtime::{Context, Instant, OnExit};
+use cairn_storage::StorageNode;
+use cairn_types::NodeId;
+
+use super::register;
+
+/// Pause between two checks, and the longest wait for one.
+const CHECK_INTERVAL: Duration = Duration::from_secs(3);
+
+/// The facts that a gateway or a storage node has registered.
+pub(super) struct Registration {
+    pub(super) node: NodeId,
+    pub(super) profile: NodeProfile,
+    pub(super) storage: Option<Arc<StorageNode>>,
+    /// The last restore before the registration, named by its metadata node.
+    pub(super) restore: Option<NodeId>,
+}
+
+impl Registration {
+    pub(super) fn watch(mut self, context: &Context, client: MetadataClient) {
+        let Context { clock, tasks, .. } = context.clone();
+        let watch = async move {
+            // Other tasks report a root shard that is silent.
+            while !self.is_forgotten(&client, clock.now() + CHECK_INTERVAL).await.unwrap_or(false) {
+                clock.sleep(CHECK_INTERVAL).await;
+            }
+            tracing::error!("the restored metadata is older than the registration of this process: start it again");
+            // Ending at once is as safe as a crash.
+            std::process::exit(1);
+        };
+        context.tasks.spawn("watch for a restore", OnExit::Report, async move {
+            select(tasks.shutdown_requested(), watch).await;
+        });
+    }
+
+    async fn is_forgotten(&mut self, client: &MetadataClient, deadline: Instant) -> Result<bool> {
+        let restore = client.cluster_row(deadline).await?.and_then(|row| row.restore).map(|restore| restore.node);
+        if restore == self.restore {
+            return Ok(false);
+        }
+        let stores: Vec<_> = self.storage.iter().flat_map(|storage| storage.stores()).map(|(disk, _)| disk).collect();
+        let members = register::members(client, deadline).await?;
+        self.restore = restore;
+        let has_node = members.nodes.iter().any(|known| known.node == self.node && known.row.profile == self.profile);
+        let has_disk = |disk| members.disks.iter().any(|known| known.disk == disk && known.row.node == self.node);
+        Ok(!(has_node && stores.into_iter().all(has_disk)))
+    }
+}

@@ -1,0 +1,152 @@
+//! Decides whether the cluster accepts writes, and whether a node may stop.
+//!
+//! The nodes are asked directly. The healer's summary is some seconds old, which is enough time to stop a second node.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cairn_metadata::{MetadataError, NodeStatus};
+use cairn_placement::PlacementTable;
+use cairn_types::{DiskId, GroupCount, NodeId, ShardId};
+
+use super::ClusterStatus;
+use super::lines::Responses;
+use crate::admin::ClusterVerdict;
+
+/// A node that is silent for this long counts as down.
+const SURVEY_WAIT_MAX: Duration = Duration::from_secs(2);
+
+/// Returns why a metadata node is not ready.
+pub(crate) fn metadata_obstacle(status: &NodeStatus) -> Option<String> {
+    if !status.quarantine.is_empty() {
+        return Some("the node is quarantined: see `cairn admin status`".to_owned());
+    }
+    if status.node == NodeId(0) {
+        return Some("the node waits for `cairn cluster init` or `cairn admin metadata add`".to_owned());
+    }
+    if !status.is_started {
+        return Some("the node waits for a majority of the metadata members".to_owned());
+    }
+    if status.is_full {
+        return Some("the node's device is full".to_owned());
+    }
+    if let Some(stopped) = status.shards.iter().find(|shard| !shard.failure.is_empty()) {
+        return Some(format!("shard {} has stopped on this node: see `cairn admin status`", stopped.shard.0));
+    }
+    let behind = status.shards.iter().find(|shard| shard.is_behind)?;
+    Some(format!("the node catches up with the leader of shard {}", behind.shard.0))
+}
+
+impl ClusterStatus {
+    pub(super) async fn survey(&self, leaving: Option<NodeId>) -> Result<ClusterVerdict, MetadataError> {
+        let deadline = self.context.clock.now() + SURVEY_WAIT_MAX;
+        let stored = async {
+            let counts = if leaving.is_some() { self.client.all_group_counts(deadline).await? } else { Vec::new() };
+            let (_, map) = self.client.cluster_map(deadline).await?.unwrap_or_default();
+            Ok::<_, MetadataError>((counts, map, self.client.shard_map(deadline).await?))
+        };
+        let (stored, (_, responses)) = futures::join!(stored, self.members(deadline));
+        let (counts, map, shard_map) = stored?;
+        let shards = shard_map.shards.iter().map(|shard| shard.id).chain([ShardId::ROOT]).collect();
+        Ok(Survey { responses, shards, table: PlacementTable::new(Arc::new(map)), counts }.verdict(leaving))
+    }
+}
+
+struct Survey {
+    responses: Responses,
+    shards: BTreeSet<ShardId>,
+    table: PlacementTable,
+    counts: Vec<GroupCount>,
+}
+
+impl Survey {
+    fn verdict(&self, leaving: Option<NodeId>) -> ClusterVerdict {
+        if let Some(reason) = self.why_writes_fail(None) {
+            return ClusterVerdict::Unavailable(reason);
+        }
+        let Some(node) = leaving else { return ClusterVerdict::Fine };
+        if let Some(reason) = self.why_writes_fail(leaving) {
+            return ClusterVerdict::NodeNeeded(format!("without this node, {reason}"));
+        }
+        match self.blobs_that_need(node) {
+            0 => ClusterVerdict::Fine,
+            blobs => ClusterVerdict::NodeNeeded(format!(
+                "{blobs} blobs on this node are below full redundancy: see `cairn admin heal status`"
+            )),
+        }
+    }
+
+    fn why_writes_fail(&self, without: Option<NodeId>) -> Option<String> {
+        if let Some(shard) = self.shards.iter().find(|shard| !self.has_majority(**shard, without)) {
+            return Some(format!("shard {} lacks a leader with a majority", shard.0));
+        }
+        let writable = self.responses.working_disks().filter(|disk| disk.takes_writes()).map(|disk| disk.disk);
+        let writable: BTreeSet<DiskId> = writable.filter(|disk| self.owner(*disk) != without).collect();
+        let choice = self.table.choose(&|disk| writable.contains(&disk), &|_| 0, 0, &[]);
+        choice.is_none().then(|| "too few disks take writes".to_owned())
+    }
+
+    /// Returns whether a shard has a leader, and more than half of its voters can store entries at once.
+    fn has_majority(&self, shard: ShardId, without: Option<NodeId>) -> bool {
+        let nodes = &self.responses.metadata;
+        let led = nodes.values().flat_map(|node| node.shards.iter().filter(|one| one.leader == Some(node.node)));
+        let Some(leader) = led.filter(|one| one.shard == shard).max_by_key(|one| one.term) else { return false };
+        let voters = || leader.members.iter().filter(|member| member.is_voter).map(|member| member.node);
+        let works = |node: &NodeId| {
+            Some(*node) != without
+                && nodes.get(node).is_some_and(|status| !status.is_full)
+                && self.responses.failure(*node, shard).is_none()
+                && !self.responses.is_catching_up(*node, shard)
+        };
+        2 * voters().filter(works).count() > voters().count()
+    }
+
+    /// Counts the blobs that would lose a fragment with `node`, and that either lack one already or would become
+    /// unreadable. Blobs that are lost for good are left out, because they would block all maintenance.
+    fn blobs_that_need(&self, node: NodeId) -> u64 {
+        let map = self.table.map();
+        let mut working: BTreeSet<DiskId> = self.responses.working_disks().map(|disk| disk.disk).collect();
+        // The node's own disks count even if they are slow. Otherwise an overloaded node would seem to hold nothing.
+        match self.responses.storage.get(&node) {
+            Some(own) => working.extend(own.iter().filter(|disk| disk.is_readable).map(|disk| disk.disk)),
+            None => working.extend(map.disks.iter().filter(|disk| disk.node == node).map(|disk| disk.id)),
+        }
+        let needs_node = |count: &&GroupCount| {
+            let Some(group) = map.group(count.group) else { return true };
+            let lost = |is_away: &dyn Fn(DiskId) -> bool| map.lost_places(group, is_away).union(count.missing).count();
+            let now = lost(&|disk| !working.contains(&disk));
+            let then = lost(&|disk| !working.contains(&disk) || self.owner(disk) == Some(node));
+            let parity = group.geometry.parity();
+            then > now && (now > 0 || then > parity) && lost(&|_| false) <= parity
+        };
+        self.counts.iter().filter(needs_node).map(|count| count.blobs).sum()
+    }
+
+    fn owner(&self, disk: DiskId) -> Option<NodeId> {
+        self.table.map().disk(disk).map(|disk| disk.node)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_placement::{ClusterMap, Disk, Node, PlacementGroup};
+    use cairn_types::Geometry;
+
+    use super::{Arc, DiskId, GroupCount, NodeId, PlacementTable, Responses, Survey};
+
+    #[test]
+    fn a_node_that_answers_too_late_is_still_needed() {
+        let mut map = ClusterMap::default();
+        map.put_node(Node { id: NodeId(1), ..Node::default() });
+        map.put_disk(Disk { id: DiskId(1), node: NodeId(1), ..Disk::default() });
+        let geometry = Geometry::new(1, 0).unwrap();
+        map.put_group(PlacementGroup { geometry, disks: vec![DiskId(1)], ..PlacementGroup::default() });
+        let counts = vec![GroupCount { blobs: 5, ..GroupCount::default() }];
+        let table = PlacementTable::new(Arc::new(map));
+        let mut survey = Survey { responses: Responses::default(), shards: [].into(), table, counts };
+        assert_eq!(survey.blobs_that_need(NodeId(1)), 5);
+        survey.responses.storage.insert(NodeId(1), Vec::new());
+        assert_eq!(survey.blobs_that_need(NodeId(1)), 0, "the node says that its disk is gone");
+    }
+}

@@ -1,0 +1,237 @@
+//! The table of all metrics. `/metrics` and `docs/metrics.md` are derived from it.
+//!
+//! Operators' dashboards and alerts depend on these names. To rename a metric, add its old name to [`REPLACED`].
+
+pub(super) struct Section {
+    pub(super) title: &'static str,
+    pub(super) note: &'static str,
+    pub(super) metrics: &'static [Metric],
+}
+
+pub(super) struct Metric {
+    pub(super) name: &'static str,
+    pub(super) kind: Kind,
+    pub(super) labels: &'static [&'static str],
+    pub(super) meaning: &'static str,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Kind {
+    Counter,
+    Gauge,
+    Histogram,
+}
+
+impl Kind {
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Counter => "counter",
+            Self::Gauge => "gauge",
+            Self::Histogram => "histogram",
+        }
+    }
+}
+
+/// An old name under which a metric still appears.
+pub(super) struct Replaced {
+    pub(super) old: &'static str,
+    pub(super) new: &'static str,
+    pub(super) last_release: &'static str,
+}
+
+pub(super) fn metrics() -> impl Iterator<Item = &'static Metric> {
+    SECTIONS.iter().flat_map(|section| section.metrics)
+}
+
+const fn counter(name: &'static str, labels: &'static [&'static str], meaning: &'static str) -> Metric {
+    Metric { name, kind: Kind::Counter, labels, meaning }
+}
+
+const fn gauge(name: &'static str, labels: &'static [&'static str], meaning: &'static str) -> Metric {
+    Metric { name, kind: Kind::Gauge, labels, meaning }
+}
+
+const fn histogram(name: &'static str, labels: &'static [&'static str], meaning: &'static str) -> Metric {
+    Metric { name, kind: Kind::Histogram, labels, meaning }
+}
+
+pub(super) const REPLACED: &[Replaced] = &[Replaced {
+    old: "cairn_scrub_last_round_seconds",
+    new: "cairn_scrub_last_round_timestamp_seconds",
+    last_release: "0.1",
+}];
+
+pub(super) const SECTIONS: &[Section] = &[
+    Section {
+        title: "Requests",
+        note: "Gateways and `cairn server` count their own requests. An operation appears with its first request.",
+        metrics: &[
+            counter(
+                "cairn_s3_requests_total",
+                &["operation", "status"],
+                "Answers by class of status: 1xx to 5xx, or 501 for features that Cairn lacks.",
+            ),
+            counter("cairn_s3_refusals_total", &["code"], "Refused and failed requests, by S3 error code."),
+            gauge("cairn_s3_requests_in_flight", &["operation"], "Requests that are being read or answered."),
+            histogram(
+                "cairn_s3_first_byte_seconds",
+                &["operation"],
+                "Time until the answer begins. Includes receiving an upload.",
+            ),
+            histogram(
+                "cairn_s3_request_seconds",
+                &["operation"],
+                "Time until the connection has taken the last byte of the answer.",
+            ),
+            counter(
+                "cairn_s3_received_bytes_total",
+                &["operation"],
+                "Bytes read from request bodies, counted when the answer begins.",
+            ),
+            counter(
+                "cairn_s3_sent_bytes_total",
+                &["operation"],
+                "Bytes of answer bodies that the connection has taken.",
+            ),
+            counter(
+                "cairn_s3_incomplete_answers_total",
+                &["operation"],
+                "Answers that broke off: the client left, or the data could not be read.",
+            ),
+            counter("cairn_s3_ignored_headers_total", &[], "Unknown x-amz headers that were ignored."),
+        ],
+    },
+    Section {
+        title: "The whole cluster",
+        note: "Every gateway reports these, at most 10 seconds old. Combine gateways with `max`, never with `sum`.",
+        metrics: &[
+            gauge("cairn_problems", &["kind"], "Problems that `cairn admin status` lists."),
+            gauge("cairn_node_up", &["node", "name", "role"], "1 if the node answers."),
+            gauge("cairn_disk_active", &["disk", "node", "state"], "1 if the disk takes new data."),
+            gauge("cairn_disk_capacity_bytes", &["disk", "node"], "Size of the disk's file system."),
+            gauge("cairn_disk_free_bytes", &["disk", "node"], "Free space of the file system; 0 if the disk is full."),
+            gauge("cairn_disk_used_bytes", &["disk", "node"], "Space that fragments take, deleted ones included."),
+            gauge("cairn_disk_live_bytes", &["disk", "node"], "Payload of the fragments that are not deleted."),
+            gauge("cairn_disk_missing_bytes", &["disk", "node"], "Space to free before a full disk takes data again."),
+            gauge("cairn_disk_fragments", &["disk", "node"], "Fragments on the disk."),
+            gauge("cairn_shard_has_leader", &["shard"], "1 if the shard's leader and a majority of its members work."),
+            gauge("cairn_shard_lag_entries", &["shard", "node"], "Log entries that a member lacks."),
+            gauge("cairn_degraded_versions", &[], "Versions and parts with a fragment that is noted as missing."),
+            gauge("cairn_degraded_blobs", &[], "Blobs below full redundancy, including those on missing disks."),
+            gauge("cairn_impaired_groups", &[], "Placement groups with a missing disk."),
+            gauge("cairn_garbage_rows", &[], "Deleted objects and parts whose space is still taken."),
+        ],
+    },
+    Section {
+        title: "Metadata",
+        note: "Metadata nodes and `cairn server` report their own members of each shard.",
+        metrics: &[
+            gauge("cairn_raft_is_leader", &["shard", "node"], "1 if the member believes that it leads."),
+            gauge("cairn_raft_term", &["shard", "node"], "The member's term. It grows with each election."),
+            counter("cairn_raft_applied_entries_total", &["shard", "node"], "Log entries that the member has applied."),
+            gauge("cairn_raft_unapplied_entries", &["shard", "node"], "Log entries that wait to be applied."),
+            gauge("cairn_raft_log_entries", &["shard", "node"], "Entries that the member's log still holds."),
+            gauge("cairn_metadata_device_full", &["node"], "1 if the node refuses entries for lack of space."),
+            counter("cairn_metadata_read_rounds_total", &[], "Rounds of heartbeats that reads have waited for."),
+        ],
+    },
+    Section {
+        title: "Disks",
+        note: "Each process reports its own disks. Reads and writes of RocksDB are left out.",
+        metrics: &[
+            counter("cairn_disk_read_bytes_total", &["directory"], "Bytes read."),
+            counter("cairn_disk_written_bytes_total", &["directory"], "Bytes written."),
+            counter("cairn_disk_syncs_total", &["directory"], "Syncs."),
+            counter("cairn_rebuilt_bytes_total", &["disk"], "Bytes that were rebuilt on the disk or moved to it."),
+            counter("cairn_compaction_failures_total", &["disk"], "Segments that could not be compacted."),
+            counter("cairn_scrub_bytes_total", &[], "Bytes that the scrub has verified."),
+            counter("cairn_scrub_bad_fragments_total", &[], "Damaged fragments that the scrub has found."),
+            counter("cairn_scrub_damage_total", &[], "Other damage that the scrub has found."),
+            gauge(
+                "cairn_scrub_last_round_timestamp_seconds",
+                &["disk"],
+                "When the last round ended. Absent until this process has finished one.",
+            ),
+        ],
+    },
+    Section {
+        title: "Fragments and garbage",
+        note: "Each process counts its own work.",
+        metrics: &[
+            counter("cairn_fragments_lost_total", &[], "Lost fragments that reads have found."),
+            counter("cairn_cells_corrupt_total", &[], "Cells whose digest was wrong when they were read."),
+            counter("cairn_reads_hedged_total", &[], "Reads that asked for parity because a disk was slow."),
+            counter("cairn_reencoded_blobs_total", &[], "Blobs that were encoded again for a new geometry."),
+            counter("cairn_copied_bytes_total", &["step"], "Bytes copied in memory between socket and disk."),
+            counter("cairn_collect_runs_total", &[], "Bodies of deleted versions and parts that were collected."),
+            counter("cairn_collect_run_bytes_total", &[], "Bytes of the collected bodies."),
+            counter(
+                "cairn_collect_fragments_total",
+                &["how"],
+                "Fragments that were deleted as `garbage` or as an `orphan`.",
+            ),
+            counter("cairn_collect_orphan_bytes_total", &[], "Bytes of the deleted orphans."),
+            counter("cairn_collect_swept_total", &[], "Fragments that were examined in the search for orphans."),
+            counter("cairn_collect_cleared_total", &[], "Fragments that were noted as missing and then found."),
+            counter("cairn_collect_failures_total", &[], "Failed steps of garbage collection."),
+        ],
+    },
+    Section {
+        title: "Certificates",
+        note: "These describe the certificates in use. `cairn server` has certificates only for HTTPS.",
+        metrics: &[
+            gauge(
+                "cairn_certificate_expiry_timestamp_seconds",
+                &[],
+                "When the certificate for calls between processes expires.",
+            ),
+            gauge("cairn_authority_expiry_timestamp_seconds", &[], "When the first authority in ca.crt expires."),
+            gauge(
+                "cairn_https_certificate_expiry_timestamp_seconds",
+                &["port"],
+                "When the first certificate of the port `s3` or `admin` expires.",
+            ),
+            gauge("cairn_trusted_authorities", &[], "Authorities in ca.crt."),
+            counter("cairn_refused_peers_total", &[], "Refused handshakes and calls. The log has the reasons."),
+        ],
+    },
+    Section {
+        title: "Processes",
+        note: "Every process reports these.",
+        metrics: &[
+            gauge("cairn_build_info", &["release", "role"], "Always 1."),
+            gauge("cairn_release_format", &[], "The newest format number that this release knows."),
+            gauge("cairn_cluster_format", &[], "The format number in use. Finishing an upgrade raises it."),
+            gauge("cairn_clock_timestamp_seconds", &[], "The machine's time when the scrape began."),
+            gauge("cairn_limit_capacity", &["limit"], "Size of a limit."),
+            gauge("cairn_limit_used", &["limit"], "The part of a limit that is in use."),
+            counter("cairn_task_panics_total", &[], "Tasks that ended because of a bug."),
+            counter("cairn_status_pages_total", &[], "Status pages that were built for administrators."),
+            counter("cairn_access_log_lost_lines_total", &[], "Lines that the access log could not write."),
+            counter("cairn_trace_lost_spans_total", &[], "Spans that could not be sent."),
+            counter("process_cpu_seconds_total", &[], "Processor time."),
+            gauge("process_resident_memory_bytes", &[], "Memory in use."),
+            gauge("process_start_time_seconds", &[], "When the process started."),
+        ],
+    },
+];
+
+/// The values of the label `limit`, with their meanings.
+pub(super) const LIMITS: &[(&str, &str)] = &[
+    ("s3_connections", "Connections to the S3 port (`connections-max`)."),
+    ("admin_connections", "Connections to the admin port."),
+    ("open_files", "Files and sockets. The operating system sets this limit."),
+    ("upload_bytes", "Memory for bodies on their way to the disks (`upload-memory`)."),
+    ("waiting_upload_bytes", "Memory for the first bytes of uploads that wait for more memory (`upload-memory`)."),
+    ("read_ahead_bytes", "Memory for downloads (`download-memory`)."),
+    ("document_bytes", "Memory for XML and JSON bodies of signed requests (`document-memory`)."),
+    ("anonymous_document_bytes", "Memory for XML and JSON bodies of anonymous requests (`document-memory`)."),
+    ("form_bytes", "Memory for the fields of posted forms (`document-memory`)."),
+    ("archive_bytes", "Memory for archives that are being unpacked (`archive-memory`)."),
+    ("access_log_bytes", "Memory for lines that wait for the access log."),
+    ("proposed_bytes", "Memory for metadata commands that wait to be committed (`metadata-queue-memory`)."),
+    ("received_call_bytes", "Memory for the calls that a storage node is receiving (`receive-memory`)."),
+    ("disk_room_bytes", "Memory for fragments on their way to one disk (`disk-queue-size`)."),
+    ("calls_to_one_disk", "Calls that this process makes at once to one disk of another process."),
+    ("queued_disk_calls", "Reads and writes that wait for a thread of one disk."),
+];

@@ -1,0 +1,140 @@
+//! Sends ended spans to a receiver of OTLP over HTTP, such as the OpenTelemetry Collector, Jaeger or Tempo.
+//!
+//! The task sleeps while there are no spans. A batch is sent once. If that fails, its spans are counted as lost.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+use bytes::Bytes;
+use cairn_runtime::select::{Either, select};
+use cairn_runtime::trace::{self, SpanData};
+use cairn_runtime::{Context, OnExit};
+use cairn_types::Address;
+use http::header::{CONTENT_TYPE, HOST};
+use http::{Request, Uri};
+use http_body_util::Full;
+use hyper_util::rt::TokioIo;
+use rustls::pki_types::ServerName;
+use tokio::sync::mpsc;
+use tokio_rustls::TlsConnector;
+
+use super::otlp;
+use crate::config::{Common, Role};
+
+/// Spans that may wait to be sent. They take about 4 MiB.
+const QUEUED_SPANS_MAX: usize = 8_192;
+/// A full batch has about 400 KiB, which stays below the usual limit of proxies (1 MiB).
+const BATCH_SPANS_MAX: usize = 2_048;
+/// How long the first span of a batch waits for more.
+const BATCH_WAIT: Duration = Duration::from_millis(250);
+const SEND_WAIT_MAX: Duration = Duration::from_secs(10);
+/// The time that a stopping process spends on its last spans.
+const STOP_WAIT_MAX: Duration = Duration::from_secs(1);
+
+#[derive(Clone, Debug)]
+pub(crate) struct TraceSettings {
+    pub(crate) endpoint: TraceEndpoint,
+    pub(crate) ratio: f64,
+    pub(crate) ca_file: PathBuf,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct TraceEndpoint {
+    address: Address,
+    path: String,
+    /// `None` for plain HTTP.
+    tls_name: Option<ServerName<'static>>,
+}
+
+impl TraceEndpoint {
+    /// Parses a URL. Without a path, it gets OTLP's usual one.
+    pub(crate) fn parse(url: &str) -> Option<Self> {
+        let url: Uri = url.parse().ok().filter(|_| !url.contains(['@', '?']))?;
+        let host = url.host()?;
+        let (port, tls_name) = match url.scheme_str()? {
+            "http" => (80, None),
+            "https" => (443, Some(ServerName::try_from(host.trim_matches(['[', ']']).to_owned()).ok()?)),
+            _ => return None,
+        };
+        let address = format!("{host}:{}", url.port_u16().unwrap_or(port)).parse().ok()?;
+        let path = if url.path() == "/" { "/v1/traces" } else { url.path() };
+        Some(Self { address, path: path.to_owned(), tls_name })
+    }
+}
+
+/// Turns tracing on if the configuration names an endpoint.
+pub(crate) fn start(context: &Context, role: Role, common: &Common) -> Result<()> {
+    let Some(TraceSettings { endpoint, ratio, ca_file }) = common.traces.clone() else { return Ok(()) };
+    let tls = endpoint.tls_name.as_ref().map(|_| cairn_tls::https_client_config(&ca_file));
+    let tls = tls.transpose().context("trace-ca-file")?.map(TlsConnector::from);
+    let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
+    let process = [
+        ("service.name", format!("cairn-{}", role.name())),
+        ("service.version", env!("CARGO_PKG_VERSION").to_owned()),
+        ("service.instance.id", format!("{}:{}", host.trim(), common.admin_listen.port())),
+    ];
+    let (sender, ended) = mpsc::channel(QUEUED_SPANS_MAX);
+    trace::enable(context, ratio, sender);
+    let exporter = Exporter { context: context.clone(), endpoint, tls, process };
+    context.tasks.spawn("send traces", OnExit::Report, async move {
+        let give_up = async {
+            exporter.context.tasks.shutdown_requested().await;
+            exporter.context.clock.sleep(STOP_WAIT_MAX).await;
+        };
+        select(exporter.run(ended), give_up).await;
+    });
+    Ok(())
+}
+
+struct Exporter {
+    context: Context,
+    endpoint: TraceEndpoint,
+    tls: Option<TlsConnector>,
+    process: [(&'static str, String); 3],
+}
+
+impl Exporter {
+    /// Sends batches until the process stops and the queue is empty.
+    async fn run(&self, mut ended: mpsc::Receiver<Box<SpanData>>) {
+        let Context { clock, tasks, .. } = &self.context;
+        let mut was_failing = false;
+        while let Either::Left(Some(first)) = select(ended.recv(), tasks.shutdown_requested()).await {
+            if ended.len() < BATCH_SPANS_MAX {
+                select(tasks.shutdown_requested(), clock.sleep(BATCH_WAIT)).await;
+            }
+            let mut batch = vec![*first];
+            batch.extend(std::iter::from_fn(|| ended.try_recv().ok().map(|span| *span)).take(BATCH_SPANS_MAX - 1));
+            let count = batch.len() as u64;
+            let body = otlp::encode(&self.process, batch.into_iter());
+            let sent = clock.within(SEND_WAIT_MAX, self.send(body)).await.unwrap_or_else(|late| Err(late.into()));
+            if let Err(error) = &sent {
+                metrics::counter!("cairn_trace_lost_spans_total").increment(count);
+                if !was_failing {
+                    tracing::warn!("cannot send traces to {}: {error:#}", self.endpoint.address);
+                }
+            }
+            was_failing = sent.is_err();
+        }
+    }
+
+    async fn send(&self, body: Vec<u8>) -> Result<()> {
+        let TraceEndpoint { address, path, tls_name } = &self.endpoint;
+        let mut stream = self.context.net.connect(address).await?;
+        if let (Some(tls), Some(name)) = (&self.tls, tls_name) {
+            stream = Box::new(tls.connect(name.clone(), stream).await?);
+        }
+        let request = Request::post(path)
+            .header(HOST, address.to_string())
+            .header(CONTENT_TYPE, "application/x-protobuf")
+            .body(Full::new(Bytes::from(body)))?;
+        let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
+        let mut answer = Box::pin(sender.send_request(request));
+        let status = match select(&mut answer, connection).await {
+            Either::Left(answered) => answered?.status(),
+            Either::Right(_) => answer.await?.status(),
+        };
+        ensure!(status.is_success(), "the receiver answered {status}");
+        Ok(())
+    }
+}
