@@ -7,21 +7,30 @@
 #   make sim SEED=n          one seed of the simulator
 #   make sim-meta SEED=n     one seed twice, logs compared
 #   make s3                  the client suites alone
+#   make kubernetes          the tests of the chart in a real Kubernetes, also the slow ones
+#   make kubernetes-shell [NODES=3]   a shell in that Kubernetes, for practice
 #   make chaos SCENARIO=x SEED=n   faults on real processes
 #   make bench   the canonical workloads, one table out
+#   make image [ARCH=amd64] [PROFILE=quick]   the container images, as OCI archives
 
 XTASK := sh xtask/bootstrap
 
-.PHONY: help run test check fix sim sim-meta s3 chaos bench
+.PHONY: help run test check fix sim sim-meta s3 chaos bench image kubernetes kubernetes-shell
 
 help:
 	@sed -n 's/^#   //p' Makefile
 
-run test check fix s3 bench:
+run test check fix s3 bench kubernetes:
 	@$(XTASK) $@
 
 sim sim-meta:
 	@$(XTASK) $@ $(if $(SEED),--seed $(SEED))
 
+kubernetes-shell:
+	@$(XTASK) $@ $(NODES)
+
 chaos:
 	@$(XTASK) chaos $(if $(SCENARIO),--scenario $(SCENARIO)) $(if $(SEED),--seed $(SEED))
+
+image:
+	@$(XTASK) image $(if $(ARCH),--arch $(ARCH)) $(if $(PROFILE),--profile $(PROFILE))

@@ -13,8 +13,7 @@ use crate::packages;
 use crate::places::Places;
 use crate::tally::Tally;
 
-/// Number of pytest workers: one for the shared server, one for the shared cluster, and one for tests that start their
-/// own servers. More processes than cores are fine, because the tests wait most of the time.
+/// Number of pytest workers. More processes than cores are fine, because the tests wait most of the time.
 const TEST_PROCESSES: &str = "3";
 
 /// Installs every client that is missing.
@@ -22,6 +21,17 @@ pub(crate) fn ensure(places: &Places) -> Result<()> {
     packages::ensure_python()?;
     ensure_environment(places)?;
     run(python(places).arg("install.py"))
+}
+
+/// Installs Helm and, if this machine can run pods, the programs of Kubernetes.
+pub(crate) fn ensure_kubernetes(places: &Places) -> Result<()> {
+    run(python(places).args(["-m", "harness.kubernetes.tools"]))
+}
+
+pub(crate) fn run_kubernetes_shell(places: &Places, binary: &Path, arguments: &[String]) -> Result<()> {
+    let mut shell = python(places);
+    shell.args(["-m", "harness.kubernetes.shell"]).args(arguments);
+    run(shell.env("CAIRN_BIN", binary).env("PATH", path_with_clients(places)?))
 }
 
 /// Runs the suites against a binary. `arguments` are passed on to pytest.

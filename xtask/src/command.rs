@@ -5,6 +5,7 @@ use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, bail};
 
+use crate::architecture::Architecture;
 use crate::packages;
 use crate::places::Places;
 use crate::rocksdb;
@@ -18,7 +19,7 @@ pub(crate) fn cargo(places: &Places) -> Command {
     for (name, _) in std::env::vars_os().filter(|(name, _)| is_about_xtask(name)) {
         command.env_remove(name);
     }
-    command.envs(rocksdb::environment(places)).envs(packages::jemalloc());
+    command.envs(rocksdb::environment(places, Architecture::HOST)).envs(packages::jemalloc());
     command
 }
 
@@ -34,6 +35,19 @@ pub(crate) fn run(command: &mut Command) -> Result<()> {
         bail!("{} failed: {status}", shown(command));
     }
     Ok(())
+}
+
+/// Runs a command to its end, and returns its standard output.
+pub(crate) fn output(command: &mut Command) -> Result<Vec<u8>> {
+    let done = command.stderr(Stdio::inherit()).output().with_context(|| format!("cannot start {}", shown(command)))?;
+    if !done.status.success() {
+        bail!("{} failed: {}", shown(command), done.status);
+    }
+    Ok(done.stdout)
+}
+
+pub(crate) fn text(command: &mut Command) -> Result<String> {
+    Ok(String::from_utf8(output(command)?)?)
 }
 
 /// Runs a command without showing its output, and returns whether it succeeds.

@@ -4,11 +4,13 @@
 //! `check` writes nothing into the checkout, and only `fix` edits sources. Everything that is downloaded or built goes
 //! to the user's cache ([`places`]), never into the checkout.
 
+mod architecture;
 mod bench;
 mod check;
 mod checks;
 mod clients;
 mod command;
+mod image;
 mod packages;
 mod places;
 mod rocksdb;
@@ -33,8 +35,12 @@ usage: xtask COMMAND, for example: xtask sim --seed 7
   sim [--seed N]                   run the simulator with one seed
   sim-meta [--seed N]              run one seed twice, compare the logs
   s3                               run the client suites only
+  kubernetes                       run the tests of the chart, also the slow ones
+  kubernetes-shell [NODES]         start a Kubernetes on this machine, and open a shell in it
   chaos [--scenario X] [--seed N]  run the fault tests, on real processes
   bench [ARGS]                     run the standard benchmarks; ARGS go to `cairn bench table`
+  image [--arch A] [--profile P]   build the container images
+  pack ARCH BINARY FOLDER          make the images from a binary that exists already
   rocksdb                          build RocksDB into the user's cache, unless it is there
   deps                             run the layer check only";
 
@@ -63,8 +69,12 @@ fn dispatch(arguments: &[String]) -> Result<()> {
         "sim" => simulate::one_seed(&places, rest),
         "sim-meta" => simulate::same_seed_twice(&places, rest),
         "s3" => test::clients_alone(&places),
+        "kubernetes" => test::kubernetes_alone(&places),
+        "kubernetes-shell" => test::kubernetes_shell(&places, rest),
         "chaos" => test::chaos_alone(&places, rest),
         "bench" => bench::bench(&places, rest),
+        "image" => image::build(&places, rest),
+        "pack" => image::pack(&places, rest),
         "rocksdb" => rocksdb::ensure(&places),
         "deps" => checks::layers::check(&places),
         "help" | "--help" | "-h" => {

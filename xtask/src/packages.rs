@@ -6,6 +6,7 @@ use std::process::Command;
 
 use anyhow::{Result, bail};
 
+use crate::architecture::Architecture;
 use crate::command::{is_installed, run, succeeds};
 
 /// A tool or library that must be installed, and the packages that contain it.
@@ -17,7 +18,7 @@ struct Need {
 
 /// Environment variable with the path of a prebuilt jemalloc. If it is set, `tikv-jemalloc-sys` links that library
 /// instead of compiling its own.
-const OWN_JEMALLOC: &str = "JEMALLOC_OVERRIDE";
+pub(crate) const OWN_JEMALLOC: &str = "JEMALLOC_OVERRIDE";
 
 /// Installs everything that a build needs: compilers for the C and C++ dependencies, libclang for their bindings, and
 /// Debian's jemalloc, which saves more than a minute of compiling.
@@ -34,6 +35,14 @@ pub(crate) fn ensure_build() -> Result<()> {
         Need { name: "a C++ compiler", is_met: is_installed("c++"), packages: &["build-essential"] },
         Need { name: "libclang", is_met: has_libclang(), packages: &["libclang-dev"] },
     ])
+}
+
+pub(crate) fn ensure_cross_compiler(architecture: Architecture) -> Result<()> {
+    let packages = match architecture {
+        Architecture::Amd64 => &["crossbuild-essential-amd64"],
+        Architecture::Arm64 => &["crossbuild-essential-arm64"],
+    };
+    install(&[Need { name: "a cross compiler", is_met: is_installed(&architecture.tool("g++")), packages }])
 }
 
 /// Returns the variable that makes a build link the distribution's jemalloc. Returns `None` if that library is missing,

@@ -29,9 +29,9 @@ impl Places {
         Ok(Self { checkout, cache, target, home })
     }
 
-    /// Returns the folder of the compiled RocksDB.
-    pub(crate) fn rocksdb(&self) -> PathBuf {
-        self.cache.join("rocksdb")
+    /// Returns the folder of cargo's downloads.
+    pub(crate) fn cargo_home(&self) -> PathBuf {
+        absolute("CARGO_HOME").unwrap_or_else(|| self.home.join(".cargo"))
     }
 
     /// Returns the virtual environment of the Python clients.

@@ -19,6 +19,7 @@ use std::time::Instant;
 use anyhow::{Context, Result};
 use cargo_metadata::{Metadata, MetadataCommand};
 
+use crate::architecture::Architecture;
 use crate::command;
 use crate::places::Places;
 
@@ -26,7 +27,7 @@ const CRATE: &str = "librocksdb-sys";
 const ARCHIVE: &str = "librocksdb.a";
 const OWN_LIBRARY: &str = "ROCKSDB_LIB_DIR";
 /// Increase this number when the compiler flags or the units change, so that existing archives are built again.
-const RECIPE: u32 = 2;
+const RECIPE: u32 = 3;
 /// Number of compilation units. More units would recompile the shared headers more often. Fewer units would leave cores
 /// idle at the end, and would need more than 1.3 GB of memory per unit.
 const UNITS: usize = 10;
@@ -47,31 +48,46 @@ const DEFINITIONS: [&str; 11] = [
     "ROCKSDB_RANGESYNC_PRESENT",
 ];
 
-/// Compiler flags that enable the CPU's checksum instructions, which every 64-bit server has had since 2011. RocksDB
-/// decides at compile time whether to use them.
-#[cfg(target_arch = "x86_64")]
-const PROCESSOR: &[&str] = &["-msse4.2", "-mpclmul"];
-#[cfg(target_arch = "aarch64")]
-const PROCESSOR: &[&str] = &["-march=armv8-a+crc+crypto"];
-#[cfg(not(any(target_arch = "x86_64", target_arch = "aarch64")))]
-const PROCESSOR: &[&str] = &[];
+/// Returns the compiler flag that selects the instruction set (`docs/decisions/1001-processors.md`).
+fn processor_flag(architecture: Architecture) -> &'static str {
+    match architecture {
+        // On amd64 RocksDB uses instructions without a check, and many virtual machines lack PCLMUL.
+        Architecture::Amd64 => "-msse4.2",
+        // On arm64 RocksDB asks the kernel first, so it also runs on a Raspberry Pi 4, which lacks `crypto`.
+        Architecture::Arm64 => "-march=armv8-a+crc+crypto",
+    }
+}
+
+/// Returns the folder of the archive. Each recipe has its own, because cargo notices a new path but not a new file.
+fn folder(places: &Places, architecture: Architecture) -> PathBuf {
+    places.cache.join("rocksdb").join(format!("{}-recipe-{RECIPE}", architecture.name()))
+}
+
+/// Returns the folder of the user's own library, which can only be one for this machine.
+fn own_library(architecture: Architecture) -> Option<PathBuf> {
+    std::env::var_os(OWN_LIBRARY).filter(|_| architecture == Architecture::HOST).map(PathBuf::from)
+}
 
 /// Returns the variables that make `librocksdb-sys` link the prebuilt archive instead of compiling RocksDB.
-pub(crate) fn environment(places: &Places) -> Vec<(&'static str, PathBuf)> {
-    if std::env::var_os(OWN_LIBRARY).is_some() {
+pub(crate) fn environment(places: &Places, architecture: Architecture) -> Vec<(&'static str, PathBuf)> {
+    if own_library(architecture).is_some() {
         return Vec::new();
     }
-    vec![(OWN_LIBRARY, places.rocksdb()), ("ROCKSDB_STATIC", "1".into()), ("CXXSTDLIB", "stdc++".into())]
+    vec![(OWN_LIBRARY, folder(places, architecture)), ("ROCKSDB_STATIC", "1".into()), ("CXXSTDLIB", "stdc++".into())]
 }
 
 /// Builds the archive unless the cache has the right version. Does nothing if `ROCKSDB_LIB_DIR` names another library.
 pub(crate) fn ensure(places: &Places) -> Result<()> {
-    missing_archive(places)?.map_or(Ok(()), |missing| missing.build(places))
+    ensure_for(places, Architecture::HOST)
+}
+
+pub(crate) fn ensure_for(places: &Places, architecture: Architecture) -> Result<()> {
+    missing_archive(places, architecture)?.map_or(Ok(()), |missing| missing.build(places))
 }
 
 /// Runs a build command of cargo, and builds the archive at the same time if it is missing.
 pub(crate) fn ensure_during(places: &Places, cargo: &mut Command) -> Result<()> {
-    let Some(missing) = missing_archive(places)? else { return command::run(cargo) };
+    let Some(missing) = missing_archive(places, Architecture::HOST)? else { return command::run(cargo) };
     // Cargo takes only one wrapper, and the user's own (sccache, for example) must stay.
     if std::env::var_os("RUSTC_WRAPPER").is_some() || !command::is_installed("flock") {
         missing.build(places)?;
@@ -87,20 +103,21 @@ pub(crate) fn ensure_during(places: &Places, cargo: &mut Command) -> Result<()> 
 
 /// An archive that this process must build. Other builds wait for the lock.
 struct MissingArchive {
+    architecture: Architecture,
     stamp: String,
     _lock: File,
 }
 
 impl MissingArchive {
     fn build(self, places: &Places) -> Result<()> {
-        println!("compiling RocksDB, once per machine");
-        publish(&build(places)?, &places.rocksdb(), &self.stamp)
+        println!("compiling RocksDB for {}, once per machine", self.architecture.name());
+        publish(&build(places, self.architecture)?, &folder(places, self.architecture), &self.stamp)
     }
 }
 
-fn missing_archive(places: &Places) -> Result<Option<MissingArchive>> {
-    let directory = places.rocksdb();
-    if let Some(own) = std::env::var_os(OWN_LIBRARY).filter(|own| Path::new(own) != directory) {
+fn missing_archive(places: &Places, architecture: Architecture) -> Result<Option<MissingArchive>> {
+    let directory = folder(places, architecture);
+    if let Some(own) = own_library(architecture).filter(|own| *own != directory) {
         println!("using the RocksDB in {}", own.to_string_lossy());
         return Ok(None);
     }
@@ -115,7 +132,7 @@ fn missing_archive(places: &Places) -> Result<Option<MissingArchive>> {
     }
     // If the build fails, cargo must not pack the archive of another version.
     let _ = fs::remove_file(directory.join(ARCHIVE));
-    Ok(Some(MissingArchive { stamp, _lock: lock }))
+    Ok(Some(MissingArchive { architecture, stamp, _lock: lock }))
 }
 
 fn is_built(directory: &Path, stamp: &str) -> bool {
@@ -141,17 +158,17 @@ fn locked_version(lock: &Path) -> Result<String> {
 }
 
 /// Compiles the units and packs them into an archive. Returns a temporary path, which the caller renames into place.
-fn build(places: &Places) -> Result<PathBuf> {
+fn build(places: &Places, architecture: Architecture) -> Result<PathBuf> {
     let sources = Sources::find(places)?;
-    let build_folder = places.rocksdb().join("build");
+    let build_folder = folder(places, architecture).join("build");
     fs::create_dir_all(&build_folder)?;
     let units = sources.write_units(&build_folder)?;
-    compile_all(&sources, &units)?;
+    compile_all(&sources, &units, architecture)?;
     let archive = build_folder.join(ARCHIVE);
     let _ = fs::remove_file(&archive);
     let objects = units.iter().map(|unit| unit.with_extension("o"));
-    command::run(Command::new("ar").arg("crs").arg(&archive).args(objects))?;
-    let finished = places.rocksdb().join("librocksdb.a.unfinished");
+    command::run(Command::new(architecture.tool("ar")).arg("crs").arg(&archive).args(objects))?;
+    let finished = folder(places, architecture).join("librocksdb.a.unfinished");
     fs::rename(&archive, &finished)?;
     fs::remove_dir_all(&build_folder)?;
     Ok(finished)
@@ -191,9 +208,15 @@ impl Sources {
         Ok(units)
     }
 
-    fn compiler(&self, unit: &Path) -> Command {
-        let mut compiler = Command::new(std::env::var_os("CXX").unwrap_or_else(|| "c++".into()));
-        compiler.args(["-std=c++20", "-O2", "-fPIC", "-ffunction-sections", "-fdata-sections", "-w"]).args(PROCESSOR);
+    fn compiler(&self, unit: &Path, architecture: Architecture) -> Command {
+        let mut compiler = match architecture == Architecture::HOST {
+            true => Command::new(std::env::var_os("CXX").unwrap_or_else(|| "c++".into())),
+            false => Command::new(architecture.tool("g++")),
+        };
+        compiler.args(["-std=c++20", "-O2", "-fPIC", "-ffunction-sections", "-fdata-sections", "-w"]);
+        compiler.arg(processor_flag(architecture));
+        // RocksDB logs the names of its source files. An image must not depend on where cargo keeps them.
+        compiler.arg(format!("-ffile-prefix-map={}=/librocksdb-sys", self.rocksdb.display()));
         compiler.args(["-include", "cstdint"]).args(DEFINITIONS.map(|definition| format!("-D{definition}")));
         let folders = [self.rocksdb.join("rocksdb/include"), self.rocksdb.join("rocksdb"), self.rocksdb.clone()];
         for folder in folders.iter().chain([&self.lz4]) {
@@ -226,7 +249,7 @@ fn shares<'a>(sized: &[(&'a str, u64)], count: usize) -> Vec<Vec<&'a str>> {
 }
 
 /// Compiles the units in parallel, one per core, and prints the progress after each unit.
-fn compile_all(sources: &Sources, units: &[PathBuf]) -> Result<()> {
+fn compile_all(sources: &Sources, units: &[PathBuf], architecture: Architecture) -> Result<()> {
     let start = Instant::now();
     let waiting = Mutex::new(units.iter().collect::<VecDeque<_>>());
     let done = Mutex::new(0);
@@ -234,7 +257,7 @@ fn compile_all(sources: &Sources, units: &[PathBuf]) -> Result<()> {
         loop {
             let next = waiting.lock().expect("no worker panics while it takes a unit").pop_front();
             let Some(unit) = next else { return Ok(()) };
-            command::run(&mut sources.compiler(unit))?;
+            command::run(&mut sources.compiler(unit, architecture))?;
             let mut done = done.lock().expect("no worker panics while it counts");
             *done += 1;
             println!("RocksDB: {done} of {} parts after {} s", units.len(), start.elapsed().as_secs());

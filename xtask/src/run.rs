@@ -32,7 +32,12 @@ pub(crate) enum Profile {
 }
 
 impl Profile {
-    fn name(self) -> &'static str {
+    pub(crate) fn parse(name: &str) -> Result<Self> {
+        let known = [Self::Quick, Self::Release].into_iter().find(|profile| profile.name() == name);
+        known.with_context(|| format!("unknown profile {name:?}: choose release or quick"))
+    }
+
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Quick => "quick",
             Self::Release => "release",
@@ -45,7 +50,7 @@ pub(crate) fn binary(places: &Places, profile: Profile) -> Result<PathBuf> {
     packages::ensure_build()?;
     let binary = places.target.join(profile.name()).join("cairn");
     if !binary.is_file() {
-        println!("compiling Cairn for the first time (about 10 minutes on 2 cores, with RocksDB)");
+        println!("compiling Cairn for the first time (10 to 25 minutes on 2 cores, with RocksDB)");
     }
     let arguments = ["build", "--profile", profile.name(), "--package", "cairn"];
     rocksdb::ensure_during(places, command::cargo(places).args(arguments))?;

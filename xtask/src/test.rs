@@ -18,6 +18,9 @@ use crate::tally::Tally;
 /// The pytest mark of tests that kill processes and delete directories.
 const FAULTS: &str = "faults";
 
+/// The pytest mark of the chart's tests. They run alone, because a Kubernetes under load keeps two cores busy.
+const KUBERNETES: &str = "kubernetes";
+
 /// Installs missing tools, builds, and runs every test.
 pub(crate) fn test(places: &Places) -> Result<()> {
     print_total(every_suite(places))
@@ -25,7 +28,7 @@ pub(crate) fn test(places: &Places) -> Result<()> {
 
 /// Runs the client suites only, without the fault tests.
 pub(crate) fn clients_alone(places: &Places) -> Result<()> {
-    print_total(client_suites(places, vec!["-m".to_owned(), format!("not {FAULTS}")]))
+    print_total(client_suites(places, vec!["-m".to_owned(), format!("not {FAULTS} and not {KUBERNETES}")]))
 }
 
 /// Runs the fault tests only. `--scenario X` selects tests by name, `--seed N` sets the seed of random choices.
@@ -35,11 +38,32 @@ pub(crate) fn chaos_alone(places: &Places, arguments: &[String]) -> Result<()> {
     print_total(client_suites(places, options))
 }
 
+/// Runs the tests of the chart only, including the slow ones that `make test` skips.
+pub(crate) fn kubernetes_alone(places: &Places) -> Result<()> {
+    print_total(prepare(places).and_then(|binary| kubernetes_suites(places, &binary, &["--full-form"])))
+}
+
+/// Starts the Kubernetes of the tests, and opens a shell in it.
+pub(crate) fn kubernetes_shell(places: &Places, arguments: &[String]) -> Result<()> {
+    let binary = prepare(places)?;
+    stage("kubernetes tools", || clients::ensure_kubernetes(places))?;
+    clients::run_kubernetes_shell(places, &binary, arguments)
+}
+
 fn every_suite(places: &Places) -> Result<Tally> {
     let binary = prepare(places)?;
     let mut tally = stage("rust tests", || rust_tests(places, &binary))?;
-    tally += stage("client suites", || clients::run_suites(places, &binary, &[]))?;
+    let others = ["-m".to_owned(), format!("not {KUBERNETES}")];
+    tally += stage("client suites", || clients::run_suites(places, &binary, &others))?;
+    tally += or_one_failure(kubernetes_suites(places, &binary, &[]));
     Ok(tally)
+}
+
+fn kubernetes_suites(places: &Places, binary: &Path, options: &[&str]) -> Result<Tally> {
+    stage("kubernetes tools", || clients::ensure_kubernetes(places))?;
+    let alone = ["--numprocesses", "0", "-m", KUBERNETES];
+    let options: Vec<String> = alone.iter().chain(options).map(|&option| option.to_owned()).collect();
+    stage("kubernetes", || clients::run_suites(places, binary, &options))
 }
 
 fn client_suites(places: &Places, options: Vec<String>) -> Result<Tally> {
@@ -97,12 +121,17 @@ fn rust_tests(places: &Places, binary: &Path) -> Result<Tally> {
     Tally::of(&mut tests, Tally::from_cargo)
 }
 
-/// Prints the last line. A stage that failed before the tests counts as one failure.
-fn print_total(outcome: Result<Tally>) -> Result<()> {
-    let tally = outcome.unwrap_or_else(|error| {
+/// Counts a stage that failed before its tests as one failure.
+fn or_one_failure(outcome: Result<Tally>) -> Tally {
+    outcome.unwrap_or_else(|error| {
         println!("error: {error:#}");
         Tally::ONE_FAILURE
-    });
+    })
+}
+
+/// Prints the last line.
+fn print_total(outcome: Result<Tally>) -> Result<()> {
+    let tally = or_one_failure(outcome);
     println!("{tally}");
     if tally.failed > 0 || tally.passed == 0 {
         bail!("tests failed");

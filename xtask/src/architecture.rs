@@ -1,0 +1,47 @@
+//! The processors that Cairn is built for, under the names that each tool has for them.
+
+use anyhow::{Context, Result};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Architecture {
+    Amd64,
+    Arm64,
+}
+
+impl Architecture {
+    pub(crate) const ALL: [Self; 2] = [Self::Amd64, Self::Arm64];
+    pub(crate) const HOST: Self = if cfg!(target_arch = "aarch64") { Self::Arm64 } else { Self::Amd64 };
+
+    pub(crate) fn parse(name: &str) -> Result<Self> {
+        let known = Self::ALL.into_iter().find(|architecture| architecture.name() == name);
+        known.with_context(|| format!("unknown architecture {name:?}: choose amd64 or arm64"))
+    }
+
+    /// Returns the name in Debian and in images.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Amd64 => "amd64",
+            Self::Arm64 => "arm64",
+        }
+    }
+
+    pub(crate) fn rust_target(self) -> &'static str {
+        match self {
+            Self::Amd64 => "x86_64-unknown-linux-gnu",
+            Self::Arm64 => "aarch64-unknown-linux-gnu",
+        }
+    }
+
+    /// Returns the name of Debian's library folder, which is also the prefix of its cross compilers.
+    pub(crate) fn gnu_target(self) -> &'static str {
+        match self {
+            Self::Amd64 => "x86_64-linux-gnu",
+            Self::Arm64 => "aarch64-linux-gnu",
+        }
+    }
+
+    /// Returns the command of a build tool, such as `gcc` or `strip`, for this architecture.
+    pub(crate) fn tool(self, name: &str) -> String {
+        if self == Self::HOST { name.to_owned() } else { format!("{}-{name}", self.gnu_target()) }
+    }
+}

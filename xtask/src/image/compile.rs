@@ -1,0 +1,55 @@
+//! Compiles the binary of an image, so that its bytes are the same in every checkout.
+
+use std::path::PathBuf;
+use std::process::Command;
+
+use anyhow::Result;
+
+use crate::architecture::Architecture;
+use crate::places::Places;
+use crate::run::Profile;
+use crate::{command, packages, rocksdb};
+
+/// jemalloc aborts if the kernel's pages are larger than those that it was built for. Kernels for arm64 use 4, 16 or
+/// 64 KiB, so we build for 2^16 bytes.
+const ARM64_PAGE_BITS: &str = "16";
+
+/// Builds the binary and everything that it needs. Returns its path.
+pub(super) fn binary(places: &Places, architecture: Architecture, profile: Profile) -> Result<PathBuf> {
+    packages::ensure_build()?;
+    let target = architecture.rust_target();
+    let mut cargo = command::cargo(places);
+    cargo.args(["build", "--locked", "--package", "cairn", "--profile", profile.name(), "--target", target]);
+    // The image has no debug information, so producing it would only take time.
+    cargo.env("CARGO_PROFILE_RELEASE_DEBUG", "false").env("CARGO_INCREMENTAL", "0");
+    hide_folders(&mut cargo, places);
+    if architecture == Architecture::Arm64 {
+        cargo.env_remove(packages::OWN_JEMALLOC).env("JEMALLOC_SYS_WITH_LG_PAGE", ARM64_PAGE_BITS);
+    }
+    if architecture != Architecture::HOST {
+        packages::ensure_cross_compiler(architecture)?;
+        let linker = format!("CARGO_TARGET_{}_LINKER", target.to_uppercase().replace('-', "_"));
+        cargo.env(linker, architecture.tool("gcc")).env_remove(packages::OWN_JEMALLOC);
+        cargo.env("BINDGEN_EXTRA_CLANG_ARGS", format!("--sysroot=/usr/{}", architecture.gnu_target()));
+    }
+    rocksdb::ensure_for(places, architecture)?;
+    command::run(cargo.envs(rocksdb::environment(places, architecture)))?;
+    Ok(places.target.join(target).join(profile.name()).join("cairn"))
+}
+
+/// Keeps the names of this machine's folders out of the binary, where panics and assertions would put them. This also
+/// replaces the user's own compiler flags: `target-cpu=native` must not reach an image.
+fn hide_folders(cargo: &mut Command, places: &Places) {
+    let folders = [(&places.checkout, "/cairn"), (&places.cargo_home(), "/cargo"), (&places.target, "/target")];
+    let pairs = folders.map(|(folder, name)| format!("{}={name}", folder.display()));
+    let for_rust = pairs.each_ref().map(|pair| format!("--remap-path-prefix={pair}"));
+    // The checkout has no C sources, and a space in its name would split the flag.
+    let for_c: Vec<_> = pairs[1..].iter().map(|pair| format!("-ffile-prefix-map={pair}")).collect();
+    cargo.env("CARGO_ENCODED_RUSTFLAGS", for_rust.join("\x1f")).env("CFLAGS", for_c.join(" "));
+}
+
+/// Returns the folder of the Rust toolchain.
+pub(super) fn toolchain(places: &Places) -> Result<PathBuf> {
+    let folder = command::text(Command::new("rustc").args(["--print", "sysroot"]).current_dir(&places.checkout))?;
+    Ok(folder.trim().into())
+}

@@ -1,0 +1,101 @@
+//! The files and the settings of the two images.
+
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::Result;
+use serde_json::{Value, json};
+
+use super::debian::{Debian, PROGRAM_PACKAGES, SHELL_PACKAGES};
+use super::tree::{Entry, Tree, read};
+use crate::architecture::Architecture;
+use crate::command;
+
+/// All crates of the workspace have the same version.
+pub(super) const VERSION: &str = env!("CARGO_PKG_VERSION");
+
+#[derive(Clone, Copy)]
+pub(super) enum Image {
+    Cairn,
+    /// The drop-in for users of MinIO.
+    CairnMinio,
+}
+
+impl Image {
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Cairn => "cairn",
+            Self::CairnMinio => "cairn-minio",
+        }
+    }
+
+    pub(super) fn settings(self) -> Value {
+        let mut settings = match self {
+            Self::Cairn => json!({
+                "User": "65532:65532",
+                "Entrypoint": ["/usr/bin/cairn"],
+                "Cmd": ["server", "--data", "/data", "--listen", "0.0.0.0:9000"],
+                "ExposedPorts": {"9000/tcp": {}},
+            }),
+            // This image starts as root, so that `minio` can take over a volume. `minio` then drops root.
+            Self::CairnMinio => json!({
+                "Entrypoint": ["/usr/bin/docker-entrypoint.sh"],
+                "ExposedPorts": {"9000/tcp": {}, "9001/tcp": {}},
+                "Volumes": {"/data": {}},
+            }),
+        };
+        settings["Env"] = json!(["PATH=/usr/local/bin:/usr/bin"]);
+        settings["Labels"] =
+            json!({"org.opencontainers.image.title": self.name(), "org.opencontainers.image.version": VERSION});
+        settings
+    }
+}
+
+/// Returns the layer that both images share: the stripped binary, and everything that it needs to run.
+pub(super) fn program(debian: &Debian, binary: &Path) -> Result<Tree> {
+    let stripped = debian.scratch().join("cairn");
+    let mut strip = Command::new(debian.architecture.tool("strip"));
+    // The build id is a digest that also covers the stripped parts.
+    command::run(strip.args(["--remove-section=.note.gnu.build-id", "-o"]).arg(&stripped).arg(binary))?;
+
+    let mut tree = Tree::default();
+    tree.add("usr/bin/cairn", Entry::Program(read(&stripped)?));
+    debian.add_libraries(&mut tree, &stripped)?;
+    debian.add_notices(&mut tree, PROGRAM_PACKAGES)?;
+    let (loader, library) = match debian.architecture {
+        Architecture::Amd64 => ("lib64/ld-linux-x86-64.so.2", "../usr/lib/x86_64-linux-gnu/ld-linux-x86-64.so.2"),
+        Architecture::Arm64 => ("lib/ld-linux-aarch64.so.1", "../usr/lib/aarch64-linux-gnu/ld-linux-aarch64.so.1"),
+    };
+    tree.add(loader, Entry::Link(library));
+    tree.add("etc/ssl/certs/ca-certificates.crt", Entry::File(debian.authorities()?));
+    tree.add("etc/os-release", Entry::File(read(&debian.file("lib/os-release")?)?));
+    tree.add("etc/nsswitch.conf", Entry::File("hosts: files dns\n".into()));
+    tree.add("etc/passwd", Entry::File("root:x:0:0::/root:\ncairn:x:65532:65532::/tmp:\n".into()));
+    tree.add("etc/group", Entry::File("root:x:0:\ncairn:x:65532:\n".into()));
+    // A new volume inherits the mode of its mount point, so any user can write to a volume on /data.
+    tree.add("data", Entry::SharedFolder);
+    tree.add("tmp", Entry::SharedFolder);
+    Ok(tree)
+}
+
+/// Returns the second layer of the drop-in: a shell, the given commands of BusyBox, and the other names of `cairn`.
+pub(super) fn shell(debian: &Debian, busybox_commands: &[String]) -> Result<Tree> {
+    let mut tree = Tree::default();
+    for name in busybox_commands {
+        tree.add(format!("usr/bin/{name}"), Entry::Link("busybox"));
+    }
+    for name in ["bash", "busybox"] {
+        let program = debian.file(&format!("bin/{name}"))?;
+        tree.add(format!("usr/bin/{name}"), Entry::Program(read(&program)?));
+        debian.add_libraries(&mut tree, &program)?;
+    }
+    debian.add_notices(&mut tree, SHELL_PACKAGES)?;
+    // In MinIO's image `sh` is bash. People rely on that: `mkdir /data/{a,b}`, health checks with /dev/tcp.
+    tree.add("usr/bin/sh", Entry::Link("bash"));
+    for path in ["usr/bin/minio", "usr/bin/mc", "usr/bin/curl", "usr/bin/docker-entrypoint.sh", "opt/bin/minio"] {
+        tree.add(path, Entry::Link("/usr/bin/cairn"));
+    }
+    tree.add("bin", Entry::Link("usr/bin"));
+    tree.add("root", Entry::Folder);
+    Ok(tree)
+}

@@ -1,0 +1,169 @@
+//! Downloads the Debian packages that the images take files from, and unpacks them in the user's cache.
+//!
+//! apt uses this machine's sources and checks their signatures. It gets a state folder of its own, so it needs no root
+//! and can fetch another architecture.
+//!
+//! # Crash
+//! The stamp is written last, so an interrupted download is repeated.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Context, Result};
+
+use super::tree::{Entry, Tree, list, make_empty, read};
+use crate::architecture::Architecture;
+use crate::command;
+use crate::places::Places;
+
+pub(super) const PROGRAM_PACKAGES: &[&str] = &["base-files", "ca-certificates", "libc6", "libgcc-s1", "libstdc++6"];
+pub(super) const SHELL_PACKAGES: &[&str] = &["bash", "busybox", "libtinfo6"];
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Download {
+    /// Fetches the newest security updates.
+    Always,
+    IfMissing,
+}
+
+/// The unpacked packages of one architecture. Other processes wait until this value is dropped.
+pub(super) struct Debian {
+    pub architecture: Architecture,
+    folder: PathBuf,
+    _lock: File,
+}
+
+impl Debian {
+    pub(super) fn open(places: &Places, architecture: Architecture, download: Download) -> Result<Self> {
+        let release = fs::read_to_string("/etc/debian_version").context("images can only be built on Debian")?;
+        let folder = places.cache.join("debian").join(architecture.name());
+        fs::create_dir_all(&folder)?;
+        let lock = File::create(folder.with_extension("lock"))?;
+        lock.lock().context("cannot wait for another build of an image")?;
+        let stamp = folder.join("stamp");
+        let wanted = format!("{PROGRAM_PACKAGES:?} {SHELL_PACKAGES:?} {release}");
+        let debian = Self { architecture, folder, _lock: lock };
+        if download == Download::Always || !fs::read_to_string(&stamp).is_ok_and(|found| found == wanted) {
+            let _ = fs::remove_file(&stamp);
+            debian.download()?;
+            fs::write(stamp, wanted)?;
+        }
+        Ok(debian)
+    }
+
+    /// Returns a folder for temporary files.
+    pub(super) fn scratch(&self) -> PathBuf {
+        self.folder.join("scratch")
+    }
+
+    /// Finds a file such as `bin/bash`. Depending on the release, packages have the file in `/` or in `/usr`.
+    pub(super) fn file(&self, path: &str) -> Result<PathBuf> {
+        let candidates = ["root/usr", "root"].map(|prefix| self.folder.join(prefix).join(path));
+        candidates.into_iter().find(|file| file.exists()).with_context(|| format!("no package of the image has {path}"))
+    }
+
+    /// Adds the shared libraries that a program needs, directly or through other libraries.
+    pub(super) fn add_libraries(&self, tree: &mut Tree, program: &Path) -> Result<()> {
+        let mut waiting = needed_libraries(program)?;
+        let mut added = BTreeSet::new();
+        while let Some(name) = waiting.pop() {
+            let path = format!("lib/{}/{name}", self.architecture.gnu_target());
+            if added.insert(name) {
+                let library = self.file(&path)?;
+                tree.add(format!("usr/{path}"), Entry::Program(read(&library)?));
+                waiting.extend(needed_libraries(&library)?);
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds the licences of packages, and their versions in the place where vulnerability scanners look.
+    pub(super) fn add_notices(&self, tree: &mut Tree, packages: &[&str]) -> Result<()> {
+        for package in packages {
+            let copyright = format!("share/doc/{package}/copyright");
+            tree.add(format!("usr/{copyright}"), Entry::File(read(&self.file(&copyright)?)?));
+            tree.add(format!("var/lib/dpkg/status.d/{package}"), Entry::File(self.description(package)?));
+        }
+        for name in ["Apache-2.0", "GPL-2", "GPL-3", "LGPL-2.1", "MPL-2.0"] {
+            let text = format!("share/common-licenses/{name}");
+            tree.add(format!("usr/{text}"), Entry::File(read(&self.file(&text)?)?));
+        }
+        Ok(())
+    }
+
+    /// Returns the public certificate authorities. This machine's own list may also have private ones.
+    pub(super) fn authorities(&self) -> Result<Vec<u8>> {
+        let files = list(&self.file("share/ca-certificates/mozilla")?)?;
+        Ok(files.iter().map(|file| read(file)).collect::<Result<Vec<_>>>()?.join(&b'\n'))
+    }
+
+    /// Asks BusyBox for its commands. Works only for the architecture of this machine.
+    pub(super) fn busybox_commands(&self) -> Result<Vec<String>> {
+        let names = command::text(Command::new(self.file("bin/busybox")?).arg("--list"))?;
+        Ok(names.lines().map(str::to_owned).collect())
+    }
+
+    fn download(&self) -> Result<()> {
+        make_empty(&self.folder)?;
+        for name in ["apt/lists/partial", "packages", "scratch"] {
+            fs::create_dir_all(self.folder.join(name))?;
+        }
+        fs::write(self.folder.join("apt/config"), self.apt_config())?;
+        command::run(self.apt().args(["update", "--error-on=any"]))?;
+        self.fetch(&[PROGRAM_PACKAGES, SHELL_PACKAGES].concat())?;
+        // The licence of GCC's libraries is a link into a package with a version in its name, such as gcc-12-base.
+        let gcc_base = fs::read_link(self.folder.join("root/usr/share/doc/libgcc-s1"))?;
+        self.fetch(&[&gcc_base.to_string_lossy()])?;
+        Ok(fs::remove_dir_all(self.folder.join("apt"))?)
+    }
+
+    fn fetch(&self, packages: &[&str]) -> Result<()> {
+        command::run(self.apt().arg("download").args(packages).current_dir(self.folder.join("packages")))?;
+        packages.iter().try_for_each(|package| {
+            let mut unpack = Command::new("dpkg-deb");
+            command::run(unpack.arg("--extract").arg(self.archive(package)?).arg(self.folder.join("root")))
+        })
+    }
+
+    fn apt(&self) -> Command {
+        let mut apt = Command::new("apt-get");
+        apt.args(["-qq", "--config-file"]).arg(self.folder.join("apt/config"));
+        apt
+    }
+
+    /// Returns settings that keep apt away from this machine's own package lists and hooks.
+    fn apt_config(&self) -> String {
+        let (folder, architecture) = (self.folder.display(), self.architecture.name());
+        format!(
+            r#"
+#clear APT::Update;
+#clear APT::Architectures;
+APT::Architecture "{architecture}";
+APT::Architectures {{ "{architecture}"; }};
+Acquire::Languages "none";
+Dir::Cache "{folder}/apt";
+Dir::State "{folder}/apt";
+Dir::State::status "/dev/null";
+"#
+        )
+    }
+
+    fn description(&self, package: &str) -> Result<Vec<u8>> {
+        command::output(Command::new("dpkg-deb").arg("--field").arg(self.archive(package)?))
+    }
+
+    fn archive(&self, package: &str) -> Result<PathBuf> {
+        let prefix = format!("{package}_");
+        let is_wanted = |path: &PathBuf| path.file_name().unwrap_or_default().to_string_lossy().starts_with(&prefix);
+        let found = list(&self.folder.join("packages"))?.into_iter().find(is_wanted);
+        found.with_context(|| format!("apt did not download {package}"))
+    }
+}
+
+fn needed_libraries(program: &Path) -> Result<Vec<String>> {
+    let table = command::text(Command::new("readelf").env("LC_ALL", "C").arg("--dynamic").arg(program))?;
+    let names = table.lines().filter_map(|line| line.split_once("Shared library: [")?.1.strip_suffix(']'));
+    Ok(names.map(str::to_owned).collect())
+}

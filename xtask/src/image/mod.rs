@@ -1,0 +1,95 @@
+//! `make image`: builds the container images as OCI archives, without a container engine and without root.
+//!
+//! # Invariants
+//! The bytes of an archive depend on the sources, the compilers and Debian's packages. They never depend on the time,
+//! the user, the umask or the name of a folder (`docs/decisions/1000-images.md`).
+
+mod compile;
+mod contents;
+mod debian;
+mod licences;
+mod oci;
+mod tree;
+
+use std::fs;
+use std::path::Path;
+
+use anyhow::{Context, Result, bail};
+
+use self::contents::Image;
+use self::debian::{Debian, Download};
+use self::oci::{Compression, Layer};
+use crate::architecture::Architecture;
+use crate::places::Places;
+use crate::run::Profile;
+
+/// Compiles Cairn and packs both images, by default for each architecture whose Rust target is installed.
+pub(crate) fn build(places: &Places, arguments: &[String]) -> Result<()> {
+    let (mut profile, mut chosen) = (Profile::Release, None);
+    for option in arguments.chunks(2) {
+        match option {
+            [flag, name] if flag == "--profile" => profile = Profile::parse(name)?,
+            [flag, name] if flag == "--arch" => chosen = Some(Architecture::parse(name)?),
+            _ => bail!("usage: xtask image [--arch amd64|arm64] [--profile release|quick]"),
+        }
+    }
+    for architecture in chosen.map_or_else(|| installed_architectures(places), |chosen| Ok(vec![chosen]))? {
+        // The download comes first, because it may fail and compiling takes long.
+        drop(Debian::open(places, architecture, Download::Always)?);
+        let binary = compile::binary(places, architecture, profile)?;
+        let job = Job { places, architecture, binary: &binary, compression: Compression::Gzip };
+        job.write_archives(&places.cache.join("image"))?;
+    }
+    Ok(())
+}
+
+/// Packs a binary that exists already, without compression. The tests use this command.
+pub(crate) fn pack(places: &Places, arguments: &[String]) -> Result<()> {
+    let [architecture, binary, folder] = arguments else { bail!("usage: xtask pack amd64|arm64 BINARY FOLDER") };
+    let architecture = Architecture::parse(architecture)?;
+    let job = Job { places, architecture, binary: Path::new(binary), compression: Compression::None };
+    job.write_archives(Path::new(folder))
+}
+
+fn installed_architectures(places: &Places) -> Result<Vec<Architecture>> {
+    let targets = compile::toolchain(places)?.join("lib/rustlib");
+    let (installed, missing): (Vec<_>, Vec<_>) =
+        Architecture::ALL.into_iter().partition(|architecture| targets.join(architecture.rust_target()).is_dir());
+    for architecture in missing {
+        println!("skipping {}: it needs `rustup target add {}`", architecture.name(), architecture.rust_target());
+    }
+    Ok(installed)
+}
+
+struct Job<'a> {
+    places: &'a Places,
+    architecture: Architecture,
+    binary: &'a Path,
+    compression: Compression,
+}
+
+impl Job<'_> {
+    fn write_archives(&self, folder: &Path) -> Result<()> {
+        let tools = Debian::open(self.places, Architecture::HOST, Download::IfMissing)?.busybox_commands()?;
+        let debian = Debian::open(self.places, self.architecture, Download::IfMissing)?;
+        let scratch = debian.scratch();
+
+        let mut program = contents::program(&debian, self.binary)?;
+        licences::add(&mut program, self.places, self.architecture)?;
+        let shell = contents::shell(&debian, &tools)?;
+        let program = Layer::new(&program, self.compression, &scratch)?;
+        let shell = Layer::new(&shell, self.compression, &scratch)?;
+
+        fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))?;
+        for (image, layers) in [(Image::Cairn, vec![&program]), (Image::CairnMinio, vec![&program, &shell])] {
+            let layout = oci::layout(image, self.architecture, &layers);
+            let archive = folder.join(format!("{}-{}.tar", image.name(), self.architecture.name()));
+            let unfinished = archive.with_extension("unfinished");
+            layout.files.write_tar(&scratch, &unfinished)?;
+            fs::rename(&unfinished, &archive)?;
+            let mebibytes = fs::metadata(&archive)?.len() as f64 / f64::from(1 << 20);
+            println!("{}  {mebibytes:.1} MiB  {}", layout.digest, archive.display());
+        }
+        Ok(())
+    }
+}
