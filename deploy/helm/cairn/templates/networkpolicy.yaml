@@ -1,0 +1,22 @@
+{{- if .Values.networkPolicy.enabled }}
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {{- include "cairn.metadata" . | nindent 2 }}
+spec:
+  podSelector:
+    matchLabels: {{- include "cairn.labels" . | nindent 6 }}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: 7000}, {port: 9000}, {port: 9002}]
+      from:
+        - podSelector:
+            matchLabels: {{- include "cairn.labels" . | nindent 14 }}
+    - ports: [{port: 9000}]
+      {{- with .Values.networkPolicy.s3From }}
+      from: {{- toYaml . | nindent 8 }}
+      {{- end }}
+    {{- with .Values.networkPolicy.adminFrom }}
+    - ports: [{port: 9002}]
+      from: {{- toYaml . | nindent 8 }}
+    {{- end }}
+{{- end }}

@@ -1,0 +1,183 @@
+# Alert rules for Prometheus. The label `job` tells clusters apart.
+# Each expression ends with a comparison to a number. test_monitoring.py runs the part before it against a cluster.
+groups:
+  - name: cairn
+    rules:
+      - alert: CairnProcessDown
+        expr: up{job=~".*cairn.*"} == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Prometheus cannot reach {{ $labels.instance }}."
+          runbook_url: docs/operations.md#cairnprocessdown
+
+      - alert: CairnNoGateway
+        expr: (count by (job) (cairn_problems) or 0 * count by (job) (up{job=~".*cairn.*"})) == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "No gateway reports the state of the cluster."
+          runbook_url: docs/operations.md#cairnnogateway
+
+      - alert: CairnNodeDown
+        expr: max by (job, name) (cairn_node_up) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.name }} does not answer."
+          runbook_url: docs/operations.md#cairnnodedown
+
+      - alert: CairnStatusUnknown
+        expr: max by (job) (cairn_problems{kind="unknown"}) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "A gateway cannot read the state of the cluster."
+          runbook_url: docs/operations.md#cairnstatusunknown
+
+      - alert: CairnShardWithoutLeader
+        expr: sum by (job) (1 - max by (job, shard) (cairn_shard_has_leader)) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "At least one shard has no leader, so requests fail."
+          runbook_url: docs/operations.md#cairnshardwithoutleader
+
+      - alert: CairnMetadataMemberFailed
+        expr: max by (job) (cairn_problems{kind="metadata_member"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A metadata member takes no part in its shards."
+          runbook_url: docs/operations.md#cairnmetadatamemberfailed
+
+      - alert: CairnMetadataDeviceFull
+        expr: max by (job, node) (cairn_metadata_device_full) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The device of metadata node {{ $labels.node }} is full."
+          runbook_url: docs/operations.md#cairnmetadatadevicefull
+
+      - alert: CairnRedundancyNotRestored
+        expr: min by (job) (min_over_time(cairn_degraded_blobs[10m])) > 0
+        for: 1h
+        labels: {severity: critical}
+        annotations:
+          summary: "Objects have been below full redundancy for an hour."
+          runbook_url: docs/operations.md#cairnredundancynotrestored
+
+      - alert: CairnDiskMissing
+        expr: max by (job) (cairn_problems{kind="disk_missing"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A disk is missing or cannot be read."
+          runbook_url: docs/operations.md#cairndiskmissing
+
+      - alert: CairnDiskFenced
+        expr: max by (job) (cairn_problems{kind="disk_fenced"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A disk has failed to write and only serves reads."
+          runbook_url: docs/operations.md#cairndiskfenced
+
+      - alert: CairnDiskNearlyFull
+        expr: min by (job, disk) (cairn_disk_free_bytes / cairn_disk_capacity_bytes) < 0.15
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Less than 15 % of disk {{ $labels.disk }} is free."
+          runbook_url: docs/operations.md#cairndisknearlyfull
+
+      - alert: CairnDiskDamage
+        expr: increase(cairn_scrub_bad_fragments_total[6h]) + increase(cairn_scrub_damage_total[6h]) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The scrub has found damage on a disk of {{ $labels.instance }}."
+          runbook_url: docs/operations.md#cairndiskdamage
+
+      - alert: CairnRequestsFail
+        expr: |-
+          sum by (job) (rate(cairn_s3_requests_total{status="5xx"}[5m]))
+          / sum by (job) (rate(cairn_s3_requests_total[5m])) > 0.01
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "More than 1 % of the requests fail."
+          runbook_url: docs/operations.md#cairnrequestsfail
+
+      # Downloads go on in smaller steps when their memory is used up.
+      - alert: CairnLimitReached
+        expr: avg_over_time(cairn_limit_used{limit!="read_ahead_bytes"}[5m]) / cairn_limit_capacity > 0.9
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses more than 90 % of the limit {{ $labels.limit }}."
+          runbook_url: docs/operations.md#cairnlimitreached
+
+      - alert: CairnCertificateExpires
+        expr: (cairn_certificate_expiry_timestamp_seconds - time()) / 86400 < 30
+        for: 10m
+        labels: {severity: warning, certificate: process}
+        annotations:
+          summary: "The certificate of {{ $labels.instance }} expires within 30 days."
+          runbook_url: docs/operations.md#cairncertificateexpires
+
+      - alert: CairnCertificateExpires
+        expr: (cairn_authority_expiry_timestamp_seconds - time()) / 86400 < 30
+        for: 10m
+        labels: {severity: warning, certificate: authority}
+        annotations:
+          summary: "An authority that {{ $labels.instance }} trusts expires within 30 days."
+          runbook_url: docs/operations.md#cairncertificateexpires
+
+      - alert: CairnCertificateExpires
+        expr: (cairn_https_certificate_expiry_timestamp_seconds - time()) / 86400 < 30
+        for: 10m
+        labels: {severity: warning, certificate: https}
+        annotations:
+          summary: "A certificate of the {{ $labels.port }} port of {{ $labels.instance }} expires within 30 days."
+          runbook_url: docs/operations.md#cairncertificateexpires
+
+      - alert: CairnUpgradeUnfinished
+        expr: max by (job) (cairn_release_format) - min by (job) (cairn_cluster_format) > 0
+        for: 48h
+        labels: {severity: warning}
+        annotations:
+          summary: "An upgrade began two days ago and is not finished."
+          runbook_url: docs/operations.md#cairnupgradeunfinished
+
+      - alert: CairnRestoreUnfinished
+        expr: max by (job) (cairn_problems{kind="restore_unfinished"}) > 0
+        for: 24h
+        labels: {severity: warning}
+        annotations:
+          summary: "A restore is not finished, so deleted objects keep their space."
+          runbook_url: docs/operations.md#cairnrestoreunfinished
+
+      - alert: CairnClockDrifts
+        expr: abs(cairn_clock_timestamp_seconds - timestamp(cairn_clock_timestamp_seconds)) > 5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of {{ $labels.instance }} differs from that of Prometheus by more than 5 s."
+          runbook_url: docs/operations.md#cairnclockdrifts
+
+      - alert: CairnAccessLogLosesLines
+        expr: increase(cairn_access_log_lost_lines_total[15m]) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The access log of {{ $labels.instance }} has lost lines."
+          runbook_url: docs/operations.md#cairnaccesslogloseslines
+
+      - alert: CairnTaskPanicked
+        expr: increase(cairn_task_panics_total[1h]) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A task of {{ $labels.instance }} has ended because of a bug."
+          runbook_url: docs/operations.md#cairntaskpanicked

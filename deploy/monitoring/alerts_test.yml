@@ -1,0 +1,301 @@
+# Run with `promtool test rules alerts_test.yml`. Each test has two clusters: the alert must stay silent for
+# cairn-good. For cairn-bad it must fire, but only after its waiting time. Samples are one minute apart.
+rule_files: [alerts.yml]
+evaluation_interval: 1m
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="cairn-good",instance="a"}', values: '1x7'}
+      - {series: 'up{job="cairn-bad",instance="a"}', values: '0x7'}
+    alert_rule_test:
+      - {alertname: CairnProcessDown, eval_time: 4m, exp_alerts: []}
+      - alertname: CairnProcessDown
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {job: cairn-bad, severity: warning, instance: a}
+            exp_annotations:
+              summary: Prometheus cannot reach a.
+              runbook_url: docs/operations.md#cairnprocessdown
+
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="cairn-good"}', values: '1x7'}
+      - {series: 'cairn_problems{job="cairn-good"}', values: '0x7'}
+      - {series: 'up{job="cairn-bad"}', values: '1x7'}
+    alert_rule_test:
+      - {alertname: CairnNoGateway, eval_time: 4m, exp_alerts: []}
+      - alertname: CairnNoGateway
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {job: cairn-bad, severity: critical}
+            exp_annotations:
+              summary: No gateway reports the state of the cluster.
+              runbook_url: docs/operations.md#cairnnogateway
+
+  - interval: 1m
+    input_series:
+      - {series: 'cairn_node_up{job="cairn-good",name="s1",instance="a"}', values: '0x7'}
+      - {series: 'cairn_node_up{job="cairn-good",name="s1",instance="b"}', values: '1x7'}
+      - {series: 'cairn_node_up{job="cairn-bad",name="s1",instance="a"}', values: '0x7'}
+      - {series: 'cairn_node_up{job="cairn-bad",name="s1",instance="b"}', values: '0x7'}
+    alert_rule_test:
+      - {alertname: CairnNodeDown, eval_time: 4m, exp_alerts: []}
+      - alertname: CairnNodeDown
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {job: cairn-bad, severity: warning, name: s1}
+            exp_annotations:
+              summary: Node s1 does not answer.
+              runbook_url: docs/operations.md#cairnnodedown
+
+  - interval: 1m
+    input_series:
+      - {series: 'cairn_problems{job="cairn-good",kind="unknown"}', values: '0x7'}
+      - {series: 'cairn_problems{job="cairn-bad",kind="unknown"}', values: '1x7'}
+    alert_rule_test:
+      - {alertname: CairnStatusUnknown, eval_time: 4m, exp_alerts: []}
+      - alertname: CairnStatusUnknown
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {job: cairn-bad, severity: critical}
+            exp_annotations:
+              summary: A gateway cannot read the state of the cluster.
+              runbook_url: docs/operations.md#cairnstatusunknown
+
+  - interval: 1m
+    input_series:
+      - {series: 'cairn_shard_has_leader{job="cairn-good",shard="0"}', values: '1x3'}
+      - {series: 'cairn_shard_has_leader{job="cairn-good",shard="1"}', values: '1x3'}
+      - {series: 'cairn_shard_has_leader{job="cairn-bad",shard="0"}', values: '1x3'}
+      - {series: 'cairn_shard_has_leader{job="cairn-bad",shard="1"}', values: '0x3'}
+    alert_rule_test:
+      - {alertname: CairnShardWithoutLeader, eval_time: 0m, exp_alerts: []}
+      - alertname: CairnShardWithoutLeader
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: cairn-bad, severity: critical}
+            exp_annotations:
+              summary: At least one shard has no leader, so requests fail.
+              runbook_url: docs/operations.md#cairnshardwithoutleader
+
+  - interval: 1m
+    input_series:
+      - {series: 'cairn_problems{job="cairn-good",kind="metadata_member"}', values: '0x12'}
+      - {series: 'cairn_problems{job="cairn-bad",kind="metadata_member"}', values: '1x12'}
+    alert_rule_test:
+      - {alertname: CairnMetadataMemberFailed, eval_time: 9m, exp_alerts: []}
+      - alertname: CairnMetadataMemberFailed
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {job: cairn-bad, severity: warning}
+            exp_annotations:
+              summary: A metadata member takes no part in its shards.
+              runbook_url: docs/operations.md#cairnmetadatamemberfailed
+
+  - interval: 1m
+    input_series:
+      - {series: 'cairn_metadata_device_full{job="cairn-good",node="2"}', values: '0x3'}
+      - {series: 'cairn_metadata_device_full{job="cairn-bad",node="2"}', values: '1x3'}
+    alert_rule_test:
+      - {alertname: CairnMetadataDeviceFull, eval_time: 0m, exp_alerts: []}
+      - alertname: CairnMetadataDeviceFull
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: cairn-bad, severity: critical, node: 2}
+            exp_annotations:
+              summary: The device of metadata node 2 is full.
+              runbook_url: docs/operations.md#cairnmetadatadevicefull
+
+  - interval: 1m
+    input_series:
+      - {series: 'cairn_degraded_blobs{job="cairn-good"}', values: '9x40 0x1 9x30'}
+      - {series: 'cairn_degraded_blobs{job="cairn-bad"}', values: '9x30 stale _ 9x40'}
+    alert_rule_test:
+      - {alertname: CairnRedundancyNotRestored, eval_time: 59m, exp_alerts: []}
+      - alertname: CairnRedundancyNotRestored
+        eval_time: 62m
+        exp_alerts:
+          - exp_labels: {job: cairn-bad, severity: critical}
+            exp_annotations:
+              summary: Objects have been below full redundancy for an hour.
+              runbook_url: docs/operations.md#cairnredundancynotrestored
+
+  - interval: 1m
+    input_series:
+      - {series: 'cairn_problems{job="cairn-good",kind="disk_missing"}', values: '0x7'}
+      - {series: 'cairn_problems{job="cairn-bad",kind="disk_missing"}', values: '1x7'}
+    alert_rule_test:
+      - {alertname: CairnDiskMissing, eval_time: 4m, exp_alerts: []}
+      - alertname: CairnDiskMissing
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {job: cairn-bad, severity: warning}
+            exp_annotations:
+              summary: A disk is missing or cannot be read.
+              runbook_url: docs/operations.md#cairndiskmissing
+
+  - interval: 1m
+    input_series:
+      - {series: 'cairn_problems{job="cairn-good",kind="disk_fenced"}', values: '0x3'}
+      - {series: 'cairn_problems{job="cairn-bad",kind="disk_fenced"}', values: '1x3'}
+    alert_rule_test:
+      - {alertname: CairnDiskFenced, eval_time: 0m, exp_alerts: []}
+      - alertname: CairnDiskFenced
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: cairn-bad, severity: warning}
+            exp_annotations:
+              summary: A disk has failed to write and only serves reads.
+              runbook_url: docs/operations.md#cairndiskfenced
+
+  - interval: 1m
+    input_series:
+      - {series: 'cairn_disk_free_bytes{job="cairn-good",disk="3"}', values: '16x12'}
+      - {series: 'cairn_disk_capacity_bytes{job="cairn-good",disk="3"}', values: '100x12'}
+      - {series: 'cairn_disk_free_bytes{job="cairn-bad",disk="3"}', values: '14x12'}
+      - {series: 'cairn_disk_capacity_bytes{job="cairn-bad",disk="3"}', values: '100x12'}
+    alert_rule_test:
+      - {alertname: CairnDiskNearlyFull, eval_time: 9m, exp_alerts: []}
+      - alertname: CairnDiskNearlyFull
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {job: cairn-bad, severity: warning, disk: 3}
+            exp_annotations:
+              summary: Less than 15 % of disk 3 is free.
+              runbook_url: docs/operations.md#cairndisknearlyfull
+
+  - interval: 1m
+    input_series:
+      - {series: 'cairn_scrub_bad_fragments_total{job="cairn-good",instance="a"}', values: '4x3'}
+      - {series: 'cairn_scrub_damage_total{job="cairn-good",instance="a"}', values: '0x3'}
+      - {series: 'cairn_scrub_bad_fragments_total{job="cairn-bad",instance="a"}', values: '4 5x9'}
+      - {series: 'cairn_scrub_damage_total{job="cairn-bad",instance="a"}', values: '0x3'}
+    alert_rule_test:
+      - {alertname: CairnDiskDamage, eval_time: 0m, exp_alerts: []}
+      - alertname: CairnDiskDamage
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: cairn-bad, severity: warning, instance: a}
+            exp_annotations:
+              summary: The scrub has found damage on a disk of a.
+              runbook_url: docs/operations.md#cairndiskdamage
+
+  - interval: 1m
+    input_series:
+      - {series: 'cairn_s3_requests_total{job="cairn-good",status="2xx"}', values: '0+900x20'}
+      - {series: 'cairn_s3_requests_total{job="cairn-good",status="501"}', values: '0+100x20'}
+      - {series: 'cairn_s3_requests_total{job="cairn-good",status="5xx"}', values: '0+9x20'}
+      - {series: 'cairn_s3_requests_total{job="cairn-bad",status="2xx"}', values: '0+900x20'}
+      - {series: 'cairn_s3_requests_total{job="cairn-bad",status="501"}', values: '0+100x20'}
+      - {series: 'cairn_s3_requests_total{job="cairn-bad",status="5xx"}', values: '0+11x20'}
+    alert_rule_test:
+      - {alertname: CairnRequestsFail, eval_time: 9m, exp_alerts: []}
+      - alertname: CairnRequestsFail
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {job: cairn-bad, severity: critical}
+            exp_annotations:
+              summary: More than 1 % of the requests fail.
+              runbook_url: docs/operations.md#cairnrequestsfail
+
+  - interval: 1m
+    input_series:
+      - {series: 'cairn_limit_used{job="cairn-good",instance="a",limit="open_files"}', values: '89x17'}
+      - {series: 'cairn_limit_capacity{job="cairn-good",instance="a",limit="open_files"}', values: '100x17'}
+      - {series: 'cairn_limit_used{job="cairn-bad",instance="a",limit="open_files"}', values: '91x17'}
+      - {series: 'cairn_limit_capacity{job="cairn-bad",instance="a",limit="open_files"}', values: '100x17'}
+    alert_rule_test:
+      - {alertname: CairnLimitReached, eval_time: 14m, exp_alerts: []}
+      - alertname: CairnLimitReached
+        eval_time: 17m
+        exp_alerts:
+          - exp_labels: {job: cairn-bad, severity: warning, instance: a, limit: open_files}
+            exp_annotations:
+              summary: a uses more than 90 % of the limit open_files.
+              runbook_url: docs/operations.md#cairnlimitreached
+
+  - interval: 1m
+    input_series:
+      - {series: 'cairn_certificate_expiry_timestamp_seconds{job="cairn-good",instance="a"}', values: '2678400x12'}
+      - {series: 'cairn_certificate_expiry_timestamp_seconds{job="cairn-bad",instance="a"}', values: '2505600x12'}
+    alert_rule_test:
+      - {alertname: CairnCertificateExpires, eval_time: 9m, exp_alerts: []}
+      - alertname: CairnCertificateExpires
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {job: cairn-bad, severity: warning, instance: a, certificate: process}
+            exp_annotations:
+              summary: The certificate of a expires within 30 days.
+              runbook_url: docs/operations.md#cairncertificateexpires
+
+  - interval: 1m
+    input_series:
+      - {series: 'cairn_authority_expiry_timestamp_seconds{job="cairn-good",instance="a"}', values: '2678400x12'}
+      - {series: 'cairn_authority_expiry_timestamp_seconds{job="cairn-bad",instance="a"}', values: '2505600x12'}
+    alert_rule_test:
+      - {alertname: CairnCertificateExpires, eval_time: 9m, exp_alerts: []}
+      - alertname: CairnCertificateExpires
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {job: cairn-bad, severity: warning, instance: a, certificate: authority}
+            exp_annotations:
+              summary: An authority that a trusts expires within 30 days.
+              runbook_url: docs/operations.md#cairncertificateexpires
+
+  - interval: 1m
+    input_series:
+      - {series: 'cairn_https_certificate_expiry_timestamp_seconds{job="cairn-good",instance="a",port="s3"}',
+         values: '2678400x12'}
+      - {series: 'cairn_https_certificate_expiry_timestamp_seconds{job="cairn-bad",instance="a",port="s3"}',
+         values: '2505600x12'}
+    alert_rule_test:
+      - {alertname: CairnCertificateExpires, eval_time: 9m, exp_alerts: []}
+      - alertname: CairnCertificateExpires
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {job: cairn-bad, severity: warning, instance: a, port: s3, certificate: https}
+            exp_annotations:
+              summary: A certificate of the s3 port of a expires within 30 days.
+              runbook_url: docs/operations.md#cairncertificateexpires
+
+  - interval: 1m
+    input_series:
+      - {series: 'cairn_clock_timestamp_seconds{job="cairn-good",instance="a"}', values: '4+60x20'}
+      - {series: 'cairn_clock_timestamp_seconds{job="cairn-bad",instance="a"}', values: '-6+60x20'}
+    alert_rule_test:
+      - {alertname: CairnClockDrifts, eval_time: 9m, exp_alerts: []}
+      - alertname: CairnClockDrifts
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {job: cairn-bad, severity: warning, instance: a}
+            exp_annotations:
+              summary: The clock of a differs from that of Prometheus by more than 5 s.
+              runbook_url: docs/operations.md#cairnclockdrifts
+
+  - interval: 1m
+    input_series:
+      - {series: 'cairn_access_log_lost_lines_total{job="cairn-good",instance="a"}', values: '4x3'}
+      - {series: 'cairn_access_log_lost_lines_total{job="cairn-bad",instance="a"}', values: '4 5x9'}
+    alert_rule_test:
+      - {alertname: CairnAccessLogLosesLines, eval_time: 0m, exp_alerts: []}
+      - alertname: CairnAccessLogLosesLines
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: cairn-bad, severity: warning, instance: a}
+            exp_annotations:
+              summary: The access log of a has lost lines.
+              runbook_url: docs/operations.md#cairnaccesslogloseslines
+
+  - interval: 1m
+    input_series:
+      - {series: 'cairn_task_panics_total{job="cairn-good",instance="a"}', values: '0x3'}
+      - {series: 'cairn_task_panics_total{job="cairn-bad",instance="a"}', values: '0 1x9'}
+    alert_rule_test:
+      - {alertname: CairnTaskPanicked, eval_time: 0m, exp_alerts: []}
+      - alertname: CairnTaskPanicked
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: cairn-bad, severity: warning, instance: a}
+            exp_annotations:
+              summary: A task of a has ended because of a bug.
+              runbook_url: docs/operations.md#cairntaskpanicked

@@ -1,0 +1,5 @@
+apiVersion: 1
+providers:
+  - name: Cairn
+    type: file
+    options: {path: /etc/cairn-dashboards}
