@@ -12,6 +12,7 @@ import pytest
 
 from harness.deployment import Cluster, Server, start_deployment
 from harness.files import real_tree
+from harness.images import Podman, obstacle_to_containers
 from harness.steady_load import COUNTS_PREFIX
 
 HERE = Path(__file__).parent
@@ -28,6 +29,7 @@ def pytest_addoption(parser):
 def pytest_configure(config):
     config.addinivalue_line("markers", "heavy: takes minutes; runs after the fast tests")
     config.addinivalue_line("markers", "faults: kills its own processes and wipes their data; runs last")
+    config.addinivalue_line("markers", "kubernetes: needs the tools of Kubernetes; `make test` runs it alone")
     config.addinivalue_line("markers", "client(name): needs this client program or library")
     config.addinivalue_line("markers", "xdist_group(name): tests that must run in the same test process")
     config.pluginmanager.register(Distribution())
@@ -49,14 +51,6 @@ class Distribution:
     def pytest_configure_node(node):
         """Gives every worker process the same seed."""
         node.workerinput["seed"] = node.config.stash[SEED]
-
-
-def pytest_itemcollected(item):
-    """Groups tests by the store that they share. With several test processes, each shared store then runs in only one
-    of them. Tests that start their own store can run in any process."""
-    kind = kind_of(item)
-    if kind in KINDS:
-        item.add_marker(pytest.mark.xdist_group(kind))
 
 
 SEED = pytest.StashKey()
@@ -239,6 +233,18 @@ def remove_bucket(s3, name):
 def tree(work_directory):
     """A directory tree of at least 5,000 real files."""
     return real_tree(work_directory / "tree")
+
+
+@pytest.fixture(scope="session")
+def podman(work_directory):
+    """podman with a store of its own, which has both images of the binary under test."""
+    if obstacle := obstacle_to_containers():
+        pytest.skip(obstacle)
+    engine = Podman(work_directory / "podman")
+    try:
+        yield engine.load_images()
+    finally:
+        engine.close()
 
 
 @pytest.fixture

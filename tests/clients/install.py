@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Installs the clients that are not Python packages.
 
-From Debian: s3cmd, rclone, restic, Chromium, HAProxy and nginx.
-From their own registries: the SDKs for JavaScript, Go and Java.
+From Debian: s3cmd, rclone, restic, Chromium, Prometheus, HAProxy, nginx, podman, QEMU and systemd.
+From their own registries: the SDKs for JavaScript, Go and Java, and MinIO's mc.
 Skips everything that is installed already. Without root and without sudo, prints the command to run as root, and fails.
 Packages and built drivers go to ~/.cache/cairn, so that nothing is written to the source tree.
 """
@@ -20,6 +20,7 @@ CACHE = Path.home() / ".cache" / "cairn"
 NPM_DIRECTORY = CACHE / "npm"
 GO_DIRECTORY = CACHE / "go-driver"
 JAVA_DIRECTORY = CACHE / "java-driver"
+MC_DIRECTORY = CACHE / "mc"
 DEBIAN_COMMANDS = {
     "s3cmd": "s3cmd",
     "rclone": "rclone",
@@ -33,23 +34,36 @@ DEBIAN_COMMANDS = {
     "/usr/sbin/haproxy": "haproxy",
     "/usr/sbin/nginx": "nginx",
     "openssl": "openssl",
+    "promtool": "prometheus",
+    "podman": "podman",
+    "/usr/sbin/runc": "runc",
+    "/usr/lib/cni/bridge": "containernetworking-plugins",
+    "/usr/lib/cni/dnsname": "golang-github-containernetworking-plugin-dnsname",  # containers find each other by name
+    "/usr/sbin/dnsmasq": "dnsmasq-base",
+    "/usr/sbin/iptables": "iptables",
+    "ip": "iproute2",
+    "curl": "curl",
+    "busybox": "busybox-static",
+    "qemu-x86_64": "qemu-user",
+    "systemd-analyze": "systemd",
 }
 
 
 def main():
     """Installs what is missing. Returns exit status 0 if everything is there afterwards."""
-    failed = install_debian_packages()
+    failed = install_debian_packages(DEBIAN_COMMANDS)
     failed += install_javascript() if shutil.which("npm") else []
     failed += built(GO_DIRECTORY, HERE / "go", build_go) if shutil.which("go") else []
     failed += built(JAVA_DIRECTORY, HERE / "java", build_java) if shutil.which("mvn") else []
+    failed += install_mc()
     for failure in failed:
         print(f"install: {failure}", file=sys.stderr)
     return 1 if failed else 0
 
 
-def install_debian_packages():
+def install_debian_packages(commands):
     """Installs missing commands with apt; returns an error text for each that is still missing."""
-    packages = [package for command, package in DEBIAN_COMMANDS.items() if not shutil.which(command)]
+    packages = [package for command, package in commands.items() if not shutil.which(command)]
     if not packages:
         return []
     line = ["apt-get", "install", "-y", "--no-install-recommends", *packages]
@@ -60,12 +74,10 @@ def install_debian_packages():
     subprocess.run([*privilege, "apt-get", "update", "-q"], check=False, env=environment)
     subprocess.run([*privilege, *line], check=False, env=environment)
     # Debian starts a newly installed server, nginx on port 80. The tests need only the programs.
-    servers = [package for package in packages if package in ("haproxy", "nginx")]
+    servers = [package for package in packages if package in ("haproxy", "nginx", "prometheus", "containerd")]
     if servers and Path("/run/systemd/system").is_dir():
         subprocess.run([*privilege, "systemctl", "disable", "--now", *servers], check=False)
-    return [
-        f"{package} could not be installed" for command, package in DEBIAN_COMMANDS.items() if not shutil.which(command)
-    ]
+    return [f"{package} could not be installed" for command, package in commands.items() if not shutil.which(command)]
 
 
 def become_root():
@@ -76,6 +88,16 @@ def become_root():
     if sudo and subprocess.run([sudo, "-n", "true"], check=False, capture_output=True).returncode == 0:
         return [sudo, "-n"]
     return None
+
+
+def install_mc():
+    """Installs MinIO's client from conda-forge if micromamba is there. Otherwise compiles it, which takes minutes."""
+    program = MC_DIRECTORY / "bin" / "mc"
+    if not program.exists() and shutil.which("micromamba"):
+        succeeds(["micromamba", "create", "-q", "-y", "-p", MC_DIRECTORY, "-c", "conda-forge", "minio-client"], HERE)
+    if not program.exists() and shutil.which("go"):
+        succeeds(["env", f"GOBIN={program.parent}", "go", "install", "github.com/minio/mc@latest"], HERE)
+    return [] if program.exists() else ["MinIO's mc could not be installed"]
 
 
 def install_javascript():

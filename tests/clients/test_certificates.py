@@ -186,6 +186,9 @@ def test_a_node_cannot_pose_as_another(cluster):
     wait_for_refusal("storage-1", register(claim, "storage-1", "storage"), "register a node")
     wait_for_refusal("storage-1", register(claim, "storage-2", "storage"), "register a node")
     wait_for_refusal("storage-1", register(b"new", "storage-1", "metadata"), "register a node")
+    for role in ("storage", "gateway", "metadata"):
+        # A second node under the caller's own name would outlive the removal of the first.
+        wait_for_refusal(f"{role}-1", register(b"second", f"{role}-1", role), "register a node")
     assert not refusals("storage-2", register(claim, "storage-2", "storage"))
     wait_for_refusal("storage-1", lambda node: submit(node, "RegisterDisk", {4: victim}, ROOT_SHARD), "register a disk")
     wait_for_refusal("storage-1", lambda node: node.call("metadata/report", encode({1: victim})), "act as node")
@@ -297,3 +300,20 @@ def test_the_authority_and_all_certificates_change_under_load(own_cluster, full_
         shown = connect(process, authority.operator).stream.getpeercert(binary_form=True)
         assert shown == ssl.PEM_cert_to_DER_cert((authority.directory / process["name"] / "tls.crt").read_text())
     assert all(node["up"] for node in cluster.admin.status()["nodes"])
+
+
+def test_config_check_names_every_unusable_certificate(tmp_path):
+    authority = Authority(tmp_path).create()
+    own, other = authority.issue("gateway", "own"), authority.issue("storage", "other")
+
+    def check(folder):
+        settings = {"certificates": folder, "metadata": "meta:7000", "cluster-key-file": "key"}
+        for prefix in ("tls", "admin-tls"):
+            settings |= {f"{prefix}-certificate": own / "tls.crt", f"{prefix}-key": folder / "tls.key"}
+        (tmp_path / "gateway.toml").write_text("".join(f'{key} = "{value}"\n' for key, value in settings.items()))
+        return run([cairn_binary(), "config", "check", "gateway", "--config", tmp_path / "gateway.toml"], check=False)
+
+    assert check(own).returncode == 0
+    said = check(other).stderr
+    assert b"the role gateway was expected" in said and said.count(b"the key does not belong") == 2
+    assert check(tmp_path / "missing").stderr.count(b"No such file") == 3

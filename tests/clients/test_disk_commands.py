@@ -2,6 +2,7 @@
 
 import os
 import shutil
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -155,6 +156,17 @@ def test_disks_that_were_removed_by_mistake_are_admitted_again(own_server):
         server.admin.show("disk", "admit", str(number))
     wait_until(lambda: not wrong_or_missing(server, bucket, expected), "everything reads again", 60)
     wait_until_healed(server)
+
+
+def test_parallel_replacements_lose_no_blob_without_consent(own_server):
+    server = own_server.start()
+    create_filled_bucket(server)
+    server.admin.heal_status()
+    # The commands run before the healer has noticed that the disks are away.
+    unmount(server.disks()[3:])
+    with ThreadPoolExecutor() as pool:
+        results = list(pool.map(lambda disk: server.admin.command("disk", "replace", disk, check=False), "456"))
+    assert any(b"would be lost for good" in done.stderr for done in results), results
 
 
 def test_a_fenced_disk_is_admitted_only_if_it_passes_the_test_write(own_server):

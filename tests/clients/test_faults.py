@@ -175,7 +175,8 @@ def test_two_wiped_storage_nodes_of_six_lose_no_object(own_cluster):
     for process in victims:
         for directory in process["data"]:
             empty(Path(directory))
-    cluster.start_processes(victims)
+    cluster.start_processes(victims, ready=False)
+    wait_until(lambda: all(cluster.admin_of(victim).serving() for victim in victims), "the wiped nodes serve", 60)
     assert_all_read(cluster, bucket, expected)
     expected |= put_when_possible(cluster, bucket, [(f"after/{n}", SIZES[n % len(SIZES)]) for n in range(10)])
     assert_all_read(cluster, bucket, expected)

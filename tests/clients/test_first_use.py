@@ -1,5 +1,6 @@
 """The first steps of a new user: configuration, credentials, directories, starting and stopping."""
 
+import contextlib
 import json
 import os
 import signal
@@ -202,12 +203,9 @@ def test_root_keys_can_come_from_files(start_server, tmp_path):
         ("AKNEWCOMER0000000000", "short", "root-secret-key: has 5 characters, not 8 to 128"),
         ("", "a-long-enough-secret", "root-access-key: is empty"),
         ("ab", "a-long-enough-secret", "root-access-key: must be 3 to 128"),
-        ("minioadmin", "minioadmin", "root-secret-key: is the access key itself"),
-        ("admin", "password", "root-secret-key: is publicly known"),
-        ("AKNEWCOMER0000000000", "RustFSAdmin", "root-secret-key: is publicly known"),
     ],
 )
-def test_a_weak_root_key_pair_is_refused_with_the_reason(start_server, tmp_path, access, secret, reason):
+def test_a_malformed_root_key_pair_is_refused_with_the_reason(start_server, tmp_path, access, secret, reason):
     environment = clean_environment(CAIRN_ROOT_ACCESS_KEY=access, CAIRN_ROOT_SECRET_KEY=secret)
     daemon = start_server("disk{1...6}", environment)
     assert daemon.wait(GONE_SECONDS) != 0
@@ -215,6 +213,28 @@ def test_a_weak_root_key_pair_is_refused_with_the_reason(start_server, tmp_path,
     assert not list(tmp_path.glob("disk*")), "the server created directories"
     daemon = start_server()
     wait_ready(daemon.admin, daemon)
+
+
+@pytest.mark.parametrize(
+    ("access", "secret", "reason"),
+    [
+        ("minioadmin", "minioadmin", "is the access key itself"),
+        ("admin", "password", "is publicly known"),
+        ("AKNEWCOMER0000000000", "RustFSAdmin", "is publicly known"),
+    ],
+)
+def test_only_a_single_server_takes_a_well_known_secret_and_warns_at_each_start(
+    start_server, tmp_path, access, secret, reason
+):
+    """test_minio_dropin.py tests the refusal on public addresses."""
+    weak = clean_environment(CAIRN_ROOT_ACCESS_KEY=access, CAIRN_ROOT_SECRET_KEY=secret)
+    cluster = run([cairn_binary(), "cluster", "up", "--dir", tmp_path / "cluster"], weak, GONE_SECONDS, check=False)
+    assert cluster.returncode != 0 and f"root-secret-key: {reason}" in cluster.stderr.decode()
+    for starts, environment in enumerate([weak, clean_environment()], 1):
+        daemon = start_server("disk1", environment)
+        wait_ready(daemon.admin, daemon)
+        assert daemon.stop() == 0
+        assert daemon.log_path.read_text().count(f"INSECURE: THE ROOT SECRET IS EASY TO GUESS: it {reason}") == starts
 
 
 @pytest.mark.parametrize("milliseconds", [5, 20, 40, 80, 160, 320])
@@ -238,12 +258,14 @@ def read_key_pair(path):
     return lines["CAIRN_ROOT_ACCESS_KEY"], lines["CAIRN_ROOT_SECRET_KEY"]
 
 
-def test_the_log_of_a_first_start_has_no_warnings_and_shows_how_to_upload(start_server, tmp_path):
-    daemon = start_server("disk1")
+@pytest.mark.parametrize("data", ["disk1", "disk{1...6}"], ids=["one", "six"])
+def test_the_log_of_a_first_start_has_no_warnings_and_shows_how_to_upload(start_server, tmp_path, data):
+    daemon = start_server(data)
     wait_ready(daemon.admin, daemon)
     assert daemon.stop() == 0
     log = daemon.log()
     assert not [line for line in log.splitlines() if " WARN " in line or " ERROR " in line], log
+    assert ("all 6 data directories are on one device" in log) == (data != "disk1")
     for word in (daemon.endpoint, str(tmp_path / "disk1" / "root-credentials"), "s3 cp"):
         assert word in log
 
@@ -508,3 +530,24 @@ def test_deleted_objects_are_garbage_collected(store, s3, bucket):
     s3.put_object(Bucket=bucket, Key="object", Body=b"z" * 3_000_000)
     s3.delete_object(Bucket=bucket, Key="object")
     wait_until(lambda: store.admin.status()["garbage_rows"] == 0, "the garbage table is empty", 120)
+
+
+def test_an_idle_server_sleeps_between_its_shared_wake_ups(own_server):
+    """Most of an idle server's CPU time goes into waking up. Timers of single tasks would leave no such pause."""
+    own_server.start()
+    threads = Path(f"/proc/{own_server.daemon.pid}/task")
+
+    def run_times():
+        times = {}
+        for thread in threads.iterdir():
+            with contextlib.suppress(OSError):
+                times[thread.name] = (thread / "schedstat").read_text()
+        assert times
+        return times
+
+    def no_thread_runs():
+        before = run_times()
+        time.sleep(0.3)
+        return run_times() == before
+
+    wait_until(no_thread_runs, "all threads sleep for 0.3 seconds", 60)

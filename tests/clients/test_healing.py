@@ -150,6 +150,26 @@ def test_the_data_of_a_dead_storage_node_is_rebuilt_on_the_others(own_cluster):
     assert_all_read(cluster, bucket, expected)
 
 
+def test_a_storage_node_is_held_drained_and_removed(own_cluster):
+    own_cluster.storage_count, own_cluster.gateway_count = 5, 1
+    cluster = own_cluster.start()
+    bucket, expected = create_filled_bucket(cluster)
+
+    def line():
+        return next(node for node in cluster.admin.show("node", "list") if node["name"] == "storage-1")
+
+    wait_until(lambda: len(cluster.admin.heal_status()["disks"]) == 5, "all disks are listed", 30)
+    node = str(line()["node"])
+    cluster.admin.show("node", "hold", node, "--for", "2h")
+    assert wait_until(lambda: line()["held_minutes"], "the hold is shown", 30) in (119, 120)
+    assert "drain it first" in cluster.admin.refusal("node", "remove", node)
+    cluster.admin.show("node", "drain", node)
+    remove = ("node", "remove", node)
+    wait_until(lambda: cluster.admin.command(*remove, check=False).returncode == 0, "it is removed", HEAL_SECONDS)
+    cluster.kill_processes(cluster.processes("storage")[:3])
+    assert_all_read(cluster, bucket, expected)
+
+
 def test_a_wiped_metadata_node_is_replaced_under_load(own_cluster):
     cluster = own_cluster.start()
     bucket = create_bucket(cluster)
@@ -202,7 +222,8 @@ def test_a_cluster_of_two_storage_nodes_survives_the_loss_of_each_in_turn(own_cl
     assert_all_read(cluster, bucket, expected)
     expected |= put_when_possible(cluster, bucket, [(f"one-node/{number}", 300_000) for number in range(10)])
     wait_until(lambda: endangered_blobs(cluster), "blobs on one node are in danger", 30)
-    cluster.start_processes([victim])
+    cluster.start_processes([victim], seconds=2 * HEAL_SECONDS)
+    assert cluster.admin.show("heal", "verify")["can_lose"] == {}, "the node is ready only after the blobs are spread"
     wait_until_healed(cluster, 2 * HEAL_SECONDS)
     cluster.kill_processes(cluster.processes("storage")[1:2])
     assert_all_read(cluster, bucket, expected)

@@ -211,7 +211,7 @@ def test_the_admin_command_verifies_the_certificate_of_the_server(secure):
 @pytest.mark.parametrize(
     ("flags", "message"),
     [
-        ("--admin-listen 192.0.2.1:9001", "other than loopback needs TLS"),
+        ("--admin-listen 192.0.2.1:9002", "other than loopback needs TLS"),
         ("--tls-certificate first.crt", "tls-key: must name one file for each"),
         ("--tls-certificate first.crt --tls-key buckets.key", "does not belong to the certificate"),
         ("--tls-certificate missing.crt --tls-key first.key", "missing.crt"),

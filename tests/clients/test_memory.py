@@ -1,6 +1,8 @@
-"""Many large uploads at once: all of them finish, and the gateway stays within its memory limit."""
+"""Many large uploads at once: all of them finish, and the process stays within its memory limit."""
 
 import hashlib
+import socket
+import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -8,8 +10,11 @@ import pytest
 
 from conftest import KINDS
 from harness.files import pattern
+from harness.memory_group import MemoryGroup
+from harness.processes import cairn_binary, clean_environment, run
 from harness.raw_http import Request, connect, read_response
-from harness.signing import UNSIGNED
+from harness.signing import UNSIGNED, plain
+from harness.steady_load import COUNTS_PREFIX
 
 MIB = 1024 * 1024
 UPLOADS = 256
@@ -39,8 +44,7 @@ def peak_bytes(pid):
     return int(next(line for line in status.splitlines() if line.startswith("VmHWM:")).split()[1]) * 1024
 
 
-@ON_A_CLUSTER
-def test_256_uploads_at_once_stay_within_the_memory_limit_of_a_gateway(store, s3, bucket):
+def upload_at_once(store, bucket):
     block = pattern(MIB, 1)
     digest = hashlib.md5(block * (UPLOAD_BYTES // MIB)).hexdigest()
     connections = [begin(store, bucket, f"upload/{number}", UPLOAD_BYTES) for number in range(UPLOADS)]
@@ -55,11 +59,9 @@ def test_256_uploads_at_once_stay_within_the_memory_limit_of_a_gateway(store, s3
         answers = list(pool.map(upload, connections))
     assert {answer.status for answer in answers} == {200}, [str(answer) for answer in answers if answer.status != 200][:3]
     assert {answer.header("etag") for answer in answers} == {f'"{digest}"'}
-    assert peak_bytes(store.processes("gateway")[0]["pid"]) < GATEWAY_BYTES_MAX
 
 
-@ON_A_CLUSTER
-def test_256_interrupted_uploads_stay_within_the_memory_limit_of_a_gateway(store, s3, bucket):
+def interrupt_uploads(store, bucket):
     block = pattern(MIB, 2)
     connections = [begin(store, bucket, f"broken/{number}", DECLARED_BYTES) for number in range(UPLOADS)]
 
@@ -70,5 +72,70 @@ def test_256_interrupted_uploads_stay_within_the_memory_limit_of_a_gateway(store
 
     with ThreadPoolExecutor(UPLOADS) as pool:
         list(pool.map(feed, connections))
+
+
+@ON_A_CLUSTER
+def test_256_uploads_at_once_stay_within_the_memory_limit_of_a_gateway(store, bucket):
+    upload_at_once(store, bucket)
+    assert peak_bytes(store.processes("gateway")[0]["pid"]) < GATEWAY_BYTES_MAX
+
+
+@ON_A_CLUSTER
+def test_256_interrupted_uploads_stay_within_the_memory_limit_of_a_gateway(store, s3, bucket):
+    interrupt_uploads(store, bucket)
     assert peak_bytes(store.processes("gateway")[0]["pid"]) < GATEWAY_BYTES_MAX
     assert s3.list_objects_v2(Bucket=bucket)["KeyCount"] == 0
+
+
+@pytest.fixture
+def small_container():
+    try:
+        group = MemoryGroup(512 * MIB)
+    except OSError as error:
+        pytest.skip(f"needs the right to make a control group with a memory limit: {error}")
+    yield group
+    group.remove()
+
+
+def upload_small_objects(store, bucket):
+    """Fills the caches, logs and write buffers of the metadata with 128 MiB of inline objects."""
+    body = pattern(16 * 1024, 3)
+
+    def upload(number):
+        with begin(store, bucket, f"small/{number}", len(body)) as connection:
+            connection.sendall(body)
+            return read_response(connection, "PUT").status
+
+    with ThreadPoolExecutor(32) as pool:
+        assert set(pool.map(upload, range(8192))) == {200}
+
+
+def stall_downloads(store, bucket):
+    """Starts 400 downloads that nobody reads. Then finishes the last one, which began when no memory was free."""
+    connections = [connect(store.address) for _ in range(400)]
+    for number, connection in enumerate(connections):
+        request = plain("GET", f"/{bucket}/upload/{number % UPLOADS}", store.host)
+        connection.sendall(store.signer().sign(request).to_bytes())
+        assert connection.recv(1, socket.MSG_PEEK)
+    assert read_response(connections[-1], "GET").body == pattern(MIB, 1) * (UPLOAD_BYTES // MIB)
+    for connection in connections:
+        connection.close()
+
+
+def test_a_server_with_512_mib_survives_the_upload_tests(small_container, own_server, full_form):
+    command = [*small_container.launcher, cairn_binary(), "config", "print", "server"]
+    printed = run(command, clean_environment(CAIRN_DATA="d")).stdout
+    assert b"# memory is not set: here it is 512MiB" in printed
+    own_server.launcher = small_container.launcher
+    server = own_server.start()
+    server.s3().create_bucket(Bucket="tight")
+    for load in [upload_small_objects, upload_at_once, stall_downloads, *([interrupt_uploads] if full_form else [])]:
+        load(server, "tight")
+        print(f"{COUNTS_PREFIX}{load.__name__} in 512 MiB: peak of {peak_bytes(server.daemon.pid) // MIB} MiB")
+    if full_form:
+        suites = [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "test_multipart.py", "test_real_tree.py"]
+        run(suites, clean_environment(CAIRN_TEST_ENDPOINT=server.endpoint), 800, cwd=Path(__file__).parent)
+    server.daemon.require_running()
+    # The recovery after a crash must fit into the same memory.
+    server.kill()
+    assert server.start().s3().list_objects_v2(Bucket="tight", Prefix="upload/")["KeyCount"] == UPLOADS

@@ -1,5 +1,6 @@
 """Metadata members go missing, return, move and are replaced. Small clusters lose a node."""
 
+import json
 import os
 import re
 import shutil
@@ -56,8 +57,9 @@ def start(tmp_path):
     """Starts `cairn` with arguments in the background. Kills these processes after the test."""
     daemons = []
 
-    def start_one(*arguments):
-        daemons.append(Daemon([cairn_binary(), *arguments], tmp_path / f"{len(daemons)}.log", clean_environment()))
+    def start_one(*arguments, prefix=()):
+        command = [*prefix, cairn_binary(), *arguments]
+        daemons.append(Daemon(command, tmp_path / f"{len(daemons)}.log", clean_environment()))
         return daemons[-1]
 
     yield start_one
@@ -73,7 +75,7 @@ def new_address():
 
 def metadata_arguments(authority, directory, address, contacts):
     addresses = ["--node-listen", address, "--admin-listen", new_address(), "--metadata", ",".join(contacts)]
-    certificates = authority.issue("metadata", "port-" + address.split(":")[1])
+    certificates = authority.issue("metadata", "at-" + re.sub("[.:]", "-", address))
     return ["metadata", "--data", directory, "--certificates", certificates, *addresses]
 
 
@@ -195,6 +197,24 @@ def test_cluster_init_waits_for_nodes_and_can_be_repeated_after_a_failure(start,
     run([cairn_binary(), *init_arguments(authority, tmp_path, addresses)], clean_environment(**pair))
 
 
+def test_one_dns_name_leads_to_all_metadata_nodes(start, tmp_path):
+    port, hosts = free_port(), ["127.0.0.2", "127.0.0.3", "127.0.0.4"]
+    shared, addresses = f"metadata.test:{port}", [f"{host}:{port}" for host in hosts]
+    (tmp_path / "hosts").write_text("".join(f"{host} metadata.test\n" for host in hosts))
+    # Each process gets this file as its private /etc/hosts.
+    script = 'mount --bind "$0" /etc/hosts && RESOLV_MULTI=on exec "$@"'
+    prefix = ["unshare", "--map-root-user", "--mount", "sh", "-c", script, tmp_path / "hosts"]
+    authority = Authority(tmp_path / "certificates").create()
+    nodes = [start(*metadata_arguments(authority, tmp_path / one, one, [shared]), prefix=prefix) for one in addresses]
+    wait_until(lambda: all("frame: started" in node.log() for node in nodes), "all nodes listen", 30)
+    init = start(*init_arguments(authority, tmp_path, [shared]), prefix=prefix)
+    assert init.wait() == 1 and "stands for several metadata nodes" in init.log()
+    run([cairn_binary(), *init_arguments(authority, tmp_path, addresses)])
+    for address in addresses:
+        peers, others = tmp_path / address / "peers", set(addresses) - {address}
+        wait_until(lambda: set(peers.read_text().split()) == others, "the node has found both peers", 30)
+
+
 def test_cluster_up_finishes_a_first_start_that_was_killed(own_cluster):
     cluster = own_cluster
     cluster.storage_count = 1
@@ -259,6 +279,30 @@ def test_a_removed_metadata_node_that_returns_sets_its_state_aside_and_is_added_
     wait_for_three_voters(cluster)
     cluster.kill_processes([first])
     wait_until_served(cluster, bucket, expected)
+
+
+def test_a_restarted_storage_node_avoids_the_members_that_a_recovery_gave_up(own_cluster):
+    own_cluster.storage_count = own_cluster.gateway_count = 1
+    cluster = own_cluster.start()
+    survivor, *old = cluster.processes("metadata")
+    [storage] = cluster.processes("storage")
+    cluster.kill_processes([survivor, *old])
+    done = run([cairn_binary(), "admin", "metadata", "recover", "--json", "--data", survivor["data"][0]])
+    shards = json.loads(done.stdout)["shards"]
+    assert [(one["shard"], one["member"], one["lost_members"]) for one in shards] == [(n, 1, [2, 3]) for n in range(9)]
+    cluster.start_processes([survivor])
+    wait_until((Path(storage["data"][0]) / "given-up").exists, "the storage node has noted the recovery", 30)
+
+    cluster.kill_processes(cluster.processes())
+    cluster.start_processes(old)  # they elect a leader of their own
+    cluster.start_processes([storage], ready=False)
+    admin = cluster.admin_of(storage)
+    wait_until(lambda: admin.serving() or "metadata does not answer" in admin.health("serving")[1], "a verdict", 30)
+    assert not admin.serving() and admin.status()["cluster"] is None
+    cluster.start_processes([survivor])
+    wait_until(admin.ready, "the storage node follows the survivor", 30)
+    for process in old:
+        wait_until(lambda: "quarantined" in cluster.admin_of(process).health("ready")[1], "an old node stops", 30)
 
 
 def test_three_nodes_read_and_write_with_one_down(own_cluster):

@@ -6,8 +6,9 @@ from pathlib import Path
 
 import pytest
 
+from harness.deployment import configure
 from harness.kept_data import data_directories
-from harness.processes import cairn_binary, run
+from harness.processes import Daemon, cairn_binary, run
 from harness.releases import (
     NEW,
     OLD,
@@ -125,8 +126,11 @@ def test_the_comparison_of_members_notices_a_field_that_is_written_before_finish
     with running(STAND_IN_WRITING_EARLY):
         own_cluster.restart("metadata-1")
     assert shards_that_differ(own_cluster) == []
+    assert own_cluster.admin.status()["diverged_shards"] == []
     s3.put_object(Bucket="early", Key="key", Body=b"body")
-    assert len(shards_that_differ(own_cluster)) == 1
+    (differing,) = shards_that_differ(own_cluster)
+    problem = f"the members of shard {differing['shard']} have different rows".encode()
+    wait_until(lambda: problem in own_cluster.admin.command("status").stdout, "the status names the shard", 10)
 
 
 def test_finish_waits_for_every_metadata_node_but_not_for_a_stopped_gateway(own_cluster):
@@ -143,6 +147,51 @@ def test_finish_waits_for_every_metadata_node_but_not_for_a_stopped_gateway(own_
         cluster.start_processes([cluster.process("metadata-3")])
     assert b"can still come back" in upgrade_command(cluster, "status").stdout
     assert b"is finished" in upgrade_command(cluster, "finish").stdout
+
+
+def test_finish_sees_an_old_gateway_under_a_shared_name_and_is_completed_after_an_interruption(own_cluster):
+    cluster = own_cluster
+    cluster.storage_count = 1
+    with running(OLD):
+        cluster.start()
+    assert cluster.admin.status()["upgrade"] is None
+    configure(cluster.process("gateway-1"), "certificates", f'"{cluster.authority.directory / "gateway-2"}"')
+    with running(NEW):
+        for name in ("gateway-1", "storage-1", "metadata-1", "metadata-2", "metadata-3"):
+            cluster.restart(name)
+    assert "gateway-2 has release" in refusal_of_finish(cluster)
+    assert b"is not finished: the old release can still come back" in cluster.admin.command("status").stdout
+    cluster.stop_processes([cluster.process("gateway-2")])
+
+    # `finish` waits for a node that cannot mark its directory, and is killed meanwhile.
+    first, _, third = (Path(process["data"][0]) for process in cluster.processes("metadata"))
+    old_format = format_of(first)
+    (third / "format.new").mkdir()
+    command = [cairn_binary(), "cluster", "upgrade", "finish", *cluster.operator_arguments()]
+    finish = Daemon(command, cluster.directory / "finish.log")
+    try:
+        wait_until(lambda: finish.require_running() and format_of(first) > old_format, "a node is marked", 30)
+    finally:
+        finish.kill()
+    assert {shard["format"] for shard in upgrade_status(cluster)["shards"]} == {old_format}
+    assert (first / "finishing").exists()
+    assert b"was interrupted, run it again" in cluster.admin.command("status").stdout
+    cluster.s3().create_bucket(Bucket="meanwhile")
+
+    # The unmarked directory admits the old release, but the process ends as soon as it reaches the root shard.
+    unmarked = cluster.process("metadata-3")
+    cluster.stop_processes([unmarked])
+    (third / "format.new").rmdir()
+    with running(OLD):
+        done = run([cairn_binary(), "metadata", "--config", unmarked["config"]], check=False, seconds=60)
+    assert done.returncode == 1 and b"install release" in done.stdout + done.stderr
+    with running(NEW):
+        cluster.start_processes([unmarked])
+
+    assert b"is finished" in upgrade_command(cluster, "finish").stdout
+    assert {shard["format"] for shard in upgrade_status(cluster)["shards"]} == {old_format + 1}
+    assert cluster.admin.status()["upgrade"] is None
+    wait_until(lambda: not (first / "finishing").exists(), "the node admits the next release", 10)
 
 
 def start_server(server, release, awaited_line):
@@ -184,3 +233,12 @@ def test_a_server_can_go_back_until_it_finishes_its_upgrade_by_itself(own_server
 def test_a_new_server_begins_with_the_newest_format(own_server):
     start_server(own_server, NEW, "started")
     assert_old_server_is_refused(own_server)
+
+
+def test_a_disk_with_a_damaged_format_file_is_used_and_marked_again(own_server):
+    server = own_server.start()
+    server.stop()
+    (server.disks()[-1] / "format").write_text("garbage")
+    server.start()
+    wait_until(lambda: format_of(server.disks()[-1]) == format_of(server.disks()[0]), "the disk is marked", 30)
+    wait_until(lambda: {disk["state"] for disk in server.admin.status()["disks"]} == {"active"}, "all disks work", 30)

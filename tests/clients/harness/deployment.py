@@ -18,6 +18,7 @@ from .processes import (
     cairn_binary,
     clean_environment,
     free_port,
+    http_answer,
     http_status,
     http_url,
     pid_alive,
@@ -162,8 +163,16 @@ class Admin:
         assert done.returncode == 1, (words, done.stdout, done.stderr)
         return done.stderr.decode()
 
+    def health(self, check):
+        """Returns the status and the reason of a health check, such as "ready"."""
+        return http_answer(f"{self.url}/health/{check}")
+
+    def serving(self):
+        """Returns whether this process serves, even if it has yet to catch up."""
+        return http_status(f"{self.url}/health/serving") == 200
+
     def ready(self):
-        """Returns whether this process is ready to serve."""
+        """Returns whether this process serves and has caught up."""
         return http_status(f"{self.url}/health/ready") == 200
 
     def live(self):
@@ -178,6 +187,7 @@ class Server(Deployment):
     disk_count = DISK_COUNT
     domain = DOMAIN
     segment_size = SEGMENT_SIZE
+    launcher = ()  # a command that prepares the process, then executes its arguments
 
     def __init__(self, directory, data=None, extra=()):
         self.directory = Path(directory)
@@ -200,6 +210,7 @@ class Server(Deployment):
             disk.mkdir(parents=True, exist_ok=True)
         self.daemon = Daemon(
             [
+                *self.launcher,
                 cairn_binary(),
                 "server",
                 "--data",

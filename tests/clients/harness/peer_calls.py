@@ -92,15 +92,23 @@ class GrpcConnection:
         self._send(SETTINGS, 0, 0, b"")
         self._send(WINDOW_UPDATE, 0, 0, (1 << 30).to_bytes(4, "big"))
 
-    def call(self, method, head=b""):
+    def announce(self, length):
+        """Begins a call whose message has this length. `send` continues the message."""
         self.call_id += 2
         headers = {":method": "POST", ":scheme": "http", ":authority": "peer", ":path": "/cairn.rpc.v1.Peer/Call"}
         headers["content-type"] = "application/grpc"
         literals = "".join(f"\0{chr(len(name))}{name}{chr(len(value))}{value}" for name, value in headers.items())
         self._send(HEADERS, END_HEADERS, self.call_id, literals.encode())
+        self.send(length.to_bytes(5, "big"))
+
+    def send(self, piece, flags=0):
+        self._send(DATA, flags, self.call_id, piece)
+
+    def call(self, method, head=b""):
         request = encode({1: method, 2: 5_000, 3: head})
-        self._send(DATA, END_STREAM, self.call_id, len(request).to_bytes(5, "big") + request)
-        outcome = decode(self._receive_body()[5:])
+        self.announce(len(request))
+        self.send(request, END_STREAM)
+        outcome = decode(self.receive_body()[5:])
         if outcome[1]:
             return Answer(b"".join(decode(outcome[1][0])[1]))
         fields = decode(outcome[2][0])
@@ -110,7 +118,7 @@ class GrpcConnection:
         header = len(content).to_bytes(3, "big") + bytes([kind, flags]) + call_id.to_bytes(4, "big")
         self.stream.sendall(header + content)
 
-    def _receive_body(self):
+    def receive_body(self):
         body = b""
         while len(header := self.reader.read(9)) == 9:
             kind, flags, content = header[3], header[4], self.reader.read(int.from_bytes(header[:3], "big"))

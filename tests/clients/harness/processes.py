@@ -54,16 +54,21 @@ def free_port():
                 continue
 
 
-def http_status(url):
-    """Returns the status of a GET, or None if nobody answers."""
+def http_answer(url):
+    """Returns the status and the body of a GET. The status is None if nobody answers."""
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     try:
         with opener.open(url, timeout=5) as response:
-            return response.status
+            return response.status, response.read().decode("utf-8", "replace")
     except urllib.error.HTTPError as error:
-        return error.code
+        return error.code, error.read().decode("utf-8", "replace")
     except OSError:
-        return None
+        return None, ""
+
+
+def http_status(url):
+    """Returns the status of a GET, or None if nobody answers."""
+    return http_answer(url)[0]
 
 
 def http_url(address):

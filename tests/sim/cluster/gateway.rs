@@ -24,7 +24,7 @@ pub(super) async fn start(host: SimNode, metadata: Vec<SimNode>, secrets: Arc<Se
     let cluster = registration::cluster(&client, deadline()).await;
     let profile = registration::profile(&host, S3_PORT, "gateway");
     let node = registration::node(&client, cluster.cluster, profile, deadline()).await;
-    let owner = SessionOwner { node, purpose: "gateway".to_owned() };
+    let owner = SessionOwner::new(node, "gateway");
     let session = WriterSession::open(client, owner, deadline()).await.expect("the cluster takes its writers");
     let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone(), Security::NONE));
     let directory = Arc::new(StorageDirectory::new(context.clone(), transport, BTreeMap::new()));

@@ -14,7 +14,7 @@ use super::{BUCKET, Fixture, LARGE, body, simulate, status_of};
 
 /// Changes the bucket's configuration; returns once every shard has recorded it.
 async fn change(fixture: &Fixture, change: SetBucketDocument) {
-    let owner = SessionOwner { node: NodeId(1), purpose: "test".to_owned() };
+    let owner = SessionOwner::new(NodeId(1), "test");
     let session = WriterSession::open(fixture.cluster.catalog.clone(), owner, deadline()).await;
     let session = session.expect("the cluster takes its writers");
     let change = SetBucketDocument { bucket: bucket_id(&fixture.cluster, BUCKET).await, ..change };

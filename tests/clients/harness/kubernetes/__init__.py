@@ -1,0 +1,1 @@
+"""A real Kubernetes on this machine, its tools, and Cairn installed in it."""

@@ -1,0 +1,47 @@
+"""Takes commands and files out of the documentation, so that tests run them as written."""
+
+import re
+import tempfile
+import textwrap
+from pathlib import Path
+
+from . import processes
+
+CHECKOUT = Path(__file__).resolve().parents[3]
+OPERATIONS = "docs/operations.md"
+BASH = ["bash", "-e", "-o", "pipefail", "-c"]
+HEADING_OR_BLOCK = re.compile(r"^(#+) ([^\n]+)$|^ *```(\w*)\n(.*?)^ *```$", re.MULTILINE | re.DOTALL)
+
+
+def blocks(heading, language="sh", page=OPERATIONS):
+    """Returns the fenced blocks of a section, including those of its subsections."""
+    found, open_headings = [], {}
+    for marks, title, kind, text in HEADING_OR_BLOCK.findall((CHECKOUT / page).read_text()):
+        if marks:
+            open_headings = {level: name for level, name in open_headings.items() if level < len(marks)}
+            open_headings[len(marks)] = title
+        elif kind == language and heading in open_headings.values():
+            found.append(textwrap.dedent(text))
+    return found
+
+
+def block(heading, words="", language="sh", page=OPERATIONS, replace=None):
+    """Returns the one block of a section that contains `words`. `replace` maps parts of the block, such as a path or a
+    port, to the test's own values."""
+    found = [text for text in blocks(heading, language, page) if words in text]
+    assert len(found) == 1, f"{page} has {len(found)} {language} blocks with {words!r} under {heading!r}"
+    text = found[0]
+    for old, new in (replace or {}).items():
+        text = text.replace(old, str(new))
+    return text
+
+
+def run(heading, words="", page=OPERATIONS, replace=None, environment=None, **options):
+    """Runs a block with bash, with the binary under test as `cairn`. Returns the output. Fails if any command fails.
+    The options are those of `processes.run`."""
+    script = block(heading, words, page=page, replace=replace)
+    environment = environment or processes.clean_environment()
+    with tempfile.TemporaryDirectory() as commands:
+        Path(commands, "cairn").symlink_to(Path(processes.cairn_binary()).absolute())
+        done = processes.run([*BASH, script], {**environment, "PATH": f"{commands}:{environment['PATH']}"}, **options)
+    return (done.stdout + done.stderr).decode()

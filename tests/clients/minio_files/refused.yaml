@@ -1,0 +1,35 @@
+# Cairn must refuse each of these services, and name the reason.
+services:
+  old-volume:
+    image: minio/minio
+    command: server /data
+    volumes: ["./data-of-minio:/data"]
+
+  kms:
+    image: minio/minio
+    command: server /data
+    environment: ["MINIO_KMS_SECRET_KEY=main:never-printed"]
+
+  notify:
+    image: minio/minio
+    command: server /data
+    environment: ["MINIO_NOTIFY_WEBHOOK_ENDPOINT_MAIN=http://app/never-printed"]
+
+  identity:
+    image: minio/minio
+    command: server /data
+    environment: ["MINIO_IDENTITY_OPENID_CLIENT_SECRET=never-printed"]
+
+  # Without credentials, this service relies on minioadmin.
+  public:
+    image: minio/minio
+    command: server /data --certs-dir /certs
+    volumes: ["./certs:/certs:ro"]
+    networks: [public]
+
+networks:
+  default: {}
+  public:
+    ipam:
+      config:
+        - subnet: 203.0.113.0/28

@@ -1,0 +1,89 @@
+"""The chart's output. These tests need no running Kubernetes."""
+
+import pytest
+
+from harness.images import CAIRN
+from harness.kubernetes.chart import CHART, MANIFESTS, MODES, objects, render, rendered_files
+from harness.kubernetes.tools import BIN
+from harness.processes import run
+
+pytestmark = pytest.mark.kubernetes
+
+
+def pod_of(rendered, role):
+    return rendered["StatefulSet", f"cairn-{role}"]["spec"]["template"]
+
+
+@pytest.mark.parametrize("mode", MODES)
+def test_the_manifests_for_kustomize_equal_the_chart(mode):
+    run([BIN / "helm", "lint", "--strict", CHART, "--values", MANIFESTS / mode / "values.yaml"])
+    files = [path for path in (MANIFESTS / mode).iterdir() if path.stem not in ("values", "kustomization")]
+    assert {path: path.read_text() for path in files} == rendered_files(mode), "run: python -m harness.kubernetes.chart"
+
+
+def test_the_chart_names_the_image_of_this_release_and_renders_no_secret():
+    rendered = objects({})
+    assert pod_of(rendered, "storage")["spec"]["containers"][0]["image"] == CAIRN
+    assert "Secret" not in {kind for kind, _ in rendered}
+
+
+@pytest.mark.parametrize(
+    "values, named",
+    [({"storage": {"replica": 4}}, "replica"), ({"mode": "one"}, "/mode"), ({"metadata": {"replicas": 2}}, "minimum")],
+)
+def test_wrong_values_are_refused(values, named):
+    with pytest.raises(AssertionError, match=named):
+        render(values)
+
+
+def test_configuration_becomes_variables_and_that_of_a_role_wins():
+    shared = {"domain": ["a.test", "b.test"], "connections-max": 1_000_000, "path-style": True}
+    pod = pod_of(objects({"config": shared, "gateway": {"config": {"path-style": False}}}), "gateway")
+    variables = {variable["name"]: variable.get("value") for variable in pod["spec"]["containers"][0]["env"]}
+    wanted = {"CAIRN_DOMAIN": "a.test,b.test", "CAIRN_CONNECTIONS_MAX": "1000000", "CAIRN_PATH_STYLE": "false"}
+    assert wanted.items() <= variables.items()
+
+
+def test_without_zones_the_chart_needs_no_rights_outside_its_namespace():
+    rendered = objects({"zoneLabel": "", "monitoring": {"podMonitor": True, "labels": {"release": "metrics"}}})
+    assert {item["metadata"].get("namespace") for item in rendered.values()} == {"cairn"}
+    assert rendered["PodMonitor", "cairn"]["metadata"]["labels"]["release"] == "metrics"
+
+
+def test_the_job_may_only_read_secrets_if_all_of_them_are_provided():
+    rules = objects({"secrets": {"root": "a", "clusterKey": "b", "authority": "c"}})["Role", "cairn-setup"]["rules"]
+    assert [rule["verbs"] for rule in rules if "secrets" in rule["resources"]] == [["get"]]
+
+
+def selects(selector, labels):
+    return selector.get("matchLabels", {}).items() <= labels.items()
+
+
+def open_ports(rendered, namespace, labels):
+    """Returns the ports that the network policy opens to a pod."""
+
+    def admits(peer):
+        spaces = peer.get("namespaceSelector", {"matchLabels": {"kubernetes.io/metadata.name": "cairn"}})
+        pods = peer.get("podSelector", {})
+        return selects(spaces, {"kubernetes.io/metadata.name": namespace}) and selects(pods, labels)
+
+    rules = rendered["NetworkPolicy", "cairn"]["spec"]["ingress"]
+    passed = [rule for rule in rules if not rule.get("from") or any(map(admits, rule["from"]))]
+    return {port["port"] for rule in passed for port in rule["ports"]}
+
+
+def test_the_network_policy_opens_only_s3_to_strangers():
+    rendered = objects({})
+    pods = [item["spec"]["template"] for item in rendered.values() if "template" in item.get("spec", {})]
+    ports = {port["containerPort"] for pod in pods for port in pod["spec"]["containers"][0].get("ports", [])}
+    assert len(pods) == 5
+    for labels in (pod["metadata"]["labels"] for pod in pods):
+        assert selects(rendered["NetworkPolicy", "cairn"]["spec"]["podSelector"], labels)
+        assert open_ports(rendered, "cairn", labels) == ports
+        assert open_ports(rendered, "other", labels) == {9000}
+    assert open_ports(rendered, "monitoring", {}) == {9000, 9002}
+
+    shop = {"podSelector": {"matchLabels": {"app": "shop"}}}
+    closed = objects({"networkPolicy": {"adminFrom": [], "s3From": [shop]}})
+    assert open_ports(closed, "monitoring", {}) == set()
+    assert open_ports(closed, "cairn", {"app": "shop"}) == {9000}

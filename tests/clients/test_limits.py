@@ -1,0 +1,60 @@
+"""The keys for limits take effect, and `memory` is divided as docs/operations.md says."""
+
+import re
+from pathlib import Path
+
+from harness.files import pattern
+from harness.processes import cairn_binary, clean_environment, run
+from harness.raw_http import connect, read_response
+from harness.signing import plain
+from harness.waiting import wait_until
+
+MIB = 1024 * 1024
+
+
+def computed(memory):
+    settings = clean_environment(CAIRN_DATA="d{1...6}", CAIRN_MEMORY=memory)
+    printed = run([cairn_binary(), "config", "print", "server"], settings).stdout.decode()
+    return dict(re.findall(r"# (\S+) is not set: here it is (\S+)", printed))
+
+
+def test_the_table_in_sizing_shows_the_real_defaults():
+    page = (Path(__file__).parents[2] / "docs" / "operations.md").read_text()
+    table = page[page.index("| `memory` | 512MiB") :].partition("\n\n")[0]
+    totals, *rows = re.findall(r"\| `(\S+)`[^|]*\| (\S+) \| (\S+) \| (\S+) \|", table)
+    for column in (1, 2, 3):
+        assert computed(totals[column]) == {row[0]: row[column] for row in rows}
+
+
+def test_parts_that_exceed_the_budget_are_refused():
+    settings = clean_environment(CAIRN_DATA="d", CAIRN_MEMORY="512MiB", CAIRN_UPLOAD_MEMORY="1GiB")
+    done = run([cairn_binary(), "config", "check", "server"], settings, check=False)
+    assert done.returncode == 1 and b"memory: the process has 512 MiB" in done.stderr
+
+
+def test_slow_clients_are_cut_off_after_the_configured_times(own_server):
+    own_server.extra = ["--idle-timeout", "1s", "--upload-timeout", "1s", "--download-timeout", "1s"]
+    server = own_server.start()
+    server.s3().create_bucket(Bucket="slow")
+    server.s3(retries=3).put_object(Bucket="slow", Key="large", Body=pattern(MIB, 1) * 32)
+    with connect(server.address) as idle, connect(server.address) as upload, connect(server.address) as download:
+        upload.sendall(server.signer().sign(plain("PUT", "/slow/k", server.host, body=b"late")).head_bytes())
+        download.sendall(server.signer().sign(plain("GET", "/slow/large", server.host)).to_bytes())
+        # All defaults are 30 seconds or more.
+        idle.settimeout(20)
+        upload.settimeout(20)
+        assert idle.recv(1) == b""
+        assert read_response(upload, "PUT").error_code() == "RequestTimeout"
+        established = f":{server.port:04X} 0100007F:{download.getsockname()[1]:04X} 01 "
+        wait_until(lambda: established not in Path("/proc/net/tcp").read_text(), "the download is cut off", 20)
+
+
+def test_downloads_without_memory_return_the_right_bytes(own_server):
+    own_server.extra = ["--download-memory", "1MiB"]
+    server, body = own_server.start(), pattern(20 * MIB + 5, 2)
+    s3 = server.s3()
+    s3.create_bucket(Bucket="narrow")
+    s3.put_object(Bucket="narrow", Key="k", Body=body, ServerSideEncryption="AES256")
+    holds_all_memory = s3.get_object(Bucket="narrow", Key="k")["Body"]
+    assert s3.get_object(Bucket="narrow", Key="k", Range="bytes=77777-")["Body"].read() == body[77777:]
+    assert holds_all_memory.read() == body

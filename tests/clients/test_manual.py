@@ -1,0 +1,196 @@
+"""An operator follows docs/operations.md on fresh machines. The commands come from the page itself, with its paths and
+addresses, and the processes run under the units of deploy/systemd."""
+
+import re
+import shutil
+
+import pytest
+
+from harness import manual
+from harness.machines import Machine
+from harness.releases import NEW, OLD
+
+pytestmark = pytest.mark.faults
+
+CLUSTER = "A cluster of many processes"
+CURL = (
+    "curl --silent --show-error --fail-with-body --header x-amz-content-sha256:UNSIGNED-PAYLOAD "
+    '--aws-sigv4 "aws:amz:${REGION:-us-east-1}:s3" --user "$CAIRN_ROOT_ACCESS_KEY:$CAIRN_ROOT_SECRET_KEY"'
+)
+BUCKET = "http://127.0.0.1:9000/photos"
+STORE = f"head -c 1M /dev/urandom > cat.jpg; {CURL} -X PUT {BUCKET}; {CURL} -T cat.jpg {BUCKET}/cat.jpg"
+READ_BACK = f"{CURL} {BUCKET}/cat.jpg | cmp - cat.jpg"
+WRITE_AND_READ_BACK = f"{CURL} -T cat.jpg {BUCKET}/another.jpg; {READ_BACK}"
+ROOT_KEY = ". ./root-credentials; export CAIRN_ROOT_ACCESS_KEY CAIRN_ROOT_SECRET_KEY\n"
+
+
+@pytest.fixture
+def new_machine(podman, tmp_path):
+    """Makes machines in one network, with Cairn installed."""
+    machines = []
+
+    def make():
+        machines.append(Machine(podman, tmp_path / f"machine-{len(machines)}", machines[0] if machines else None))
+        machines[-1].follow("Install with systemd", "useradd")
+        return machines[-1]
+
+    yield make
+    journals = [machine.close() for machine in reversed(machines)]
+    for journal in journals:
+        print(journal[-6000:])
+        assert "panicked at" not in journal
+
+
+@pytest.fixture
+def server(new_machine):
+    """A machine on which `cairn server` has stored one object."""
+    machine = new_machine()
+    machine.follow("One server with systemd")
+    machine.run("cp /srv/cairn/disk1/root-credentials .")
+    machine.profile = ROOT_KEY
+    machine.run(STORE)  # without a wait, because systemctl has waited
+    return machine
+
+
+def test_the_first_start_and_the_first_accounts(new_machine):
+    machine = new_machine()
+    machine.run(f"({manual.block('Install and first start', 'cairn server')}) > log 2>&1 &")
+    machine.wait_for("cat log", manual.block("Install and first start", "S3 is served", "text").splitlines()[0])
+    machine.wait_for(manual.block("Look at the status"), "nothing needs attention")
+
+    accounts = "Accounts, users and access keys"
+    machine.profile = manual.block(accounts, "export")
+    machine.follow(accounts, "account create")
+    assert "is attached to user 'alice'" in machine.follow(accounts, "user create")
+    assert '"email":"sales@example.org"' in machine.follow("The admin API")
+
+
+def test_the_service_is_confined_and_comes_back_after_it_hangs(server):
+    process = server.run("systemctl show --value --property MainPID cairn-server").strip()
+    status = server.run(f"cat /proc/{process}/status")
+    assert "Uid:\t0" not in status and "NoNewPrivs:\t1" in status
+    assert re.search(r"^\S+ / \S+ ro,", server.run(f"cat /proc/{process}/mounts"), re.MULTILINE)
+    server.wait_for("systemctl status cairn-server", 'Status: "ready"')
+
+    shorter = "s/^WatchdogSec=.*/WatchdogSec=3s/"
+    server.run(f"sed -i '{shorter}' /etc/systemd/system/cairn-server.service; systemctl daemon-reload")
+    server.run("systemctl restart cairn-server; systemctl kill --signal STOP cairn-server")
+    server.wait_for("journalctl -u 'cairn-*'", "Failed with result 'watchdog'")
+    server.wait_for(WRITE_AND_READ_BACK)
+
+
+def test_a_server_is_upgraded_and_rolled_back(server):
+    def process():
+        return server.run("systemctl show --value --property MainPID cairn-server")
+
+    for release in (NEW, OLD):
+        before = process()
+        server.download(release)
+        server.follow("Upgrade `cairn server`")
+        assert process() != before
+        server.run(f"cmp cairn /usr/local/bin/cairn; {WRITE_AND_READ_BACK}")
+
+
+def test_a_disk_is_added_to_the_running_service_and_becomes_full(server):
+    server.run("mkdir /mnt/disk7; mount -t tmpfs -o size=8G,uid=cairn,mode=700 disk /mnt/disk7")
+    assert "disk 7 (server, /mnt/disk7) is in use" in server.follow("More disks and nodes", "disk add")
+
+    server.run("mount -o remount,size=2G /mnt/disk7")  # less than the reserve that the page names
+    complaint = re.search(r"is full: \D+", manual.block("Full disks", "needs attention", "text")).group()
+    server.wait_for("cairn admin status", f"disk 7 on node 4 {complaint}")
+    server.run(f"{WRITE_AND_READ_BACK}; {CURL} -X DELETE {BUCKET}/another.jpg")
+    assert "failures: 0" in server.follow("Background work", "collect")
+
+    server.run("mount -o remount,size=8G /mnt/disk7")
+    server.wait_for("cairn admin status --check")
+
+
+def test_a_server_recovers_from_a_lost_majority(server):
+    server.run("systemctl stop cairn-server; find /srv/cairn/disk{1,2} -mindepth 1 -delete")
+    server.run("systemctl start --no-block cairn-server")
+    server.wait_for("journalctl -u 'cairn-*'", "waiting for a majority of the metadata members")
+    assert server.run("systemctl show --value --property ActiveState cairn-server") == "activating\n"
+
+    server.run("systemctl stop cairn-server")
+    assert "continues alone" in server.run(manual.block("The majority is lost", "/srv/cairn"), user="cairn")
+    server.run(f"systemctl start cairn-server; {READ_BACK}")
+
+
+def test_a_cluster_is_installed_gets_new_certificates_and_is_upgraded(new_machine):
+    cluster = ThreeMachines([new_machine() for _ in range(3)])
+    cluster.install()
+    cluster.renew_certificates()
+    cluster.upgrade()
+    cluster.revoke_a_certificate()
+
+
+class ThreeMachines:
+    """Each machine has a metadata node and a storage node. The first one also has the gateway and the operator."""
+
+    def __init__(self, machines):
+        self.machines = dict(enumerate(machines, start=1))
+        self.operator = machines[0]
+
+    def install(self):
+        operator = self.operator
+        operator.run("for address in 10.0.{0..2}.{1..3}; do ip address add $address dev lo; done")
+        operator.follow(CLUSTER, "cert init")
+        for number in self.machines:
+            self.start("metadata", number)
+        assert "the cluster is made" in operator.follow(CLUSTER, "cluster init")
+        exports = re.findall(r"^export .*\n", manual.block(CLUSTER, "cluster init"), re.MULTILINE)
+        for number in self.machines:
+            self.start("storage", number)
+        assert "is valid" in operator.follow(CLUSTER, "config check")
+        operator.profile = "".join([*exports, ROOT_KEY, "REGION=eu-central-1\n"])
+        assert "the cluster has 6 disks" in operator.follow(CLUSTER, "cluster grow")
+        self.start("gateway", 1)
+        operator.run(STORE)
+        assert "storage-3" in operator.follow("The admin port", "--certificates")
+
+    def start(self, role, number):
+        """Starts a process from the page's example, which describes the first process of each role."""
+        machine, name = self.machines[number], f"{role}-{number}"
+        config = manual.block(CLUSTER, f"# {role}.toml", "toml", replace={"-1": f"-{number}"})
+        config = re.sub(r'(listen = "10\.0\.\d)\.1', rf"\1.{number}", config)
+        (machine.home / f"{role}.toml").write_text(config)
+        shutil.copytree(self.operator.home / "certificates" / name, machine.home / name)
+        machine.follow("A cluster with systemd", f"cairn-{role}", {f"{role}-1": name})
+
+    def renew_certificates(self):
+        metrics = manual.block("Certificates", "curl").strip()
+        expiry = f"{metrics} --silent | grep ^cairn_certificate_expiry_timestamp_seconds"
+        self.operator.run(f"{expiry} > old-expiry")
+        self.operator.follow("Renew certificates")
+        for machine in self.machines.values():
+            for file in machine.root.glob("etc/cairn/*/*"):
+                shutil.copyfile(self.operator.home / "certificates" / file.parent.name / file.name, file)
+        self.operator.wait_for(f"{expiry} | grep --invert-match --fixed-strings --file old-expiry")
+
+    def upgrade(self):
+        heading, operator = "Upgrade a cluster", self.operator
+        operator.profile += manual.block(heading, "export")
+        status = manual.block(heading, "$ cairn cluster upgrade status", "text")
+        finish = manual.block(heading, "$ cairn cluster upgrade finish", "text")
+        status_command, *_, way_back = status.removeprefix("$ ").splitlines()
+
+        self.change_release(self.machines[2], NEW)
+        assert "no upgrade is under way" not in operator.run(status_command)
+        self.change_release(self.machines[2], OLD)
+        operator.wait_for(status_command, "no upgrade is under way")
+        for machine in self.machines.values():
+            self.change_release(machine, NEW)
+        operator.wait_for(status_command, way_back)
+        assert "is finished" in operator.run(finish.removeprefix("$ ").splitlines()[0])
+        operator.run(WRITE_AND_READ_BACK)
+
+    def change_release(self, machine, release):
+        machine.download(release)
+        machine.follow("Upgrade a cluster", "systemctl")
+        self.operator.wait_for("cairn admin status --check")
+        self.operator.run(READ_BACK)
+
+    def revoke_a_certificate(self):
+        self.operator.follow("Revoke a certificate")
+        self.operator.wait_for("cairn admin status", "(storage-3) does not answer")
+        self.operator.run(READ_BACK)

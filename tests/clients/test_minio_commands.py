@@ -1,0 +1,332 @@
+"""Cairn's own `minio`, `mc` and `curl`, outside of containers."""
+
+import json
+import os
+import shlex
+import socket
+import tempfile
+import threading
+from contextlib import contextmanager
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from pathlib import Path
+
+import pytest
+from botocore.exceptions import ClientError
+
+from harness import manual
+from harness.processes import Daemon, cairn_binary, clean_environment, free_port, http_status, run
+from harness.waiting import wait_until
+from test_minio_dropin import buckets, change_times, client
+
+pytestmark = [
+    pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="starts its own processes"),
+    pytest.mark.xdist_group("minio-commands"),
+]
+
+USER, PASSWORD = "tester", "-with/odd@signs:+"
+ROOT = {"MINIO_ROOT_USER": USER, "MINIO_ROOT_PASSWORD": PASSWORD}
+TREE = {"a b+c%20&<ü>.txt": b"odd", "empty": b"", "css/site.css": b"p {}"}
+MIB = 1 << 20
+
+
+@pytest.fixture(scope="module")
+def links():
+    """A folder with the three commands. Anybody may enter it, because servers keep data here after dropping root."""
+    with tempfile.TemporaryDirectory(prefix="cairn-minio-") as folder:
+        os.chmod(folder, 0o755)
+        for name in ("minio", "mc", "curl"):
+            Path(folder, name).symlink_to(cairn_binary())
+        yield Path(folder)
+
+
+@contextmanager
+def minio(links, data, **variables):
+    """Runs `minio server`, and yields its URL."""
+    address = f"127.0.0.1:{free_port()}"
+    command = [links / "minio", "server", links / data, "--address", address, "--console-address", "127.0.0.1:0"]
+    environment = clean_environment(HOME=str(links), **{"CAIRN_ADMIN_LISTEN": "127.0.0.1:0", **variables})
+    daemon = Daemon(command, links / f"{data}.log", environment)
+    try:
+        wait_until(lambda: daemon.require_running() and http_status(f"http://{address}"), "the server answers", 90)
+        yield f"http://{address}"
+    finally:
+        daemon.kill()
+
+
+@pytest.fixture(scope="module")
+def url(links):
+    with minio(links, "shared", **ROOT) as url:
+        yield url
+
+
+@pytest.fixture
+def boto(url):
+    return client(url, USER, PASSWORD)
+
+
+@pytest.fixture
+def sh(links, url, tmp_path):
+    """A function that runs a script and returns its output. The script has the folder `tree` and the alias `s`."""
+    for name, content in TREE.items():
+        (tmp_path / "tree" / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / "tree" / name).write_bytes(content)
+    alias = url.replace("//", f"//{USER}:{PASSWORD}@")
+    environment = clean_environment(HOME=str(tmp_path), PATH=f"{links}:{os.environ['PATH']}", MC_HOST_s=alias)
+
+    def sh(script, status=0, **variables):
+        done = run(["bash", "-ec", script], {**environment, **variables}, check=False, cwd=tmp_path)
+        output = (done.stdout + done.stderr).decode()
+        assert done.returncode == status, output
+        return output
+
+    return sh
+
+
+def keys(s3, bucket):
+    return {entry["Key"] for entry in s3.list_objects_v2(Bucket=bucket).get("Contents", [])}
+
+
+@contextmanager
+def scripted_server(*answers):
+    """Answers each request with the next of these byte strings. Yields its URL and the headers of the requests."""
+    seen = []
+
+    class Handler(BaseHTTPRequestHandler):
+        def do_GET(self):
+            seen.append(self.headers)
+            self.wfile.write(b"HTTP/1.0 " + answers[len(seen) - 1])
+
+        do_HEAD = do_GET
+
+    with HTTPServer(("127.0.0.1", 0), Handler) as server:
+        threading.Thread(target=server.serve_forever, args=[0.02], daemon=True).start()
+        try:
+            yield f"http://127.0.0.1:{server.server_port}", seen
+        finally:
+            server.shutdown()
+
+
+def test_a_changed_root_pair_replaces_the_old_one_and_the_default_never_returns(links, tmp_path):
+    (tmp_path / "env").write_text(f'# keys\nexport MINIO_ROOT_USER="{USER}"\nMINIO_ROOT_PASSWORD=another-secret\n')
+    pairs = [("minioadmin", "minioadmin"), (USER, PASSWORD), (USER, "another-secret")]
+    for variables, valid in [({}, 0), (ROOT, 1), ({"MINIO_CONFIG_ENV_FILE": str(tmp_path / "env")}, 2), ({}, 2)]:
+        with minio(links, "changing", **variables) as url:
+            assert buckets(client(url, *pairs[valid])) == []
+            for old in pairs[:valid]:
+                with pytest.raises(ClientError, match="InvalidAccessKeyId|SignatureDoesNotMatch"):
+                    buckets(client(url, *old))
+
+
+def test_a_second_root_key_in_the_variables_disables_the_default(links, sh):
+    admin = f"127.0.0.1:{free_port()}"
+    with minio(links, "second", CAIRN_ADMIN_LISTEN=admin):
+        create = f"{cairn_binary()} admin key create --json --endpoint http://{admin} 2>errors"
+        key = json.loads(sh(create, CAIRN_ROOT_ACCESS_KEY="minioadmin", CAIRN_ROOT_SECRET_KEY="minioadmin"))
+    user, password = key["access_key"], key["secret_key"]
+    with minio(links, "second", MINIO_ROOT_USER=user, MINIO_ROOT_PASSWORD=password) as url:
+        assert buckets(client(url, user, password)) == []
+        with pytest.raises(ClientError, match="InvalidAccessKeyId"):
+            buckets(client(url))
+
+
+@pytest.mark.parametrize("command", ["metadata restore backup", "metadata recover", "metadata remove 1", "root-key"])
+def test_only_root_is_refused_in_the_directory_of_an_ordinary_user(sh, tmp_path, command):
+    is_root = os.geteuid() == 0
+    if is_root:
+        os.chown(tmp_path / "tree", 65532, 65532)
+    assert ("belongs to uid" in sh(f"{cairn_binary()} admin {command} --data tree", 1)) == is_root
+
+
+def test_a_deleted_bucket_does_not_come_back_from_its_folder(links):
+    for folder in ("bare", "filled/inner", "lost+found"):
+        (links / "folders" / folder).mkdir(parents=True)
+    for expected in (["bare", "filled"], []):
+        with minio(links, "folders") as url:
+            assert buckets(client(url)) == expected
+            for name in expected:
+                client(url).delete_bucket(Bucket=name)
+    assert (links / "folders/filled/inner").exists()
+    assert "filled do not become objects" in (links / "folders.log").read_text()
+
+
+@pytest.mark.parametrize(
+    ("script", "reason"),
+    [
+        ("MINIO_ROOT_USER=alone minio server data", "must be set together"),
+        ("MINIO_API_ROOT_ACCESS=off minio server data", "remove MINIO_API_ROOT_ACCESS"),
+        ("MINIO_POLICY_PLUGIN_URL=http://opa minio server data", "remove MINIO_POLICY_PLUGIN_URL"),
+        ("MINIO_ROOT_USER_FILE=/nowhere minio server data", "cannot read /nowhere"),
+        ("MINIO_DEFAULT_BUCKETS=abc:pubic minio server data", "is not one of none, download"),
+        ("MINIO_DEFAULT_BUCKETS=No_Name minio server data", "cannot be the name of a bucket"),
+        ("minio server 'http://minio{1...4}/data'", "must be local directories"),
+        ("$CAIRN server --data data,old --listen 127.0.0.1:0 --admin-listen 127.0.0.1:0", "old holds MinIO's data"),
+    ],
+)
+def test_a_refused_start_changes_nothing(sh, tmp_path, script, reason):
+    (tmp_path / "old/.minio.sys").mkdir(parents=True)
+    before = change_times(tmp_path)
+    assert reason in sh(script, 1, CAIRN=cairn_binary())
+    assert change_times(tmp_path) == before
+
+
+def test_an_alias_is_stored_only_if_its_keys_work(sh, url, tmp_path):
+    assert "SignatureDoesNotMatch" in sh(f"mc alias set new {url} {USER} wrong-secret", 1)
+    assert "mc alias set" in sh("mc mb new/bucket", 1)
+    sh(f"mc config --quiet host add new {url}/ {USER} {shlex.quote(PASSWORD)} --api s3v4; mc ready new; mc ls new")
+    assert json.loads(sh("mc admin info --json new"))["mode"] == "online"
+    assert "cairn admin" in sh("mc admin user add new ann secret-of-ann", 1)
+    assert (tmp_path / ".mc/config.json").stat().st_mode & 0o077 == 0
+    assert "new" not in sh("mc alias rm new; mc alias list")
+
+
+def test_buckets_are_made_and_removed(sh, boto):
+    sh("mc mb s/made; mc mb -p s/made/; mc mb s/made/folder; mc stat s/made; mc mb --with-lock s/locked")
+    assert "already own s/made" in sh("mc mb s/made s/second", 1)
+    assert keys(boto, "made") == {"folder/"}
+    assert boto.get_object_lock_configuration(Bucket="locked")["ObjectLockConfiguration"]["ObjectLockEnabled"]
+    assert "keeps versions" in sh("mc version enable s/second; mc rb --force s/second", 1)
+    assert "BucketNotEmpty" in sh("mc rb s/made", 1)
+    assert "`s/made` does not exist" in sh("mc rb --force s/made; mc stat s/made", 1)
+    assert "NoSuchBucket" in sh("mc ls s/made", 1)
+
+
+def test_anonymous_access_is_set_for_each_prefix_and_other_statements_stay(sh, boto, url, tmp_path):
+    deny = {"Effect": "Deny", "Principal": "*", "Action": "s3:DeleteObject", "Resource": "arn:aws:s3:::open/*"}
+    allow = {**deny, "Effect": "Allow", "Action": "s3:GetObject"}
+    (tmp_path / "policy").write_text(json.dumps({"Version": "2012-10-17", "Statement": [deny, allow]}))
+    sh("mc mb s/open; mc mirror tree s/open")
+    for command, statuses in [
+        ("anonymous set-json policy s/open", [200, 200, 403]),
+        ("anonymous set none s/open", [403, 403, 403]),
+        ("policy download s/open/css", [200, 403, 403]),
+        ("policy set public s/open", [200, 200, 200]),
+        ("anonymous set upload s/open", [200, 403, 403]),
+    ]:
+        sh(f"mc {command}")
+        assert [http_status(f"{url}/open/{key}") for key in ("css/site.css", "empty", "")] == statuses, command
+    assert "`upload`" in sh("mc anonymous get s/open; mc cp tree/empty guest/open/gift", MC_HOST_guest=url)
+    assert "still allow anonymous access" in sh("mc anonymous set none s/open")
+    assert "AccessDenied" in sh("mc cp tree/empty guest/open/css/gift", 1, MC_HOST_guest=url)
+    sh("mc anonymous set private s/open/css")
+    assert json.loads(boto.get_bucket_policy(Bucket="open")["Policy"])["Statement"] == [deny]
+
+
+def test_cp_copies_a_folder_or_its_content_and_rm_spares_similar_names(sh, boto):
+    sh("mc mb s/copies; mc cp -r tree s/copies; mc cp --recursive tree/ s/copies/tree2; mc cp -r s/copies/tree back")
+    sh("diff -r tree back/tree")
+    assert keys(boto, "copies") == {f"{folder}/{name}" for folder in ("tree", "tree2") for name in TREE}
+    assert boto.head_object(Bucket="copies", Key="tree/css/site.css")["ContentType"] == "text/css"
+    assert [json.loads(line)["key"] for line in sh("mc ls --json s/copies").splitlines()] == ["tree/", "tree2/"]
+    assert sh("mc cat s/copies/tree/css/site.css") == "p {}"
+    assert "add --recursive" in sh("mc cp tree s/copies", 1)
+    assert "--force" in sh("mc rm -r s/copies", 2)
+    assert "--older-than" in sh("mc rm -r --force --older-than 1d s/copies", 2)
+    assert "names no bucket" in sh("mc rm -r --force s/", 1)
+    sh("mc rm -r --force s/copies/tree; mc rm s/copies/tree2/empty")
+    assert keys(boto, "copies") == {f"tree2/{name}" for name in TREE if name != "empty"}
+
+
+def test_mirror_replaces_and_removes_only_when_asked(sh, boto):
+    sh("mc mb s/mirror; mc mirror tree s/mirror")
+    assert sh("mc mirror --overwrite tree s/mirror") == ""
+    assert "add --overwrite" in sh("printf 'a {}' > tree/css/site.css; rm tree/empty; mc mirror tree s/mirror")
+    assert "no folder" in sh("mc mirror --remove s/mirror/typo s/mirror", 1)
+    sh("mc mirror --remove --exclude 'emp*' tree s/mirror")
+    assert keys(boto, "mirror") == set(TREE) and sh("mc cat s/mirror/css/site.css") == "p {}"
+    sh("mc mirror --overwrite --remove tree s/mirror; mc mirror s/mirror back; diff -r tree back")
+    boto.put_object(Bucket="mirror", Key="newer/site.css", Body=b"b {}")
+    assert sh("mc mirror --overwrite s/mirror/css s/mirror/newer >/dev/null; mc cat s/mirror/newer/site.css") == "a {}"
+
+
+def test_mirror_keeps_the_copies_of_files_that_it_skips(sh, boto):
+    sh("mc mb s/skipped; mc mirror tree s/skipped; mv tree/css .; ln -s ../css tree/css; rm tree/empty")
+    assert "`css` is skipped" in sh("mc mirror --remove tree s/skipped")
+    assert keys(boto, "skipped") == set(TREE) - {"empty"}
+
+
+def test_mirror_refuses_a_source_inside_its_target_and_an_unknown_alias(sh):
+    sh("mc mb s/nested; mc mirror tree s/nested; mc mirror s/nested/css s/nested/cs")
+    for arguments in ("s/nested/css s/nested", "tree/css ./tree"):
+        assert "is inside" in sh(f"mc mirror --remove {arguments}", 1)
+    assert "`new` is not an alias" in sh("mc mirror s new", 1)
+
+
+def one_object(key, version=1):
+    """Returns the answers to a listing and to a GET. The object is old, and its content is the digit `version`."""
+    listing = f"""200 OK\r\n\r\n<ListBucketResult><IsTruncated>false</IsTruncated><Contents><Key>{key}</Key>
+        <Size>1</Size><ETag>"{version}-2"</ETag><LastModified>2020-01-01T00:00:00.{version}Z</LastModified>
+        </Contents></ListBucketResult>"""
+    return listing.encode(), f'200 OK\r\nETag: "{version}-2"\r\n\r\n{version}'.encode()
+
+
+@pytest.mark.parametrize("target", ["s/raced", "back"])
+def test_mirror_notices_a_change_that_is_older_than_the_copy(sh, target):
+    sh("mc mb -p s/raced")
+    for version, is_copied in [(1, True), (2, True), (2, False)]:
+        with scripted_server(*one_object("key", version)) as (other, _):
+            assert ("->" in sh(f"mc mirror --overwrite other/bucket {target}", MC_HOST_other=other)) == is_copied
+        assert sh(f"mc cat {target}/key") == str(version)
+
+
+def test_a_download_spares_the_unfinished_file_of_a_process_with_the_same_id(sh):
+    sh("printf other > .mc-$$-0; exec mc cp tree/css/site.css copy")
+    assert sh("cat .mc-* copy") == "otherp {}"
+
+
+@pytest.mark.parametrize("key", ["../escaped", "a//b", "a/./b"])
+def test_a_key_cannot_leave_the_target_folder_or_take_another_name(sh, tmp_path, key):
+    with scripted_server(*one_object(key)) as (other, _):
+        assert "cannot be a file inside" in sh("mc mirror other/bucket back", 1, MC_HOST_other=other)
+    assert not (tmp_path / "escaped").exists()
+
+
+def test_the_documented_commands_copy_a_whole_server(sh, links, tmp_path, seeded_random):
+    large = seeded_random.randbytes(17 * MIB)
+    (tmp_path / "large.pdf").write_bytes(large)
+    with minio(links, "old", MINIO_DEFAULT_BUCKETS="bare,full", **ROOT) as old, minio(links, "new", **ROOT) as new:
+        source, target = client(old, USER, PASSWORD), client(new, USER, PASSWORD)
+        source.put_object(Bucket="full", Key="folder/")
+        script = manual.block("Copy the objects", "mc mirror")
+        script = script.replace("http://minio:9000", old).replace("http://cairn:9000", new)
+        sh(script, **ROOT)
+        sh("mkdir many; touch many/{1..1001}; mc cp -r many old/full; mc cp --attr owner=ann large.pdf old/full")
+        sh(script, **ROOT)
+        assert buckets(target) == ["bare", "full"]
+        assert sum(page["KeyCount"] for page in target.get_paginator("list_objects_v2").paginate(Bucket="full")) == 1003
+        copy = target.get_object(Bucket="full", Key="large.pdf")
+        metadata = {"owner": "ann", "mc-source-etag": source.head_object(Bucket="full", Key="large.pdf")["ETag"]}
+        assert (copy["ContentType"], copy["Metadata"]) == ("application/pdf", metadata)
+        assert copy["ETag"].endswith('-2"')
+        assert copy["Body"].read() == large
+
+
+def test_a_source_that_breaks_off_leaves_no_file_object_or_upload(sh, boto, tmp_path):
+    head = b"200 OK\r\nContent-Length: %d\r\n\r\n" % (20 * MIB)
+    sh("mc mb s/broken")
+    for target in ("back/", "s/broken"):
+        with scripted_server(head, head + bytes(18 * MIB)) as (source, _):
+            assert "cannot copy" in sh(f"mc cp other/bucket/key {target}", 1, MC_HOST_other=source)
+    assert not list((tmp_path / "back").iterdir()) and not keys(boto, "broken")
+    assert "Uploads" not in boto.list_multipart_uploads(Bucket="broken")
+
+
+def test_mc_retries_and_signs_for_the_region_that_the_server_names(sh):
+    answers = [b"503 Busy\r\n\r\n", b"400 Bad\r\n\r\n<Error><Region>eu-9</Region></Error>", b"200 OK\r\n\r\nhello"]
+    with scripted_server(*answers) as (other, seen):
+        assert sh("mc cat other/bucket/key", MC_HOST_other=other.replace("//", "//user:secret@")) == "hello"
+    assert "/eu-9/s3/" in seen[-1]["Authorization"]
+    with scripted_server(answers[0], answers[2]) as (other, seen):
+        assert "is ready" in sh("mc ready other", MC_HOST_other=other) and len(seen) == 2
+
+
+def test_curl_has_the_exit_statuses_that_health_checks_rely_on(sh, url):
+    assert "AccessDenied" in sh(f"curl {url}/ -X GET -i --connect-timeout 5")
+    assert "403" in sh(f"curl -fsS {url}", 22)
+    assert sh(f"curl -s -o /dev/null -w '%{{http_code}}\\n' {url}/minio/health/live") == "200\n"
+    with socket.socket() as silent:
+        silent.bind(("127.0.0.1", 0))
+        assert sh(f"curl -s -w '%{{http_code}}' 127.0.0.1:{silent.getsockname()[1]}", 7) == "000"
+        silent.listen()
+        sh(f"curl -m 0.1 127.0.0.1:{silent.getsockname()[1]}", 28)
+    with scripted_server(b"503 Busy\r\n\r\n", b"302 Found\r\nLocation: /x\r\n\r\n", b"200 OK\r\n\r\nup") as (other, _):
+        assert sh(f"curl -fL --retry 1 --retry-delay 0.01 {other}") == "up"

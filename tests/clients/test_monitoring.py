@@ -1,0 +1,162 @@
+"""The list of metrics, and the dashboards and alerts of deploy/monitoring with a real Prometheus."""
+
+import json
+import math
+import os
+import re
+import shutil
+import urllib.request
+from contextlib import contextmanager
+from urllib.parse import urlencode
+
+import pytest
+import yaml
+
+from harness.deployment import configure
+from harness.errors import refused
+from harness.manual import CHECKOUT, OPERATIONS
+from harness.processes import Daemon, cairn_binary, free_port, run
+from harness.steady_load import COUNTS_PREFIX, SteadyLoad
+from harness.waiting import wait_until
+
+pytestmark = pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="starts its own processes")
+
+MONITORING = CHECKOUT / "deploy/monitoring"
+RULES = yaml.safe_load((MONITORING / "alerts.yml").read_text())["groups"][0]["rules"]
+REFERENCE = (CHECKOUT / "docs/metrics.md").read_text()
+LABELS = {
+    name: set(re.findall(r"\w+", labels))
+    for name, labels in re.findall(r"^\| `(\w+)` \| (?:counter|gauge|histogram) \|(.*?)\|", REFERENCE, re.MULTILINE)
+}
+LIMITS = set(re.findall(r"^\| `(\w+)` \|[^|]*\|$", REFERENCE, re.MULTILINE))
+OLD_NAMES = dict(re.findall(r"^\| `(\w+)` \| `(\w+)` \|", REFERENCE, re.MULTILINE))
+BUCKET = "watched-bucket"
+
+
+def test_the_page_of_metrics_is_up_to_date():
+    printed = run([cairn_binary(), "config", "metrics"]).stdout.decode()
+    assert printed == REFERENCE, "run: cairn config metrics > docs/metrics.md"
+
+
+def test_the_table_lists_exactly_the_metrics_in_the_code():
+    table, used = CHECKOUT / "cmd/cairn/telemetry/metrics/table.rs", set()
+    for path in {*CHECKOUT.glob("src/**/*.rs"), *CHECKOUT.glob("cmd/**/*.rs")} - {table}:
+        code = path.read_text().partition("mod tests {")[0]
+        used.update(re.findall(r'\(\s*"((?:cairn|process)_\w+)"', code))
+    assert used == set(LABELS)
+
+
+def test_every_alert_has_a_runbook_and_a_passing_test():
+    files = sorted(MONITORING.glob("*_test.yml"))
+    tests = [test for file in files for test in yaml.safe_load(file.read_text())["tests"]]
+    fired = [case["alertname"] for test in tests for case in test["alert_rule_test"] if case["exp_alerts"]]
+    assert sorted(fired) == sorted(rule["alert"] for rule in RULES)
+    for rule in RULES:
+        assert rule["annotations"]["runbook_url"] == f"{OPERATIONS}#{rule['alert'].lower()}"
+        assert f"\n### {rule['alert']}\n" in (CHECKOUT / OPERATIONS).read_text()
+    run(["promtool", "check", "config", "prometheus.yml"], cwd=MONITORING)
+    run(["promtool", "test", "rules", *files], cwd=MONITORING)
+
+
+def fetch(url):
+    with urllib.request.urlopen(url, timeout=30) as response:
+        return response.read()
+
+
+class Prometheus:
+    def __init__(self, address):
+        self.address = address
+
+    def query(self, expression):
+        answer = fetch(f"http://{self.address}/api/v1/query?{urlencode({'query': expression})}")
+        return json.loads(answer)["data"]["result"]
+
+    def numbers(self, expression):
+        numbers = (float(series["value"][1]) for series in self.query(expression))
+        return [number for number in numbers if math.isfinite(number)]
+
+    def alerts(self):
+        """Returns the alerts whose conditions hold now. Leaves out the free space of the machine that runs the test."""
+        return {rule["alert"] for rule in RULES if self.query(rule["expr"])} - {"CairnDiskNearlyFull"}
+
+
+@contextmanager
+def scraping(cluster, directory):
+    """Runs Prometheus with the shipped configuration, but with a shorter interval."""
+    shutil.copy(MONITORING / "alerts.yml", directory)
+    # The interval is also the timeout. A gateway takes 4 s to answer while the metadata is down.
+    (directory / "prometheus.yml").write_text((MONITORING / "prometheus.yml").read_text().replace("15s", "5s"))
+    targets = [process["admin_address"] for process in cluster.processes()]
+    (directory / "targets.yml").write_text(json.dumps([{"targets": targets, "labels": {"__scheme__": "https"}}]))
+    address = f"127.0.0.1:{free_port()}"
+    flags = ["--config.file=prometheus.yml", "--storage.tsdb.path=samples", f"--web.listen-address={address}"]
+    daemon = Daemon(["prometheus", *flags], directory / "log", cwd=directory)
+    try:
+        yield Prometheus(address)
+    finally:
+        daemon.kill()
+
+
+def dashboard_queries():
+    for path in sorted(MONITORING.glob("dashboards/*.json")):
+        dashboard = json.loads(path.read_text())
+        _, job = dashboard["templating"]["list"]
+        yield re.fullmatch(r"label_values\((\w+), job\)", job["query"])[1]
+        for panel in dashboard["panels"]:
+            for target in panel["targets"]:
+                yield target["expr"].replace("$job", "cairn").replace("$__rate_interval", "1m")
+
+
+def alert_queries():
+    """Returns the expressions without their thresholds, so that they also find data in a healthy cluster."""
+    return [re.fullmatch(r"(.*) (?:<|>|==) [\d.]+", rule["expr"], re.DOTALL)[1] for rule in RULES]
+
+
+def check_pages(cluster):
+    """Checks each process's page against Prometheus' rules for names, and against docs/metrics.md."""
+    private = [BUCKET, "steady/", "127.0.0.", cluster.client("sts").get_caller_identity()["Account"]]
+    limits = set()
+    for process in cluster.processes():
+        page = fetch(f"{cluster.admin_of(process).url}/metrics")
+        run(["promtool", "check", "metrics"], input=page)
+        for name, labels in re.findall(r"^(\w+)(.*) \S+$", page.decode(), re.MULTILINE):
+            name = re.sub(r"_(bucket|sum|count)$", "", OLD_NAMES.get(name, name))
+            assert set(re.findall(r'(\w+)="', labels)) - {"le"} == LABELS[name], name
+            assert not any(word in labels for word in private), labels
+            limits.update(re.findall(r'limit="(\w+)"', labels))
+    assert limits == LIMITS
+
+
+def turn_on_optional_metrics(cluster):
+    """Gives one gateway an access log and a certificate for HTTPS."""
+    gateway = cluster.processes("gateway")[0]
+    files = cluster.authority.issue("gateway", gateway["name"])
+    configure(gateway, "admin-tls-certificate", f'"{files}/tls.crt"')
+    configure(gateway, "admin-tls-key", f'"{files}/tls.key"')
+    configure(gateway, "access-log", '"/dev/null"')
+    cluster.restart(gateway["name"])
+
+
+@pytest.mark.faults
+def test_every_query_finds_data_and_a_lost_majority_raises_alerts(own_cluster, tmp_path):
+    own_cluster.storage_count = 3
+    cluster = own_cluster.start()
+    queries = [*dashboard_queries(), *alert_queries()]
+    with scraping(cluster, tmp_path) as prometheus:
+        turn_on_optional_metrics(cluster)
+        cluster.s3().create_bucket(Bucket=BUCKET)
+        with refused(404, "NoSuchKey"):
+            cluster.s3().get_object(Bucket=BUCKET, Key="absent")
+        with SteadyLoad(cluster, BUCKET, "monitoring") as load:
+            for query in queries:
+                wait_until(lambda q=query: prometheus.numbers(q), f"{query} finds data", 60)
+        check_pages(cluster)
+        writes = 'sum(cairn_s3_requests_total{operation="PutObject",status="2xx"})'
+        wait_until(lambda: prometheus.numbers(writes) == [len(load.digests)], "every write is counted once", 30)
+        wait_until(lambda: not prometheus.alerts(), "a healthy cluster has no alert", 60)
+
+        cluster.kill_processes(cluster.processes("metadata")[1:])
+        expected = {"CairnProcessDown", "CairnShardWithoutLeader", "CairnStatusUnknown"}
+        wait_until(lambda: expected <= prometheus.alerts(), f"the conditions of {expected} hold", 60)
+    cluster.kill_everything()
+    print(f"{COUNTS_PREFIX}monitoring: {len(queries)} queries found data, {len(RULES)} of them from alerts")

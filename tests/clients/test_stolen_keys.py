@@ -1,0 +1,184 @@
+"""A thief has a key that the cluster refuses, or no key at all. These tests show that the thief gains nothing."""
+
+import re
+import resource
+import socket
+import ssl
+from contextlib import ExitStack
+from pathlib import Path
+
+import pytest
+
+import test_certificates
+from harness.deployment import Admin
+from harness.load import assert_all_read
+from harness.peer_calls import connect
+from harness.processes import cairn_binary, run
+from harness.waiting import wait_until
+from test_certificates import FILES_SECONDS, OpenConnections, cert_command, servers
+from test_faults import create_bucket, put_when_possible
+
+pytestmark = test_certificates.pytestmark
+
+CLOSED = (ssl.SSLError, ConnectionError)
+
+
+@pytest.fixture
+def cluster(own_cluster):
+    own_cluster.storage_count = own_cluster.gateway_count = 1
+    return own_cluster.start()
+
+
+def revoke(cluster, *names):
+    cluster.authority.command("revoke", *names, *cluster.operator_arguments())
+
+
+def data_file(process, name):
+    return Path(process["data"][0]) / name
+
+
+def recover(process):
+    run([cairn_binary(), "admin", "metadata", "recover", "--data", process["data"][0]])
+
+
+def wait_for_line(process, text, seconds=30):
+    wait_until(lambda: text in Path(process["log"]).read_text(), f"{process['name']} logs {text!r}", seconds)
+
+
+@pytest.mark.parametrize("refusal", ["revoked", "removed"])
+def test_a_starting_process_ignores_a_refused_metadata_node_that_lies(cluster, refusal):
+    *real, thief = cluster.processes("metadata")
+    gateway, storage = cluster.process("gateway-1"), cluster.process("storage-1")
+    bucket, serials = create_bucket(cluster), cluster.authority.serials("current")
+    cluster.stop_processes([thief])
+    expected = put_when_possible(cluster, bucket, [("unknown-to-the-thief", 100)])
+    if refusal == "revoked":
+        revoke(cluster, thief["name"])
+        entry, remembering = serials[thief["name"]], [real[0], storage]
+    else:
+        for noun in ("metadata", "node"):
+            cluster.admin.show(noun, "remove", "3")
+        entry, remembering = thief["name"], [real[0]]
+    for process in [real[1], *remembering]:
+        wait_until(lambda: entry in data_file(process, refusal).read_text(), "the refusal is stored", 10)
+
+    # The thief leads a copy of all shards, and says that the real nodes are given up and revoked.
+    recover(thief)
+    data_file(thief, "revoked").write_text("\n".join(serials[process["name"]] for process in real))
+    cluster.kill_processes([gateway])
+    cluster.start_processes([thief])
+    cluster.start_processes([gateway])
+    assert_all_read(cluster, bucket, expected)
+
+    # A process with a disk remembers the revocation by itself.
+    cluster.kill_processes([*real, storage])
+    for process in remembering:
+        Path(process["log"]).write_text("")
+        cluster.start_processes([process], ready=False)
+        wait_for_line(process, f"cannot call {thief['address']}: the server is refused")
+        cluster.kill_processes([process])
+
+
+def test_revocations_outlive_a_recovery_from_a_member_that_lagged(cluster):
+    survivor, *lost = cluster.processes("metadata")
+    storage = cluster.process("storage-1")
+    heard, missed = (cluster.authority.issue("operator", name) for name in ("heard", "missed"))
+    serial = cluster.authority.serials("current")["heard"]
+    cluster.kill_processes([cluster.process("gateway-1"), storage])
+    cluster.stop_processes([survivor])
+    revoke(cluster, "heard", "missed")
+    cluster.kill_processes(lost)
+    # The survivor's log has neither revocation, but the node had heard of one from the leader.
+    data_file(survivor, "revoked").write_text(serial)
+    recover(survivor)
+    cluster.start_processes([survivor, storage])
+    assert "is revoked" in connect(storage, heard).call("storage/status").refusal
+    assert serial.encode() in cert_command(cluster, "refused").stdout
+    connections = OpenConnections([survivor, storage], missed)
+    cert_command(cluster, "revoke", "--again")
+    connections.wait_for_refusal("is revoked")
+
+
+def test_the_admin_command_refuses_a_revoked_gateway_and_sends_commands_to_no_other_role(cluster):
+    assert "this command needs a gateway" in cluster.admin_of(cluster.process("storage-1")).refusal("user", "list")
+    colleague = Admin(cluster.admin.url, cluster.authority.issue("operator", "colleague"))
+    with_metadata = ["user", "list", *cluster.operator_arguments()[:2]]
+    colleague.command(*with_metadata)
+    connections = OpenConnections(cluster.processes("metadata"), cluster.authority.directory / "gateway-1")
+    revoke(cluster, "gateway-1")
+    reason = "of gateway-1 (role gateway) is revoked"
+    assert reason in cluster.admin.refusal("status")
+    connections.wait_for_refusal("is revoked")
+    assert reason in colleague.refusal(*with_metadata)
+    cluster.kill_processes([*cluster.processes("metadata"), cluster.process("gateway-1")])
+    assert "cannot read the revoked certificates" in colleague.refusal(*with_metadata)
+
+
+def test_a_revoked_key_and_strangers_cannot_use_up_a_server(cluster):
+    node, stolen = cluster.process("metadata-1"), cluster.authority.issue("gateway", "stolen")
+    early, watched = connect(node, stolen), OpenConnections(servers(cluster), stolen)
+    revoke(cluster, "stolen")
+    watched.wait_for_refusal("is revoked")
+    early.announce(16_000_000)
+    with pytest.raises(CLOSED):
+        for _ in range(8):
+            early.send(bytes(16_000))
+        early.receive_body()
+    late = connect(node, stolen)
+    late.announce(16_000_000)
+    assert late.receive_body() == b"", "the call ends before its message has arrived"
+
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    for server in (cluster.process("metadata-2"), cluster.process("storage-1")):
+        method, kept = f"{server['role']}/status", []
+        for _ in range(16):
+            kept.append(connect(server, stolen))
+            assert "is revoked" in kept[-1].call(method).refusal
+        with pytest.raises(CLOSED):
+            connect(server, stolen).call(method)
+
+        with ExitStack() as silent:
+            for source in ["127.0.0.2", "127.0.0.3"] * 600:
+                silent.enter_context(socket.create_connection(server["address"].split(":"), 10, (source, 0)))
+            assert not connect(server, cluster.authority.operator).call(method).refusal
+            wait_for_line(server, "are closed: too many TLS handshakes")
+
+
+def memory_contains(pid, text):
+    with open(f"/proc/{pid}/mem", "rb", buffering=0) as memory:
+        for begin, end in re.findall(r"(?m)^(\w+)-(\w+) rw", Path(f"/proc/{pid}/maps").read_text()):
+            memory.seek(int(begin, 16))
+            if text in memory.read(int(end, 16) - int(begin, 16)):
+                return True
+    return False
+
+
+def test_a_gateway_keeps_no_key_file_in_memory_and_leaves_a_server_that_expires(cluster):
+    def is_up():
+        return next(node["up"] for node in cluster.admin.status()["nodes"] if node["name"] == "storage-1")
+
+    # With its own new certificate, the gateway opens new connections.
+    for name, lifetime in (("storage-1", "12s"), ("gateway-1", "1h")):
+        cluster.authority.command("renew", name, "--valid-for", lifetime)
+        wait_for_line(cluster.process(name), "tls.crt is in use", FILES_SECONDS)
+    assert is_up()
+
+    pid, folder = cluster.process("gateway-1")["pid"], cluster.authority.directory / "gateway-1"
+    certificate, key = ssl.PEM_cert_to_DER_cert((folder / "tls.crt").read_text()), (folder / "tls.key").read_bytes()
+    wait_until(lambda: memory_contains(pid, certificate), "the search finds the certificate", 10)
+    wait_until(lambda: not memory_contains(pid, key), "the key file is wiped", 10)
+
+    wait_until(lambda: not is_up(), "the gateway refuses the expired server", 15)
+
+
+def test_a_storage_node_needs_the_disks_that_belong_to_its_name(cluster, tmp_path):
+    storage = cluster.process("storage-1")
+    cluster.kill_processes([storage])
+
+    def refusal(*flags):
+        done = run([cairn_binary(), "storage", "--config", storage["config"], *flags], seconds=60, check=False)
+        assert done.returncode == 1
+        return done.stdout + done.stderr
+
+    assert b"a node keeps its name" in refusal("--certificates", cluster.authority.issue("storage", "other"))
+    assert b"the name storage-1 belongs to node" in refusal("--data", tmp_path, "--node-advertise", "127.0.0.9:7000")
