@@ -6,10 +6,10 @@
 #   make fix     the only command that edits sources: formatting and lint fixes
 #   make sim SEED=n          one seed of the simulator
 #   make sim-meta SEED=n     one seed twice, logs compared
-#   make s3                  the client suites alone
+#   make s3 [FORM=full]      the client suites alone
 #   make kubernetes          the tests of the chart in a real Kubernetes, also the slow ones
 #   make kubernetes-shell [NODES=3]   a shell in that Kubernetes, for practice
-#   make chaos SCENARIO=x SEED=n   faults on real processes
+#   make chaos [SCENARIO=x] [SEED=n] [FORM=full]   faults on real processes; the full form takes much longer
 #   make bench   the canonical workloads, one table out
 #   make image [ARCH=amd64] [PROFILE=quick]   the container images, as OCI archives
 
@@ -20,7 +20,7 @@ XTASK := sh xtask/bootstrap
 help:
 	@sed -n 's/^#   //p' Makefile
 
-run test check fix s3 bench kubernetes:
+run test check fix bench kubernetes:
 	@$(XTASK) $@
 
 sim sim-meta:
@@ -29,8 +29,8 @@ sim sim-meta:
 kubernetes-shell:
 	@$(XTASK) $@ $(NODES)
 
-chaos:
-	@$(XTASK) chaos $(if $(SCENARIO),--scenario $(SCENARIO)) $(if $(SEED),--seed $(SEED))
+s3 chaos:
+	@$(XTASK) $@ $(if $(SCENARIO),--scenario '$(SCENARIO)') $(if $(SEED),--seed $(SEED)) $(if $(FORM),--form $(FORM))
 
 image:
 	@$(XTASK) image $(if $(ARCH),--arch $(ARCH)) $(if $(PROFILE),--profile $(PROFILE))

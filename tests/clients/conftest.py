@@ -13,7 +13,7 @@ import pytest
 from harness.deployment import Cluster, Server, start_deployment
 from harness.files import real_tree
 from harness.images import Podman, obstacle_to_containers
-from harness.steady_load import COUNTS_PREFIX
+from harness.steady_load import COUNTS_PREFIX, SteadyLoad
 
 HERE = Path(__file__).parent
 KINDS = ["external"] if os.environ.get("CAIRN_TEST_ENDPOINT") else ["server", "cluster"]
@@ -32,6 +32,7 @@ def pytest_configure(config):
     config.addinivalue_line("markers", "kubernetes: needs the tools of Kubernetes; `make test` runs it alone")
     config.addinivalue_line("markers", "client(name): needs this client program or library")
     config.addinivalue_line("markers", "xdist_group(name): tests that must run in the same test process")
+    SteadyLoad.must_keep_rate = config.getoption("--full-form")
     config.pluginmanager.register(Distribution())
     config.stash[SEED] = seed_of(config)
     config.stash[DEPLOYMENTS] = []

@@ -34,10 +34,10 @@ usage: xtask COMMAND, for example: xtask sim --seed 7
   fix                              fix formatting and lints
   sim [--seed N]                   run the simulator with one seed
   sim-meta [--seed N]              run one seed twice, compare the logs
-  s3                               run the client suites only
+  s3                               run the client suites only; takes the options of chaos
   kubernetes                       run the tests of the chart, also the slow ones
   kubernetes-shell [NODES]         start a Kubernetes on this machine, and open a shell in it
-  chaos [--scenario X] [--seed N]  run the fault tests, on real processes
+  chaos [--scenario X] [--seed N]  run the fault tests, on real processes; `--form full` runs their long form
   bench [ARGS]                     run the standard benchmarks; ARGS go to `cairn bench table`
   image [--arch A] [--profile P]   build the container images
   pack ARCH BINARY FOLDER          make the images from a binary that exists already
@@ -68,7 +68,7 @@ fn dispatch(arguments: &[String]) -> Result<()> {
         "fix" => check::fix(&places),
         "sim" => simulate::one_seed(&places, rest),
         "sim-meta" => simulate::same_seed_twice(&places, rest),
-        "s3" => test::clients_alone(&places),
+        "s3" => test::clients_alone(&places, rest),
         "kubernetes" => test::kubernetes_alone(&places),
         "kubernetes-shell" => test::kubernetes_shell(&places, rest),
         "chaos" => test::chaos_alone(&places, rest),

@@ -26,14 +26,17 @@ pub(crate) fn test(places: &Places) -> Result<()> {
     print_total(every_suite(places))
 }
 
-/// Runs the client suites only, without the fault tests.
-pub(crate) fn clients_alone(places: &Places) -> Result<()> {
-    print_total(client_suites(places, vec!["-m".to_owned(), format!("not {FAULTS} and not {KUBERNETES}")]))
+/// Runs the client suites only, without the fault tests. Takes the same options as `chaos_alone`.
+pub(crate) fn clients_alone(places: &Places, arguments: &[String]) -> Result<()> {
+    let mut options = pytest_options(arguments)?;
+    options.extend(["-m".to_owned(), format!("not {FAULTS} and not {KUBERNETES}")]);
+    print_total(client_suites(places, options))
 }
 
-/// Runs the fault tests only. `--scenario X` selects tests by name, `--seed N` sets the seed of random choices.
+/// Runs the fault tests only. `--scenario X` selects tests by name, `--seed N` sets the seed of random choices,
+/// and `--form full` runs the long form of the tests under load.
 pub(crate) fn chaos_alone(places: &Places, arguments: &[String]) -> Result<()> {
-    let mut options = chaos_options(arguments)?;
+    let mut options = pytest_options(arguments)?;
     options.extend(["-m".to_owned(), FAULTS.to_owned()]);
     print_total(client_suites(places, options))
 }
@@ -71,17 +74,18 @@ fn client_suites(places: &Places, options: Vec<String>) -> Result<Tally> {
     stage("client suites", || clients::run_suites(places, &binary, &options))
 }
 
-fn chaos_options(arguments: &[String]) -> Result<Vec<String>> {
+fn pytest_options(arguments: &[String]) -> Result<Vec<String>> {
     let mut options = Vec::new();
     let mut rest = arguments.iter();
     while let Some(flag) = rest.next() {
         let value = rest.next().with_context(|| format!("{flag} needs a value"))?;
-        let name = match flag.as_str() {
-            "--scenario" => "-k",
-            "--seed" => "--seed",
-            unknown => bail!("unknown option {unknown}"),
-        };
-        options.extend([name.to_owned(), value.clone()]);
+        match (flag.as_str(), value.as_str()) {
+            ("--scenario", names) => options.extend(["-k", names].map(str::to_owned)),
+            ("--seed", seed) => options.extend(["--seed", seed].map(str::to_owned)),
+            // One test at a time, so that each load keeps its rate.
+            ("--form", "full") => options.extend(["--full-form", "--numprocesses", "0"].map(str::to_owned)),
+            _ => bail!("unknown option {flag} {value}"),
+        }
     }
     Ok(options)
 }

@@ -18,6 +18,9 @@ from .signing import UNSIGNED, plain, sha256_hex
 
 KIB, MIB = 1024, 1024 * 1024
 REQUESTS_PER_SECOND = 55
+# With `--full-form`, a load fails if the store slows it down below this rate. The short forms do not check the rate,
+# because they share the processors with other tests.
+REQUESTS_PER_SECOND_MIN = 50
 REQUESTS_PER_WRITE = 5
 CLIENTS = 16
 ANSWER_SECONDS = 60
@@ -37,6 +40,8 @@ class SteadyLoad:
     counts, and fails if a request has failed or an object is lost.
 
     `endpoints` are URLs, by default those of all gateways. `tls` is the `ssl.SSLContext` for https URLs."""
+
+    must_keep_rate = False  # set by `--full-form`
 
     def __init__(self, store, bucket, title, endpoints=None, tls=None):
         self.store, self.bucket, self.title, self.tls = store, bucket, title, tls
@@ -89,6 +94,7 @@ class SteadyLoad:
         assert not lost, f"{len(lost)} objects are lost: {list(lost.items())[:5]}"
         assert not self.failures, f"{len(self.failures)} requests failed:\n" + "\n".join(self.failures[:10])
         assert self._names, "the load wrote nothing"
+        assert not self.must_keep_rate or self.ended >= REQUESTS_PER_SECOND_MIN * self.seconds, "the load was too light"
 
     def _run_client(self):
         connections = {}
