@@ -51,6 +51,22 @@ def test_a_machine_may_go_only_after_the_last_one_has_caught_up(own_cluster):
     assert_all_read(cluster, bucket, expected)
 
 
+def test_a_node_stays_unready_while_it_cannot_fetch_the_fragments_that_it_missed(own_cluster):
+    own_cluster.storage_count, own_cluster.gateway_count = 3, 1
+    cluster = own_cluster.start()
+    bucket = create_bucket(cluster)
+    *sources, late = cluster.processes("storage")
+    cluster.stop_processes([late])
+    put_when_possible(cluster, bucket, OBJECTS)
+    cluster.stop_processes(sources)
+
+    cluster.start_processes([late], ready=False)
+    wait_for_answer(cluster.admin_of(late), "ready", 503, "catches up on")
+    cluster.start_processes(sources)
+    wait_for_answer(cluster.admin_of(late), "ready", 200)
+    assert cluster.admin.show("heal", "verify")["can_lose"] == {}
+
+
 def test_a_node_with_a_dead_disk_is_unready_until_the_disk_is_rebuilt(own_cluster):
     own_cluster.storage_count, own_cluster.gateway_count = 6, 1
     cluster = own_cluster.start()

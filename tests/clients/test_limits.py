@@ -49,6 +49,18 @@ def test_slow_clients_are_cut_off_after_the_configured_times(own_server):
         wait_until(lambda: established not in Path("/proc/net/tcp").read_text(), "the download is cut off", 20)
 
 
+def test_a_stalled_upload_delays_a_stop_only_until_the_stop_timeout(own_server):
+    own_server.extra = ["--stop-timeout", "1s", "--upload-timeout", "1h"]
+    server = own_server.start()
+    server.s3().create_bucket(Bucket="stalled")
+    request = plain("PUT", "/stalled/k", server.host, headers=[("Expect", "100-continue")], body=b"never sent")
+    with connect(server.address) as upload:
+        upload.sendall(server.signer().sign(request).head_bytes())
+        assert upload.recv(1024).startswith(b"HTTP/1.1 100")
+        assert server.stop() == 0
+    assert "the stop timeout has passed" in server.logs()
+
+
 def test_downloads_without_memory_return_the_right_bytes(own_server):
     own_server.extra = ["--download-memory", "1MiB"]
     server, body = own_server.start(), pattern(20 * MIB + 5, 2)

@@ -13,6 +13,8 @@ from harness.releases import NEW, OLD
 pytestmark = pytest.mark.faults
 
 CLUSTER = "A cluster of many processes"
+# In the page's example, the addresses of these roles begin with 10.0.0, 10.0.1 and 10.0.2.
+ROLES = ["metadata", "storage", "gateway"]
 CURL = (
     "curl --silent --show-error --fail-with-body --header x-amz-content-sha256:UNSIGNED-PAYLOAD "
     '--aws-sigv4 "aws:amz:${REGION:-us-east-1}:s3" --user "$CAIRN_ROOT_ACCESS_KEY:$CAIRN_ROOT_SECRET_KEY"'
@@ -120,6 +122,7 @@ def test_a_cluster_is_installed_gets_new_certificates_and_is_upgraded(new_machin
     cluster = ThreeMachines([new_machine() for _ in range(3)])
     cluster.install()
     cluster.renew_certificates()
+    cluster.replace_the_authority()
     cluster.upgrade()
     cluster.revoke_a_certificate()
 
@@ -158,14 +161,33 @@ class ThreeMachines:
         machine.follow("A cluster with systemd", f"cairn-{role}", {f"{role}-1": name})
 
     def renew_certificates(self):
-        metrics = manual.block("Certificates", "curl").strip()
-        expiry = f"{metrics} --silent | grep ^cairn_certificate_expiry_timestamp_seconds"
-        self.operator.run(f"{expiry} > old-expiry")
-        self.operator.follow("Renew certificates")
+        self.change_certificates(manual.block("Renew certificates"), "cairn_certificate_expiry_timestamp_seconds")
+
+    def replace_the_authority(self):
+        page = (manual.CHECKOUT / manual.OPERATIONS).read_text()
+        steps = re.findall(r"^\| `(cairn cluster cert rotate \w+)` \|.*\| `(\w+)` [^|]+\|$", page, re.MULTILINE)
+        assert len(steps) == 3
+        for command, metric in steps:
+            self.change_certificates(command, metric)
+            self.operator.run(WRITE_AND_READ_BACK)
+
+    def change_certificates(self, command, metric):
+        """Runs a command, copies the changed files to the machines, and waits until `metric` has changed in every
+        process."""
+        example = manual.block("Certificates", "curl").strip()
+        processes = [("gateway", 1), *((role, number) for role in ("metadata", "storage") for number in self.machines)]
+        reads = {}
+        for role, number in processes:
+            address = f"10.0.{ROLES.index(role)}.{number}"
+            curl = example.replace("10.0.1.1", address).replace("storage-1.storage", f"{role}-{number}.{role}")
+            reads[address] = f"{curl} --silent | grep ^{metric}"
+            self.operator.run(f"{reads[address]} > old-{address}")
+        self.operator.run(command)
         for machine in self.machines.values():
             for file in machine.root.glob("etc/cairn/*/*"):
                 shutil.copyfile(self.operator.home / "certificates" / file.parent.name / file.name, file)
-        self.operator.wait_for(f"{expiry} | grep --invert-match --fixed-strings --file old-expiry")
+        for address, read in reads.items():
+            self.operator.wait_for(f"{read} | grep --invert-match --fixed-strings --file old-{address}")
 
     def upgrade(self):
         heading, operator = "Upgrade a cluster", self.operator
