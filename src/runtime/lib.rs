@@ -16,6 +16,7 @@ pub mod context;
 pub mod disk;
 pub mod entropy;
 pub mod gauges;
+pub mod joiner;
 pub mod kv;
 pub mod limits;
 pub mod net;

@@ -8,7 +8,6 @@
 
 use std::collections::BTreeMap;
 
-use bytes::Bytes;
 use cairn_catalog::rows::Encryption;
 use cairn_objects::limits::BLOB_BYTES_SCARCE;
 use cairn_objects::{PutObject as Publish, StageTarget, Staged};
@@ -121,16 +120,14 @@ impl Upload<'_> {
         let texts = (object.text_bytes() + context_bytes) as u64;
         memory.reserve(ARCHIVE_FILE_BYTES + texts + inline_bytes + size / BLOB_BYTES_SCARCE * ARCHIVE_BLOB_BYTES)?;
 
-        let data = stream::try_unfold(archive, move |archive| async move {
-            let Some(piece) = archive.next_data().await? else { return Ok::<_, S3Error>(None) };
-            // Without the copy, a small file would keep the connection's whole read buffer alive.
-            Ok(Some((if is_inline { Bytes::copy_from_slice(&piece) } else { piece }, archive)))
+        let data = stream::try_unfold(archive, |archive| async move {
+            Ok::<_, S3Error>(archive.next_data().await?.map(|piece| (piece, archive)))
         });
         let seal = whole_seal(encryption.as_ref());
         let target =
             StageTarget { bucket: bucket.pin(), key: object.key.clone(), length: Some(size), checksum: None, seal };
         let staged = objects.stage_with_inline_limit(target, data.fuse(), inline_bytes).await.map_err(Refused::from)?;
-        Ok(StagedFile { object, encryption: encryption.map(|new| new.row), staged })
+        Ok(StagedFile { object, encryption: encryption.map(|new| new.row), staged: staged.compacted() })
     }
 
     async fn publish(&self, file: StagedFile) -> Result<(), S3Error> {

@@ -6,6 +6,7 @@ use std::error::Error;
 use std::pin::Pin;
 
 use bytes::Bytes;
+use cairn_runtime::joiner::Joiner;
 use futures::{Stream, StreamExt};
 
 use super::encryptor::Encryptor;
@@ -106,20 +107,23 @@ where
 
     /// Returns the whole body if at most `limit` bytes are to be stored. Otherwise returns `None` and puts back the
     /// bytes that were read.
-    pub(super) async fn read_if_short(&mut self, limit: u64) -> Result<Option<Vec<Bytes>>, StageError<E>> {
-        if self.stored_length().is_some_and(|length| length > limit) {
+    pub(super) async fn read_if_short(&mut self, limit: u64) -> Result<Option<Bytes>, StageError<E>> {
+        let expected = self.stored_length().unwrap_or(0);
+        if expected > limit {
             return Ok(None);
         }
-        let (mut pieces, mut bytes) = (Vec::new(), 0);
+        let mut body = Joiner::new(expected as usize);
         while let Some(piece) = self.next().await? {
-            bytes += piece.len() as u64;
-            pieces.push(piece);
-            if bytes > limit {
-                pieces.into_iter().rev().for_each(|piece| self.ahead.push_front(piece));
+            if (body.len() + piece.len()) as u64 > limit {
+                self.give_back(piece);
+                if !body.is_empty() {
+                    self.give_back(body.finish());
+                }
                 return Ok(None);
             }
+            body.push(piece);
         }
-        Ok(Some(pieces))
+        Ok(Some(body.finish()))
     }
 
     /// Returns how many more bytes `next` will return, or `None` if the length of the body is unknown.
@@ -137,6 +141,35 @@ where
         match self.length {
             Some(expected) if expected != self.taken => Err(StageError::TooShort { expected, found: self.taken }),
             _ => Ok(None),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::convert::Infallible;
+    use std::pin::pin;
+
+    use futures::{FutureExt, stream};
+
+    use super::{Bytes, Intake};
+
+    #[test]
+    fn a_body_that_arrives_byte_by_byte_keeps_no_read_buffer_alive() {
+        let buffer = Bytes::from((0..100).collect::<Vec<u8>>());
+        for (length, limit) in [(Some(100), 100), (None, 100), (None, 99), (None, 0)] {
+            let pieces = pin!(stream::iter((0..100).map(|place| {
+                assert!(place < 2 || buffer.is_unique(), "a piece before byte {place} is still kept");
+                Ok::<_, Infallible>(buffer.slice(place..=place))
+            })));
+            let mut intake = Intake::new(length, None, pieces).unwrap();
+            let short = intake.read_if_short(limit).now_or_never().unwrap().unwrap();
+            assert_eq!(short.is_some(), limit == 100);
+            let mut all = short.unwrap_or_default().to_vec();
+            while let Some(piece) = intake.next().now_or_never().unwrap().unwrap() {
+                all.extend_from_slice(&piece);
+            }
+            assert_eq!(buffer, all);
         }
     }
 }

@@ -53,7 +53,7 @@ use futures::Stream;
 use self::body::Intake;
 use self::encryptor::Encryptor;
 use self::run::RunStager;
-use self::tally::measure_pieces;
+use self::tally::measure_whole;
 use crate::error::StageError;
 use crate::objects::Objects;
 
@@ -86,21 +86,12 @@ impl Objects {
         let inline_max = (inline_bytes + overhead).min(INLINE_BYTES_MAX as u64);
         let checksums = target.seal.as_ref().map(|seal| seal.checksums.clone());
         let mut intake = Intake::new(target.length, encryptor, body)?;
-        if let Some(pieces) = intake.read_if_short(inline_max).await? {
-            let measured = intake.measured().unwrap_or_else(|| measure_pieces(&pieces, target.checksum));
-            return Ok(Staged::inline(measured, joined(pieces)).sealed(checksums));
+        if let Some(bytes) = intake.read_if_short(inline_max).await? {
+            let measured = intake.measured().unwrap_or_else(|| measure_whole(&bytes, target.checksum));
+            return Ok(Staged::inline(measured, bytes).sealed(checksums));
         }
         // Boxed, so that the future of a small body does not reserve space for the state of a large one.
         let staged = Box::pin(RunStager::new(Arc::clone(&self.0), &target).take(intake)).await?;
         Ok(staged.sealed(checksums))
-    }
-}
-
-/// Joins the pieces. A single piece is not copied.
-fn joined(mut pieces: Vec<Bytes>) -> Bytes {
-    match pieces.len() {
-        0 => Bytes::new(),
-        1 => pieces.remove(0),
-        _ => pieces.concat().into(),
     }
 }

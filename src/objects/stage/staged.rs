@@ -82,6 +82,15 @@ impl Staged {
         Self { checksums, ..self }
     }
 
+    /// Copies an inline body into a buffer of its exact size. Call this before keeping many bodies: even a body of one
+    /// byte may be a slice of a large read buffer or encryption buffer, and keeps that buffer alive.
+    pub fn compacted(mut self) -> Self {
+        if let Place::Inline(bytes) = &mut self.place {
+            *bytes = Bytes::copy_from_slice(bytes);
+        }
+        self
+    }
+
     /// Returns the salt of the encryption, as the row of a part keeps it.
     pub(crate) fn salt(&self) -> Bytes {
         self.checksums.as_ref().map(|key| key.salt().to_bytes()).unwrap_or_default()
@@ -128,5 +137,19 @@ impl Staged {
             Place::Inline(_) => None,
             Place::Run(run) => Some(Arc::clone(run)),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Body, Bytes, Staged};
+    use crate::stage::measure;
+
+    #[test]
+    fn a_compacted_body_releases_the_buffer_in_which_it_arrived() {
+        let buffer = Bytes::from(b"abc".to_vec());
+        let staged = Staged::inline(measure(b"b"), buffer.slice(1..2)).compacted();
+        assert!(buffer.is_unique());
+        assert!(matches!(staged.body(), Body::Inline(bytes) if bytes == "b"));
     }
 }

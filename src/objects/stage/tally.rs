@@ -1,7 +1,6 @@
 //! Checksums that are computed while a body arrives.
 
-use bytes::Bytes;
-use cairn_s3::checksum::{ChecksumAlgorithm, ChecksumHasher, Md5, Md5Digest};
+use cairn_s3::checksum::{ChecksumAlgorithm, ChecksumHasher, Md5Digest};
 use crc_fast::{CrcAlgorithm, Digest};
 
 use super::measured::Measured;
@@ -49,18 +48,14 @@ impl Tally {
     }
 }
 
-/// Measures a complete body, given in pieces.
-pub(super) fn measure_pieces(pieces: &[Bytes], requested_checksum: Option<ChecksumAlgorithm>) -> Measured {
-    let (mut tally, mut md5) = (Tally::new(requested_checksum), Md5::new());
-    for piece in pieces {
-        tally.update(piece);
-        md5.update(piece);
-    }
-    tally.finish(md5.finish())
+/// Measures a complete body.
+pub(super) fn measure_whole(bytes: &[u8], requested_checksum: Option<ChecksumAlgorithm>) -> Measured {
+    let mut tally = Tally::new(requested_checksum);
+    tally.update(bytes);
+    tally.finish(Md5Digest::of(bytes))
 }
 
-/// Measures a complete body.
 #[cfg(test)]
 pub(crate) fn measure(bytes: &[u8]) -> Measured {
-    measure_pieces(&[Bytes::copy_from_slice(bytes)], None)
+    measure_whole(bytes, None)
 }

@@ -13,6 +13,7 @@ use std::task::{Context, Poll};
 
 use bytes::{Bytes, BytesMut};
 use cairn_runtime::buffers::{AlignedBuffer, BufferPool};
+use cairn_runtime::joiner::Joiner;
 use http::HeaderMap;
 use http_body::{Body, Frame, SizeHint};
 use http_body_util::BodyExt;
@@ -112,9 +113,11 @@ struct Parts<'a> {
     pool: &'a BufferPool,
     head: BytesMut,
     head_missing: usize,
+    /// The full buffers of a long payload.
     payload: Vec<Bytes>,
     payload_missing: usize,
-    is_pooled: bool,
+    /// `None` if the payload is long enough for buffers of the pool.
+    short_payload: Option<Joiner>,
     /// The buffer that is being filled, and the number of bytes in it.
     filling: Option<(AlignedBuffer, usize)>,
 }
@@ -127,7 +130,7 @@ impl<'a> Parts<'a> {
             head_missing: head_bytes,
             payload: Vec::new(),
             payload_missing: payload_bytes,
-            is_pooled: payload_bytes >= ALIGNED_PAYLOAD_BYTES_MIN,
+            short_payload: (payload_bytes < ALIGNED_PAYLOAD_BYTES_MIN).then(|| Joiner::new(payload_bytes)),
             filling: None,
         }
     }
@@ -138,10 +141,9 @@ impl<'a> Parts<'a> {
         self.head_missing -= of_head.len();
         self.head.extend_from_slice(&of_head);
         self.payload_missing = self.payload_missing.checked_sub(piece.len()).ok_or(BodyError::Malformed)?;
-        match self.is_pooled {
-            true => self.copy(&piece),
-            false if piece.is_empty() => {}
-            false => self.payload.push(piece),
+        match &mut self.short_payload {
+            Some(payload) => payload.push(piece),
+            None => self.copy(&piece),
         }
         Ok(())
     }
@@ -163,7 +165,8 @@ impl<'a> Parts<'a> {
         }
     }
 
-    fn finish(self) -> Result<Message, BodyError> {
+    fn finish(mut self) -> Result<Message, BodyError> {
+        self.payload.extend(self.short_payload.map(Joiner::finish).filter(|payload| !payload.is_empty()));
         match self.head_missing + self.payload_missing {
             0 => Ok(Message { head: self.head.freeze(), payload: self.payload }),
             missing => Err(BodyError::Truncated(format!("{missing} bytes are missing"))),
@@ -194,6 +197,15 @@ mod tests {
             assert_eq!(message.head.as_ref(), b"head");
             assert_eq!(message.into_payload().as_ref(), b"payload");
         }
+    }
+
+    #[test]
+    fn a_short_payload_that_arrives_byte_by_byte_keeps_no_read_buffer_alive() {
+        let (body, pool) = (bytes(100), BufferPool::new(0));
+        let mut parts = Parts::new(4, 96, &pool);
+        (0..100).for_each(|place| parts.push(body.slice(place..=place)).unwrap());
+        assert!(body.is_unique());
+        assert_eq!(parts.finish().unwrap().payload, [body.slice(4..)]);
     }
 
     #[test]
