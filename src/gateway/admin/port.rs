@@ -10,13 +10,14 @@ use std::io;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use cairn_runtime::joiner::Joiner;
 use cairn_runtime::net::{BoxStream, Listener};
 use cairn_runtime::select::{Either, select};
 use cairn_runtime::{Clock, OnExit, Tasks};
 use cairn_tls::{ClientCertificate, HttpsAcceptor};
 use http::{Request, Response};
-use http_body_util::{BodyExt, Full, Limited};
-use hyper::body::Incoming;
+use http_body_util::{BodyExt, Full};
+use hyper::body::{Body, Incoming};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
@@ -47,7 +48,8 @@ impl AdminPort {
         Self { clock, listener, tls, serves_public_page: false, connections, refusal_log: RefusalLog::default() }
     }
 
-    /// Returns a port for a page that holds no secret. Such a port serves plain HTTP on any address.
+    /// Returns a port for a page that holds no secret. Such a port serves plain HTTP on any address, and reads no
+    /// request bodies.
     pub fn for_public_page(clock: Clock, listener: Arc<dyn Listener>, tls: Option<HttpsAcceptor>) -> Self {
         let connections = Connections::new(clock.clone(), ADMIN_CONNECTIONS_MAX);
         Self { clock, listener, tls, serves_public_page: true, connections, refusal_log: RefusalLog::default() }
@@ -95,7 +97,7 @@ impl AdminPort {
         let (stream, certificate) = within_handshake_time(&self.clock, self.handshake(stream)).await?;
         let (arrived, answered) = (Notify::new(), Notify::new());
         let service = service_fn(|request| async {
-            let Some(request) = read_request(request, certificate.as_ref()).await else {
+            let Some(request) = self.read_request(request, certificate.as_ref()).await else {
                 return Ok::<_, Infallible>(Response::from(failed(&AdminError::BadBody)).map(Full::new));
             };
             arrived.notify_one();
@@ -133,16 +135,32 @@ impl AdminPort {
             refuse_plain_http(stream).await
         }
     }
+
+    /// Reads the body, then checks the client's certificate. Returns `None` if the body is incomplete or too long.
+    async fn read_request(
+        &self,
+        request: Request<Incoming>,
+        certificate: Option<&ClientCertificate>,
+    ) -> Option<Request<Bytes>> {
+        let (mut parts, body) = request.into_parts();
+        let body = if self.serves_public_page { Bytes::new() } else { read_body(body).await? };
+        if let Some(certificate) = certificate {
+            parts.extensions.insert(ShownCertificate::check(certificate, &parts.headers));
+        }
+        Some(Request::from_parts(parts, body))
+    }
 }
 
-/// Reads the body, then checks the client's certificate. Returns `None` if the body is incomplete or too long.
-async fn read_request(request: Request<Incoming>, certificate: Option<&ClientCertificate>) -> Option<Request<Bytes>> {
-    let (mut parts, body) = request.into_parts();
-    let body = Limited::new(body, REQUEST_BYTES_MAX).collect().await.ok()?.to_bytes();
-    if let Some(certificate) = certificate {
-        parts.extensions.insert(ShownCertificate::check(certificate, &parts.headers));
+async fn read_body(mut body: impl Body<Data = Bytes> + Unpin) -> Option<Bytes> {
+    let mut all = Joiner::new(0);
+    while let Some(frame) = body.frame().await {
+        let Ok(piece) = frame.ok()?.into_data() else { continue };
+        if all.len() + piece.len() > REQUEST_BYTES_MAX {
+            return None;
+        }
+        all.push(piece);
     }
-    Some(Request::from_parts(parts, body))
+    Some(all.finish())
 }
 
 #[cfg(test)]
@@ -155,11 +173,14 @@ mod tests {
     use cairn_runtime::net::{BoxStream, Listener};
     use cairn_runtime::select::{Either, select};
     use cairn_runtime::{Context, sim};
+    use futures::stream;
     use http::Response;
+    use http_body_util::{Full, StreamBody};
+    use hyper::body::Frame;
     use parking_lot::Mutex;
     use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
 
-    use super::{AdminPort, REQUEST_WAIT_MAX};
+    use super::{AdminPort, Bytes, Clock, HttpsAcceptor, REQUEST_BYTES_MAX, REQUEST_WAIT_MAX, read_body};
 
     struct OneConnection {
         address: SocketAddr,
@@ -178,12 +199,18 @@ mod tests {
         }
     }
 
-    /// Sends plain bytes to a port whose handler takes five minutes. Returns everything that comes back.
+    type NewPort = fn(Clock, Arc<dyn Listener>, Option<HttpsAcceptor>) -> AdminPort;
+
     async fn ask(context: &Context, address: &str, request: &[u8]) -> String {
+        ask_port(context, AdminPort::new, address, request).await
+    }
+
+    /// Sends plain bytes to a port whose handler takes five minutes. Returns everything that comes back.
+    async fn ask_port(context: &Context, new_port: NewPort, address: &str, request: &[u8]) -> String {
         let (mut client, server) = duplex(1_000);
         let listener = OneConnection { address: address.parse().unwrap(), stream: Mutex::new(Some(Box::new(server))) };
         let clock = context.clock.clone();
-        let port = Arc::new(AdminPort::new(clock.clone(), Arc::new(listener), None));
+        let port = Arc::new(new_port(clock.clone(), Arc::new(listener), None));
         let served = port.serve(&context.tasks, move |_| {
             let clock = clock.clone();
             async move {
@@ -218,5 +245,30 @@ mod tests {
                 assert_eq!((context.clock.now() - began).as_secs(), REQUEST_WAIT_MAX.as_secs());
             }
         });
+    }
+
+    #[test]
+    fn a_public_page_is_served_without_reading_the_body() {
+        sim::run(3, |context| async move {
+            let request = b"POST / HTTP/1.1\r\ncontent-length: 9\r\n\r\n{";
+            assert!(ask_port(&context, AdminPort::for_public_page, "10.0.0.1:1", request).await.ends_with("served"));
+        });
+    }
+
+    #[tokio::test]
+    async fn a_body_that_arrives_byte_by_byte_keeps_no_read_buffer_alive() {
+        let buffer = Bytes::from((0..100).collect::<Vec<u8>>());
+        let frames = stream::iter((0..100).map(|place| {
+            assert!(place < 2 || buffer.is_unique(), "a piece before byte {place} is still kept");
+            io::Result::Ok(Frame::data(buffer.slice(place..=place)))
+        }));
+        assert_eq!(read_body(StreamBody::new(frames)).await.unwrap(), buffer);
+    }
+
+    #[tokio::test]
+    async fn a_body_above_the_limit_is_refused() {
+        let body = |len| Full::new(Bytes::from(vec![0; len]));
+        assert!(read_body(body(REQUEST_BYTES_MAX)).await.is_some());
+        assert!(read_body(body(REQUEST_BYTES_MAX + 1)).await.is_none());
     }
 }
