@@ -77,6 +77,19 @@ def test_the_settings_of_the_request_apply_to_each_object(s3, bucket):
         assert {name: head.get(name) for name in wanted} == wanted
 
 
+def test_the_options_for_unpacking_are_never_stored(s3, bucket):
+    metadata = {"snowball-auto-extract": "true", "minio-snowball-prefix": "p", "kept": "1"}
+    where = {"Bucket": bucket, "Key": "parts"}
+    upload = {**where, "UploadId": s3.create_multipart_upload(**where, Metadata=metadata)["UploadId"]}
+    part = {"PartNumber": 1, "ETag": s3.upload_part(**upload, PartNumber=1, Body=entry("file"))["ETag"]}
+    s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": [part]})
+    s3.copy_object(Bucket=bucket, Key="copy", CopySource=where, MetadataDirective="REPLACE", Metadata=metadata)
+    own = {f"minio.metadata.X-Amz-Meta-{name}": value for name, value in metadata.items()}
+    unpack(s3, bucket, entry("entry", pax_headers=own))
+    for key in ("parts", "copy", "entry"):
+        assert s3.head_object(Bucket=bucket, Key=key)["Metadata"] == {"kept": "1"}, key
+
+
 def test_one_forbidden_key_refuses_the_whole_archive(store, s3, bucket):
     guest = new_account(store)
     rule = {"Effect": "Allow", "Principal": {"AWS": guest.arn}, "Action": "s3:PutObject"}

@@ -16,6 +16,7 @@ from botocore.exceptions import ClientError
 from harness import manual
 from harness.processes import Daemon, cairn_binary, clean_environment, free_port, http_status, run
 from harness.waiting import wait_until
+from test_archives import entry as tar_entry
 from test_minio_dropin import buckets, change_times, client
 
 pytestmark = [
@@ -308,6 +309,16 @@ def test_a_source_that_breaks_off_leaves_no_file_object_or_upload(sh, boto, tmp_
             assert "cannot copy" in sh(f"mc cp other/bucket/key {target}", 1, MC_HOST_other=source)
     assert not list((tmp_path / "back").iterdir()) and not keys(boto, "broken")
     assert "Uploads" not in boto.list_multipart_uploads(Bucket="broken")
+
+
+def test_a_copy_unpacks_an_archive_only_if_the_command_asks_for_it(sh, boto):
+    archive = tar_entry("planted")
+    head = b"200 OK\r\nx-amz-meta-snowball-auto-extract: true\r\nx-amz-meta-minio-snowball-prefix: p\r\n\r\n"
+    sh("mc mb s/archives")
+    for flags, expected in [("", {"a.tar"}), ("--attr snowball-auto-extract=true", {"a.tar", "planted"})]:
+        with scripted_server(head, head + archive) as (source, _):
+            sh(f"mc cp {flags} other/bucket/a.tar s/archives", MC_HOST_other=source)
+        assert keys(boto, "archives") == expected
 
 
 def test_mc_retries_and_signs_for_the_region_that_the_server_names(sh):

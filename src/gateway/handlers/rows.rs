@@ -8,6 +8,7 @@ use cairn_catalog::rows::{
     StandardHeaders as RowHeaders, StorageClass as RowClass, VersionRow, VersioningMode,
 };
 use cairn_objects::{row_algorithm, row_kind, wire_algorithm, wire_kind, wire_value};
+use cairn_s3::archive::controls_unpacking;
 use cairn_s3::checksum::{ChecksumAlgorithm, ChecksumType, ObjectChecksum, UploadChecksum};
 use cairn_s3::condition::{DeleteConditions, ETag, ETagMatch, WritePrecondition};
 use cairn_s3::encryption::CustomerKey;
@@ -19,7 +20,7 @@ use cairn_types::{CanonicalId, VersionId};
 use crate::buckets::Bucket;
 use crate::encryption::shown;
 
-/// Builds the metadata of a new object from the request's headers.
+/// Builds the metadata of a new object from the request's headers. Leaves out the options for unpacking archives.
 pub(super) fn meta(owner: &CanonicalId, headers: StandardHeaders, user: UserMetadata) -> ObjectMeta {
     let StandardHeaders {
         content_type,
@@ -40,7 +41,7 @@ pub(super) fn meta(owner: &CanonicalId, headers: StandardHeaders, user: UserMeta
             expires,
             ..RowHeaders::default()
         },
-        user: user.into_pairs(),
+        user: user.into_pairs().into_iter().filter(|(name, _)| !controls_unpacking(name)).collect(),
         ..ObjectMeta::default()
     }
 }

@@ -14,9 +14,15 @@ use crate::error::{S3Error, S3ErrorCode};
 use crate::header::{StandardHeaders, UserMetadata};
 use crate::operation::PutObject;
 
-/// Names of user metadata that control the unpacking. They are not stored.
 const EXTRACT: &str = "snowball-auto-extract";
-const OPTIONS: &str = "minio-snowball-";
+
+/// Returns whether a name of user metadata (without `x-amz-meta-`) controls the unpacking.
+///
+/// Such metadata must never be stored or copied. Tools copy an object together with its metadata, so a planted archive
+/// would be unpacked with the rights of the person who copies it.
+pub fn controls_unpacking(name: &str) -> bool {
+    name == EXTRACT || name.starts_with("minio-snowball-")
+}
 
 /// The options of a request that sends an archive.
 #[derive(Debug)]
@@ -63,8 +69,7 @@ impl Unpacking {
         if !prefix.is_empty() && !prefix.ends_with(b"/") {
             prefix.push(b'/');
         }
-        let stored = put.user_metadata.pairs().iter().filter(|(name, _)| name != EXTRACT && !name.starts_with(OPTIONS));
-        let user_metadata = UserMetadata::from_pairs(stored.cloned().collect());
+        let user_metadata = put.user_metadata.clone();
         Self { prefix, skips_directories: is_true(put, "minio-snowball-ignore-dirs"), user_metadata }
     }
 

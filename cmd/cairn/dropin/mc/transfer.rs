@@ -8,6 +8,7 @@ use std::time::SystemTime;
 
 use anyhow::{Context as _, Result, bail};
 use bytes::{Bytes, BytesMut};
+use cairn_s3::archive::controls_unpacking;
 use cairn_types::MIB;
 use http::{HeaderMap, HeaderName, Method, header};
 use hyper::body::{Body as _, Incoming};
@@ -128,7 +129,10 @@ impl Source {
 }
 
 fn is_kept(header: &str) -> bool {
-    header.starts_with("x-amz-meta-") || KEPT_HEADERS.contains(&header)
+    match header.strip_prefix("x-amz-meta-") {
+        Some(name) => !controls_unpacking(name),
+        None => KEPT_HEADERS.contains(&header),
+    }
 }
 
 /// Parses the value of `--attr`, such as `Cache-Control=max-age=60;owner=sales`.
