@@ -59,18 +59,26 @@ pub(crate) async fn replace(
     store(context, client, key, pair, 0, deadline).await.map(drop)
 }
 
-/// Returns the active key pairs of an account.
-pub(crate) async fn active_pairs(
+/// The key pairs of an account.
+#[derive(Default)]
+pub(crate) struct StoredPairs {
+    pub(crate) active: Vec<RootPair>,
+    pub(crate) disabled: Vec<RootPair>,
+}
+
+pub(crate) async fn stored_pairs(
     client: &MetadataClient,
     key: &ClusterKey,
     account: &CanonicalId,
     deadline: Instant,
-) -> Result<Vec<RootPair>> {
-    let open = |(access_key, row): (String, AccessKeyRow)| {
-        let secret = key.unwrap(SecretOwner::of_row(&access_key, &row), &row.wrapped_secret).ok()?;
-        (row.state == AccessKeyState::Active).then(|| RootPair { access_key, secret_key: secret.expose().to_owned() })
-    };
-    Ok(keys_of(client, account, deadline).await?.into_iter().filter_map(open).collect())
+) -> Result<StoredPairs> {
+    let mut stored = StoredPairs::default();
+    for (access_key, row) in keys_of(client, account, deadline).await? {
+        let Ok(secret) = key.unwrap(SecretOwner::of_row(&access_key, &row), &row.wrapped_secret) else { continue };
+        let pairs = if row.state == AccessKeyState::Active { &mut stored.active } else { &mut stored.disabled };
+        pairs.push(RootPair { access_key, secret_key: secret.expose().to_owned() });
+    }
+    Ok(stored)
 }
 
 async fn store(

@@ -130,6 +130,21 @@ def test_a_second_root_key_in_the_variables_disables_the_default(links, sh):
             buckets(client(url))
 
 
+def test_a_restart_does_not_enable_a_disabled_root_key(links, sh):
+    admin = f"127.0.0.1:{free_port()}"
+    with minio(links, "disabled", CAIRN_ADMIN_LISTEN=admin, **ROOT):
+        command = f"{cairn_binary()} admin key %s --json --endpoint http://{admin} 2>errors"
+        key = json.loads(sh(command % "create", CAIRN_ROOT_ACCESS_KEY=USER, CAIRN_ROOT_SECRET_KEY=PASSWORD))
+        user, password = key["access_key"], key["secret_key"]
+        sh(command % f"disable {USER}", CAIRN_ROOT_ACCESS_KEY=user, CAIRN_ROOT_SECRET_KEY=password)
+    start = f"timeout 20 minio server {links}/disabled --address 127.0.0.1:0 --console-address 127.0.0.1:0"
+    assert "root key pair was disabled" in sh(start, 1, CAIRN_ADMIN_LISTEN="127.0.0.1:0", **ROOT)
+    with minio(links, "disabled") as url:
+        assert buckets(client(url, user, password)) == []
+        with pytest.raises(ClientError, match="InvalidAccessKeyId"):
+            buckets(client(url, USER, PASSWORD))
+
+
 @pytest.mark.parametrize("command", ["metadata restore backup", "metadata recover", "metadata remove 1", "root-key"])
 def test_only_root_is_refused_in_the_directory_of_an_ordinary_user(sh, tmp_path, command):
     is_root = os.geteuid() == 0

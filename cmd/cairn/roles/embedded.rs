@@ -239,7 +239,8 @@ fn key_to_copy(config: &ServerConfig, source: &ClusterKeySource) -> Result<Optio
 }
 
 /// Checks the root secrets that an existing cluster will accept. The stored secrets count, because the addresses may
-/// have changed since the first start. For `minio server`, a changed pair replaces the stored ones.
+/// have changed since the first start. For `minio server`, a changed pair replaces the stored ones, and a disabled
+/// pair stops the start.
 async fn settle_root_pairs(
     context: &Context,
     client: &MetadataClient,
@@ -248,16 +249,21 @@ async fn settle_root_pairs(
     key: &ClusterKey,
     given: Option<&RootPair>,
 ) -> Result<()> {
-    let stored = root_key::active_pairs(client, key, &cluster.root_account, deadline(context)).await?;
-    let has_other_weak_pair = stored.iter().any(|other| Some(other) != given && other.weakness().is_some());
+    let stored = root_key::stored_pairs(client, key, &cluster.root_account, deadline(context)).await?;
+    let has_other_weak_pair = stored.active.iter().any(|other| Some(other) != given && other.weakness().is_some());
     match (config.root_pair_use, given) {
-        (RootPairUse::EveryStart, Some(pair)) if !stored.contains(pair) || has_other_weak_pair => {
+        // The access key is left out, because it may be the secret too (X5).
+        (RootPairUse::EveryStart, Some(pair)) if stored.disabled.contains(pair) => bail!(
+            "the configured root key pair was disabled, and a start never enables it again. Set MINIO_ROOT_USER and \
+             MINIO_ROOT_PASSWORD to an active key pair of the root account, or choose a new password"
+        ),
+        (RootPairUse::EveryStart, Some(pair)) if !stored.active.contains(pair) || has_other_weak_pair => {
             weak_secrets::check(pair, config)?;
             root_key::replace(context, client, key, pair, deadline(context)).await?;
             tracing::info!("the root key pair has changed: the earlier keys of the root account no longer work");
             Ok(())
         }
-        _ => stored.iter().try_for_each(|pair| weak_secrets::check(pair, config)),
+        _ => stored.active.iter().try_for_each(|pair| weak_secrets::check(pair, config)),
     }
 }
 
