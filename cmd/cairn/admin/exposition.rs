@@ -7,12 +7,12 @@ use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cairn_runtime::Context;
 use cairn_runtime::gauges::Samples;
-use cairn_runtime::{Clock, Instant};
-use tokio::sync::Mutex;
 
 use super::problems::{ProblemKind, problems};
 use super::status::{DiskLine, ShardLine, StatusPage, StatusSource};
+use super::survey_cache::SurveyCache;
 use crate::telemetry::metrics::Page;
 
 /// How long the samples are cached. Building a status page sends a request to every node, and Prometheus may scrape
@@ -20,27 +20,22 @@ use crate::telemetry::metrics::Page;
 const FRESH_MAX: Duration = Duration::from_secs(10);
 
 pub(super) struct ClusterMetrics {
-    clock: Clock,
+    context: Context,
     source: Arc<dyn StatusSource>,
-    /// The cached samples and their time. The lock is held during a refresh, so concurrent requests share it.
-    last: Mutex<Option<(Instant, Samples)>>,
+    cache: SurveyCache<Arc<Samples>>,
 }
 
 impl ClusterMetrics {
-    pub(super) fn new(clock: Clock, source: Arc<dyn StatusSource>) -> Self {
-        Self { clock, source, last: Mutex::default() }
+    pub(super) fn new(context: Context, source: Arc<dyn StatusSource>) -> Self {
+        Self { context, source, cache: SurveyCache::default() }
     }
 
     pub(super) async fn add_to(&self, page: &mut Page) {
-        let mut last = self.last.lock().await;
-        if let Some((made, samples)) = &*last
-            && self.clock.now() < *made + FRESH_MAX
-        {
-            return page.add_samples(samples);
+        let source = Arc::clone(&self.source);
+        let survey = async move { Arc::new(samples_of(&source.status().await)) };
+        if let Some(samples) = self.cache.get(&self.context, FRESH_MAX, survey).await {
+            page.add_samples(&samples);
         }
-        let samples = samples_of(&self.source.status().await);
-        page.add_samples(&samples);
-        *last = Some((self.clock.now(), samples));
     }
 }
 
@@ -99,8 +94,46 @@ fn add_shard(shard: &ShardLine, out: &mut Samples) {
 
 #[cfg(test)]
 mod tests {
-    use super::{Page, samples_of};
-    use crate::admin::{DiskLine, MemberLine, NodeLine, ShardLine, StatusPage};
+    use cairn_metadata::MetadataError;
+    use cairn_runtime::sim::SimWorld;
+    use cairn_types::NodeId;
+    use parking_lot::Mutex;
+
+    use super::{Arc, ClusterMetrics, Context, Duration, Page, StatusSource, samples_of};
+    use crate::admin::{ClusterVerdict, DiskLine, HealPage, MemberLine, NodeLine, ShardLine, StatusPage};
+
+    /// Counts its status pages. Each takes a second.
+    #[derive(Default)]
+    struct SlowCluster(Mutex<u32>);
+
+    #[async_trait::async_trait]
+    impl StatusSource for SlowCluster {
+        async fn status(&self) -> StatusPage {
+            *self.0.lock() += 1;
+            Context::current().clock.sleep(Duration::from_secs(1)).await;
+            StatusPage::default()
+        }
+
+        async fn heal(&self) -> Result<HealPage, MetadataError> {
+            unreachable!("the metrics need only the status page")
+        }
+
+        async fn verdict(&self, _: Option<NodeId>) -> ClusterVerdict {
+            unreachable!("the metrics need only the status page")
+        }
+    }
+
+    #[test]
+    fn a_flood_of_scrapers_who_hang_up_causes_one_status_page() {
+        SimWorld::run(1, |_| async {
+            let (context, cluster) = (Context::current(), Arc::<SlowCluster>::default());
+            let metrics = ClusterMetrics::new(context.clone(), Arc::clone(&cluster) as _);
+            for _ in 0..500 {
+                let _ = context.clock.within(Duration::from_millis(5), metrics.add_to(&mut Page::default())).await;
+            }
+            assert_eq!(*cluster.0.lock(), 1);
+        });
+    }
 
     #[test]
     fn the_numbers_of_the_status_page_become_metrics() {

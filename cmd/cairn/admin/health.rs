@@ -9,13 +9,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cairn_metadata::MetadataClient;
-use cairn_runtime::{Context, Instant, OnExit};
+use cairn_runtime::Context;
 use cairn_types::NodeId;
 use http::{Response, StatusCode, Uri};
 use parking_lot::Mutex;
 
 use super::listener::text;
 use super::status::{ClusterVerdict, StatusSource};
+use super::survey_cache::SurveyCache;
 
 /// Time for which the result of a survey is used.
 const VERDICT_AGE_MAX: Duration = Duration::from_secs(1);
@@ -56,9 +57,6 @@ pub(crate) struct Readiness(Arc<State>);
 
 type Obstacle = Box<dyn Fn() -> Option<String> + Send>;
 
-/// The last verdict and its time. The lock is held during a survey.
-type LastVerdict = Arc<tokio::sync::Mutex<Option<(Instant, ClusterVerdict)>>>;
-
 #[derive(Default)]
 struct State {
     started: AtomicBool,
@@ -66,8 +64,8 @@ struct State {
     metadata: OnceLock<MetadataClient>,
     node: Mutex<Option<NodeId>>,
     cluster: OnceLock<(Context, Arc<dyn StatusSource>)>,
-    writes: LastVerdict,
-    maintenance: LastVerdict,
+    writes: SurveyCache<ClusterVerdict>,
+    maintenance: SurveyCache<ClusterVerdict>,
 }
 
 impl Readiness {
@@ -127,25 +125,14 @@ impl Readiness {
         self.0.obstacle.lock().as_ref().and_then(|obstacle| obstacle()).or(not_serving)
     }
 
-    async fn survey(&self, last: &LastVerdict, leaving: Option<NodeId>) -> ClusterVerdict {
+    async fn survey(&self, cache: &SurveyCache<ClusterVerdict>, leaving: Option<NodeId>) -> ClusterVerdict {
         if let Some(reason) = self.why_not_serving() {
             return ClusterVerdict::Unavailable(reason);
         }
         let (context, source) = self.0.cluster.get().expect("a started process has an admin listener");
-        let (clock, source) = (context.clock.clone(), Arc::clone(source));
-        let mut last = Arc::clone(last).lock_owned().await;
-        if let Some((made, verdict)) = &*last
-            && clock.now() < *made + VERDICT_AGE_MAX
-        {
-            return verdict.clone();
-        }
-        // The survey has a task of its own. Otherwise callers who hang up could start any number of surveys.
-        let survey = context.tasks.spawn("health survey", OnExit::Ignore, async move {
-            let verdict = source.verdict(leaving).await;
-            *last = Some((clock.now(), verdict.clone()));
-            verdict
-        });
-        survey.await.unwrap_or_else(|_| ClusterVerdict::Unavailable("the process stops".to_owned()))
+        let source = Arc::clone(source);
+        let verdict = cache.get(context, VERDICT_AGE_MAX, async move { source.verdict(leaving).await }).await;
+        verdict.unwrap_or_else(|| ClusterVerdict::Unavailable("the process stops".to_owned()))
     }
 }
 

@@ -72,7 +72,7 @@ impl AdminListener {
     pub(crate) fn start(self, context: &Context, port: Arc<AdminPort>) {
         self.readiness.set_source(context, Arc::clone(&self.status));
         let (clock, source) = (context.clock.clone(), Arc::clone(&self.status));
-        let cluster_metrics = self.api.as_ref().map(|_| ClusterMetrics::new(clock.clone(), Arc::clone(&source)));
+        let cluster_metrics = self.api.as_ref().map(|_| ClusterMetrics::new(context.clone(), Arc::clone(&source)));
         let status_pages = StatusPages { clock, source, last: Mutex::default() };
         let routes = Arc::new(Routes { listener: self, cluster_metrics, status_pages });
         let tasks = context.tasks.clone();

@@ -24,6 +24,7 @@ mod root_key;
 mod show;
 mod signed_client;
 mod status;
+mod survey_cache;
 mod text;
 mod user;
 
