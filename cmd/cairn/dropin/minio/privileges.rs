@@ -1,14 +1,18 @@
 //! Gives up root. MinIO's image runs as root, so the volumes and key files of its users often belong to root.
 
+use std::ffi::OsStr;
 use std::fs::File;
 use std::io;
 use std::os::fd::IntoRawFd as _;
+use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{MetadataExt as _, fchown};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
 use nix::unistd::{geteuid, setgid, setgroups, setuid};
-use rustix::fs::{AtFlags, Dir, Gid, MemfdFlags, Mode, OFlags, Uid, chownat, memfd_create, openat};
+use rustix::fs::{
+    AtFlags, Dir, Gid, MemfdFlags, Mode, OFlags, Uid, chownat, memfd_create, mkdirat, openat, readlinkat,
+};
 use rustix::io::Errno;
 
 use crate::config::ServerConfig;
@@ -16,6 +20,9 @@ use crate::directories;
 
 /// The uid and gid of Cairn's images.
 const CAIRN_ID: u32 = 65_532;
+
+/// Maximum depth of links that point to other links. Linux has the same limit.
+const LINK_DEPTH_MAX: u32 = 40;
 
 const ADVICE: &str = "Start the container as a user who may write to the volume, for example with `user: \"1000\"`";
 
@@ -35,10 +42,12 @@ pub(super) fn drop_root(config: &mut ServerConfig) -> Result<Vec<String>> {
     for path in config.s3.certificates.iter_mut().flat_map(|files| [&mut files.chain, &mut files.key]) {
         key_files.push((File::open(&path).with_context(|| format!("cannot read {}", path.display()))?, path));
     }
-    let owner = owner_of(&config.data);
-    for directory in &config.data {
+    let open = |path: &PathBuf| open_data(path).with_context(|| format!("cannot open {}. {ADVICE}", path.display()));
+    let data = config.data.iter().map(open).collect::<Result<Vec<_>>>()?;
+    let owner = owner_of(&data);
+    for (directory, path) in data.iter().zip(&config.data) {
         hand_over(directory, owner)
-            .with_context(|| format!("cannot hand {} to uid {}. {ADVICE}", directory.display(), owner.uid))?;
+            .with_context(|| format!("cannot hand {} to uid {}. {ADVICE}", path.display(), owner.uid))?;
     }
     setgroups(&[])
         .and_then(|()| setgid(owner.gid.into()))
@@ -53,26 +62,62 @@ pub(super) fn drop_root(config: &mut ServerConfig) -> Result<Vec<String>> {
     Ok(warnings)
 }
 
+/// Opens a data directory, and creates it if it is missing. Refuses a path that leads through a link of an ordinary
+/// user: with a link to `/usr/bin`, that user would become the owner of `/usr/bin`.
+fn open_data(path: &Path) -> io::Result<File> {
+    let found = walk(File::open("/")?, &std::path::absolute(path)?, 0)?;
+    Ok(openat(found, ".", OFlags::DIRECTORY | OFlags::CLOEXEC, Mode::empty())?.into())
+}
+
+/// Follows `path` from `folder`, one name at a time, so that nobody can swap a link in after the check. Creates missing
+/// folders, except in the target of a link: that target may be on a disk that is not mounted.
+fn walk(mut folder: File, path: &Path, link_depth: u32) -> io::Result<File> {
+    if link_depth > LINK_DEPTH_MAX {
+        return Err(Errno::LOOP.into());
+    }
+    for name in path {
+        let open = || openat(&folder, name, OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC, Mode::empty());
+        let entry = File::from(match open() {
+            Err(Errno::NOENT) if link_depth == 0 => match mkdirat(&folder, name, Mode::from_raw_mode(0o777)) {
+                Ok(()) | Err(Errno::EXIST) => open()?,
+                Err(error) => return Err(error.into()),
+            },
+            opened => opened?,
+        });
+        let metadata = entry.metadata()?;
+        folder = if !metadata.is_symlink() {
+            entry
+        } else if metadata.uid() == 0 {
+            let target = readlinkat(&entry, "", Vec::new())?;
+            walk(folder, Path::new(OsStr::from_bytes(target.as_bytes())), link_depth + 1)?
+        } else {
+            let (name, uid) = (name.display(), metadata.uid());
+            return Err(io::Error::other(format!(
+                "{name} is a link of uid {uid}, and root follows only its own links"
+            )));
+        };
+    }
+    Ok(folder)
+}
+
 /// Returns the ordinary user who owns one of the directories, or else Cairn's own user. So a developer still owns the
 /// folder `./data` of a project.
-fn owner_of(data: &[PathBuf]) -> Owner {
+fn owner_of(data: &[File]) -> Owner {
     let owned = data.iter().filter_map(|directory| directory.metadata().ok()).find(|metadata| metadata.uid() != 0);
     let (uid, gid) = owned.map_or((CAIRN_ID, CAIRN_ID), |metadata| (metadata.uid(), metadata.gid()));
     Owner { uid, gid: if gid == 0 { CAIRN_ID } else { gid } }
 }
 
 /// Changes the owner of a directory that belongs to root, and of Cairn's own files in it. Other files keep their owner.
-fn hand_over(directory: &Path, owner: Owner) -> io::Result<()> {
-    std::fs::create_dir_all(directory)?;
-    let directory = File::open(directory)?;
+fn hand_over(directory: &File, owner: Owner) -> io::Result<()> {
     if directory.metadata()?.uid() != 0 {
         return Ok(());
     }
     for name in directories::OWN_NAMES {
-        hand_over_entry(&directory, name.as_bytes(), owner)?;
+        hand_over_entry(directory, name.as_bytes(), owner)?;
     }
     // The directory comes last, so that the next start finishes the work after a crash.
-    fchown(&directory, Some(owner.uid), Some(owner.gid))
+    fchown(directory, Some(owner.uid), Some(owner.gid))
 }
 
 /// Changes the owner of `name` and of all that it contains. Uses open folders instead of paths, because somebody could
@@ -107,9 +152,9 @@ fn copy_in_memory(mut file: File) -> io::Result<PathBuf> {
 #[cfg(test)]
 mod tests {
     use std::fs::{self, File, Permissions};
-    use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
+    use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, lchown, symlink};
 
-    use super::{hand_over_entry, owner_of};
+    use super::{CAIRN_ID, geteuid, hand_over_entry, open_data, owner_of};
 
     #[test]
     fn a_link_that_replaces_a_folder_is_not_followed() {
@@ -122,12 +167,32 @@ mod tests {
             let file = File::create(folder.join("inner/file")).unwrap();
             file.set_permissions(Permissions::from_mode(SET_UID | 0o700)).unwrap();
         }
-        let (opened, owner) = (File::open(path("own")).unwrap(), owner_of(&[path("own")]));
+        let opened = File::open(path("own")).unwrap();
+        let owner = owner_of(std::slice::from_ref(&opened));
         fs::rename(path("own"), path("moved")).unwrap();
         symlink(path("outside"), path("own")).unwrap();
         hand_over_entry(&opened, b"inner", owner).unwrap();
         hand_over_entry(&File::open(top.path()).unwrap(), b"own", owner).unwrap();
         assert_eq!(path("moved/inner/file").metadata().unwrap().mode() & SET_UID, 0);
         assert_eq!(path("outside/inner/file").metadata().unwrap().mode() & SET_UID, SET_UID);
+    }
+
+    #[test]
+    fn the_path_of_a_data_directory_may_lead_only_through_links_of_root() {
+        let top = tempfile::tempdir().unwrap();
+        let path = |name: &str| top.path().join(name);
+        let opened_inode = |name: &str| open_data(&path(name)).unwrap().metadata().unwrap().ino();
+        assert_eq!(opened_inode("new/system"), path("new/system").metadata().unwrap().ino());
+        symlink(path("new/system"), path("link")).unwrap();
+        symlink("link", path("indirect")).unwrap();
+        if geteuid().is_root() {
+            assert_eq!(opened_inode("indirect"), opened_inode("new/system"));
+            lchown(path("link"), Some(CAIRN_ID), None).unwrap();
+        }
+        for name in ["link", "link/", "link/inner", "indirect"] {
+            let error = open_data(&path(name)).unwrap_err();
+            assert!(error.to_string().contains("root follows only its own links"), "{name}: {error}");
+        }
+        assert!(!path("new/system/inner").exists());
     }
 }
