@@ -86,6 +86,7 @@ def test_mc_admin_info_is_only_for_administrators(store, tmp_path):
     request = plain("GET", "/minio/admin/v3/info", store.host, headers=[("User-Agent", "madmin-go/3")])
     assert send(store.address, request).status == 403
     assert send(store.address, store.signer(secret_key="wrong").sign(request)).status == 403
+    assert send(store.address, store.signer().presign(request)).status == 403
 
 
 def test_other_admin_commands_of_mc_are_refused_with_advice(mc):

@@ -13,7 +13,7 @@ use http::header::{AUTHORIZATION, CONTENT_TYPE, USER_AGENT};
 use http::{HeaderValue, Method, Response};
 
 use super::answer::Answer;
-use super::authenticate::authenticate;
+use super::authenticate::{Authenticated, authenticate};
 use super::dispatch::ResolvedCaller;
 use super::exchange::Caller;
 use super::report::Notes;
@@ -80,9 +80,14 @@ impl MinioCall {
             return Err(S3Error::with_message(S3ErrorCode::NotImplemented, REFUSAL));
         };
         if page == MinioPage::Info {
-            let caller = authenticate(gateway, head, Service::S3).await?.caller;
+            let Authenticated { caller, signature, .. } = authenticate(gateway, head, Service::S3).await?;
             if let Some(notes) = notes {
                 notes.resolved.get_or_init(|| ResolvedCaller { caller: caller.clone(), namespace: caller.namespace() });
+            }
+            // Such a URL was signed for an object in the bucket `minio`, and its holder chooses the `User-Agent`.
+            if signature.is_some_and(|facts| facts.scheme.is_presigned()) {
+                let message = "An admin call must be signed in its Authorization header, not in its URL";
+                return Err(S3Error::with_message(S3ErrorCode::AccessDenied, message));
             }
             if !is_administrator(&caller) {
                 return Err(S3Error::with_message(
