@@ -83,10 +83,6 @@ impl ClusterFile {
         std::fs::rename(&new, &path).with_context(|| format!("cannot write {}", path.display()))
     }
 
-    pub(crate) fn entry_mut(&mut self, name: &str) -> Option<&mut ProcessEntry> {
-        self.processes.iter_mut().find(|process| process.name == name)
-    }
-
     pub(crate) fn contacts(&self) -> Contacts {
         Contacts { metadata: self.addresses("metadata"), certificates: self.operator_certificates.clone() }
     }

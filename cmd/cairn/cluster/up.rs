@@ -4,6 +4,7 @@
 //! process, so that people can experiment with failures. A killed process stays down until someone runs
 //! `cairn cluster start`.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Child;
 use std::sync::Arc;
@@ -67,17 +68,23 @@ fn warn_of_ignored(shape: &Shape, given: Option<&RootPair>, file: &ClusterFile, 
 pub(crate) fn start(directory: &Path, names: &[String]) -> Result<()> {
     let mut file = ClusterFile::read(directory)?
         .with_context(|| format!("there is no cluster in {}: make one with `cairn cluster up`", directory.display()))?;
+    let mut chosen = BTreeSet::new();
     for name in names {
-        let entry = file
-            .entry_mut(name)
-            .with_context(|| format!("the cluster has no process {name}: cluster.json lists the names"))?;
-        if entry.process().is_some_and(is_alive) {
+        let place = file.processes.iter().position(|entry| entry.name == *name);
+        let place =
+            place.with_context(|| format!("the cluster has no process {name}: cluster.json lists the names"))?;
+        if file.processes[place].process().is_some_and(is_alive) {
             bail!("{name} is already running");
         }
+        chosen.insert(place);
+    }
+    for place in chosen {
+        let entry = &mut file.processes[place];
         let child = spawn(entry, Lifetime::Independent)?;
         entry.set_process(process_id(child.id()));
+        // Record each process at once, because the next one may fail to start.
+        file.write(directory)?;
     }
-    file.write(directory)?;
     let until = Instant::now() + READY_WAIT_MAX;
     file.processes
         .iter()
@@ -203,6 +210,44 @@ impl Signals {
     fn wait(&self, count: usize) {
         while self.count() < count {
             std::thread::sleep(Duration::from_millis(50));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{ClusterFile, ProcessEntry, process_id, start};
+
+    #[test]
+    fn nothing_is_started_if_a_later_name_is_unknown_or_running() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = |name: &str| directory.path().join(name);
+        let entry = |name: &str| ProcessEntry {
+            name: name.to_owned(),
+            role: "storage".to_owned(),
+            address: String::new(),
+            admin_address: String::new(),
+            pid: None,
+            started: None,
+            data: Vec::new(),
+            config: path("config"),
+            log: path("log"),
+        };
+        let mut running = entry("running");
+        running.set_process(process_id(std::process::id()));
+        let file = ClusterFile {
+            region: String::new(),
+            endpoints: Vec::new(),
+            root_credentials_file: path("root-credentials"),
+            operator_certificates: path("operator"),
+            processes: vec![entry("stopped"), running],
+            is_unfinished: false,
+        };
+        file.write(directory.path()).unwrap();
+        for (name, reason) in [("unknown", "has no process"), ("running", "already running")] {
+            let error = start(directory.path(), &["stopped".to_owned(), name.to_owned()]).unwrap_err();
+            assert!(error.to_string().contains(reason), "{error}");
+            assert!(!path("log").exists(), "a process was started");
         }
     }
 }
