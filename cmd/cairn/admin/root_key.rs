@@ -9,6 +9,7 @@ use anyhow::{Context as _, Result, bail};
 use cairn_gateway::ClusterKey;
 use cairn_metadata::MetadataClient;
 use cairn_runtime::Context;
+use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, Command};
 
 use super::arguments::json_argument;
@@ -36,13 +37,11 @@ pub(super) fn command() -> Command {
 /// With `--data` the command opens the metadata itself, so the server must be stopped. With `--metadata` it asks
 /// running nodes.
 pub(super) fn run(matches: &ArgMatches) -> Result<()> {
+    let is_offline = is_offline(matches)?;
     let source = ClusterKeySource::of(matches)?;
     let pair = credentials::generate(&roles::entropy());
     let retired = roles::run_client(async |context| {
-        if !matches.contains_id("data") {
-            if !matches.contains_id("metadata") {
-                bail!("give --data for a stopped `cairn server`, or --metadata for running metadata nodes");
-            }
+        if !is_offline {
             let key = source
                 .context("the cluster key is missing: name its file with --cluster-key-file")?
                 .read(&context.entropy)?;
@@ -67,6 +66,17 @@ pub(super) fn run(matches: &ArgMatches) -> Result<()> {
     output.print(&shown, |_| fields(&[("access key", &pair.access_key), ("secret key", &pair.secret_key)]))
 }
 
+/// Returns whether the command uses `--data` instead of `--metadata`. A flag wins over an environment variable.
+fn is_offline(matches: &ArgMatches) -> Result<bool> {
+    match (matches.value_source("data"), matches.value_source("metadata")) {
+        (None, None) | (Some(ValueSource::CommandLine), Some(ValueSource::CommandLine)) => {
+            bail!("give either --data for a stopped `cairn server`, or --metadata for running metadata nodes")
+        }
+        (None, _) | (_, Some(ValueSource::CommandLine)) => Ok(false),
+        (Some(_), _) => Ok(true),
+    }
+}
+
 async fn give(
     context: &Context,
     client: &MetadataClient,
@@ -76,4 +86,19 @@ async fn give(
     let deadline = context.clock.now() + WAIT_MAX;
     check_cluster_key(&roles::register::cluster(context, client, deadline).await?, key)?;
     root_key::give(context, client, key, pair, deadline).await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{command, is_offline};
+
+    #[test]
+    fn a_flag_wins_over_the_environment() {
+        // `PATH` stands in for `CAIRN_DATA` and `CAIRN_METADATA`, because it is always set.
+        let command = command().mut_arg("data", |data| data.env("PATH")).mut_arg("metadata", |nodes| nodes.env("PATH"));
+        let choice = |line: &str| is_offline(&command.clone().get_matches_from(line.split(' '))).ok();
+        assert_eq!(choice("root-key --metadata a:1"), Some(false));
+        assert_eq!(choice("root-key --data d"), Some(true));
+        assert_eq!(choice("root-key --data d --metadata a:1"), None);
+    }
 }
