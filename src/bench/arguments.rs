@@ -1,10 +1,12 @@
 //! The arguments of `cairn bench`.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::{Args, Subcommand};
 
 use crate::endpoint::Endpoint;
+use crate::limits::RUN_TIME_MAX;
 use crate::load::Workload;
 use crate::payload::PayloadMode;
 use crate::server_use::MetricsAddress;
@@ -65,8 +67,8 @@ pub struct RunArguments {
     #[arg(long, default_value_t = 1)]
     pub threads: usize,
     /// Seconds to run.
-    #[arg(long, default_value_t = 15.0)]
-    pub seconds: f64,
+    #[arg(long, default_value = "15", value_parser = seconds)]
+    pub seconds: Duration,
     /// Start this many operations per second, however slow the server is (open loop). Latencies then count from the
     /// moment at which an operation was due.
     #[arg(long)]
@@ -96,8 +98,8 @@ pub struct TableArguments {
     #[arg(long)]
     pub binary: Option<PathBuf>,
     /// Seconds for each row.
-    #[arg(long, default_value_t = 10.0)]
-    pub seconds: f64,
+    #[arg(long, default_value = "10", value_parser = seconds)]
+    pub seconds: Duration,
     /// Number of keys to list.
     #[arg(long, default_value_t = 100_000)]
     pub list_keys: u64,
@@ -119,8 +121,8 @@ pub struct FloorArguments {
     #[arg(long)]
     pub dir: PathBuf,
     /// Seconds for each measurement.
-    #[arg(long, default_value_t = 2.0)]
-    pub seconds: f64,
+    #[arg(long, default_value = "2", value_parser = seconds)]
+    pub seconds: Duration,
 }
 
 /// Start a server, take disks away and add one, and measure how it heals.
@@ -152,4 +154,28 @@ pub struct TlsArguments {
     /// Seconds for each of the 16 rows.
     #[arg(long, default_value_t = 6, value_parser = clap::value_parser!(u64).range(1..))]
     pub seconds: u64,
+}
+
+fn seconds(text: &str) -> Result<Duration, String> {
+    let time = text.parse().ok().and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
+    time.filter(|time| !time.is_zero() && *time <= RUN_TIME_MAX)
+        .ok_or_else(|| format!("give a number that is greater than 0 and at most {}", RUN_TIME_MAX.as_secs()))
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::{Args, Command};
+
+    use super::BenchArguments;
+
+    #[test]
+    fn a_time_that_cannot_be_waited_for_is_refused() {
+        for command in ["run --access-key k", "table --dir d", "floor --dir d"] {
+            for seconds in ["0.5", "-1", "0", "NaN", "inf", "1e19"] {
+                let line = format!("bench {command} --seconds={seconds}");
+                let parsed = BenchArguments::augment_args(Command::new("bench")).try_get_matches_from(line.split(' '));
+                assert_eq!(parsed.is_ok(), seconds == "0.5", "{line}");
+            }
+        }
+    }
 }

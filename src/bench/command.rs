@@ -60,8 +60,8 @@ fn run_one(arguments: &RunArguments) -> Result<()> {
 }
 
 fn load_of(arguments: &RunArguments) -> Result<Load> {
-    if !(arguments.seconds > 0.0 && arguments.rate.is_none_or(|rate| rate > 0.0)) {
-        bail!("--seconds and --rate must be greater than 0");
+    if arguments.rate.is_some_and(|rate| rate.is_nan() || rate <= 0.0) {
+        bail!("--rate must be greater than 0");
     }
     Ok(Load {
         name: format!("{:?} {}", arguments.workload, arguments.size),
@@ -71,7 +71,7 @@ fn load_of(arguments: &RunArguments) -> Result<Load> {
         connections: arguments.connections.max(1),
         threads: arguments.threads.max(1),
         pace: arguments.rate.map_or(Pace::Closed, |per_second| Pace::Open { per_second }),
-        stop: Stop::After(Duration::from_secs_f64(arguments.seconds)),
+        stop: Stop::After(arguments.seconds),
         policy: BucketPolicy::None,
     })
 }
@@ -123,11 +123,7 @@ fn run_table(arguments: &TableArguments) -> Result<()> {
 }
 
 fn measure_rows(arguments: &TableArguments, server: &ServerProcess) -> Result<Vec<Row>> {
-    let plan = Plan {
-        time: Duration::from_secs_f64(arguments.seconds),
-        list_keys: arguments.list_keys,
-        payload: arguments.payload,
-    };
+    let plan = Plan { time: arguments.seconds, list_keys: arguments.list_keys, payload: arguments.payload };
     let (target, probe) = (server.target(), server.probe()?);
     let wanted = |name: &str| arguments.only.as_deref().is_none_or(|only| name.contains(only));
     let loads = canonical_rows(&plan);
@@ -162,7 +158,7 @@ fn measure_rows(arguments: &TableArguments, server: &ServerProcess) -> Result<Ve
 const MIXED_OBJECTS: u64 = 50;
 
 fn run_floor(arguments: &FloorArguments) -> Result<()> {
-    let floor = measure_floor(&arguments.dir, Duration::from_secs_f64(arguments.seconds))?;
+    let floor = measure_floor(&arguments.dir, arguments.seconds)?;
     print!("{}", floor.render());
     Ok(())
 }

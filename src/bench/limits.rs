@@ -13,6 +13,8 @@ pub const READ_BYTES: usize = 256 << 10;
 pub const CHUNK_BYTES: usize = 64 << 10;
 /// Longest latency that a histogram can record. Longer latencies are clamped to this value.
 pub const LATENCY_MICROS_MAX: u64 = 600_000_000;
+/// Longest measurement: a year. A much longer time would overflow the clock.
+pub const RUN_TIME_MAX: Duration = Duration::from_secs(365 * 24 * 3_600);
 /// Time after which a request without an answer counts as an error.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
 /// Open loop: length of the queue of operations that are due. When the queue is full, the sender waits, but the due
