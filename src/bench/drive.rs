@@ -4,6 +4,7 @@
 //! All connections are open before the clock starts. Every operation that was due or started is counted exactly once:
 //! as done, failed or missed.
 
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Barrier, OnceLock};
 use std::thread;
@@ -77,6 +78,14 @@ impl Shared {
         Self { threads, connected: Barrier::new(threads), start: OnceLock::new(), started: AtomicU64::new(0) }
     }
 
+    /// Runs `connect`, then waits for all other threads. Waits even after an error or a panic, because otherwise the
+    /// other threads would wait for ever.
+    fn connect_together<T>(&self, connect: impl FnOnce() -> Result<T>) -> Result<T> {
+        let connected = catch_unwind(AssertUnwindSafe(connect));
+        self.connected.wait();
+        connected.unwrap_or_else(|panic| resume_unwind(panic))
+    }
+
     /// Returns whether one more operation may start.
     fn may_start(&self, stop: Stop, start: Instant) -> bool {
         match stop {
@@ -91,13 +100,13 @@ fn runtime() -> Result<Runtime> {
 }
 
 fn run_thread(load: &Arc<Load>, target: &Target, shared: &Arc<Shared>, number: usize) -> Result<Outcome> {
-    let runtime = runtime()?;
-    let first = load.connections * number / shared.threads;
-    let end = load.connections * (number + 1) / shared.threads;
-    let connected = runtime.block_on(connect(load, target, first..end));
-    // Wait here even after an error. Otherwise the other threads would wait for ever.
-    shared.connected.wait();
-    let workers = connected?;
+    let (runtime, workers) = shared.connect_together(|| {
+        let runtime = runtime()?;
+        let first = load.connections * number / shared.threads;
+        let end = load.connections * (number + 1) / shared.threads;
+        let workers = runtime.block_on(connect(load, target, first..end))?;
+        Ok((runtime, workers))
+    })?;
     let start = *shared.start.get_or_init(Instant::now);
     match load.pace {
         Pace::Closed => runtime.block_on(closed_loop(load, shared, workers, start)),
@@ -210,4 +219,20 @@ async fn sum(load: &Load, mut tasks: JoinSet<Outcome>) -> Result<Outcome> {
         }
     }
     Ok(total)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Shared, bail, thread};
+
+    #[test]
+    fn a_thread_that_fails_or_panics_while_it_connects_releases_the_others() {
+        let shared = Shared::new(3);
+        thread::scope(|scope| {
+            let failing = scope.spawn(|| shared.connect_together::<()>(|| bail!("too many open files")));
+            let panicking = scope.spawn(|| shared.connect_together::<()>(|| panic!("a planted bug")));
+            shared.connect_together(|| Ok(())).unwrap();
+            assert!(failing.join().unwrap().is_err() && panicking.join().is_err());
+        });
+    }
 }
