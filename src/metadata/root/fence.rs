@@ -53,13 +53,15 @@ impl Fencing {
         let map = client.shard_map(deadline).await?;
         let behind: Vec<ShardId> =
             map.shards.iter().map(|shard| shard.id).filter(|id| self.is_behind(*id, open)).collect();
-        for shard in behind {
+        // All fences are sent at once, so that a shard without a leader does not hold up the others.
+        let fences = behind.into_iter().map(|shard| {
             let live = open.sessions.iter().map(|session| session.session.0).collect();
             let body = CommandBody::Fence(Fence { horizon: open.horizon, live, ..Fence::default() });
-            client.submit(Route::Shard(shard), body, deadline).await?;
-            self.sent.insert(shard, open.horizon);
-        }
-        Ok(())
+            async move { client.submit(Route::Shard(shard), body, deadline).await.map(|_| shard) }
+        });
+        let results = futures::future::join_all(fences).await;
+        self.sent.extend(results.iter().flatten().map(|shard| (*shard, open.horizon)));
+        results.into_iter().try_for_each(|result| result.map(drop))
     }
 
     fn is_behind(&self, shard: ShardId, open: &OpenSessions) -> bool {

@@ -40,6 +40,25 @@ fn a_session_that_is_not_renewed_is_fenced_in_every_shard_and_followed_by_anothe
 }
 
 #[test]
+fn a_shard_without_a_leader_does_not_keep_a_session_from_being_fenced_in_the_others() {
+    SimWorld::run(56, |world| async move {
+        let cluster = TestCluster::created(&world, 1).await;
+        let session = cluster.session().await;
+        let noop = || CommandBody::Noop(Nothing::default());
+        // A write that fails stops the only member of the first shard.
+        cluster.sleep(seconds(5)).await;
+        cluster.hosts[0].kv("meta").fail_writes(1);
+        assert!(cluster.client.submit(Route::Shard(ShardId(1)), noop(), cluster.deadline(5)).await.is_err());
+        session.close(cluster.deadline(30)).await.unwrap();
+        cluster.sleep(seconds(30)).await;
+        let command =
+            Command { session: session.id(), number: RequestNumber(1_000), body: noop(), ..Command::default() };
+        let refused = cluster.client.submit_to(ShardId(2), Arc::new(command), cluster.deadline(30)).await;
+        assert_eq!(refused, Err(MetadataError::Refused(Refusal::Fenced(Nothing::default()))));
+    });
+}
+
+#[test]
 fn a_renewed_session_outlives_the_leaders_of_the_root() {
     SimWorld::run(52, |world| async move {
         let mut cluster = TestCluster::created(&world, 3).await;
