@@ -7,6 +7,10 @@ use cairn_types::{KIB, MIB};
 /// Bytes of entries in one AppendEntries call: large enough to fill a link, small enough not to delay heartbeats.
 pub const APPEND_BYTES_MAX: usize = MIB as usize;
 
+/// Slowest link on which a member still catches up. An AppendEntries call gets four more seconds for each MiB of
+/// commands. A lower rate would delay the retry of a call that was lost.
+pub const APPEND_BYTES_PER_SECOND_MIN: u64 = 256 * KIB;
+
 /// Entries in one AppendEntries call.
 pub const APPEND_ENTRIES_MAX: u64 = 1_024;
 

@@ -8,20 +8,21 @@ use std::time::Duration;
 
 use cairn_runtime::{Clock, Entropy, Instant};
 use cairn_types::{ClusterId, Generation, NodeId, ShardId};
-use openraft::EmptyNode;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{RPCOption, RaftNetworkFactory, RaftNetworkV2};
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
     VoteRequest, VoteResponse,
 };
+use openraft::{EmptyNode, EntryPayload};
 use parking_lot::Mutex;
 
 use super::copies::Copies;
+use crate::limits::APPEND_BYTES_PER_SECOND_MIN;
 use crate::log::ShardLog;
 use crate::raft::{
-    AppendAnswer, AppendCall, EntryRecord, LogId, LogIdRecord, Membership, RaftSnapshot, RaftTypes, Vote, VoteAnswer,
-    VoteCall, VoteRecord,
+    AppendAnswer, AppendCall, Entry, EntryRecord, LogId, LogIdRecord, Membership, RaftSnapshot, RaftTypes, Vote,
+    VoteAnswer, VoteCall, VoteRecord,
 };
 use crate::service::{Directory, MetadataService, ServiceError, TransferCall};
 use crate::state::ShardSnapshot;
@@ -148,6 +149,15 @@ pub(super) fn rpc_error(error: &ServiceError) -> RPCError<RaftTypes> {
     }
 }
 
+/// Returns the time that the commands of `entries` need on the slowest link.
+fn sending_time(entries: &[Entry]) -> Duration {
+    let command_bytes = |entry: &Entry| match &entry.payload {
+        EntryPayload::Normal(proposal) => proposal.0.len() as u64,
+        EntryPayload::Blank | EntryPayload::Membership(_) => 0,
+    };
+    Duration::from_millis(entries.iter().map(command_bytes).sum::<u64>() * 1_000 / APPEND_BYTES_PER_SECOND_MIN)
+}
+
 fn append_response(answer: AppendAnswer) -> Result<AppendEntriesResponse<RaftTypes>, ServiceError> {
     if let Some(vote) = answer.higher_vote {
         return Ok(AppendEntriesResponse::HigherVote(vote.to_vote()));
@@ -184,7 +194,9 @@ impl RaftNetworkV2<RaftTypes> for Peer {
         }
         let sent = request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id);
         let call = self.append_call(&request);
-        let answer = self.call(option.soft_ttl(), |peer, until| async move { peer.append(call, until).await }).await;
+        // Raft suggests the same time for every call, whatever its size. It enforces that time only for heartbeats.
+        let limit = option.soft_ttl() + sending_time(&request.entries);
+        let answer = self.call(limit, |peer, until| async move { peer.append(call, until).await }).await;
         if let Ok(answer) = &answer {
             self.parts.low_space.note(self.target, answer.short_of_space);
             if answer.stored {

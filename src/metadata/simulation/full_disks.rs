@@ -9,7 +9,7 @@ use cairn_runtime::kv::KvWrite;
 use cairn_runtime::sim::{KvCrash, SimWorld};
 use cairn_types::{KIB, MIB, ObjectKey, ShardId};
 
-use super::support::{TestCluster, scope, seconds, small_settings};
+use super::support::{TestCluster, id, scope, seconds, small_settings};
 use crate::{MetadataError, NodeSettings, Route, ShardStatus};
 
 async fn shard_status(cluster: &TestCluster, place: usize, shard: ShardId) -> ShardStatus {
@@ -165,5 +165,25 @@ fn a_member_that_always_lags_does_not_fill_the_memory_of_the_leader() {
             assert!(bytes < 24 * MIB, "the log takes {bytes} bytes after {number} commands");
         }
         assert_eq!(cluster.leader(shard).await, leader, "there was no election");
+    });
+}
+
+#[test]
+fn a_member_behind_a_slow_link_receives_large_entries() {
+    SimWorld::run(85, |world| async move {
+        let cluster = TestCluster::created(&world, 3).await;
+        let session = cluster.session().await;
+        let bucket = cluster.bucket(&session, "first").await;
+        let shard = cluster.shard_of(bucket).await;
+        let leader = cluster.leader(shard).await;
+        let slow = (leader + 1) % 3;
+        // A simulated stream has 256 KiB on its way at a time. So the entry needs 600 ms, more than a heartbeat may.
+        let (from, to) = (cluster.hosts[leader].address(), cluster.hosts[slow].address());
+        world.net().set_link_latency(from, to, Duration::from_millis(150)..Duration::from_millis(151));
+        cluster.put(&session, bucket, "large", &"x".repeat(900 * KIB as usize)).await.unwrap();
+        let written = shard_status(&cluster, leader, shard).await.last;
+        cluster.sleep(seconds(5)).await;
+        let members = shard_status(&cluster, leader, shard).await.members;
+        assert!(members.iter().any(|member| member.node == id(slow) && member.matched >= written), "{members:?}");
     });
 }
