@@ -207,6 +207,9 @@ pub const STOP_GRACE: Duration = Duration::from_secs(10);
 /// Attempts of a stopping node to hand its leaderships over. The second is for a successor that stopped too.
 pub const HAND_OVER_ATTEMPTS_MAX: usize = 2;
 
+/// Interval at which a node checks whether it is still fit to lead its shards.
+pub const FITNESS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
 /// Number of data shards in a new cluster. Bucket ids are spread over them. The number is small because each shard runs
 /// its own timers.
 pub const DATA_SHARDS: u32 = 8;

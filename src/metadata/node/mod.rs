@@ -33,6 +33,7 @@ mod shard;
 mod space;
 mod start;
 mod status;
+mod step_down;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;

@@ -12,7 +12,7 @@ use super::{MetadataNode, Node, Shard};
 use crate::client::MetadataClient;
 use crate::limits::{ELECTION_MAX, HAND_OVER_ATTEMPTS_MAX, SEARCH_TIMEOUT, VOTER_LAG_MAX};
 use crate::root::of_host;
-use crate::service::NodeStatus;
+use crate::service::{NodeStatus, ShardStatus};
 
 impl MetadataNode {
     /// Passes the leadership of each shard to another voter, so that no shard has to wait for an election timeout when
@@ -26,9 +26,8 @@ impl MetadataNode {
             if led.is_empty() {
                 return;
             }
-            let answers = client.status(self.0.context.clock.now() + SEARCH_TIMEOUT).await;
-            let peers: Vec<_> = answers.into_iter().filter_map(|(node, status)| of_host(node, status)).collect();
-            join_all(led.iter().map(|shard| shard.hand_over(&peers))).await;
+            let peers = peer_statuses(&client).await;
+            join_all(led.iter().map(|shard| shard.hand_over(shard.successors(&peers)))).await;
         }
     }
 
@@ -39,7 +38,7 @@ impl MetadataNode {
 }
 
 impl Node {
-    /// Runs background work of the root shard's leader until this node begins to hand its leaderships over. The work is
+    /// Runs background work of a leader until this node begins to hand its leaderships over for a stop. The work is
     /// then dropped, as in a crash, and the next leader begins it again. Its calls would only fail and delay the stop.
     pub(super) async fn run_until_leaving(self: Arc<Self>, work: impl Future<Output = ()>) {
         let leaving = async {
@@ -52,30 +51,45 @@ impl Node {
     }
 }
 
+/// Returns the statuses of the metadata nodes that answer in time.
+pub(super) async fn peer_statuses(client: &MetadataClient) -> Vec<NodeStatus> {
+    let answers = client.status(client.context().clock.now() + SEARCH_TIMEOUT).await;
+    answers.into_iter().filter_map(|(node, status)| of_host(node, status)).collect()
+}
+
+/// A voter that could take over the leadership of a shard.
+pub(super) struct Successor<'a> {
+    pub(super) host: &'a NodeStatus,
+    pub(super) member: &'a ShardStatus,
+}
+
 impl Shard {
-    /// Asks another voter to lead, and waits for its election, which may need the vote of this member.
-    async fn hand_over(&self, peers: &[NodeStatus]) {
-        let Some(successor) = self.successor(peers) else { return };
-        if self.raft.trigger().transfer_leader(successor).await.is_err() {
-            return;
-        }
+    /// Asks the best of `successors` to lead, and waits for its election, which may need the vote of this member. The
+    /// best one has caught up, has the most space, and has the longest log, in this order of importance.
+    pub(super) async fn hand_over(&self, successors: Vec<Successor<'_>>) {
+        let rank = |next: &Successor<'_>| (!next.member.is_behind, next.host.space(), next.member.last);
+        let Some(successor) = successors.into_iter().max_by_key(rank).map(|next| next.host.node) else { return };
         let mut changes = self.raft.server_metrics();
         let has_other_leader = || self.leader().is_some_and(|leader| leader != self.node());
-        let election = async { while !has_other_leader() && changes.changed().await.is_ok() {} };
+        let election = async {
+            if self.raft.trigger().transfer_leader(successor).await.is_ok() {
+                while !has_other_leader() && changes.changed().await.is_ok() {}
+            }
+        };
         if self.clock().within(ELECTION_MAX, election).await.is_ok() && has_other_leader() {
             tracing::info!(shard = %self.id, %successor, "handed the leadership over");
         }
     }
 
-    /// Returns the running voter with the longest log. Nodes that are stopping, like this one, do not count as started.
-    fn successor(&self, peers: &[NodeStatus]) -> Option<NodeId> {
-        let voters: Vec<NodeId> = self.membership().voter_ids().collect();
-        let running = peers.iter().filter(|peer| peer.is_started && !peer.is_full && voters.contains(&peer.node));
-        let logs = running.filter_map(|peer| {
-            let member = peer.shards.iter().find(|member| member.shard == self.id && member.failure.is_empty())?;
-            Some((member.last, peer.node))
+    /// Returns the other voters that run and store entries. Nodes that are stopping do not count as started.
+    pub(super) fn successors<'a>(&self, peers: &'a [NodeStatus]) -> Vec<Successor<'a>> {
+        let others: Vec<NodeId> = self.membership().voter_ids().filter(|voter| *voter != self.node()).collect();
+        let running = peers.iter().filter(|peer| peer.is_started && !peer.is_full && others.contains(&peer.node));
+        let successors = running.filter_map(|host| {
+            let member = host.shards.iter().find(|member| member.shard == self.id && member.failure.is_empty())?;
+            Some(Successor { host, member })
         });
-        logs.max().map(|(_, node)| node)
+        successors.collect()
     }
 
     pub(super) fn has_caught_up(&self) -> bool {

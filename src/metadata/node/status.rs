@@ -27,6 +27,7 @@ impl Node {
             given_up: identity.given_up,
             given_up_below: identity.given_up_below,
             is_full: self.space.is_used_up(),
+            is_short: self.space.is_short(),
             release: self.settings.release.info(),
             directory_format: *self.directory_format.lock(),
             ..NodeStatus::default()
@@ -36,7 +37,7 @@ impl Node {
     /// Adds the state of Raft for each shard on this node.
     pub(super) fn read_gauges(&self, samples: &mut Samples) {
         let status = self.present_status();
-        samples.add("cairn_metadata_device_full", &[("node", &status.node.0)], u64::from(status.is_full));
+        samples.add("cairn_metadata_device_full", &[("node", &status.node.0)], u64::from(status.is_short));
         for shard in status.shards.iter().filter(|shard| shard.failure.is_empty()) {
             let labels: [(_, &dyn Display); 2] = [("shard", &shard.shard.0), ("node", &status.node.0)];
             samples.add("cairn_raft_is_leader", &labels, u64::from(shard.leader == Some(status.node)));

@@ -142,17 +142,18 @@ fn view(shard: ShardId, statuses: &[NodeStatus], heard: &Heard, now: Instant) ->
     let Some((leader, status)) = leading.max_by_key(|(_, reported)| reported.term) else {
         return ShardView { shard, leader: None, is_joint: false, members: BTreeMap::new(), strays: BTreeSet::new() };
     };
-    let members = members(status, heard, now);
+    let members = members(status, statuses, heard, now);
     let holders = statuses.iter().filter(|status| status.hosted.contains(&shard));
     let strays = holders.map(|status| status.node).filter(|node| !members.contains_key(node)).collect();
     ShardView { shard, leader: Some(leader), is_joint: status.is_joint, members, strays }
 }
 
-fn members(status: &ShardStatus, heard: &Heard, now: Instant) -> BTreeMap<NodeId, Member> {
+fn members(status: &ShardStatus, hosts: &[NodeStatus], heard: &Heard, now: Instant) -> BTreeMap<NodeId, Member> {
     let member = |member: &crate::service::MemberStatus| {
         let last = heard.last(Seat { shard: status.shard, node: member.node });
         let silence = now.duration_since(last);
-        (member.node, Member { is_voter: member.is_voter, lag: member.lag, silence })
+        let is_unfit_to_lead = hosts.iter().any(|host| host.node == member.node && host.is_short);
+        (member.node, Member { is_voter: member.is_voter, lag: member.lag, silence, is_unfit_to_lead })
     };
     status.members.iter().map(member).collect()
 }

@@ -60,6 +60,8 @@ pub(super) struct Member {
     pub(super) lag: u64,
     /// Time since the member was last seen running.
     pub(super) silence: Duration,
+    /// Whether the member's node is short of space, and would therefore hand a leadership on.
+    pub(super) is_unfit_to_lead: bool,
 }
 
 /// A change that the leader of a shard should make.
@@ -244,7 +246,8 @@ impl Survey {
         }
         let leads = |node: &NodeId| led.get(node).copied().unwrap_or_default();
         let moves = self.shards.iter().filter(|shard| shard.shard != ShardId::ROOT).filter_map(|shard| {
-            let next = shard.successors().filter(|node| self.host(*node).is_up).min_by_key(leads)?;
+            let fit = shard.successors().filter(|(node, member)| self.host(**node).is_up && !member.is_unfit_to_lead);
+            let next = fit.map(|(node, _)| *node).min_by_key(leads)?;
             let difference = leads(&shard.leader?).checked_sub(leads(&next)).filter(|difference| *difference >= 2)?;
             Some((difference, shard, next))
         });
@@ -263,10 +266,10 @@ impl ShardView {
     }
 
     /// Returns the live voters that could lead at once, except the leader.
-    fn successors(&self) -> impl Iterator<Item = NodeId> {
+    fn successors(&self) -> impl Iterator<Item = (&NodeId, &Member)> {
         let can_lead = |member: &Member| member.silence < MEMBER_SILENCE_MAX && member.lag <= VOTER_LAG_MAX;
         let others = self.voters().filter(|(node, _)| Some(**node) != self.leader);
-        others.filter(move |(_, member)| can_lead(member)).map(|(node, _)| *node)
+        others.filter(move |(_, member)| can_lead(member))
     }
 
     fn step(&self, change: MemberChange) -> Option<Step> {
@@ -278,7 +281,8 @@ impl ShardView {
     fn replace(&self, old: Option<NodeId>, new: Option<NodeId>) -> Option<Step> {
         let old = old.filter(|_| self.voters().count() > 1);
         if old.is_some() && old == self.leader {
-            return self.step(MemberChange::Lead(self.successors().next()?));
+            let (next, _) = self.successors().min_by_key(|(_, member)| member.is_unfit_to_lead)?;
+            return self.step(MemberChange::Lead(*next));
         }
         let from: Vec<NodeId> = self.voters().map(|(node, _)| *node).collect();
         let to = from.iter().copied().filter(|node| Some(*node) != old).chain(new).collect();

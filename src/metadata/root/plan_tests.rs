@@ -11,7 +11,7 @@ use crate::limits::{LEADERS_SETTLE, MEMBER_SILENCE_MAX, REPLACE_AFTER, VOTER_LAG
 use crate::service::{MemberChange, Nothing, VoterChange};
 
 const UP: Host = Host { is_wanted: true, is_up: true, is_held: false };
-const VOTER: Member = Member { is_voter: true, lag: 0, silence: Duration::ZERO };
+const VOTER: Member = Member { is_voter: true, lag: 0, silence: Duration::ZERO, is_unfit_to_lead: false };
 
 fn shard(id: u32, voters: &[u64]) -> ShardView {
     ShardView {
@@ -229,6 +229,19 @@ fn a_move_replaces_a_silent_voter_first_and_only_with_a_learner_that_is_up() {
     assert_eq!(changes(&survey), [voters(&[1, 2, 3], &[1, 3, 4])]);
     silence(&mut survey, 4, Duration::ZERO);
     assert_eq!(changes(&survey), []);
+}
+
+#[test]
+fn a_member_that_is_unfit_to_lead_is_the_last_choice_for_a_leadership() {
+    let voters: &[u64] = &[1, 2, 3];
+    let mut survey = survey(3, &[voters; 6]);
+    for shard in &mut survey.shards {
+        shard.members.insert(NodeId(2), Member { is_unfit_to_lead: true, ..VOTER });
+    }
+    settle(&mut survey);
+    assert!(survey.shards.iter().all(|shard| shard.leader != Some(NodeId(2))), "{survey:?}");
+    survey.hosts.remove(&NodeId(1));
+    assert_eq!(changes(&survey)[0], MemberChange::Lead(NodeId(3)));
 }
 
 proptest! {

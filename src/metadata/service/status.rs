@@ -84,6 +84,8 @@ record! {
         10 => pub is_full: bool,
         /// Name in the node's certificate.
         11 => pub name: String,
+        /// Whether the node's device has so little space that the node accepts no commands that add data.
+        12 => pub is_short: bool,
         20 => pub release: ReleaseInfo,
         /// The format that the node's directory is marked with. Releases with an older format refuse the directory.
         21 => pub directory_format: FormatNumber,
@@ -98,7 +100,23 @@ record! {
     }
 }
 
+/// The space for a node's log, from the least to the most.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) enum Space {
+    UsedUp,
+    Short,
+    Enough,
+}
+
 impl NodeStatus {
+    pub(crate) fn space(&self) -> Space {
+        match (self.is_full, self.is_short) {
+            (true, _) => Space::UsedUp,
+            (false, true) => Space::Short,
+            (false, false) => Space::Enough,
+        }
+    }
+
     /// Returns the certificates and names that the node refuses.
     pub fn refusals(&self) -> Refusals {
         Refusals {

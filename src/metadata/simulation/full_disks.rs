@@ -10,6 +10,7 @@ use cairn_runtime::sim::{KvCrash, SimWorld};
 use cairn_types::{KIB, MIB, ObjectKey, ShardId};
 
 use super::support::{TestCluster, id, scope, seconds, small_settings};
+use crate::limits::{LEADERS_SETTLE, LOG_RESERVE_BYTES};
 use crate::{MetadataError, NodeSettings, Route, ShardStatus};
 
 async fn shard_status(cluster: &TestCluster, place: usize, shard: ShardId) -> ShardStatus {
@@ -71,6 +72,47 @@ fn full_disks_refuse_new_data_but_stop_no_member() {
         for place in 0..3 {
             assert_eq!(shard_status(&cluster, place, shard).await.applied, applied);
         }
+    });
+}
+
+/// Checks that no shard has an election for long enough that the root's leader would spread the leaders.
+async fn assert_leaders_stay(cluster: &TestCluster) {
+    let terms = || cluster.node(0).status().shards.iter().map(|shard| shard.term).collect::<Vec<_>>();
+    let before = terms();
+    cluster.sleep(2 * LEADERS_SETTLE).await;
+    assert_eq!(terms(), before, "a leadership has moved");
+}
+
+#[test]
+fn a_leader_that_is_short_of_space_hands_its_shards_over_and_gets_none_back() {
+    for free in [LOG_RESERVE_BYTES * 3 / 4, LOG_RESERVE_BYTES / 4] {
+        for is_root in [false, true] {
+            SimWorld::run(86, move |world| async move {
+                let cluster = TestCluster::created(&world, 3).await;
+                let bucket = cluster.bucket(&cluster.session().await, "first").await;
+                let shard = if is_root { ShardId::ROOT } else { cluster.shard_of(bucket).await };
+                let short = cluster.leader(shard).await;
+                fill_disk(&cluster, short, free).await;
+                let session = cluster.session().await;
+                cluster.put(&session, bucket, "a", "written").await.unwrap();
+                cluster.bucket(&session, "second").await;
+
+                cluster.sleep(2 * LEADERS_SETTLE).await;
+                assert_leaders_stay(&cluster).await;
+                assert!(cluster.node(short).status().shards.iter().all(|shard| shard.leader != Some(id(short))));
+            });
+        }
+    }
+}
+
+#[test]
+fn leaders_stay_if_all_nodes_are_short_of_space() {
+    SimWorld::run(87, |world| async move {
+        let cluster = TestCluster::created(&world, 3).await;
+        for place in 0..3 {
+            fill_disk(&cluster, place, LOG_RESERVE_BYTES * 3 / 4).await;
+        }
+        assert_leaders_stay(&cluster).await;
     });
 }
 

@@ -131,7 +131,7 @@ pub(super) const SECTIONS: &[Section] = &[
             counter("cairn_raft_applied_entries_total", &["shard", "node"], "Log entries that the member has applied."),
             gauge("cairn_raft_unapplied_entries", &["shard", "node"], "Log entries that wait to be applied."),
             gauge("cairn_raft_log_entries", &["shard", "node"], "Entries that the member's log still holds."),
-            gauge("cairn_metadata_device_full", &["node"], "1 if the node refuses entries for lack of space."),
+            gauge("cairn_metadata_device_full", &["node"], "1 if the node refuses new data for lack of space."),
             counter("cairn_metadata_read_rounds_total", &[], "Rounds of heartbeats that reads have waited for."),
         ],
     },

@@ -1,0 +1,51 @@
+//! Hands the leadership of shards to other voters while this node is short of space. Raft would keep such a leader,
+//! because its heartbeats need no disk. One device would then stop the writes of a whole shard.
+//!
+//! Each leader decides for itself. The root's leader cannot decide for all, because it may be the node in trouble.
+//!
+//! # Invariants
+//! A leadership moves only to a member that is better off. So it stays where it is if all nodes have the same trouble.
+
+use std::sync::Arc;
+
+use cairn_runtime::select::{Either, select};
+use futures::future::join_all;
+
+use super::restart::{Successor, peer_statuses};
+use super::{Node, Shard};
+use crate::client::MetadataClient;
+use crate::limits::FITNESS_CHECK_INTERVAL;
+use crate::service::NodeStatus;
+
+/// Runs until shutdown. Makes no calls while the node is fit to lead.
+pub(super) async fn run(node: Arc<Node>) {
+    let context = node.context.clone();
+    let client = MetadataClient::new(context.clone(), node.directory.clone());
+    loop {
+        let pause = context.clock.sleep_about(FITNESS_CHECK_INTERVAL);
+        if let Either::Left(()) = select(context.tasks.shutdown_requested(), pause).await {
+            return;
+        }
+        let mut led = node.all_shards();
+        led.retain(|shard| node.space.is_short() && shard.is_leader());
+        if led.is_empty() {
+            continue;
+        }
+        let peers = peer_statuses(&client).await;
+        let own = node.present_status();
+        join_all(led.iter().map(|shard| shard.hand_over(shard.better_leaders(&own, &peers)))).await;
+    }
+}
+
+impl Shard {
+    /// Returns the voters that should lead instead of this member. `own` is the status of this node.
+    fn better_leaders<'a>(&self, own: &NodeStatus, peers: &'a [NodeStatus]) -> Vec<Successor<'a>> {
+        let mut better = self.successors(peers);
+        better.retain(|next| !next.member.is_behind && next.host.space() > own.space());
+        // Without a majority that has more space, a new leader would have to refuse the same commands.
+        let is_majority = 2 * better.len() > self.membership().voter_ids().count();
+        // A new leader would start a copy of the rows again. So the copy goes on while deletes still have room.
+        let finishes_copy = !own.is_full && self.copies.oldest(self.clock().now()).is_some();
+        if is_majority && !finishes_copy { better } else { Vec::new() }
+    }
+}
