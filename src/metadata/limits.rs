@@ -207,6 +207,10 @@ pub const STOP_GRACE: Duration = Duration::from_secs(10);
 /// Attempts of a stopping node to hand its leaderships over. The second is for a successor that stopped too.
 pub const HAND_OVER_ATTEMPTS_MAX: usize = 2;
 
+/// A member counts as stalled when one batch of entries takes this long to apply. A batch normally takes milliseconds.
+/// Short enough that a stalled leader is replaced within ten seconds (L1).
+pub const APPLY_STALL: Duration = Duration::from_secs(5);
+
 /// Interval at which a node checks whether it is still fit to lead its shards.
 pub const FITNESS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 

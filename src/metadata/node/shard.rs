@@ -86,7 +86,7 @@ impl Shard {
         };
         let config = raft_config(hosted.shard)?;
         let storage = ShardLogStorage::new(hosted.shard, Arc::clone(&node.log));
-        let machine = ShardMachine::new(Arc::clone(&state), Arc::clone(&node.flushes));
+        let machine = ShardMachine::new(Arc::clone(&state), Arc::clone(&node.flushes), node.context.clock.clone());
         let peers = PeerFactory(Arc::new(parts));
         let raft = Raft::new(identity.node, config, peers, storage, machine).await.map_err(io::Error::other)?;
         let voters = identity.first_voters(hosted);

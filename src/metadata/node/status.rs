@@ -73,6 +73,7 @@ impl Shard {
             MemberStatus { node, is_voter: voters.contains(&node), matched: LogIndex(matched), lag }
         };
         let DigestRow { index: digest_index, digest } = self.state.progress().digest;
+        let is_stalled = self.state.is_stalled(self.clock().now());
         ShardStatus {
             shard: self.id,
             leader: metrics.current_leader,
@@ -86,7 +87,8 @@ impl Shard {
             digests: self.state.digests(),
             last_digest: DigestAt { index: digest_index, digest },
             is_joint: membership.get_joint_config().len() > 1,
-            is_behind: !self.has_caught_up(),
+            is_behind: is_stalled || !self.has_caught_up(),
+            is_stalled,
             ..ShardStatus::default()
         }
     }

@@ -1,5 +1,5 @@
-//! Hands the leadership of shards to other voters while this node is short of space. Raft would keep such a leader,
-//! because its heartbeats need no disk. One device would then stop the writes of a whole shard.
+//! Hands the leadership of shards to other voters while this node is short of space, or cannot apply entries. Raft
+//! would keep such a leader, because its heartbeats need no disk. One device would then stop a whole shard.
 //!
 //! Each leader decides for itself. The root's leader cannot decide for all, because it may be the node in trouble.
 //!
@@ -9,6 +9,7 @@
 use std::sync::Arc;
 
 use cairn_runtime::select::{Either, select};
+use cairn_types::LogIndex;
 use futures::future::join_all;
 
 use super::restart::{Successor, peer_statuses};
@@ -27,7 +28,7 @@ pub(super) async fn run(node: Arc<Node>) {
             return;
         }
         let mut led = node.all_shards();
-        led.retain(|shard| node.space.is_short() && shard.is_leader());
+        led.retain(|shard| (node.space.is_short() || shard.state.is_stalled(context.clock.now())) && shard.is_leader());
         if led.is_empty() {
             continue;
         }
@@ -41,7 +42,14 @@ impl Shard {
     /// Returns the voters that should lead instead of this member. `own` is the status of this node.
     fn better_leaders<'a>(&self, own: &NodeStatus, peers: &'a [NodeStatus]) -> Vec<Successor<'a>> {
         let mut better = self.successors(peers);
-        better.retain(|next| !next.member.is_behind && next.host.space() > own.space());
+        better.retain(|next| !next.member.is_behind && !next.host.is_stalled());
+        if self.state.is_stalled(self.clock().now()) {
+            // On an overloaded machine all members are slow. Only a member that has applied more is better off.
+            let applied = LogIndex(self.state.applied().map_or(0, |id| id.index()));
+            better.retain(|next| next.member.applied > applied);
+            return better;
+        }
+        better.retain(|next| next.host.space() > own.space());
         // Without a majority that has more space, a new leader would have to refuse the same commands.
         let is_majority = 2 * better.len() > self.membership().voter_ids().count();
         // A new leader would start a copy of the rows again. So the copy goes on while deletes still have room.

@@ -105,9 +105,10 @@ impl Heard {
     }
 
     fn note(&mut self, statuses: &[NodeStatus], now: Instant) {
-        // A full node stores no entries, so its members count as silent.
+        // A full node stores no entries, so its members count as silent. So does a stalled member: Raft stops
+        // storing its entries once too many of them wait to be applied.
         for status in statuses.iter().filter(|status| !status.is_full) {
-            for shard in status.shards.iter().filter(|shard| shard.failure.is_empty()) {
+            for shard in status.shards.iter().filter(|shard| shard.failure.is_empty() && !shard.is_stalled) {
                 self.last.insert(Seat { shard: shard.shard, node: status.node }, now);
             }
         }
@@ -152,7 +153,8 @@ fn members(status: &ShardStatus, hosts: &[NodeStatus], heard: &Heard, now: Insta
     let member = |member: &crate::service::MemberStatus| {
         let last = heard.last(Seat { shard: status.shard, node: member.node });
         let silence = now.duration_since(last);
-        let is_unfit_to_lead = hosts.iter().any(|host| host.node == member.node && host.is_short);
+        let is_unfit_to_lead =
+            hosts.iter().any(|host| host.node == member.node && (host.is_short || host.is_stalled()));
         (member.node, Member { is_voter: member.is_voter, lag: member.lag, silence, is_unfit_to_lead })
     };
     status.members.iter().map(member).collect()

@@ -60,7 +60,7 @@ pub(super) struct Member {
     pub(super) lag: u64,
     /// Time since the member was last seen running.
     pub(super) silence: Duration,
-    /// Whether the member's node is short of space, and would therefore hand a leadership on.
+    /// Whether the member's node is short of space or stalled, and would therefore hand a leadership on.
     pub(super) is_unfit_to_lead: bool,
 }
 

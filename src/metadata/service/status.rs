@@ -53,8 +53,10 @@ record! {
         11 => pub failure: String,
         /// Whether a change of the voters has begun and is not finished.
         12 => pub is_joint: bool,
-        /// Whether this member has yet to hear from a leader, or lacks many committed entries.
+        /// Whether this member has yet to hear from a leader, lacks many committed entries, or is stalled.
         15 => pub is_behind: bool,
+        /// Whether this member has been stuck for seconds in applying one batch of entries.
+        16 => pub is_stalled: bool,
         /// The running digest after the last command that this member has applied.
         20 => pub last_digest: DigestAt,
     }
@@ -115,6 +117,11 @@ impl NodeStatus {
             (false, true) => Space::Short,
             (false, false) => Space::Enough,
         }
+    }
+
+    /// Returns whether any member on the node is stalled. The others will follow, because they share the engine.
+    pub(crate) fn is_stalled(&self) -> bool {
+        self.shards.iter().any(|shard| shard.is_stalled)
     }
 
     /// Returns the certificates and names that the node refuses.

@@ -5,6 +5,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use cairn_catalog::command::{CommandBody, DeleteObject, DeleteTarget};
 use cairn_catalog::keys::head_key;
+use cairn_catalog::rows::Nothing;
+use cairn_runtime::Context;
 use cairn_runtime::kv::KvWrite;
 use cairn_runtime::sim::{KvCrash, SimWorld};
 use cairn_types::{KIB, MIB, ObjectKey, ShardId};
@@ -112,6 +114,52 @@ fn leaders_stay_if_all_nodes_are_short_of_space() {
         for place in 0..3 {
             fill_disk(&cluster, place, LOG_RESERVE_BYTES * 3 / 4).await;
         }
+        assert_leaders_stay(&cluster).await;
+    });
+}
+
+#[test]
+fn a_leader_that_cannot_apply_hands_over_and_counts_as_missing() {
+    for is_root in [false, true] {
+        SimWorld::run(88, move |world| async move {
+            let cluster = TestCluster::created(&world, 3).await;
+            let bucket = cluster.bucket(&cluster.session().await, "first").await;
+            let shard = if is_root { ShardId::ROOT } else { cluster.shard_of(bucket).await };
+            let stalled = cluster.leader(shard).await;
+            cluster.hosts[stalled].kv("meta").set_full(true);
+            let deadline = cluster.deadline(10);
+            let noop = || CommandBody::Noop(Nothing::default());
+            while cluster.client.submit(Route::Shard(shard), noop(), deadline).await.is_err() {
+                assert!(Context::current().clock.now() < deadline, "the shard answers no command");
+                cluster.sleep(Duration::from_millis(100)).await;
+            }
+
+            // The other shards of the node stall too when they get an entry.
+            for other in (0..3).map(ShardId) {
+                let _ = cluster.client.submit(Route::Shard(other), noop(), cluster.deadline(1)).await;
+            }
+            cluster.sleep(2 * LEADERS_SETTLE).await;
+            assert_leaders_stay(&cluster).await;
+            cluster.put(&cluster.session().await, bucket, "a", "written").await.unwrap();
+            assert!(shard_status(&cluster, stalled, shard).await.is_behind);
+            let lacks = cluster.node(cluster.leader(ShardId::ROOT).await).health_board().lacking_voters().unwrap();
+            assert!(lacks.iter().any(|lack| lack.shard == shard && lack.live == Some(2)), "{lacks:?}");
+
+            cluster.hosts[stalled].kv("meta").set_full(false);
+            cluster.sleep(seconds(5)).await;
+            assert!(!shard_status(&cluster, stalled, shard).await.is_behind);
+        });
+    }
+}
+
+#[test]
+fn leaders_stay_if_no_member_can_apply() {
+    SimWorld::run(89, |world| async move {
+        let cluster = TestCluster::created(&world, 3).await;
+        cluster.sleep(2 * LEADERS_SETTLE).await;
+        cluster.hosts.iter().for_each(|host| host.kv("meta").set_full(true));
+        let noop = CommandBody::Noop(Nothing::default());
+        assert!(cluster.client.submit(Route::Shard(ShardId(1)), noop, cluster.deadline(1)).await.is_err());
         assert_leaders_stay(&cluster).await;
     });
 }

@@ -41,7 +41,7 @@ impl StoreBuilder<RaftTypes, ShardLogStorage, ShardMachine, (SimDisk, SimKv)> fo
             async move { kv.flush().await.is_ok() }
         });
         let storage = ShardLogStorage::new(shard, opened.store);
-        Ok(((disk, engine), storage, ShardMachine::new(state, flushes)))
+        Ok(((disk, engine), storage, ShardMachine::new(state, flushes, self.context.clock.clone())))
     }
 }
 

@@ -4,6 +4,7 @@ use std::io;
 use std::sync::Arc;
 
 use cairn_catalog::reply::Reply;
+use cairn_runtime::Clock;
 use futures::{FutureExt, Stream, StreamExt};
 use openraft::storage::{EntryResponder, RaftSnapshotBuilder, RaftStateMachine, Snapshot};
 use openraft::{EntryPayload, OptionalSend};
@@ -21,6 +22,7 @@ pub(crate) type FlushRounds = Rounds<bool>;
 pub(crate) struct ShardMachine {
     state: Arc<ShardState>,
     flushes: Arc<FlushRounds>,
+    clock: Clock,
 }
 
 /// Builds a snapshot in Raft's sense. This copies no rows: it flushes the engine, and then notes that all entries up to
@@ -32,8 +34,8 @@ pub(crate) struct FlushedState {
 }
 
 impl ShardMachine {
-    pub(crate) fn new(state: Arc<ShardState>, flushes: Arc<FlushRounds>) -> Self {
-        Self { state, flushes }
+    pub(crate) fn new(state: Arc<ShardState>, flushes: Arc<FlushRounds>, clock: Clock) -> Self {
+        Self { state, flushes, clock }
     }
 
     async fn install(&self, meta: &SnapshotMeta, snapshot: ShardSnapshot) -> io::Result<()> {
@@ -100,8 +102,10 @@ impl RaftStateMachine<RaftTypes> for ShardMachine {
         S: Stream<Item = io::Result<EntryResponder<RaftTypes>>> + Unpin + OptionalSend,
     {
         loop {
+            self.state.set_applying_since(Some(self.clock.now()));
             let batch = next_batch(&mut entries).await?;
             if batch.is_empty() {
+                self.state.set_applying_since(None);
                 return Ok(());
             }
             let (entries, responders): (Vec<_>, Vec<_>) = batch.into_iter().unzip();

@@ -12,13 +12,13 @@ use cairn_catalog::rows::{DigestRow, Row};
 use cairn_catalog::state::{CatalogRead, ReadError};
 use cairn_runtime::kv::{self, Kv, KvRead, KvWrite, Replace};
 use cairn_runtime::select::{Either, select};
-use cairn_runtime::{Context, watch};
+use cairn_runtime::{Context, Instant, watch};
 use cairn_types::{ClusterId, RegionNumber, ShardId};
 use parking_lot::Mutex;
 
 use super::rows::{AppliedRow, applied_key, row_ranges};
 use super::view::{Blocking, Cached};
-use crate::limits::{DIGEST_EVERY, DIGESTS_KEPT, SPACE_PAUSE};
+use crate::limits::{APPLY_STALL, DIGEST_EVERY, DIGESTS_KEPT, SPACE_PAUSE};
 use crate::raft::{LogId, LogIdRecord, Membership, StoredMembership, StoredMembershipRecord};
 use crate::service::DigestAt;
 
@@ -45,6 +45,8 @@ pub(crate) struct ShardState {
     pub(crate) parts: StateParts,
     progress: Mutex<Progress>,
     applied: watch::Sender<u64>,
+    /// When the member began the batch of entries that it applies now; `None` if it has nothing to apply.
+    applying_since: Mutex<Option<Instant>>,
     flushed: Mutex<Option<LogId>>,
     digests: Mutex<VecDeque<DigestAt>>,
     /// Held while rows are written; `true` once the node has given the shard up and nothing may be written any more.
@@ -66,7 +68,8 @@ impl ShardState {
         let applied = watch::Sender::new(next_index(progress.applied));
         let flushed = Mutex::new(progress.applied);
         let (progress, is_given_up) = (Mutex::new(progress), tokio::sync::Mutex::default());
-        Ok(Self { parts, progress, applied, flushed, digests: Mutex::default(), is_given_up })
+        let (applying_since, digests) = (Mutex::default(), Mutex::default());
+        Ok(Self { parts, progress, applied, applying_since, flushed, digests, is_given_up })
     }
 
     pub(crate) fn progress(&self) -> Progress {
@@ -75,6 +78,15 @@ impl ShardState {
 
     pub(crate) fn applied(&self) -> Option<LogId> {
         self.progress.lock().applied
+    }
+
+    /// Returns whether the member is stuck in a batch of entries, for example because its device hangs or is full.
+    pub(crate) fn is_stalled(&self, now: Instant) -> bool {
+        self.applying_since.lock().is_some_and(|since| now >= since + APPLY_STALL)
+    }
+
+    pub(super) fn set_applying_since(&self, since: Option<Instant>) {
+        *self.applying_since.lock() = since;
     }
 
     /// Returns the last entry that is known to be flushed by the engine.

@@ -34,6 +34,9 @@ pub(crate) fn metadata_obstacle(status: &NodeStatus) -> Option<String> {
     if let Some(stopped) = status.shards.iter().find(|shard| !shard.failure.is_empty()) {
         return Some(format!("shard {} has stopped on this node: see `cairn admin status`", stopped.shard.0));
     }
+    if let Some(stalled) = status.shards.iter().find(|shard| shard.is_stalled) {
+        return Some(format!("the rows of shard {} cannot be written: check the node's device", stalled.shard.0));
+    }
     let behind = status.shards.iter().find(|shard| shard.is_behind)?;
     Some(format!("the node catches up with the leader of shard {}", behind.shard.0))
 }
