@@ -41,6 +41,10 @@ pub const ENTRIES_KEPT: u64 = 1_000;
 /// When the log entries in memory exceed this many bytes, the node flushes its state early.
 pub const LOG_BYTES_BEFORE_FLUSH: u64 = 128 * MIB;
 
+/// The entries that are kept for copies of the rows have a budget of their own, as large as [`LOG_BYTES_BEFORE_FLUSH`].
+/// Above the budget, only commands that add no data are accepted. Above this many budgets, a copy is given up.
+pub const COPY_BUDGETS_MAX: u64 = 2;
+
 /// Bytes of one shard's entries that stay in memory while the log is opened. Older entries are read from disk when they
 /// are needed. The value is small, because a process with little memory must be able to start after a crash.
 pub(crate) const REPLAYED_BYTES_MAX: u64 = 4 * MIB;

@@ -10,8 +10,9 @@ use openraft::EntryPayload;
 
 use crate::raft::{Entry, LogId, Proposal};
 
-/// Memory overhead that is counted for each entry, in addition to the size of its command.
-const ENTRY_BYTES: u64 = 192;
+/// Memory overhead that is counted for each entry, in addition to the size of its command. It remains when the command
+/// is dropped from memory.
+pub(crate) const ENTRY_BYTES: u64 = 192;
 
 /// Consecutive entries.
 #[derive(Default)]

@@ -29,6 +29,7 @@ mod tail;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use entries::ENTRY_BYTES;
 pub use open::OpenLogError;
 pub(crate) use open::{OpenedLog, open_log};
 pub(crate) use records::GenerationRecord;

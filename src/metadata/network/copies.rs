@@ -11,7 +11,7 @@ use cairn_runtime::Instant;
 use cairn_types::NodeId;
 use parking_lot::Mutex;
 
-use crate::limits::{CATCH_UP_BURST_ENTRIES, CATCH_UP_IDLE, SNAPSHOT_IDLE, VOTER_LAG_MAX};
+use crate::limits::{CATCH_UP_BURST_ENTRIES, CATCH_UP_IDLE, MEMBER_SILENCE_MAX, SNAPSHOT_IDLE, VOTER_LAG_MAX};
 use crate::raft::LogId;
 
 /// The copies that are being made, by receiver.
@@ -70,6 +70,16 @@ impl Copies {
         let moving = copies.values().filter(|copy| now < copy.last_heard + CATCH_UP_IDLE);
         let allowed = |copy: &Copy| Some(copy.last_after_rows? + CATCH_UP_BURST_ENTRIES + copy.received / 2);
         moving.filter_map(allowed).any(|allowed| last() > allowed)
+    }
+
+    /// Returns whether the receiver of some copy has received something lately.
+    pub(crate) fn has_live_receiver(&self, now: Instant) -> bool {
+        self.0.lock().values().any(|copy| now < copy.last_heard + MEMBER_SILENCE_MAX)
+    }
+
+    /// Stops keeping the log for the present copies. Raft then has to copy the rows again.
+    pub(crate) fn give_up(&self) {
+        self.0.lock().clear();
     }
 
     /// Ends a copy that was not completed.
@@ -140,6 +150,8 @@ mod tests {
         let (copies, now) = (Copies::default(), Instant::now());
         copies.begin(MEMBER, rows(12_000), now);
         copies.proceed(MEMBER, now + SNAPSHOT_IDLE / 2);
+        assert!(copies.has_live_receiver(now + SNAPSHOT_IDLE / 2));
+        assert!(!copies.has_live_receiver(now + SNAPSHOT_IDLE), "writers must not wait for a silent member");
         assert_eq!(kept_after(&copies, now + SNAPSHOT_IDLE), Some(12_000));
         assert_eq!(kept_after(&copies, now + 2 * SNAPSHOT_IDLE), None);
     }

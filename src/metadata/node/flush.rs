@@ -10,7 +10,8 @@ use cairn_types::planted::Bug;
 
 use super::space::LogSpace;
 use super::{Node, Shard};
-use crate::limits::{FLUSH_CHECK_INTERVAL, LOG_FILES_MAX, LOG_FILES_MIN};
+use crate::limits::{COPY_BUDGETS_MAX, FLUSH_CHECK_INTERVAL, LOG_FILES_MAX, LOG_FILES_MIN};
+use crate::log::ENTRY_BYTES;
 
 /// Runs until shutdown, or until the log fails. A failed log stops all shards of the node.
 pub(super) async fn run(node: Arc<Node>) {
@@ -30,6 +31,7 @@ pub(super) async fn run(node: Arc<Node>) {
         }
         node.stop_failed_shards().await;
         node.exports.drop_idle(context.clock.now());
+        node.limit_copies();
         node.flush_if_due(&mut flushed).await;
         node.check_space().await;
         if let Err(error) = node.log.release_files().await {
@@ -64,6 +66,29 @@ impl Node {
         }
     }
 
+    /// Returns whether the entries that are kept for copies of the rows take more memory than their budget.
+    pub(super) fn are_copies_over_budget(&self) -> bool {
+        self.bytes_kept_for_copies() > self.settings.log_bytes_before_flush
+    }
+
+    fn bytes_kept_for_copies(&self) -> u64 {
+        self.all_shards().iter().map(|shard| shard.bytes_kept_for_copies()).sum()
+    }
+
+    /// Gives up the copies of the shard that keeps the most entries, if even deletes have no memory left.
+    fn limit_copies(&self) {
+        if self.bytes_kept_for_copies() > self.settings.log_bytes_before_flush.saturating_mul(COPY_BUDGETS_MAX)
+            && let Some(shard) = self.all_shards().into_iter().max_by_key(|shard| shard.bytes_kept_for_copies())
+        {
+            tracing::warn!(
+                shard = %shard.id,
+                "the log outgrew its memory during a copy of the rows, so the copy starts again; \
+                 raise `metadata-log-memory` if this repeats"
+            );
+            shard.copies.give_up();
+        }
+    }
+
     /// Returns whether the log must be purged now, because it takes too much memory or disk space. While a snapshot is
     /// being sent, the number of files is limited only if disk space is short.
     fn is_pressed(&self) -> bool {
@@ -73,7 +98,9 @@ impl Node {
             false if self.all_shards().iter().any(|shard| shard.copies.oldest(now).is_some()) => usize::MAX,
             false => LOG_FILES_MAX,
         };
-        self.log.bytes() > self.settings.log_bytes_before_flush || self.log.file_count() > files_max
+        // A flush cannot free the entries that are kept for copies.
+        let bytes = self.log.bytes().saturating_sub(self.bytes_kept_for_copies());
+        bytes > self.settings.log_bytes_before_flush || self.log.file_count() > files_max
     }
 
     async fn flush_if_due(&self, flushed: &mut Instant) {
@@ -107,6 +134,14 @@ impl Node {
 }
 
 impl Shard {
+    /// Returns the memory of the entries that running copies of the rows need. Their commands do not count, because
+    /// they can be dropped from memory.
+    fn bytes_kept_for_copies(&self) -> u64 {
+        let Some(rows) = self.copies.oldest(self.clock().now()) else { return 0 };
+        let kept_after = self.log.purged().map_or(rows, |purged| purged.max(rows));
+        self.log.last().map_or(0, |last| last.index().saturating_sub(kept_after.index())) * ENTRY_BYTES
+    }
+
     /// Cuts the log below the flushed rows, and below what running copies of the rows need. Keeps the last
     /// `entries_kept` entries there, unless the log is pressed for space. Then flushes the applied rows.
     async fn flush(&self, is_pressed: bool, space: &LogSpace, entries_kept: u64) {

@@ -130,7 +130,8 @@ impl Shard {
     }
 
     /// Proposes a command and waits for its reply. Fails with `Busy` if the command adds data while the logs have
-    /// little space, or while a member cannot keep up after its copy.
+    /// little space, while a copy of the rows keeps too many entries in memory, or while a member cannot keep up after
+    /// its copy.
     pub(super) async fn submit(
         &self,
         node: &Node,
@@ -185,7 +186,10 @@ impl Shard {
 
     fn must_writers_wait(&self, node: &Node) -> bool {
         let last = || self.log.last().map_or(0, |id| id.index());
-        self.is_short_of_space(node) || self.copies.must_writers_wait(last, self.clock.now())
+        let now = self.clock.now();
+        self.is_short_of_space(node)
+            || self.copies.must_writers_wait(last, now)
+            || (self.copies.has_live_receiver(now) && node.are_copies_over_budget())
     }
 
     /// Returns whether this member's log has little space, or the logs of so many others that every majority needs one

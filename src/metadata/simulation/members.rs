@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use cairn_catalog::command::{BucketScope, Precondition};
+use cairn_catalog::command::{BucketScope, CommandBody, DeleteObject, Precondition};
 use cairn_catalog::format::Release;
 use cairn_runtime::sim::SimWorld;
 use cairn_runtime::{Context, OnExit, TaskHandle};
@@ -12,8 +12,9 @@ use cairn_types::planted::Bug;
 use cairn_types::{KIB, MIB, NodeId, ShardId};
 
 use super::full_disks::fill_disk;
-use super::support::{CLUSTER, TestCluster, id, new_cluster, publish, seconds, small_settings};
+use super::support::{CLUSTER, TestCluster, id, new_cluster, publish, scope, seconds, small_settings};
 use crate::limits::{LOG_RESERVE_BYTES, REPLACE_AFTER};
+use crate::log::ENTRY_BYTES;
 use crate::raft::LogIdRecord;
 use crate::service::HostCall;
 use crate::{
@@ -225,8 +226,12 @@ async fn begin_change(cluster: &mut TestCluster, shard: ShardId) -> usize {
 
 /// Adds a third node behind a slow link to a cluster under load.
 async fn begin_slow_copy(world: &SimWorld) -> (TestCluster, Load) {
+    begin_slow_copy_with(world, small_settings()).await
+}
+
+async fn begin_slow_copy_with(world: &SimWorld, settings: NodeSettings) -> (TestCluster, Load) {
     // Every second, all flushed entries are cut from the log.
-    let settings = NodeSettings { entries_kept: 0, flush_interval: seconds(1), ..small_settings() };
+    let settings = NodeSettings { entries_kept: 0, flush_interval: seconds(1), ..settings };
     let cluster = TestCluster::vacant_with(world, 3, settings).await;
     create_cluster(&cluster.client, new_cluster(2), cluster.deadline(60)).await.unwrap();
     let load = Load::start(&cluster).await;
@@ -304,6 +309,60 @@ fn a_leader_that_runs_short_of_space_slows_writers_and_keeps_the_log_for_a_copy(
         let refused = session.submit(Route::Shard(shard), body, cluster.deadline(1)).await;
         assert_eq!(refused, Err(MetadataError::Busy { shard }));
         assert_log_outlasts_copy(&cluster, shard).await;
+        wait_for_voters(&cluster).await;
+        load.finish(&cluster).await;
+    });
+}
+
+/// Number of entries that fit into the memory of the log in the next tests.
+const ENTRIES_IN_BUDGET: u64 = 100;
+
+/// Begins a slow copy, and writes until the leader has no more memory for the entries that the copy needs.
+async fn fill_memory_during_copy(world: &SimWorld) -> (TestCluster, Load, WriterSession) {
+    let settings = NodeSettings { log_bytes_before_flush: ENTRIES_IN_BUDGET * ENTRY_BYTES, ..small_settings() };
+    let (cluster, load) = begin_slow_copy_with(world, settings).await;
+    let (session, shard) = (cluster.session().await, cluster.shard_of(load.bucket).await);
+    wait_for_member(&cluster, 2, shard, |_| true).await;
+    cluster.sleep(seconds(2)).await;
+    for _ in 0..=ENTRIES_IN_BUDGET {
+        let body = publish(load.bucket, "more", "x", Precondition::default());
+        if let Err(error) = session.submit(Route::Shard(shard), body, cluster.deadline(1)).await {
+            assert_eq!(error, MetadataError::Busy { shard });
+            return (cluster, load, session);
+        }
+    }
+    panic!("the log has outgrown its memory, and writers go on");
+}
+
+async fn delete(cluster: &TestCluster, session: &WriterSession, bucket: BucketScope) {
+    let delete = DeleteObject { scope: scope(bucket, "more"), ..DeleteObject::default() };
+    let body = CommandBody::DeleteObject(Box::new(delete));
+    session.submit(Route::Key(bucket.bucket, b"more"), body, cluster.deadline(1)).await.unwrap();
+}
+
+#[test]
+fn a_leader_that_runs_short_of_memory_slows_writers_and_keeps_the_log_for_a_copy() {
+    SimWorld::run(362, |world| async move {
+        let (cluster, load, session) = fill_memory_during_copy(&world).await;
+        delete(&cluster, &session, load.bucket).await;
+        assert_log_outlasts_copy(&cluster, cluster.shard_of(load.bucket).await).await;
+        wait_for_voters(&cluster).await;
+        cluster.put(&session, load.bucket, "more", "x").await.unwrap();
+        load.finish(&cluster).await;
+    });
+}
+
+#[test]
+fn a_copy_starts_again_if_deletes_alone_would_fill_the_memory_of_the_leader() {
+    SimWorld::run(363, |world| async move {
+        let (cluster, load, session) = fill_memory_during_copy(&world).await;
+        let shard = cluster.shard_of(load.bucket).await;
+        for _ in 0..=ENTRIES_IN_BUDGET {
+            delete(&cluster, &session, load.bucket).await;
+        }
+        let is_purged = |leader: &ShardStatus| leader.last.0 - leader.purged.0 < ENTRIES_IN_BUDGET;
+        wait_for_member(&cluster, cluster.leader(shard).await, shard, is_purged).await;
+        assert_eq!(wait_for_member(&cluster, 2, shard, |_| true).await.applied.0, 0, "the copy had ended before");
         wait_for_voters(&cluster).await;
         load.finish(&cluster).await;
     });
