@@ -23,6 +23,8 @@ pub enum ShardStep {
     ListDegraded,
     /// Note that a missing fragment became durable late.
     ClearDegraded,
+    /// Note that a fragment is missing.
+    MarkDegraded,
     ReadCluster,
     /// Find the objects that lost blobs belong to.
     NameObjects,
@@ -39,6 +41,7 @@ impl fmt::Display for ShardStep {
             Self::CheckFragments => "check fragments",
             Self::ListDegraded => "list degraded blobs",
             Self::ClearDegraded => "note late fragments",
+            Self::MarkDegraded => "note missing fragments",
             Self::ReadCluster => "read the row of the cluster",
             Self::NameObjects => "find the names of objects",
         })

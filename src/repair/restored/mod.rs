@@ -17,13 +17,14 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use cairn_catalog::command::{CommandBody, FragmentNote};
 use cairn_catalog::query::{Answer, ListRuns, Query};
 use cairn_catalog::rows::BlobPlace;
 use cairn_metadata::MetadataError;
 use cairn_placement::StrayFragments;
 use cairn_runtime::Instant;
-use cairn_storage::{LostFragment, LostFragments};
 use cairn_types::{DiskId, Label, ShardId};
+use futures::future::try_join_all;
 
 pub use self::names::LostObject;
 use crate::collector::Collector;
@@ -33,7 +34,6 @@ use crate::limits::{
     CHECK_STEP_TIME, FRAGMENTS_PER_CALL, RUNS_PER_PAGE, UNREADABLE_BYTES_PER_STEP_MAX, UNREADABLE_PER_STEP_MAX,
 };
 use crate::map::change_map;
-use crate::marks::DegradedMarks;
 use crate::pace::Pace;
 use crate::places::BlobGroup;
 use crate::round::{Round, unexpected_answer};
@@ -68,7 +68,7 @@ pub struct RestoreCheck {
     pub not_stored: Vec<LostObject>,
     /// The reason for `not_stored`.
     pub store_failure: Option<String>,
-    /// Disks that did not answer. Their fragments count as lost.
+    /// Disks that did not answer. The report counts their fragments as lost, but the catalog does not.
     pub disks_down: BTreeSet<DiskId>,
     /// `None` after the last step.
     pub next: Option<CheckPosition>,
@@ -161,11 +161,10 @@ impl Search<'_> {
         self.find_elsewhere(&blobs, &mut present).await?;
         for blob in blobs {
             let BlobPlace { blob: id, geometry, .. } = blob.place;
-            if geometry.indexes().filter(|index| present.contains(&(id, *index))).count() < usize::from(geometry.data())
-            {
+            self.note_losses(shard, &blob, &present).await?;
+            let found = geometry.indexes().filter(|index| present.contains(&(id, *index))).count();
+            if found < usize::from(geometry.data()) {
                 self.unreadable.push(blob);
-            } else {
-                self.note_losses(&blob, &present).await;
             }
         }
         Ok(page.next)
@@ -216,15 +215,29 @@ impl Search<'_> {
         Ok(found)
     }
 
-    /// Records the fragments that a readable blob lacks, so that they are rebuilt.
-    async fn note_losses(&self, blob: &RunBlob, present: &BTreeSet<FragmentName>) {
-        let (RunBlob { label, place }, core) = (blob, &self.round.core);
-        for (disk, index) in self.round.places.disks_of(BlobGroup::from(place)) {
-            if !present.contains(&(place.blob, index)) && !place.missing.contains(index) {
-                let lost = LostFragment { disk, label: label.clone(), blob: place.blob, index };
-                DegradedMarks::new(core.context.clone(), core.client.clone()).note(&lost).await;
+    /// Records the fragments that a blob lacks, so that they are counted and rebuilt. Skips the places with a silent
+    /// disk, because that disk may still have the fragment (E8).
+    async fn note_losses(
+        &self,
+        shard: ShardId,
+        RunBlob { label, place }: &RunBlob,
+        present: &BTreeSet<FragmentName>,
+    ) -> Result<(), CollectError> {
+        let (holders, down) = (self.round.places.holders(BlobGroup::from(place)), self.disks.down());
+        let is_silent = |index| holders.iter().any(|(disk, held)| *held == index && down.contains(disk));
+        let mut notes = Vec::new();
+        for index in place.geometry.indexes() {
+            if !(present.contains(&(place.blob, index)) || place.missing.contains(index) || is_silent(index)) {
+                let note = FragmentNote {
+                    label: label.clone(),
+                    blob: place.blob,
+                    index: index.get(),
+                    ..FragmentNote::default()
+                };
+                notes.push(self.round.submit(shard, ShardStep::MarkDegraded, CommandBody::MarkDegraded(note)));
             }
         }
+        try_join_all(notes).await.map(drop)
     }
 }
 

@@ -7,5 +7,6 @@ mod faulty;
 mod healing;
 mod moves;
 mod planted;
+mod restores;
 mod rounds;
 mod support;
