@@ -8,7 +8,7 @@
 //! # Invariants
 //! P2: each change of a group's disks raises the group's epoch. P3: a former disk is forgotten only when the place is
 //! whole. This also holds for disks that are gone: an administrator may admit such a disk again, and then its fragments
-//! are back.
+//! are back. The check after a restore is the only exception ([`ClusterMap::mend_broken_group`]).
 
 use cairn_types::planted::Bug;
 use cairn_types::{DiskId, Epoch, FragmentIndex, FragmentSet, GroupId};

@@ -50,6 +50,21 @@ impl StrayFragments {
     }
 }
 
+impl ClusterMap {
+    /// Makes a [broken](Self::is_broken) group forget its former disks that are gone. Call this for a group that
+    /// turned out to have readable blobs: its data left those disks after the backup.
+    ///
+    /// The map then no longer shows that fragments may be lost, so the caller must record the missing fragments of each
+    /// blob. The places are still filled as usual.
+    pub fn mend_broken_group(&mut self, id: GroupId) {
+        let Some(mut group) = self.group(id).filter(|group| self.is_broken(group)).cloned() else { return };
+        for filling in &mut group.filling {
+            filling.former.retain(|disk| !self.is_gone(*disk));
+        }
+        self.put_group(group);
+    }
+}
+
 /// Returns whether the disks of the group are in distinct failure domains (P1).
 fn is_spread(map: &ClusterMap, group: &PlacementGroup) -> bool {
     let nodes = group.disks.iter().filter_map(|disk| map.node_of(*disk));

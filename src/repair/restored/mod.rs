@@ -23,7 +23,7 @@ use cairn_catalog::rows::BlobPlace;
 use cairn_metadata::MetadataError;
 use cairn_placement::StrayFragments;
 use cairn_runtime::Instant;
-use cairn_types::{DiskId, Label, ShardId};
+use cairn_types::{DiskId, GroupId, Label, ShardId};
 use futures::future::try_join_all;
 
 pub use self::names::LostObject;
@@ -96,13 +96,15 @@ impl Collector {
             round: &round,
             disks: &disks,
             strays: StrayFragments::default(),
+            readable_groups: BTreeSet::new(),
             unreadable: Vec::new(),
             result: RestoreCheck::default(),
         };
         search.result.next = search.walk(from).await?;
-        let Search { strays, mut unreadable, mut result, .. } = search;
+        let Search { strays, readable_groups, mut unreadable, mut result, .. } = search;
         let corrected = change_map(&self.0.client, deadline, |map| {
             strays.put_on(map);
+            readable_groups.iter().for_each(|group| map.mend_broken_group(*group));
             Ok::<_, MetadataError>(())
         });
         corrected.await.map_err(CollectError::Maps)?;
@@ -120,6 +122,8 @@ struct Search<'a> {
     round: &'a Round,
     disks: &'a Disks<'a>,
     strays: StrayFragments,
+    /// The groups with at least one readable blob.
+    readable_groups: BTreeSet<GroupId>,
     unreadable: Vec<RunBlob>,
     result: RestoreCheck,
 }
@@ -160,11 +164,13 @@ impl Search<'_> {
         let mut present = self.find_in_places(&blobs).await?;
         self.find_elsewhere(&blobs, &mut present).await?;
         for blob in blobs {
-            let BlobPlace { blob: id, geometry, .. } = blob.place;
+            let BlobPlace { blob: id, geometry, group, .. } = blob.place;
             self.note_losses(shard, &blob, &present).await?;
             let found = geometry.indexes().filter(|index| present.contains(&(id, *index))).count();
             if found < usize::from(geometry.data()) {
                 self.unreadable.push(blob);
+            } else {
+                self.readable_groups.insert(group);
             }
         }
         Ok(page.next)

@@ -1,15 +1,20 @@
 //! The metadata is older than the disks, as after a restore from a backup.
 
 use async_trait::async_trait;
-use cairn_catalog::rows::BlobPlace;
-use cairn_metadata::EndangeredBlobs;
+use cairn_catalog::command::{CommandBody, RegisterDisk, SetDiskState};
+use cairn_catalog::rows::{BlobPlace, DiskState};
+use cairn_metadata::{EndangeredBlobs, MetadataError, Route};
+use cairn_placement::ClusterMap;
 use cairn_storage::FragmentService;
-use cairn_types::{DiskId, Label};
+use cairn_types::{ClusterId, DiskId, Label};
 
 use super::faulty::Behavior;
-use super::healing::MINUTE;
+use super::healing::{MINUTE, node_of};
 use super::support::{Cluster, on_cluster, three_copies};
-use crate::{BlobStore, CheckPosition, RestoreCheck};
+use crate::{BlobStore, CheckPosition, RestoreCheck, change_map};
+
+/// The disks that had the group at the time of the backup. The disks 1 to 3 have replaced them since.
+const OLD_DISKS: [DiskId; 3] = [DiskId(5), DiskId(6), DiskId(7)];
 
 /// No test here has a blob that was encoded again.
 struct NoStore;
@@ -28,6 +33,41 @@ impl Cluster {
         let check = self.collector.check_restore(CheckPosition::default(), &NoStore, deadline).await.unwrap();
         assert!(check.next.is_none(), "one step is enough");
         check
+    }
+
+    async fn edit_map(&self, edit: impl Fn(&mut ClusterMap)) {
+        let change = |map: &mut ClusterMap| {
+            edit(map);
+            Ok::<_, MetadataError>(())
+        };
+        change_map(&self.client, self.deadline(10), change).await.unwrap();
+    }
+
+    /// Starts the healing, and gives the group to [`OLD_DISKS`], which are unplugged.
+    async fn go_back_to_old_disks(&self) {
+        self.heal().await;
+        for (node, disk) in (1..).map(node_of).zip(OLD_DISKS) {
+            let (cluster, claim) = (ClusterId(*b"a test's cluster"), format!("old disk {disk}").into());
+            let disk = RegisterDisk { cluster, claim, disk, node, capacity: 1 << 40, ..RegisterDisk::default() };
+            let register = CommandBody::RegisterDisk(Box::new(disk));
+            self.client.submit(Route::ROOT, register, self.deadline(10)).await.unwrap();
+        }
+        self.edit_map(|map| map.groups[0].disks = OLD_DISKS.to_vec()).await;
+    }
+
+    async fn remove_old_disks(&self) {
+        for disk in OLD_DISKS {
+            let remove = SetDiskState { disk, state: DiskState::Removed, ..SetDiskState::default() };
+            self.client.submit(Route::ROOT, CommandBody::SetDiskState(remove), self.deadline(10)).await.unwrap();
+        }
+    }
+
+    /// Checks that all places are whole, and that only `unreadable` blobs lack fragments.
+    async fn assert_healed(&self, unreadable: u64) {
+        assert_eq!(self.group().await.filling, []);
+        assert_eq!(self.endangered().await, EndangeredBlobs { unreadable, ..EndangeredBlobs::default() });
+        let verified = self.collector.verify_redundancy(self.deadline(60)).await.unwrap();
+        assert_eq!((verified.unreadable, verified.can_lose.len()), (unreadable, 0));
     }
 
     /// Deletes all fragments from the disks 1 to 3.
@@ -62,5 +102,42 @@ fn the_blobs_of_a_lost_object_count_as_unreadable_until_it_is_deleted() {
         cluster.delete("lost").await;
         cluster.sleep(MINUTE).await;
         assert_eq!(cluster.endangered().await, EndangeredBlobs::default());
+    });
+}
+
+#[test]
+fn a_group_whose_disks_were_all_replaced_heals_if_they_are_removed_after_a_first_check() {
+    on_cluster(63, |cluster| async move {
+        cluster.put("lost", 2).await;
+        cluster.lose_all_fragments().await;
+        cluster.put("kept", 3).await;
+        cluster.go_back_to_old_disks().await;
+        assert_eq!(cluster.check_restore(60 * MINUTE).await.moved_fragments, 9);
+        cluster.remove_old_disks().await;
+        cluster.sleep(MINUTE).await;
+        assert_eq!(cluster.check_restore(60 * MINUTE).await.lost.len(), 1);
+        cluster.sleep(2 * MINUTE).await;
+        cluster.assert_healed(2).await;
+    });
+}
+
+#[test]
+fn a_group_whose_disks_were_all_replaced_heals_if_they_are_removed_before_the_check() {
+    on_cluster(64, |cluster| async move {
+        cluster.put("kept", 3).await;
+        cluster.go_back_to_old_disks().await;
+        // The healer moves two places at most, and cannot know where the fragments are. Here it picks disk 3 for the
+        // first place, so the last place cannot go to the disk that has its fragments.
+        let choose_disks = cluster.edit_map(|map| {
+            for (index, disk) in three_copies().indexes().zip([3, 1]) {
+                map.groups[0].give_place(index, DiskId(disk));
+            }
+        });
+        choose_disks.await;
+        cluster.remove_old_disks().await;
+        cluster.sleep(MINUTE).await;
+        assert!(cluster.check_restore(60 * MINUTE).await.lost.is_empty());
+        cluster.sleep(2 * MINUTE).await;
+        cluster.assert_healed(0).await;
     });
 }
