@@ -139,6 +139,10 @@ pub const UNREADABLE_BYTES_PER_STEP_MAX: u64 = 16 << 30;
 /// Time after which a step of that check takes no further runs.
 pub const CHECK_STEP_TIME: Duration = Duration::from_secs(600);
 
+/// Longest search of whole buckets for renamed objects, in a step of that check. The search also leaves this much time
+/// for the rest of the step.
+pub const RENAMED_SEARCH_TIME: Duration = Duration::from_secs(300);
+
 /// Maximum number of failures that a report lists. Further failures are only counted.
 pub const FAILURES_NAMED_MAX: usize = 64;
 

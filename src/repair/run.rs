@@ -57,11 +57,13 @@ impl Collector {
             Ok(round) => round,
             Err(collected) => return collected,
         };
-        if round.check_may_delete().await == Err(CollectError::UnfinishedRestore) {
-            return degraded::clear(&round, Some(DEGRADED_PAGES_PER_TURN)).await;
-        }
         let mut collected = CollectionReport::default();
+        // Unrolling deletes no fragment, so it goes on during an unfinished restore.
         let snapshot = garbage::unroll(&round, &mut collected).await;
+        if round.check_may_delete().await == Err(CollectError::UnfinishedRestore) {
+            collected.add(degraded::clear(&round, Some(DEGRADED_PAGES_PER_TURN)).await);
+            return collected;
+        }
         let grace = self.0.settings.reader_grace;
         match earlier.take() {
             Some(previous) if self.0.context.clock.now() >= previous.since + grace => {

@@ -137,6 +137,7 @@ def test_a_server_whose_data_was_encoded_again_is_restored_and_the_report_is_exa
     assert isinstance(read_all(server, BUCKET, ["renamed"])["renamed"], Exception)
     assert "--lose 4" in server.admin.refusal("metadata", "finish-restore", "--lose", "3")
     delete_all(server, doomed[:2])
+    wait_until(lambda: server.admin.heal_status()["unreadable"] == 2, "only the two other lost blobs count", 60)
     assert "renamed" in runbook(server, "Check and finish a restore", "finish-restore")
     assert server.admin.status()["unfinished_restore"] is None
     print(f"{COUNTS_PREFIX}restore of a server: {len(expected)} objects read back, {len(doomed)} deleted ones reported")

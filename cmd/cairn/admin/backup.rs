@@ -199,7 +199,7 @@ fn text(report: &RestoreReport) -> String {
         };
         let version = lost.upload.as_ref().map(|id| format!("open upload {id}")).or_else(|| lost.version.clone());
         // Keys may contain characters that control the terminal.
-        [bucket, version.unwrap_or_default(), lost.key.escape_debug().to_string()]
+        [bucket, version.unwrap_or_else(|| "renamed from".to_owned()), lost.key.escape_debug().to_string()]
     };
     let list =
         |objects: &BTreeSet<LostLine>| table(["BUCKET", "VERSION", "KEY"], &Vec::from_iter(objects.iter().map(row)));

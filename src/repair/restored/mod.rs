@@ -7,7 +7,7 @@
 //! 3. The object was deleted or overwritten, or too many disks are lost. The object is named in the report.
 //!
 //! # Crash
-//! The check deletes nothing, and may be repeated at any time.
+//! The check deletes no fragment, and may be repeated at any time.
 
 mod names;
 mod successors;
@@ -27,9 +27,11 @@ use cairn_types::{DiskId, GroupId, Label, ShardId};
 use futures::future::try_join_all;
 
 pub use self::names::LostObject;
+use crate::collected::CollectionReport;
 use crate::collector::Collector;
 use crate::disks::{DiskFailure, Disks, FragmentName};
 use crate::error::{CollectError, ShardStep};
+use crate::garbage;
 use crate::limits::{
     CHECK_STEP_TIME, FRAGMENTS_PER_CALL, RUNS_PER_PAGE, UNREADABLE_BYTES_PER_STEP_MAX, UNREADABLE_PER_STEP_MAX,
 };
@@ -91,6 +93,12 @@ impl Collector {
         // Disks that were added after the backup may have registered only now.
         change_map(&self.0.client, deadline, |_| Ok::<_, MetadataError>(())).await.map_err(CollectError::Maps)?;
         let round = Round::begin(Arc::clone(&self.0), Pace::Unlimited, deadline).await?;
+        // The parts of a deleted object look as if they were still in use, until its garbage row is unrolled.
+        let mut unrolled = CollectionReport::default();
+        garbage::unroll(&round, &mut unrolled).await;
+        if let Some(error) = unrolled.failed.pop() {
+            return Err(error);
+        }
         let disks = round.disks();
         let mut search = Search {
             round: &round,

@@ -1,7 +1,8 @@
 //! Finds the objects that unreadable blobs belong to.
 //!
 //! A run's label names the key under which the run was written. That is nearly always the object's key. After a rename
-//! it is an earlier key, and only a search of the whole bucket finds the object.
+//! it is an earlier key, and only a search of the whole bucket finds the object. If that search takes too long, the
+//! report names the earlier key.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,11 +15,12 @@ use cairn_catalog::query::{
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::Holder;
 use cairn_metadata::{MetadataError, Route};
+use cairn_runtime::Instant;
 use cairn_types::{BlobId, BucketId, ConfigVersion, Label, ObjectKey, ShardId, UploadId, VersionId};
 
 use super::RunBlob;
 use crate::error::{CollectError, ShardStep};
-use crate::limits::VERSIONS_SEARCHED_MAX;
+use crate::limits::{RENAMED_SEARCH_TIME, VERSIONS_SEARCHED_MAX};
 use crate::round::Round;
 
 /// These lookups depend on no configuration, so no shard may refuse them as outdated.
@@ -31,6 +33,7 @@ pub struct LostObject {
     pub namespace: String,
     pub bucket: String,
     pub key: ObjectKey,
+    /// If `version` and `upload` are both `None`, the object was renamed, and `key` is an earlier key.
     pub version: Option<VersionId>,
     /// Set instead of `version` if the blob belongs to a part of an open upload.
     pub upload: Option<UploadId>,
@@ -43,15 +46,17 @@ pub(super) async fn objects_of(round: &Round, blobs: &[RunBlob]) -> Result<Vec<L
         buckets.entry(label.bucket).or_default().insert(label.clone());
     }
     let blobs = blobs.iter().map(|blob| blob.place.blob).collect();
-    let mut lost = Vec::new();
+    let (began, mut lost) = (round.core.context.clock.now(), Vec::new());
     for (bucket, runs) in buckets {
-        lost.extend(BucketSearch { round, bucket, blobs: &blobs, runs, lost: Vec::new() }.run().await?);
+        lost.extend(BucketSearch { round, began, bucket, blobs: &blobs, runs, lost: Vec::new() }.run().await?);
     }
     Ok(lost)
 }
 
 struct BucketSearch<'a> {
     round: &'a Round,
+    /// Time at which the search of the first bucket began.
+    began: Instant,
     bucket: BucketId,
     blobs: &'a BTreeSet<BlobId>,
     /// The runs whose objects are still to be found.
@@ -76,7 +81,8 @@ impl BucketSearch<'_> {
         Ok(self.lost.into_iter().map(name).collect())
     }
 
-    /// Goes through the versions of one key, or of all keys, until all runs are found.
+    /// Goes through the versions of one key, or of all keys, until all runs are found. A search of all keys also ends
+    /// when its time is up.
     async fn search_versions(&mut self, only: Option<&ObjectKey>) -> Result<(), CollectError> {
         let mut list = PagedList {
             scope: BucketScope { bucket: self.bucket, config_version: ANY_CONFIGURATION },
@@ -85,6 +91,11 @@ impl BucketSearch<'_> {
             ..PagedList::default()
         };
         while !self.runs.is_empty() {
+            if only.is_none() && self.is_time_up() {
+                let labels = std::mem::take(&mut self.runs).into_iter();
+                self.lost.extend(labels.map(|label| LostObject { key: label.key, ..LostObject::default() }));
+                break;
+            }
             let query = Query::ListVersions(ListVersions { list: list.clone(), ..ListVersions::default() });
             let Some(Answer::Versions(page)) = self.ask_about(&list.first_key(), query).await? else { break };
             for version in page.entries {
@@ -100,6 +111,11 @@ impl BucketSearch<'_> {
             };
         }
         Ok(())
+    }
+
+    fn is_time_up(&self) -> bool {
+        let now = self.round.core.context.clock.now();
+        now >= self.began + RENAMED_SEARCH_TIME || now + RENAMED_SEARCH_TIME >= self.round.deadline
     }
 
     async fn check_version(&mut self, version: ListedVersion) -> Result<(), CollectError> {

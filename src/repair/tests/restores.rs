@@ -10,7 +10,8 @@ use cairn_types::{ClusterId, DiskId, Label};
 
 use super::faulty::Behavior;
 use super::healing::{MINUTE, node_of};
-use super::support::{Cluster, on_cluster, three_copies};
+use super::rounds::{abort_an_upload, rename};
+use super::support::{Cluster, key, on_cluster, three_copies};
 use crate::{BlobStore, CheckPosition, RestoreCheck, change_map};
 
 /// The disks that had the group at the time of the backup. The disks 1 to 3 have replaced them since.
@@ -139,5 +140,29 @@ fn a_group_whose_disks_were_all_replaced_heals_if_they_are_removed_before_the_ch
         assert!(cluster.check_restore(60 * MINUTE).await.lost.is_empty());
         cluster.sleep(2 * MINUTE).await;
         cluster.assert_healed(0).await;
+    });
+}
+
+#[test]
+fn the_check_skips_the_parts_of_an_upload_that_was_deleted_a_moment_ago() {
+    on_cluster(65, |cluster| async move {
+        abort_an_upload(&cluster, "deleted").await;
+        cluster.lose_all_fragments().await;
+        let check = cluster.check_restore(60 * MINUTE).await;
+        assert_eq!((check.blobs, check.lost.len()), (0, 0));
+    });
+}
+
+#[test]
+fn a_renamed_object_is_reported_under_its_earlier_key_if_the_search_has_no_time_left() {
+    on_cluster(66, |cluster| async move {
+        cluster.put("earlier", 1).await;
+        rename(&cluster, "earlier", "present").await;
+        cluster.lose_all_fragments().await;
+        for (seconds, name, has_version) in [(60 * MINUTE, "present", true), (MINUTE, "earlier", false)] {
+            let lost = cluster.check_restore(seconds).await.lost;
+            let lost: Vec<_> = lost.into_iter().map(|lost| (lost.key, lost.version.is_some())).collect();
+            assert_eq!(lost, [(key(name), has_version)]);
+        }
     });
 }

@@ -8,7 +8,7 @@ use cairn_types::{DiskId, LogIndex, UploadId};
 use super::support::{Cluster, facts, key, on_cluster, owner, three_copies};
 use crate::DegradedMarks;
 
-async fn abort_an_upload(cluster: &Cluster, name: &str) {
+pub(super) async fn abort_an_upload(cluster: &Cluster, name: &str) {
     let (scope, upload) = (cluster.scope(name), UploadId([7; 16]));
     let meta = ObjectMeta { owner: owner(), ..ObjectMeta::default() };
     let create = CreateUpload { scope: scope.clone(), upload, initiator: owner(), meta, ..CreateUpload::default() };
@@ -57,7 +57,7 @@ fn overwritten_deleted_and_aborted_bytes_are_collected_and_referenced_ones_stay(
     });
 }
 
-async fn rename(cluster: &Cluster, from: &str, to: &str) {
+pub(super) async fn rename(cluster: &Cluster, from: &str, to: &str) {
     let rename = RenameObject {
         scope: cluster.scope(to),
         source: key(from),
