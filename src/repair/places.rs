@@ -90,6 +90,11 @@ impl Places {
         map.group(blob_group.group).is_some_and(|group| map.could_be_safer(group))
     }
 
+    /// Returns a number that rises with each restore from a backup.
+    pub(crate) fn restored_epoch(&self) -> Epoch {
+        self.map.read().restored_epoch
+    }
+
     /// Looks the map up again.
     pub(crate) async fn refresh(&self, core: &Core, deadline: Instant) -> Result<(), CollectError> {
         let map = current(core, deadline).await?;

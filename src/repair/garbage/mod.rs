@@ -26,7 +26,7 @@ use bytes::Bytes;
 use cairn_catalog::query::{Answer, GarbagePage, ListGarbage, Query};
 use cairn_catalog::rows::GarbageId;
 use cairn_runtime::Instant;
-use cairn_types::{LogIndex, ShardId};
+use cairn_types::{Epoch, LogIndex, ShardId};
 
 pub(crate) use self::collect::collect;
 use self::readers::PastPositions;
@@ -38,8 +38,10 @@ use crate::round::{Round, unexpected_answer};
 /// The collector's progress in one shard. It is kept only in memory: if it is lost, some work is simply repeated.
 #[derive(Default)]
 pub(crate) struct Progress {
+    /// Names the last restore before this progress was made. Another restore brings old garbage rows back.
+    restored_epoch: Epoch,
     /// All garbage rows up to this id are unrolled, which means that each holds a single run.
-    unrolled_to: GarbageId,
+    pub(crate) unrolled_to: GarbageId,
     /// Whether the shard may have garbage runs to delete.
     pub(crate) has_garbage: bool,
     /// The shard's log positions at earlier times.

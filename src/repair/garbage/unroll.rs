@@ -8,7 +8,7 @@ use cairn_catalog::reply::Reply;
 use cairn_catalog::rows::{GarbageId, GarbageRow};
 use cairn_types::{LogIndex, ShardId};
 
-use super::{GarbageSnapshot, list};
+use super::{GarbageSnapshot, Progress, list};
 use crate::collected::CollectionReport;
 use crate::error::{CollectError, ShardStep};
 use crate::limits::UNROLL_STEPS_MAX;
@@ -34,8 +34,13 @@ async fn unroll_shard(
     shard: ShardId,
     collected: &mut CollectionReport,
 ) -> Result<LogIndex, CollectError> {
-    let core = &round.core;
-    let mut after = core.progress(shard, |progress| progress.unrolled_to);
+    let (core, restored_epoch) = (&round.core, round.places.restored_epoch());
+    let mut after = core.progress(shard, |progress| {
+        if progress.restored_epoch < restored_epoch {
+            *progress = Progress { restored_epoch, ..Progress::default() };
+        }
+        progress.unrolled_to
+    });
     loop {
         let (page, at) = list(round, shard, after, LogIndex(0)).await?;
         let mut unrolled = 0;
@@ -46,7 +51,10 @@ async fn unroll_shard(
             }
             after = entry.id;
             core.progress(shard, |progress| {
-                progress.unrolled_to = progress.unrolled_to.max(entry.id);
+                // A round that began before a restore has skipped the rows of the backup.
+                if progress.restored_epoch == restored_epoch {
+                    progress.unrolled_to = progress.unrolled_to.max(entry.id);
+                }
                 progress.has_garbage = true;
             });
         }

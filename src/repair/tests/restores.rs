@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 use cairn_catalog::command::{CommandBody, RegisterDisk, SetDiskState};
-use cairn_catalog::rows::{BlobPlace, DiskState};
+use cairn_catalog::rows::{BlobPlace, DiskState, GarbageId};
 use cairn_metadata::{EndangeredBlobs, MetadataError, Route};
 use cairn_placement::ClusterMap;
 use cairn_storage::FragmentService;
@@ -164,5 +164,18 @@ fn a_renamed_object_is_reported_under_its_earlier_key_if_the_search_has_no_time_
             let lost: Vec<_> = lost.into_iter().map(|lost| (lost.key, lost.version.is_some())).collect();
             assert_eq!(lost, [(key(name), has_version)]);
         }
+    });
+}
+
+#[test]
+fn a_collector_that_runs_on_through_a_restore_collects_the_garbage_of_the_backup() {
+    on_cluster(67, |cluster| async move {
+        abort_an_upload(&cluster, "deleted").await;
+        // Before the restore, the collector had got beyond this upload's garbage row.
+        let later = GarbageId { index: cluster.garbage().await.1.next(), ordinal: 0 };
+        cluster.collector.0.progress(cluster.shard().await, |progress| progress.unrolled_to = later);
+        cluster.edit_map(|map| map.restored_epoch = map.epoch).await;
+        cluster.collect().await;
+        assert_eq!((cluster.garbage().await.0, cluster.fragments().await), (0, 0));
     });
 }
