@@ -3,7 +3,8 @@
 //! An example: a server began with one disk and now has six. New blobs get 4 + 2. The old ones have a single fragment
 //! each, until this task has replaced them. Blobs in 4 + 2 stay as they are when the target becomes 8 + 4.
 //!
-//! Like all moving of data, the task pauses while more than a third of the disks are missing.
+//! Like all moving of data, the task pauses while more than a third of the disks are missing. During an
+//! unfinished restore, it only spreads blobs over both nodes of a two-node cluster.
 //!
 //! # Crash
 //! No progress is stored. Each pass starts with the first blob that is still outdated.
@@ -14,6 +15,7 @@ use cairn_catalog::query::{Answer, ListRuns, ListedRun, Query, RunBlobs};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::BlobPlace;
 use cairn_metadata::{MetadataError, Route};
+use cairn_placement::ClusterMap;
 use cairn_placement::limits::MISSING_DISKS_MAX_DIVISOR;
 use cairn_runtime::OnExit;
 use cairn_runtime::select::{Either, select};
@@ -44,14 +46,14 @@ impl Objects {
         let table = self.0.placement.table(&self.0.context).await?;
         let map = table.map();
         let groups = map.groups.iter().filter(|group| map.is_outdated(group));
-        let outdated: BTreeSet<GroupId> = groups.map(|group| group.id).collect();
+        let mut outdated: BTreeSet<GroupId> = groups.map(|group| group.id).collect();
         let deadline = self.0.catalog_deadline();
         if outdated.is_empty() || !self.session().is_oldest(deadline).await? {
             return Ok(());
         }
         // The old blobs would not be deleted, and the restore may need the space.
         if self.metadata().has_unfinished_restore(deadline).await? {
-            return Ok(());
+            outdated = urgent_groups(map);
         }
         for shard in &self.metadata().shard_map(deadline).await?.shards {
             let counts = self.metadata().group_counts(shard.id, self.0.catalog_deadline()).await?;
@@ -127,5 +129,32 @@ impl Objects {
             Err(error) => tracing::debug!(blob = %old.blob, %error, "a blob could not be encoded again yet"),
         }
         clock.sleep(clock.now() - began).await;
+    }
+}
+
+/// Returns the groups whose blobs cannot wait for the end of a restore. In a two-node cluster, a node that has returned
+/// stays unready until it has a fragment of the blobs that were written without it.
+fn urgent_groups(map: &ClusterMap) -> BTreeSet<GroupId> {
+    let urgent = map.groups.iter().filter(|group| map.target.needs_both_nodes() && map.could_be_safer(group));
+    urgent.map(|group| group.id).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_placement::{FailureDomain, PlacementGroup, Target};
+    use cairn_types::Geometry;
+
+    use super::{ClusterMap, GroupId, urgent_groups};
+
+    #[test]
+    fn only_blobs_on_one_of_two_nodes_are_reencoded_during_a_restore() {
+        let geometry = Geometry::new(1, 1).unwrap();
+        let mut map = ClusterMap { target: Target { geometry, domain: FailureDomain::Node }, ..ClusterMap::default() };
+        for (id, domain) in [(GroupId(1), FailureDomain::Node), (GroupId(2), FailureDomain::Disk)] {
+            map.put_group(PlacementGroup { id, geometry, domain, ..PlacementGroup::default() });
+        }
+        assert_eq!(urgent_groups(&map), [GroupId(2)].into());
+        map.target.geometry = Geometry::new(4, 2).unwrap();
+        assert!(urgent_groups(&map).is_empty(), "encoding a grown cluster again would fill its disks");
     }
 }
