@@ -312,3 +312,21 @@ def test_bad_backups_are_refused_and_an_interrupted_restore_is_repeated(own_serv
     collect_all(server)
     assert sum(fragments_on(server).values()) == 33
     assert_all_read(server, BUCKET, expected)
+
+
+def test_the_old_member_deletes_the_files_of_a_restore_only_after_the_restore_was_interrupted(own_server):
+    own_server.disk_count = 1
+    server = own_server.start()
+    backup = server.admin.command("metadata", "backup", "-").stdout
+    assert server.stop() == 0
+    staging = server.disks()[0] / "restoring"
+    command = [cairn_binary(), "admin", "metadata", "restore", "-", "--data", server.disks()[0], "--replace"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, env=clean_environment()) as restore:
+        restore.stdin.write(backup[:-1])
+        restore.stdin.flush()
+        wait_until((staging / "rows").exists, "the restore has begun", 30)
+        assert server.start().stop() == 0
+        assert staging.exists()
+        restore.kill()
+    server.start()
+    assert not staging.exists()

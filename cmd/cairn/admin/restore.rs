@@ -2,7 +2,8 @@
 //!
 //! # Crash
 //! The member is built in the folder `restoring`, and moves to its place only when the whole backup has proved good.
-//! After a crash, run the command again. Until then, no empty member starts in that directory.
+//! After a crash, run the command again. Until then, no empty member starts in that directory. If the old
+//! member starts there instead, it deletes the folder.
 
 use std::fs::File;
 use std::io::{BufRead, BufReader};

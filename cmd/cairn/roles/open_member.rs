@@ -1,6 +1,7 @@
 //! Opens and closes the metadata member in a data directory. Blocking calls run on other threads, because a dying
 //! device may block them for minutes.
 
+use std::fs::{File, TryLockError};
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
@@ -72,8 +73,10 @@ impl MemberOpener {
             release::check_directory(path)?;
             anyhow::ensure!(
                 directories::has_metadata(path)? || !path.join(directories::RESTORING).exists(),
-                "a restore into {} was interrupted: run `cairn admin metadata restore` again",
-                path.display()
+                "a restore into {} was interrupted: run `cairn admin metadata restore` again. If the cluster needs no \
+                 restore any more, delete the folder {} instead",
+                path.display(),
+                path.join(directories::RESTORING).display()
             );
             let disk = directories::open(path, directories::METADATA)?;
             let rows = directories::engine(path, directories::ROWS);
@@ -85,6 +88,11 @@ impl MemberOpener {
         let parts = NodeParts { context: self.context.clone(), disk, kv, directory: self.directory.clone() };
         let node = MetadataNode::open(parts, self.settings.clone()).await;
         let node = node.with_context(|| format!("cannot open the metadata in {}", path.display()))?;
+        if node.identity().is_some()
+            && let Err(error) = in_directory(path, delete_abandoned_restore).await
+        {
+            tracing::warn!("cannot delete the folder {}: {error:#}", path.join(directories::RESTORING).display());
+        }
         Ok(OpenMember { node, engine, folder })
     }
 }
@@ -135,6 +143,23 @@ pub(super) async fn identity_in(path: &Path) -> Result<Option<IdentityRecord>> {
 pub(super) async fn set_aside(path: &Path, member: NodeId) -> Result<()> {
     in_directory(path, move |path| directories::set_metadata_aside(path, member)).await?;
     tracing::warn!("metadata member {} was given up: its files in {} are moved aside", member.0, path.display());
+    Ok(())
+}
+
+/// Deletes the files of an interrupted restore. They would keep an empty member from starting here later.
+fn delete_abandoned_restore(path: &Path) -> Result<()> {
+    let staging = path.join(directories::RESTORING);
+    if !staging.exists() {
+        return Ok(());
+    }
+    // A running restore holds the lock of the directory.
+    let directory = File::open(path)?;
+    match directory.try_lock() {
+        Err(TryLockError::WouldBlock) => return Ok(()),
+        locked => locked?,
+    }
+    std::fs::remove_dir_all(&staging)?;
+    tracing::warn!("a restore into {} was interrupted: the metadata from before it is used again", path.display());
     Ok(())
 }
 
