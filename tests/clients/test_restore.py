@@ -148,7 +148,7 @@ def restore_cluster(cluster):
     first = cluster.process("metadata-1")
     cluster.kill_processes(cluster.processes("metadata"))
     shutil.rmtree(first["data"][0])
-    runbook(cluster, "Restore a cluster", "metadata restore", {"/srv/cairn/metadata": first["data"][0]})
+    runbook(cluster, "Restore a cluster", "metadata restore", {"/var/lib/cairn/metadata": first["data"][0]})
     cluster.start_processes([first])
 
 
