@@ -152,12 +152,21 @@ def restore_cluster(cluster):
     cluster.start_processes([first])
 
 
+def put_versions(cluster):
+    """Makes versions of one key through both gateways. Returns their ids."""
+    clients = [cluster.s3(gateway, retries=8) for gateway in range(2)]
+    return [s3.put_object(Bucket="versioned", Key="key", Body=b"")["VersionId"] for s3 in clients * 10]
+
+
 def test_a_backup_under_load_is_restored_twice_while_gateways_and_storage_nodes_run_on(own_cluster):
     own_cluster.storage_count = 4
     cluster = own_cluster.start()
     shutil.copy(cluster.state / "cluster-key", cluster.directory)
     s3 = cluster.s3()
     s3.create_bucket(Bucket=BUCKET)
+    s3.create_bucket(Bucket="versioned")
+    s3.put_bucket_versioning(Bucket="versioned", VersioningConfiguration={"Status": "Enabled"})
+    version_ids = put_versions(cluster)
     # These objects are stored with the metadata, so that their shard needs several pieces.
     expected = put_all(cluster, BUCKET, [(f"inline/{number}", 16_000) for number in range(80)])
     with SteadyLoad(cluster, BUCKET, "backup") as load:
@@ -169,12 +178,15 @@ def test_a_backup_under_load_is_restored_twice_while_gateways_and_storage_nodes_
     s3.put_object(Bucket="later", Key="later", Body=BODY)
     s3.put_bucket_versioning(Bucket=BUCKET, VersioningConfiguration={"Status": "Enabled"})
     fill(cluster, "later")
+    version_ids += put_versions(cluster)
 
     for attempt in ("first", "second"):
         before = sum(fragments_on(cluster).values())
         restore_cluster(cluster)
         for gateway in range(2):
             cluster.s3(gateway, retries=8).put_object(Bucket=BUCKET, Key="probe", Body=BODY)
+        version_ids += put_versions(cluster)
+        assert len(set(version_ids)) == len(version_ids)
         # A disk keeps the first fragment of each name, so a repeated blob id would bring back older bytes.
         written = fill(cluster, attempt)
         assert_all_read(cluster, BUCKET, expected | written)
