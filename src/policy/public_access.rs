@@ -61,10 +61,8 @@ const CALLER_KEYS: &[&str] = &[
     "aws:sourcevpc",
     "aws:sourcevpce",
     "aws:userid",
-    "aws:username",
     "s3:dataaccesspointaccount",
     "s3:dataaccesspointarn",
-    "s3:x-amz-server-side-encryption-aws-kms-key-id",
 ];
 
 /// Returns whether the statement applies only to callers with certain fixed properties, such as an address in one
