@@ -167,9 +167,11 @@ impl Spawner for Owner {
         let mut running = self.running.lock();
         running.last += 1;
         let task = running.last;
-        let registered = Registered { owner: me, task };
         let work = async move {
             let _token = token;
+            // `Registered` locks `running` when it is dropped, so it is made only once the task runs. A runtime that
+            // has shut down drops `work` inside `spawn`, while this function still holds that lock.
+            let registered = Registered { owner: me, task };
             let result = AssertUnwindSafe(future).catch_unwind().await;
             registered.owner.report(name, on_exit, result);
         };

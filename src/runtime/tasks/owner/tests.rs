@@ -119,3 +119,13 @@ fn an_ended_task_is_forgotten() {
         assert!(owner.running.lock().tasks.is_empty());
     });
 }
+
+#[test]
+fn a_task_that_is_spawned_after_the_runtime_has_shut_down_is_dropped() {
+    let stopped = tokio::runtime::Builder::new_current_thread().build().unwrap().handle().clone();
+    sim::run(1, |_| async move {
+        let Context { clock, entropy, net, .. } = Context::current();
+        let owner = Owner::root(NodeParts { clock, entropy, net }, stopped, Arc::new(Notes::default()));
+        assert!(owner.context().tasks.spawn("late", OnExit::Ignore, async {}).await.is_err());
+    });
+}
