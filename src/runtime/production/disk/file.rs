@@ -136,8 +136,8 @@ impl Handles {
     }
 
     fn check_end(&self, offset: u64, len: usize) -> io::Result<()> {
-        let end = offset.checked_add(len as u64);
-        match end.is_some_and(|end| self.len().is_ok_and(|file_len| end <= file_len)) {
+        let file_len = self.len()?;
+        match offset.checked_add(len as u64).is_some_and(|end| end <= file_len) {
             true => Ok(()),
             false => Err(io::ErrorKind::UnexpectedEof.into()),
         }
