@@ -45,8 +45,18 @@ pub(super) struct Place<'a> {
 /// A blob whose fragment the disk lacks.
 struct Lacking {
     blob: GroupBlob,
-    /// Whether the catalog lists the fragment as missing.
-    is_noted: bool,
+    note: Note,
+}
+
+/// The catalog's knowledge of a lacking fragment.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Note {
+    /// The catalog lists the fragment as missing.
+    Missing,
+    /// The catalog takes the fragment for present.
+    Present,
+    /// The blob's shard did not answer.
+    Unknown,
 }
 
 /// Result of one comparison of the lists.
@@ -64,6 +74,8 @@ struct Pass {
     is_interrupted: bool,
     /// Disks that did not list their fragments.
     silent: BTreeSet<DiskId>,
+    /// Shards that did not answer. They are not asked again in this comparison.
+    silent_shards: BTreeSet<ShardId>,
 }
 
 impl Place<'_> {
@@ -199,7 +211,7 @@ impl Place<'_> {
                 break;
             }
             let absent = blobs.into_iter().filter(|blob| !blob.is_on(self.disk(), self.index)).collect();
-            let mut lacking = self.wanted(self.still_absent(absent).await).await?;
+            let mut lacking = self.wanted(self.still_absent(absent).await, &mut pass).await?;
             if lists.silent.is_empty() && self.no_disk_can_return(disks) {
                 lacking = self.without_lost_blobs(lacking, &mut pass).await?;
             }
@@ -224,13 +236,16 @@ impl Place<'_> {
     }
 
     /// Takes out the blobs that have too few fragments left, and records their loss in the catalog. Otherwise one such
-    /// blob would keep the place from becoming whole, and the group could not replace further disks.
+    /// blob would keep the place from becoming whole, and the group could not replace further disks. Blobs of
+    /// silent shards stay in, because their loss cannot be recorded.
     async fn without_lost_blobs(&self, lacking: Vec<Lacking>, pass: &mut Pass) -> Result<Vec<Lacking>, MetadataError> {
         let needed = self.group.geometry.data();
-        let is_lost = |one: &Lacking| self.is_older(&one.blob) && one.blob.copies.len() < usize::from(needed);
+        let is_lost = |one: &Lacking| {
+            one.note != Note::Unknown && self.is_older(&one.blob) && one.blob.copies.len() < usize::from(needed)
+        };
         let (lost, rest): (Vec<_>, Vec<_>) = lacking.into_iter().partition(is_lost);
-        for Lacking { blob, is_noted } in &lost {
-            if !is_noted {
+        for Lacking { blob, note } in &lost {
+            if *note == Note::Present {
                 self.tell_catalog(blob, CommandBody::MarkDegraded).await?;
             }
             self.note_stuck(blob, &RestoreError::TooFew { readable: blob.copies.len() as u8, needed }, pass);
@@ -259,7 +274,10 @@ impl Place<'_> {
     }
 
     /// Filters out the blobs that nothing will ever reference. Their fragments do not need to be rebuilt.
-    async fn wanted(&self, blobs: Vec<GroupBlob>) -> Result<Vec<Lacking>, MetadataError> {
+    ///
+    /// All blobs of a silent shard are wanted. When the shard is back, the sweep deletes the needless fragments, and
+    /// the collector corrects the rows that still list a rebuilt fragment as missing.
+    async fn wanted(&self, blobs: Vec<GroupBlob>, pass: &mut Pass) -> Result<Vec<Lacking>, MetadataError> {
         let mut by_shard: BTreeMap<ShardId, Vec<GroupBlob>> = BTreeMap::new();
         let map = self.client.shard_map(self.deadline()).await?;
         for blob in blobs {
@@ -268,12 +286,22 @@ impl Place<'_> {
         }
         let mut wanted = Vec::new();
         for (shard, blobs) in by_shard {
-            wanted.extend(self.check(shard, blobs).await?);
+            if !pass.silent_shards.contains(&shard) {
+                match self.check(shard, &blobs).await {
+                    Ok(lacking) => {
+                        wanted.extend(lacking);
+                        continue;
+                    }
+                    Err(error) => tracing::debug!(%shard, %error, "a shard did not say which blobs it needs"),
+                }
+                pass.silent_shards.insert(shard);
+            }
+            wanted.extend(blobs.into_iter().map(|blob| Lacking { blob, note: Note::Unknown }));
         }
         Ok(wanted)
     }
 
-    async fn check(&self, shard: ShardId, blobs: Vec<GroupBlob>) -> Result<Vec<Lacking>, MetadataError> {
+    async fn check(&self, shard: ShardId, blobs: &[GroupBlob]) -> Result<Vec<Lacking>, MetadataError> {
         let check = |blob: &GroupBlob| BlobCheck { label: blob.label.clone(), blob: blob.blob, ..BlobCheck::default() };
         let query = CheckBlobs { blobs: blobs.iter().map(check).collect(), ..CheckBlobs::default() };
         let answer = self.client.query(Route::Shard(shard), Query::CheckBlobs(query), self.deadline()).await?;
@@ -281,17 +309,17 @@ impl Place<'_> {
         if (checked.states.len(), checked.missing.len()) != (blobs.len(), blobs.len()) {
             return Err(MetadataError::UnexpectedAnswer { shard });
         }
-        let lacking =
-            blobs.into_iter().zip(checked.states).zip(checked.missing).filter_map(|((blob, state), missing)| {
-                let is_wanted = match state {
-                    BlobState::Referenced => true,
-                    // The blob may still be published. If it was written after the disk got the place, its writer sends
-                    // the fragment.
-                    BlobState::Undecided => self.is_older(&blob),
-                    BlobState::Garbage | BlobState::Collectable | BlobState::WrongShard => false,
-                };
-                is_wanted.then(|| Lacking { blob, is_noted: missing.contains(self.index) })
-            });
+        let lacking = blobs.iter().zip(checked.states).zip(checked.missing).filter_map(|((blob, state), missing)| {
+            let is_wanted = match state {
+                BlobState::Referenced => true,
+                // The blob may still be published. If it was written after the disk got the place, its writer sends
+                // the fragment.
+                BlobState::Undecided => self.is_older(blob),
+                BlobState::Garbage | BlobState::Collectable | BlobState::WrongShard => false,
+            };
+            let note = if missing.contains(self.index) { Note::Missing } else { Note::Present };
+            is_wanted.then(|| Lacking { blob: blob.clone(), note })
+        });
         Ok(lacking.collect())
     }
 
@@ -303,11 +331,13 @@ impl Place<'_> {
             lacking.iter().map(|lacking| async move { (lacking, self.restore(&lacking.blob).await) }.boxed()).collect();
         let results: Vec<_> = futures::stream::iter(restores).buffer_unordered(RESTORES_AT_ONCE).collect().await;
         let (mut restored, mut notes) = (0, Vec::new());
-        for (Lacking { blob, is_noted }, result) in results {
+        for (Lacking { blob, note }, result) in results {
             match result {
                 Ok(()) => {
                     restored += 1;
-                    notes.extend(is_noted.then(|| self.tell_catalog(blob, CommandBody::ClearDegraded).boxed()));
+                    if *note == Note::Missing {
+                        notes.push(self.tell_catalog(blob, CommandBody::ClearDegraded).boxed());
+                    }
                 }
                 Err(error) => self.note_failure(blob, &error, pass),
             }

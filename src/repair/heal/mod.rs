@@ -7,6 +7,7 @@
 //! The healer's only stored state is the time at which a disk went missing or was fenced, kept in the disk's row.
 //! A new leader plans again from the map, the rows and new reports.
 
+mod counts;
 mod disks;
 mod health;
 mod plan;
@@ -20,9 +21,9 @@ use cairn_catalog::limits::DISKS_NOTED_MAX;
 use cairn_metadata::{HealthBoard, MetadataClient, MetadataError, Route};
 use cairn_runtime::select::select;
 use cairn_runtime::{Context, Instant, OnExit};
-use cairn_types::{GroupCount, ShardId};
 use futures::future::join_all;
 
+use self::counts::Counts;
 use self::disks::{Disks, WriteRefusals};
 use self::health::Summary;
 use self::plan::{plan, work};
@@ -52,20 +53,6 @@ pub struct Healer {
 
 /// Returns the [`HealthBoard`] of the root shard's leader, or `None` if the leader is not in this process.
 pub type LeadingBoard = Box<dyn Fn() -> Option<Arc<HealthBoard>> + Send + Sync>;
-
-/// Blob counts per group, from the shards that answered.
-struct Counts {
-    counts: Vec<GroupCount>,
-    silent: Vec<ShardId>,
-    shards: u64,
-}
-
-impl Counts {
-    /// Returns the counts if every shard has answered.
-    fn complete(&self) -> Option<&[GroupCount]> {
-        self.silent.is_empty().then_some(&self.counts)
-    }
-}
 
 impl Healer {
     /// Creates the healer for a process that runs metadata nodes.
@@ -129,10 +116,10 @@ impl Healer {
             tracing::info!(%error, "could not note which disks are missing; the next turn tries again");
         }
 
-        let plan = plan(map, &disks, &reports, counts.complete(), self.settings);
+        let plan = plan(map, &disks, &reports, &counts, self.settings);
         let lacking_voters = board.lacking_voters();
-        let live_groups = plan.map.live_groups(&counts.counts);
-        let left = left_bytes(&plan, &reports, &counts.counts);
+        let live_groups = counts.live_groups(&plan.map);
+        let left = left_bytes(&plan, &reports, &counts.known);
         let summary = Summary {
             wall,
             map: &plan.map,
@@ -157,7 +144,7 @@ impl Healer {
                 return Ok(());
             }
         }
-        board.set_work(reports.term, work(&plan.map, &disks, plan.danger.as_ref()));
+        board.set_work(reports.term, work(&plan.map, &disks, plan.danger.as_ref(), &counts.known));
         Ok(())
     }
 
@@ -177,10 +164,10 @@ impl Healer {
         let asked = join_all(
             map.shards.iter().map(async |shard| (shard.id, self.client.group_counts(shard.id, deadline).await)),
         );
-        let mut counts = Counts { counts: Vec::new(), silent: Vec::new(), shards: map.shards.len() as u64 };
+        let mut counts = Counts { known: Vec::new(), silent: Vec::new(), shards: map.shards.len() as u64 };
         for (shard, answer) in asked.await {
             match answer {
-                Ok(some) => counts.counts.extend(some),
+                Ok(some) => counts.known.extend(some),
                 Err(error) => {
                     tracing::debug!(%shard, %error, "a shard did not count its blobs");
                     counts.silent.push(shard);

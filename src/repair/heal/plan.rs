@@ -6,6 +6,9 @@
 //! its disk is missing and blobs of the group cannot afford to lose another fragment, or if the disk has refused
 //! writes for a minute while it fills the place. When no such move is needed and no blob is in danger, places move to
 //! make the disks equally full. While more than a third of all disks are missing, nothing moves.
+//!
+//! A silent shard holds up only the moves that make the disks equally full. The other moves are planned with an
+//! estimate of its blobs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,6 +19,7 @@ use cairn_placement::{
 use cairn_types::{DiskId, GroupCount, GroupId, NodeId};
 
 use super::HealerSettings;
+use super::counts::Counts;
 use super::disks::Disks;
 use crate::limits::{MOVES_PER_TURN_MAX, PLACES_FILLING_MAX};
 
@@ -29,15 +33,15 @@ pub(super) struct Plan {
     pub(super) stuck: Vec<StuckPlace>,
 }
 
-/// Plans one turn. `counts` holds the blob counts of all shards, or is `None` if a shard did not answer.
+/// Plans one turn.
 pub(super) fn plan(
     mut map: ClusterMap,
     disks: &Disks<'_>,
     reports: &Reports,
-    counts: Option<&[GroupCount]>,
+    counts: &Counts,
     settings: HealerSettings,
 ) -> Plan {
-    finish_whole_places(&mut map, reports, counts);
+    finish_whole_places(&mut map, reports, counts.complete());
     // Leave a map without groups alone. A separate command creates the first groups, once all disks of the new cluster
     // are registered.
     if !map.groups.is_empty()
@@ -46,13 +50,10 @@ pub(super) fn plan(
         map.grow(growth);
     }
     let mut stuck = Vec::new();
-    // Moves need the counts, to estimate how much data a place holds and whether a disk has room for it.
-    if let Some(counts) = counts.filter(|_| disks.too_many_missing().is_none()) {
-        let leaving = disks.leaving(settings.rebuild_after);
-        let exposed = exposed_groups(&map, disks, counts);
-        stuck = move_places(&mut map, disks, counts, &leaving, &exposed);
+    if disks.too_many_missing().is_none() {
+        stuck = move_places(&mut map, disks, counts, &disks.leaving(settings.rebuild_after));
     }
-    let danger = counts.and_then(|counts| danger(&map, &|disk| disks.is_missing(disk), counts));
+    let danger = counts.complete().and_then(|counts| danger(&map, &|disk| disks.is_missing(disk), counts));
     Plan { map, danger, stuck }
 }
 
@@ -85,16 +86,55 @@ fn exposed_groups(map: &ClusterMap, disks: &Disks<'_>, counts: &[GroupCount]) ->
     counts.iter().filter(is_exposed).map(|count| count.group).collect()
 }
 
+/// Plans moves and applies them to `map`. Returns the places that should move, but cannot.
 fn move_places(
     map: &mut ClusterMap,
+    disks: &Disks<'_>,
+    counts: &Counts,
+    leaving: &BTreeSet<DiskId>,
+) -> Vec<StuckPlace> {
+    let Evacuation { mut moves, stuck } = match counts.complete() {
+        Some(counts) => evacuation(map, disks, counts, leaving, &exposed_groups(map, disks, counts)),
+        None => estimated_evacuation(map, disks, counts, leaving),
+    };
+    if let Some(counts) = counts.complete().filter(|_| moves.is_empty() && stuck.is_empty()) {
+        moves = rebalance(map, &disks.loads(), counts, moves_max(map));
+        if has_endangered(map, disks, counts) {
+            // While data is being rebuilt, keep only the moves that return a place to a former disk that has come back.
+            moves.retain(|planned| map.group(planned.group).is_some_and(|group| !group.filling.is_empty()));
+        }
+    }
+    map.move_places(&moves);
+    stuck
+}
+
+/// Plans the evacuation while some shards are silent.
+fn estimated_evacuation(
+    map: &ClusterMap,
+    disks: &Disks<'_>,
+    counts: &Counts,
+    leaving: &BTreeSet<DiskId>,
+) -> Evacuation {
+    let mut estimated = counts.estimated(map, disks);
+    let exposed = exposed_groups(map, disks, &estimated);
+    // The planner skips outdated groups without blobs. A silent shard may have blobs there, so each gets one.
+    let live = map.live_groups(&estimated);
+    let doubtful = map.groups.iter().filter(|group| !live.contains(&group.id) && !map.is_broken(group));
+    estimated.extend(doubtful.map(|group| GroupCount { group: group.id, blobs: 1, ..GroupCount::default() }));
+    let mut planned = evacuation(map, disks, &estimated, leaving, &exposed);
+    // Do not ask the operator for a disk because of a group that is probably empty.
+    planned.stuck.retain(|stuck| live.contains(&stuck.group));
+    planned
+}
+
+/// Finds other disks for the places that must leave their disks.
+fn evacuation(
+    map: &ClusterMap,
     disks: &Disks<'_>,
     counts: &[GroupCount],
     leaving: &BTreeSet<DiskId>,
     exposed: &BTreeSet<GroupId>,
-) -> Vec<StuckPlace> {
-    let loads = disks.loads();
-    let filling = map.groups.iter().map(|group| group.filling.len()).sum::<usize>();
-    let most = MOVES_PER_TURN_MAX.min(PLACES_FILLING_MAX.saturating_sub(filling));
+) -> Evacuation {
     let must_leave = |group: &PlacementGroup, disk: DiskId| {
         let is_held = || map.node_of(disk).is_some_and(|node| disks.is_held(node.id));
         // If a disk keeps refusing writes while it fills a place, for example because it is full, the place moves to
@@ -106,15 +146,13 @@ fn move_places(
         let is_gone = || disks.is_missing(disk) && !disks.hangs_briefly(disk);
         leaving.contains(&disk) || is_stalled() || (exposed.contains(&group.id) && is_gone() && !is_held())
     };
-    let Evacuation { moves, stuck } = evacuate(map, &loads, counts, &must_leave, most);
-    let is_calm = moves.is_empty() && stuck.is_empty();
-    let mut moves = if is_calm { rebalance(map, &loads, counts, most) } else { moves };
-    if is_calm && has_endangered(map, disks, counts) {
-        // While data is being rebuilt, keep only the moves that return a place to a former disk that has come back.
-        moves.retain(|planned| map.group(planned.group).is_some_and(|group| !group.filling.is_empty()));
-    }
-    map.move_places(&moves);
-    stuck
+    evacuate(map, &disks.loads(), counts, &must_leave, moves_max(map))
+}
+
+/// Returns how many places may move in this turn.
+fn moves_max(map: &ClusterMap) -> usize {
+    let filling = map.groups.iter().map(|group| group.filling.len()).sum::<usize>();
+    MOVES_PER_TURN_MAX.min(PLACES_FILLING_MAX.saturating_sub(filling))
 }
 
 fn has_endangered(map: &ClusterMap, disks: &Disks<'_>, counts: &[GroupCount]) -> bool {
@@ -122,13 +160,19 @@ fn has_endangered(map: &ClusterMap, disks: &Disks<'_>, counts: &[GroupCount]) ->
     danger.is_none_or(|danger| danger.unreadable > 0 || danger.can_lose.values().any(|blobs| *blobs > 0))
 }
 
-/// Returns for each node the places that it must fill, the most endangered first.
-pub(super) fn work(map: &ClusterMap, disks: &Disks<'_>, danger: Option<&Danger>) -> BTreeMap<NodeId, Vec<PlaceName>> {
-    // Without counts, only the places that the map lists as being filled are known.
-    let without_counts = || cairn_placement::danger(map, &|disk| disks.is_missing(disk), &[]);
+/// Returns for each node the places that it must fill, the most endangered first. `known` holds the counts
+/// of the shards that answered.
+pub(super) fn work(
+    map: &ClusterMap,
+    disks: &Disks<'_>,
+    danger: Option<&Danger>,
+    known: &[GroupCount],
+) -> BTreeMap<NodeId, Vec<PlaceName>> {
+    let from_counts = |counts: &[GroupCount]| cairn_placement::danger(map, &|disk| disks.is_missing(disk), counts);
     let places = match danger {
         Some(danger) => danger.places.clone(),
-        None => without_counts().map(|danger| danger.places).unwrap_or_default(),
+        // If the counts name a group that the map lacks, only the places that are being filled are known.
+        None => from_counts(known).or_else(|| from_counts(&[])).map(|danger| danger.places).unwrap_or_default(),
     };
     let mut work: BTreeMap<NodeId, Vec<PlaceName>> = BTreeMap::new();
     for place in places {

@@ -9,4 +9,5 @@ mod moves;
 mod planted;
 mod restores;
 mod rounds;
+mod silent_shard;
 mod support;

@@ -28,7 +28,7 @@ impl Cluster {
     }
 
     /// Returns whether the place is whole. Asserts that the place is assigned to disk 4.
-    async fn is_whole(&self) -> bool {
+    pub(super) async fn is_whole(&self) -> bool {
         let group = self.group().await;
         assert_eq!(group.disks, [DiskId(1), DiskId(4), DiskId(3)]);
         group.filling.is_empty()
@@ -59,7 +59,7 @@ impl Cluster {
         assert_eq!(self.endangered().await, EndangeredBlobs::default());
     }
 
-    async fn remove_disk(&self, disk: u64) {
+    pub(super) async fn remove_disk(&self, disk: u64) {
         self.set_behavior(disk, Behavior::Down);
         let remove = SetDiskState { disk: DiskId(disk), state: DiskState::Removed, ..SetDiskState::default() };
         self.client.submit(Route::ROOT, CommandBody::SetDiskState(remove), self.deadline(10)).await.unwrap();
