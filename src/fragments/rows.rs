@@ -149,7 +149,8 @@ record! {
 }
 
 /// Hashes a blob id for the sum in `GroupRow::set`. The fragment index is left out, so that disks of one group can
-/// compare their digests. A disk holds at most one fragment of a blob.
+/// compare their digests. A blob counts once for each of its fragments on the disk. So the digest differs from those of
+/// the other disks while the disk still holds old copies of another place in the group.
 pub(crate) fn set_member(blob: BlobId) -> u128 {
     Digest128::of(0x6361_6972_6e20_7365, &blob.to_be_bytes()).0
 }

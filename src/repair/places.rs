@@ -130,13 +130,18 @@ impl Places {
         self.map.read().disk(disk).is_some_and(|disk| disk.node == node)
     }
 
-    /// Returns the groups whose fragments the disk must keep: the disk has a place there, or is a former disk of one.
-    pub(crate) fn groups_on(&self, disk: DiskId) -> BTreeSet<GroupId> {
+    /// Returns the places whose fragments the disk must keep: it is their present disk, or a former one.
+    pub(crate) fn places_on(&self, disk: DiskId) -> BTreeSet<(GroupId, FragmentIndex)> {
         let map = self.map.read();
-        let groups = map.groups.iter().filter(|group| {
-            group.disks.contains(&disk) || group.filling.iter().any(|filling| filling.former.contains(&disk))
-        });
-        groups.map(|group| group.id).collect()
+        let mut places = BTreeSet::new();
+        for group in &map.groups {
+            for (index, present) in group.geometry.indexes().zip(&group.disks) {
+                if *present == disk || group.filling_of(index).is_some_and(|filling| filling.former.contains(&disk)) {
+                    places.insert((group.id, index));
+                }
+            }
+        }
+        places
     }
 
     fn knows(&self, blob_group: BlobGroup) -> bool {

@@ -74,10 +74,21 @@ struct Cursor {
 }
 
 impl Cursor {
+    /// Returns whether the next page may hold fragments of the next blob. A disk lists two fragments of one blob if it
+    /// still has the old copies of another place, and a page may end between the two.
+    fn needs_page(&self) -> bool {
+        !self.is_at_end && self.page.front().map(|found| found.blob) == self.page.back().map(|found| found.blob)
+    }
+
+    /// Reads pages until all fragments of the next blob are in memory.
     async fn fill(&mut self, peers: &Peers, group: GroupId) -> Result<(), StorageError> {
-        if !self.page.is_empty() || self.is_at_end {
-            return Ok(());
+        while self.needs_page() {
+            self.read_page(peers, group).await?;
         }
+        Ok(())
+    }
+
+    async fn read_page(&mut self, peers: &Peers, group: GroupId) -> Result<(), StorageError> {
         let (disk, range) = (self.disk, ListRange { group: Some(group), after: self.after });
         let list = |service: std::sync::Arc<dyn cairn_storage::FragmentService>, until| async move {
             service.list(disk, range, FRAGMENTS_PER_CALL, until).await
@@ -85,7 +96,7 @@ impl Cursor {
         let found = peers.call(disk, list).await?;
         self.is_at_end = found.is_empty();
         self.after = found.last().map(|last| (last.blob, last.index)).or(self.after);
-        self.page = found.into();
+        self.page.extend(found);
         Ok(())
     }
 
@@ -117,9 +128,9 @@ impl GroupLists {
         blobs
     }
 
-    /// Reads the next page of every list that has run out, and drops the disks that fail.
+    /// Reads the next page of every list that needs one, and drops the disks that fail.
     async fn fill(&mut self) {
-        if self.cursors.iter().all(|cursor| cursor.is_at_end || !cursor.page.is_empty()) {
+        if !self.cursors.iter().any(Cursor::needs_page) {
             return;
         }
         let (peers, group) = (&self.peers, self.group);
@@ -133,5 +144,33 @@ impl GroupLists {
             }
             result.is_ok()
         });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_types::{BlobSequence, SessionId};
+
+    use super::{BlobId, Cursor, DiskId, Epoch, FoundFragment, Geometry, GroupId, Label};
+
+    #[test]
+    fn the_last_blob_of_a_page_waits_for_the_next_page() {
+        let geometry = Geometry::new(4, 2).unwrap();
+        let found = |number| FoundFragment {
+            label: Label::default(),
+            blob: BlobId::new(SessionId(1), BlobSequence(number)),
+            index: geometry.index(0).unwrap(),
+            bytes: 1,
+            group: (GroupId(1), Epoch(1)),
+            geometry,
+            blob_bytes: 4,
+            is_damaged: false,
+        };
+        let mut cursor = Cursor { disk: DiskId(1), page: [found(1), found(2)].into(), after: None, is_at_end: false };
+        assert!(!cursor.needs_page());
+        cursor.page.pop_front();
+        assert!(cursor.needs_page(), "the next page may begin with another fragment of blob 2");
+        cursor.is_at_end = true;
+        assert!(!cursor.needs_page());
     }
 }

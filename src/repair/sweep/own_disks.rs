@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cairn_runtime::Instant;
-use cairn_types::{DiskId, GroupId, NodeId};
+use cairn_types::{DiskId, FragmentIndex, GroupId, NodeId};
 use futures::future::join_all;
 
 use super::Sweep;
@@ -21,8 +21,8 @@ pub(crate) struct OwnDisks {
 struct Schedule {
     /// Time of the next complete sweep.
     due: Instant,
-    /// Groups that the disk had at the last turn.
-    groups: BTreeSet<GroupId>,
+    /// Places that the disk had at the last turn.
+    places: BTreeSet<(GroupId, FragmentIndex)>,
 }
 
 impl OwnDisks {
@@ -37,7 +37,7 @@ impl OwnDisks {
         self.disks.retain(|disk, _| own.contains(disk));
         let due = round.core.context.clock.now();
         for disk in own {
-            self.disks.entry(disk).or_insert(Schedule { due, groups: BTreeSet::new() });
+            self.disks.entry(disk).or_insert(Schedule { due, places: BTreeSet::new() });
         }
         let mut collected = CollectionReport::default();
         let sweeps: Vec<_> = self.disks.iter_mut().map(|(disk, schedule)| schedule.sweep(round, *disk)).collect();
@@ -49,13 +49,13 @@ impl OwnDisks {
 impl Schedule {
     async fn sweep(&mut self, round: &Round, disk: DiskId) -> CollectionReport {
         let (clock, disks) = (&round.core.context.clock, round.disks());
-        let before = std::mem::replace(&mut self.groups, round.places.groups_on(disk));
+        let before = std::mem::replace(&mut self.places, round.places.places_on(disk));
         let mut collected = CollectionReport::default();
         if clock.now() >= self.due {
             collected = Sweep::new(round, &disks, disk).run(None).await;
             self.due = clock.now() + round.core.settings.sweep_interval;
         } else {
-            for group in before.difference(&self.groups) {
+            for (group, _) in before.difference(&self.places) {
                 collected.add(Sweep::new(round, &disks, disk).run(Some(*group)).await);
             }
         }

@@ -3,17 +3,20 @@
 //! Disk 2 is emptied in each test. The spare disk 4 takes over its place.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
 
 use cairn_catalog::command::{CommandBody, SetDiskState};
 use cairn_catalog::rows::{DiskState, FragmentSet, StagedRun};
 use cairn_metadata::{EndangeredBlobs, Route};
 use cairn_runtime::OnExit;
-use cairn_storage::{FragmentService, ReadCells, StorageError, Traffic};
+use cairn_storage::{FragmentService, FragmentServices, ReadCells, StorageError, Traffic};
 use cairn_types::{BlobId, DiskId, FragmentIndex, RunId};
 
 use super::faulty::Behavior;
 use super::healing::{MINUTE, node_of};
 use super::support::{Cluster, blob_place, body_of, on_cluster, three_copies};
+use crate::{Collector, CollectorSettings};
 
 /// The place that moves from disk 2 to disk 4.
 fn place() -> FragmentIndex {
@@ -164,6 +167,43 @@ fn a_node_deletes_its_moved_copies_soon_after_the_place_is_whole() {
         cluster.empty_disk_2().await;
         cluster.sleep(MINUTE).await;
         assert_eq!((cluster.blobs_on(2).await.len(), cluster.blobs_on(4).await.len()), (0, 5));
+    });
+}
+
+#[test]
+fn a_disk_that_gets_another_place_before_its_sweep_loses_only_the_old_copies() {
+    on_cluster(46, |cluster| async move {
+        cluster.put("a", 5).await;
+        cluster.heal().await;
+        // Both moves happen between two turns of the sweep, and no complete sweep follows the first one.
+        let (interval, sweep_interval) = (Duration::from_secs(10 * MINUTE), Duration::from_secs(600 * MINUTE));
+        let settings = CollectorSettings { interval, sweep_interval, ..CollectorSettings::default() };
+        let services = Arc::clone(&cluster.disks) as Arc<dyn FragmentServices>;
+        let collector = Collector::new(cluster.context.clone(), cluster.client.clone(), services, settings);
+        cluster.context.tasks.spawn("sweep", OnExit::Report, collector.sweep_own_disks(node_of(2)));
+        // The first turn shows itself by deleting this orphan.
+        drop(cluster.stage(&cluster.session, "orphan", 1).await);
+        cluster.put("b", 1).await;
+        let latest = cluster.deadline(20 * MINUTE);
+        while cluster.blobs_on(2).await.len() > 6 {
+            assert!(cluster.context.clock.now() < latest, "the first turn deletes the orphan");
+            cluster.sleep(10).await;
+        }
+
+        cluster.empty_disk_2().await;
+        cluster.sleep(MINUTE).await;
+        assert!(cluster.is_whole().await);
+        let admit = SetDiskState { disk: DiskId(2), state: DiskState::Active, ..SetDiskState::default() };
+        cluster.client.submit(Route::ROOT, CommandBody::SetDiskState(admit), cluster.deadline(10)).await.unwrap();
+        cluster.remove_disk(1).await;
+        cluster.sleep(MINUTE).await;
+        let group = cluster.group().await;
+        assert_eq!((&group.disks[..], group.filling.len()), (&[2, 4, 3].map(DiskId)[..], 0));
+        assert_eq!(cluster.blobs_on(2).await.len(), 12, "disk 2 has two fragments of each blob");
+
+        cluster.sleep(20 * MINUTE).await;
+        assert_eq!(cluster.blobs_on(2).await.len(), 6);
+        cluster.nothing_is_lacking().await;
     });
 }
 
