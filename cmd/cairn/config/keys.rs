@@ -268,6 +268,15 @@ const KEYS: &[Key] = &[
         ),
     ),
     with_default(
+        "16",
+        one(
+            "disk-calls-max",
+            &[Role::Storage, Role::Gateway],
+            "number, 1 to 1024",
+            "calls that this process makes at once to one disk of another process; further calls wait",
+        ),
+    ),
+    with_default(
         "2000",
         one(
             "collect-rate",
@@ -380,6 +389,15 @@ const KEYS: &[Key] = &[
     ),
     with_default("text", one("log-format", ALL, "text or json", "format of the log")),
     one("access-log", S3, "file, or stdout", "where one JSON line for each request is written; off unless set"),
+    with_default(
+        "4MiB",
+        one(
+            "access-log-buffer-size",
+            S3,
+            "size, 1MiB to 1GiB",
+            "lines that wait to be written to `access-log`; further lines are lost",
+        ),
+    ),
     one(
         "trace-endpoint",
         ALL,

@@ -9,6 +9,7 @@ use anyhow::{Result, bail};
 use cairn_gateway::{ClientLimits, EncryptAll, InsecureSseC, ProxyReport, TrustedProxies};
 use cairn_metadata::limits::MEMBER_SILENCE_MAX;
 use cairn_repair::CollectorSettings;
+use cairn_runtime::limits::DISK_QUEUE_MAX;
 use cairn_tls::{CertificateFiles, Credentials};
 use cairn_types::{Address, GIB, Host, KIB, MIB};
 
@@ -43,6 +44,7 @@ pub(crate) struct S3Settings {
     pub(crate) certificates: Vec<CertificateFiles>,
     pub(crate) proxies: TrustedProxies,
     pub(crate) access_log: Option<Destination>,
+    pub(crate) access_log_buffer_bytes: usize,
     /// Domains of this service. A request to the host `BUCKET.DOMAIN` is for the bucket `BUCKET`.
     pub(crate) domains: Vec<String>,
     pub(crate) path_style: bool,
@@ -178,6 +180,8 @@ pub(crate) struct StorageConfig {
     pub(crate) advertise: Address,
     pub(crate) metadata: Vec<Address>,
     pub(crate) zone: String,
+    /// Calls that this process makes at once to one disk of another process.
+    pub(crate) disk_calls_max: usize,
     pub(crate) segment_bytes: u64,
     pub(crate) disk_limits: DiskLimits,
 }
@@ -189,6 +193,8 @@ pub(crate) struct GatewayConfig {
     pub(crate) certificates: PathBuf,
     pub(crate) s3: S3Settings,
     pub(crate) metadata: Vec<Address>,
+    /// Calls that this process makes at once to one disk of another process.
+    pub(crate) disk_calls_max: usize,
 }
 
 /// Checks the values of `role` and its certificate files, without running anything.
@@ -349,10 +355,12 @@ impl<'a> Reader<'a> {
             None => Some(self.memory.connections()),
         };
         let stop_delay = self.required("stop-delay", |text| value::duration(text, Duration::ZERO));
+        let access_log_buffer_bytes = self.required("access-log-buffer-size", |text| value::size(text, MIB, GIB));
         Some(S3Settings {
             certificates: self.certificate_files("tls"),
             proxies: self.proxies()?,
             access_log: self.resolved.one("access-log").map(Destination::parse),
+            access_log_buffer_bytes: access_log_buffer_bytes? as usize,
             listen: listen?,
             domains: self.resolved.list("domain").iter().map(|domain| domain.to_lowercase()).collect(),
             path_style: path_style?,
@@ -390,6 +398,14 @@ impl<'a> Reader<'a> {
     fn disk_limits(&mut self) -> Option<DiskLimits> {
         let queue_bytes = self.required("disk-queue-size", |text| value::size(text, 16 * MIB, 256 * MIB));
         Some(DiskLimits { collector: self.collector("sweep-rate")?, memory: self.memory, queue_bytes: queue_bytes? })
+    }
+
+    fn disk_calls_max(&mut self) -> Option<usize> {
+        // More calls than the queue of a disk holds would only wait on the other side.
+        self.required("disk-calls-max", |text| match value::number(text, 1)? {
+            calls if calls > DISK_QUEUE_MAX as u64 => Err(format!("{text} is too large: the most is {DISK_QUEUE_MAX}")),
+            calls => Ok(calls as usize),
+        })
     }
 
     fn collector(&mut self, rate_key: &str) -> Option<CollectorSettings> {
@@ -528,6 +544,7 @@ impl StorageConfig {
         let (data, segment_bytes) = (reader.directories(), reader.segment_bytes());
         let disk_limits = reader.disk_limits();
         let certificates = reader.certificates();
+        let disk_calls_max = reader.disk_calls_max();
         let zone = resolved.one("zone").unwrap_or("").to_owned();
         let config = || {
             let listen = listen?;
@@ -540,6 +557,7 @@ impl StorageConfig {
                 advertise,
                 metadata: metadata?,
                 zone,
+                disk_calls_max: disk_calls_max?,
                 segment_bytes: segment_bytes?,
                 disk_limits: disk_limits?,
             })
@@ -560,9 +578,10 @@ impl GatewayConfig {
             );
         }
         let certificates = reader.certificates();
+        let disk_calls_max = reader.disk_calls_max();
         let config = || {
-            let s3 = s3?;
-            Some(Self { common: common?, certificates: certificates?, s3, metadata: metadata? })
+            let (s3, disk_calls_max) = (s3?, disk_calls_max?);
+            Some(Self { common: common?, certificates: certificates?, s3, metadata: metadata?, disk_calls_max })
         };
         let config = config();
         reader.finish(config)

@@ -118,7 +118,7 @@ async fn serve(process: Process, config: ServerConfig, parts: OpenedCluster) -> 
         settings: config.s3.clone(),
         jobs: metadata_nodes::jobs_of_server(&context, &members.client),
     };
-    let services = edge.services(&process);
+    let services = edge.services(&process, cairn_rpc::limits::CONNECTIONS_PER_DISK_MAX);
     disks.start(Arc::clone(&services));
     let stop_edge = start_edge(&process, edge, services, listeners).await?;
     let finish_after = config.finish_upgrade_after;

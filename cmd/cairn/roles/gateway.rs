@@ -49,7 +49,7 @@ pub(crate) async fn start(mut process: Process, config: GatewayConfig) -> Result
     let jobs = metadata_nodes::jobs_of_gateway(&context, &client, trust);
     let edge =
         Edge { client, node, region: cluster.region_name, cluster_key, local: None, settings: config.s3.clone(), jobs };
-    let services = edge.services(&process);
+    let services = edge.services(&process, config.disk_calls_max);
     start_edge(&process, edge, services, listeners).await
 }
 

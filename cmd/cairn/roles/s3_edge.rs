@@ -59,9 +59,10 @@ pub(super) struct Edge {
 
 impl Edge {
     /// Returns a handle for reaching the disks of all storage nodes.
-    pub(super) fn services(&self, process: &Process) -> Arc<dyn FragmentServices> {
+    pub(super) fn services(&self, process: &Process, disk_calls_max: usize) -> Arc<dyn FragmentServices> {
         let context = &process.context;
-        let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone(), process.security()));
+        let transport: Arc<dyn Transport> =
+            Arc::new(HttpTransport::new(context.clone(), process.security()).with_disk_calls_max(disk_calls_max));
         let local = self.local.iter().map(|disks| (self.node, disks.storage() as Arc<dyn FragmentService>));
         let directory = Arc::new(StorageDirectory::new(context.clone(), transport, local.collect()));
         directory.watch();
@@ -88,7 +89,7 @@ impl Listeners {
             access_log: settings
                 .access_log
                 .clone()
-                .map(BufferedLog::open)
+                .map(|destination| BufferedLog::open(destination, settings.access_log_buffer_bytes))
                 .transpose()
                 .context("access-log: cannot open the file")?,
             admin: AdminListener::bind(context, common, process.credentials()).await?,

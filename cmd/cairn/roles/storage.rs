@@ -87,7 +87,8 @@ pub(crate) async fn start(mut process: Process, config: StorageConfig) -> Result
     let storage = disks.storage();
     let restore = restore.map(|restore| restore.node);
     Registration { node, profile, storage: Some(disks.storage()), restore }.watch(&context, client.clone());
-    let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone(), process.security()));
+    let transport = HttpTransport::new(context.clone(), process.security()).with_disk_calls_max(config.disk_calls_max);
+    let transport: Arc<dyn Transport> = Arc::new(transport);
     let local = BTreeMap::from([(node, Arc::clone(&storage) as Arc<dyn FragmentService>)]);
     let filler = disks.start(Arc::new(StorageDirectory::new(context.clone(), transport, local)));
     given_up::keep(given_up, trust.credentials.clone(), Arc::clone(&disks));

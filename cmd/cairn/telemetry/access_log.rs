@@ -18,9 +18,6 @@ use parking_lot::{Condvar, Mutex};
 use rustix::fs::{Mode, OFlags};
 use tokio::sync::Notify;
 
-/// Room for about 10,000 lines. The thread holds a second buffer while it writes.
-const BUFFER_BYTES_MAX: usize = 4 << 20;
-
 /// Pause after each write. It lets a busy gateway write many lines with one system call.
 const PAUSE: Duration = Duration::from_millis(20);
 
@@ -54,6 +51,8 @@ impl Destination {
 
 #[derive(Debug)]
 pub(crate) struct BufferedLog {
+    /// Each MiB holds about 2,500 lines. The thread holds a second buffer while it writes.
+    buffer_bytes_max: usize,
     waiting: Mutex<Waiting>,
     changed: Condvar,
     thread_ended: Notify,
@@ -67,15 +66,16 @@ struct Waiting {
 }
 
 impl BufferedLog {
-    pub(crate) fn open(destination: Destination) -> io::Result<Arc<Self>> {
+    pub(crate) fn open(destination: Destination, buffer_bytes_max: usize) -> io::Result<Arc<Self>> {
         let output = Output { file: destination.open()?, destination, is_within_line: false };
         let log = Arc::new(Self {
+            buffer_bytes_max,
             waiting: Mutex::default(),
             changed: Condvar::new(),
             thread_ended: Notify::new(),
             lost: metrics::counter!("cairn_access_log_lost_lines_total"),
         });
-        gauges::limit("access_log_bytes", BUFFER_BYTES_MAX as u64, &log, |log| log.waiting.lock().lines.len() as u64);
+        gauges::limit("access_log_bytes", buffer_bytes_max as u64, &log, |log| log.waiting.lock().lines.len() as u64);
         let shared = Arc::clone(&log);
         std::thread::Builder::new().name("access-log".to_owned()).spawn(move || shared.write_until_closed(output))?;
         Ok(log)
@@ -116,7 +116,7 @@ impl BufferedLog {
 impl AccessLog for BufferedLog {
     fn write(&self, line: &[u8]) {
         let mut waiting = self.waiting.lock();
-        if waiting.lines.len() + line.len() >= BUFFER_BYTES_MAX {
+        if waiting.lines.len() + line.len() >= self.buffer_bytes_max {
             return self.lost.increment(1);
         }
         waiting.lines.extend_from_slice(line);

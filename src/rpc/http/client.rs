@@ -32,6 +32,13 @@ impl HttpTransport {
         Self { context, security, pool, buffers: BufferPool::new(RECEIVE_POOL_BYTES) }
     }
 
+    /// Sets the number of calls that run at once to one disk of a peer. Further calls wait in line.
+    #[must_use]
+    pub fn with_disk_calls_max(mut self, calls: usize) -> Self {
+        self.pool.connections_per_disk = calls;
+        self
+    }
+
     /// Sends a request and reads the answer. If the peer has closed a pooled connection, sends the request again on a
     /// new one.
     async fn exchange(

@@ -24,6 +24,7 @@ use crate::transport::{CallClass, CallError};
 pub(super) struct Pool {
     context: Context,
     security: Security,
+    pub(super) connections_per_disk: usize,
     class_pools: Mutex<ClassPools>,
 }
 
@@ -60,7 +61,7 @@ pub(super) struct Connection {
 impl Pool {
     pub(super) fn new(context: Context, security: Security) -> Self {
         let class_pools = ClassPools { by_class: BTreeMap::new(), swept: context.clock.now() };
-        Self { context, security, class_pools: Mutex::new(class_pools) }
+        Self { context, security, connections_per_disk: CONNECTIONS_PER_DISK_MAX, class_pools: Mutex::new(class_pools) }
     }
 
     /// Returns a connection to `peer` for a call of `class`: an idle one if possible, else a new one. If all
@@ -107,9 +108,8 @@ impl Pool {
             class_pools.swept = now;
             class_pools.by_class.values().for_each(|class_pool| class_pool.close_idle(now));
         }
-        Arc::clone(
-            class_pools.by_class.entry((peer.clone(), class)).or_insert_with(|| Arc::new(ClassPool::new(peer, class))),
-        )
+        let new_pool = || Arc::new(ClassPool::new(peer, class, self.connections_per_disk));
+        Arc::clone(class_pools.by_class.entry((peer.clone(), class)).or_insert_with(new_pool))
     }
 
     async fn connect(&self, peer: &Peer) -> Result<SendRequest<Pieces>, CallError> {
@@ -137,10 +137,10 @@ impl Pool {
 }
 
 impl ClassPool {
-    fn new(peer: &Peer, class: CallClass) -> Self {
+    fn new(peer: &Peer, class: CallClass, connections_per_disk: usize) -> Self {
         let connections = match class {
             CallClass::Control => CONNECTIONS_FOR_CONTROL_MAX,
-            CallClass::Disk(_) => CONNECTIONS_PER_DISK_MAX,
+            CallClass::Disk(_) => connections_per_disk,
         };
         let permits = Arc::new(Semaphore::new(connections));
         if matches!(class, CallClass::Disk(_)) {

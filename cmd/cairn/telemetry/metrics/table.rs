@@ -228,10 +228,10 @@ pub(super) const LIMITS: &[(&str, &str)] = &[
     ("anonymous_document_bytes", "Memory for XML and JSON bodies of anonymous requests (`document-memory`)."),
     ("form_bytes", "Memory for the fields of posted forms (`document-memory`)."),
     ("archive_bytes", "Memory for archives that are being unpacked (`archive-memory`)."),
-    ("access_log_bytes", "Memory for lines that wait for the access log."),
+    ("access_log_bytes", "Memory for lines that wait for the access log (`access-log-buffer-size`)."),
     ("proposed_bytes", "Memory for metadata commands that wait to be committed (`metadata-queue-memory`)."),
     ("received_call_bytes", "Memory for the calls that a storage node is receiving (`receive-memory`)."),
     ("disk_room_bytes", "Memory for fragments on their way to one disk (`disk-queue-size`)."),
-    ("calls_to_one_disk", "Calls that this process makes at once to one disk of another process."),
+    ("calls_to_one_disk", "Calls that this process makes at once to one disk of another process (`disk-calls-max`)."),
     ("queued_disk_calls", "Reads and writes that wait for a thread of one disk."),
 ];

@@ -195,6 +195,23 @@ fn calls_beyond_the_number_of_connections_wait_in_line() {
 }
 
 #[test]
+fn the_number_of_calls_to_one_disk_can_be_raised() {
+    SimWorld::run(11, |world| async move {
+        let server = Server::start(&world).await;
+        let calls = CONNECTIONS_PER_DISK_MAX + 4;
+        let transport = HttpTransport::new(Context::current(), Security::NONE).with_disk_calls_max(calls);
+        let (peer, class) = (Peer::from(server.address), CallClass::Disk(DiskId(1)));
+        let deadline = Context::current().clock.now() + 4 * SLOW;
+        let running =
+            (0..2 * calls).map(|_| transport.call_of_class(class, &peer, "script/slow", Message::default(), deadline));
+        for answer in join_all(running).await {
+            answer.unwrap();
+        }
+        assert_eq!(server.script.running_max.load(Ordering::SeqCst), calls);
+    });
+}
+
+#[test]
 fn calls_that_wait_for_a_disk_delay_neither_other_disks_nor_control_calls() {
     SimWorld::run(11, |world| async move {
         let server = Server::start(&world).await;
