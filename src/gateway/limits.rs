@@ -95,6 +95,10 @@ pub const IDENTITY_WAIT_MAX: Duration = Duration::from_millis(500);
 /// Longest wait for an identity that is not in the cache.
 pub const IDENTITY_FIRST_WAIT_MAX: Duration = Duration::from_secs(10);
 
+/// Maximum number of policies attached to one user, as in IAM. The catalog returns all of them with each access key of
+/// the user.
+pub const POLICIES_PER_USER_MAX: usize = 10;
+
 /// Maximum number of account names in the cache; each takes about 200 bytes.
 pub const ACCOUNT_NAMES_KEPT_MAX: usize = 16_384;
 /// Longest wait for the name of an account. The answer is sent without the name after that.

@@ -257,7 +257,7 @@ pub const LEADERS_SETTLE: Duration = Duration::from_secs(30);
 pub(crate) const REGISTRATION_BYTES_MAX: usize = 2 << 10;
 
 /// Disks that a storage node may register under its name. Removed disks do not count.
-pub(crate) const DISKS_PER_NAME_MAX: usize = 1_024;
+pub const DISKS_PER_NAME_MAX: usize = 1_024;
 
 /// Largest id that an unknown disk may ask for. Later disks get higher ids, so enough of those must remain.
 pub(crate) const REQUESTED_DISK_ID_MAX: u64 = 1 << 48;

@@ -5,7 +5,9 @@ use std::fmt::Display;
 use cairn_catalog::limits as catalog;
 use cairn_gateway::limits as gateway;
 use cairn_metadata::limits as metadata;
+use cairn_runtime::limits as runtime;
 use cairn_s3::limits as s3;
+use cairn_storage::limits as storage;
 use cairn_types::{GIB, KEY_BYTES_MAX, MIB};
 
 const START: &str = "
@@ -33,6 +35,17 @@ pub(super) fn section() -> String {
         row("keys in a page of a listing", &s3::LIST_ENTRIES_MAX, PROTOCOL),
         row("tags of an object", &s3::OBJECT_TAGS_MAX, PROTOCOL),
         row("seconds by which a client's clock may differ", &s3::CLOCK_SKEW_MAX.as_secs(), PROTOCOL),
+        row("tags of a bucket", &s3::BUCKET_TAGS_MAX, PROTOCOL),
+        row("keys in one DeleteObjects", &s3::DELETE_OBJECTS_MAX, PROTOCOL),
+        row("grants of an ACL", &s3::ACL_GRANTS_MAX, PROTOCOL),
+        row("CORS rules of a bucket", &s3::CORS_RULES_MAX, PROTOCOL),
+        row("seconds for which a presigned URL is valid", &s3::PRESIGNED_EXPIRES_SECONDS_MAX, PROTOCOL),
+        row("policies attached to a user", &gateway::POLICIES_PER_USER_MAX, PROTOCOL),
+        row(
+            "prefixes excluded from versioning",
+            &s3::EXCLUDED_PREFIXES_MAX,
+            "every write is compared with all of them",
+        ),
         row("seconds that an upload waits for memory", &admission, "the AWS SDKs give up after 60 seconds"),
         row("active access keys of a user", &catalog::ACTIVE_KEYS_PER_USER_MAX, SHARED),
         row("access keys of a user", &catalog::ACCESS_KEYS_PER_USER_MAX, SHARED),
@@ -42,6 +55,21 @@ pub(super) fn section() -> String {
         row("accounts that share a KMS key", &gateway::KEY_SHARES_MAX, ROW),
         row("MiB that stay free on a metadata disk", &(metadata::LOG_RESERVE_BYTES / MIB), "deletes need this space"),
         row("connections to the admin port", &gateway::ADMIN_CONNECTIONS_MAX, "a new connection replaces an idle one"),
+        row(
+            "disks of a storage node",
+            &metadata::DISKS_PER_NAME_MAX,
+            "the list of all disks must fit into one message",
+        ),
+        row(
+            "reservations for fragments on a storage node",
+            &storage::RESERVATIONS_MAX,
+            "more would only wait for the same disks",
+        ),
+        row(
+            "reads or writes that wait for one disk",
+            &runtime::DISK_QUEUE_MAX,
+            "a longer queue would not make the disk faster",
+        ),
     ];
     START.to_owned() + &rows.concat()
 }

@@ -15,13 +15,10 @@ use super::catalog::{UNEXPECTED, absent};
 use super::error::{AdminError, Entity};
 use super::names::{AccountReference, PolicyName, UserName};
 use super::operation::{Nothing, Operation};
+use crate::limits::POLICIES_PER_USER_MAX;
 
 /// The kind under which the catalog stores policies.
 const KIND: &str = "policy";
-
-/// Maximum number of policies attached to one user, as in IAM. The catalog returns all of them with each access key of
-/// the user.
-const ATTACHED_MAX: usize = 10;
 
 /// Creates or replaces a policy. A change reaches the policy's users within 5 seconds.
 #[derive(Serialize, Deserialize)]
@@ -285,8 +282,8 @@ impl Perform for AttachPolicy {
         if has(&row, self.name.as_str()) {
             return Ok(Nothing {});
         }
-        if row.policies.len() >= ATTACHED_MAX {
-            return Err(AdminError::TooManyPolicies(ATTACHED_MAX));
+        if row.policies.len() >= POLICIES_PER_USER_MAX {
+            return Err(AdminError::TooManyPolicies(POLICIES_PER_USER_MAX));
         }
         row.policies.push(self.name.to_string());
         change_user(by, account, &self.user, row).await
