@@ -62,6 +62,8 @@ pub enum ExpectedName {
     Any,
     /// For a node that an administrator is adding to the cluster.
     AnyEvenRemoved,
+    /// Like `Any`, but ignores the revocations that other nodes report. For the calls that check these reports.
+    AnyEvenReported,
 }
 
 impl Credentials {
@@ -165,6 +167,10 @@ impl Credentials {
         *reported = serials;
     }
 
+    pub fn reported_revocations(&self) -> BTreeSet<Serial> {
+        self.0.reported_revocations.read().clone()
+    }
+
     fn change_peers(&self, change: impl FnOnce(&mut KnownPeers)) {
         let mut known = self.0.peers.write();
         let (revoked_count, removed) = (known.refusals.revoked.len(), known.refusals.removed.clone());
@@ -212,7 +218,11 @@ impl Credentials {
         session.set_buffer_limit(Some(SEND_BUFFER_BYTES));
         let facts = facts_of(session.peer_certificates().unwrap_or_default())?;
         let exact = if let ExpectedName::Exactly(name) = name { Some(&**name) } else { None };
-        match expect_holder(&facts.identity, role, exact).and_then(|()| self.check_refusals(&facts)) {
+        let refusal = match name {
+            ExpectedName::AnyEvenReported => self.0.peers.read().refusals.check(&facts),
+            _ => self.check_refusals(&facts),
+        };
+        match expect_holder(&facts.identity, role, exact).and(refusal) {
             Err(Untrusted::Removed(_)) if *name == ExpectedName::AnyEvenRemoved => {}
             checked => checked.map_err(denied)?,
         }

@@ -25,7 +25,10 @@ impl Holder {
 
     /// Connects to `server`, which must be the metadata node `name`. Returns the client as the server sees it.
     async fn connect(&self, server: &Self, name: Option<&str>) -> Result<CertifiedPeer, Untrusted> {
-        let name = name.map_or(ExpectedName::Any, |name| ExpectedName::Exactly(name.into()));
+        self.connect_expecting(server, name.map_or(ExpectedName::Any, |name| ExpectedName::Exactly(name.into()))).await
+    }
+
+    async fn connect_expecting(&self, server: &Self, name: ExpectedName) -> Result<CertifiedPeer, Untrusted> {
         let (near, far) = tokio::io::duplex(1 << 16);
         let connect = self.credentials.connect(Box::new(near), Role::Metadata, &name);
         let (connected, accepted) = futures::future::join(connect, server.credentials.accept(Box::new(far))).await;
@@ -87,6 +90,18 @@ async fn a_reported_revocation_applies_but_is_not_passed_on_and_can_end() {
     assert_eq!(client.credentials.refusals(), Refusals::default());
     client.credentials.set_reported_revocations([].into());
     assert!(client.connect(&server, None).await.is_ok());
+}
+
+#[tokio::test]
+async fn a_call_that_checks_reports_ignores_only_the_reported_revocations() {
+    let ours = authority();
+    let (client, server) = (Holder::new(&ours, Role::Gateway, "gate"), Holder::new(&ours, Role::Metadata, "one"));
+    let serial = server.credentials.certificate().serial;
+    client.credentials.set_reported_revocations([serial.clone()].into());
+    assert!(client.connect_expecting(&server, ExpectedName::AnyEvenReported).await.is_ok());
+    client.credentials.add_refusals(Refusals { revoked: [serial].into(), ..Refusals::default() });
+    let refused = client.connect_expecting(&server, ExpectedName::AnyEvenReported).await;
+    assert!(matches!(refused, Err(Untrusted::Revoked { .. })));
 }
 
 #[tokio::test]

@@ -79,6 +79,23 @@ def test_a_starting_process_ignores_a_refused_metadata_node_that_lies(cluster, r
         cluster.kill_processes([process])
 
 
+def test_a_deceived_metadata_node_does_not_turn_the_others_against_the_majority(cluster):
+    *healthy, deceived = cluster.processes("metadata")
+    bucket, serials = create_bucket(cluster), cluster.authority.serials("current")
+    cluster.stop_processes([deceived])
+    expected = put_when_possible(cluster, bucket, [("before", 100_000)])
+    data_file(deceived, "revoked").write_text("\n".join(serials[process["name"]] for process in healthy))
+    cluster.start_processes([deceived], ready=False)
+    wait_for_line(deceived, "is revoked")
+
+    cluster.authority.issue("operator", "stolen")
+    revoke(cluster, "stolen")
+    starting = [cluster.process("storage-1"), cluster.process("gateway-1")]
+    cluster.kill_processes(starting)
+    cluster.start_processes(starting, seconds=30)
+    assert_all_read(cluster, bucket, expected)
+
+
 def test_revocations_outlive_a_recovery_from_a_member_that_lagged(cluster):
     survivor, *lost = cluster.processes("metadata")
     storage = cluster.process("storage-1")

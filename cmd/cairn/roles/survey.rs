@@ -10,7 +10,7 @@ use std::time::Duration;
 use cairn_metadata::{NodeStatus, RemoteMetadata};
 use cairn_rpc::{GrpcTransport, Peer};
 use cairn_runtime::Context;
-use cairn_tls::{CertificateFacts, Refusals};
+use cairn_tls::{CertificateFacts, ExpectedName, Refusals, Serial};
 use cairn_types::{Address, ClusterId, NodeId};
 use futures::future::join_all;
 
@@ -34,6 +34,13 @@ struct Answer {
     /// `None` in a build without TLS.
     certificate: Option<CertificateFacts>,
     status: NodeStatus,
+}
+
+impl Answer {
+    /// Returns whether `list` refuses the certificate of this answer.
+    fn is_refused_by(&self, list: &Refusals) -> bool {
+        self.certificate.as_ref().is_some_and(|shown| list.check(shown).is_err())
+    }
 }
 
 impl Survey {
@@ -68,7 +75,7 @@ impl Survey {
         let peers = answers.iter().flat_map(|answer| answer.status.peers.iter().take(PEERS_PER_ANSWER_MAX));
         let unknown = peers.filter_map(|peer| peer.parse().ok()).filter(|peer| !known.contains(peer)).collect();
         answers.extend(self.ask_each(&unknown, cluster).await);
-        credible(answers)
+        credible(answers, self.trust.credentials.reported_revocations())
     }
 
     async fn ask_each(&self, addresses: &BTreeSet<Address>, cluster: Option<ClusterId>) -> Vec<Answer> {
@@ -78,7 +85,8 @@ impl Survey {
 
     /// Returns `None` unless a member of a cluster answers under its own name and id.
     async fn ask(&self, address: &Address) -> Option<Answer> {
-        let peer = Peer::contact(address.clone());
+        // A report may be wrong. The process could never find that out if it stopped asking the reported nodes.
+        let peer = Peer { address: address.clone(), name: ExpectedName::AnyEvenReported };
         let node = RemoteMetadata::new(Arc::<GrpcTransport>::clone(&self.transport), peer.clone());
         let status = node.probe(self.context.clock.now() + ANSWER_WAIT_MAX).await.ok()?;
         let certificate = self.transport.certificate_of(&peer);
@@ -96,14 +104,53 @@ pub(super) fn refusals_of(status: &NodeStatus) -> Refusals {
     if status.quarantine.is_empty() { status.refusals() } else { Refusals::default() }
 }
 
+/// Returns the answers to believe. `reported` are the revocations that the process has taken from earlier answers.
+///
+/// A node that refuses a confirmed member is deceived or lies, so its refusals are erased from its answer. Likewise,
+/// `reported` applies only to unconfirmed nodes.
+fn credible(mut answers: Vec<Answer>, reported: BTreeSet<Serial>) -> BTreeMap<Address, NodeStatus> {
+    let confirmed = confirmed_members(&answers);
+    for Answer { status, .. } in &mut answers {
+        let list = refusals_of(status);
+        if confirmed.iter().any(|member| list.check(member).is_err()) {
+            (status.revoked, status.removed, status.node_changes) = (Vec::new(), Vec::new(), 0);
+        }
+    }
+    let is_reported = |shown: &CertificateFacts| reported.contains(&shown.serial) && !confirmed.contains(shown);
+    answers.retain(|answer| !answer.certificate.as_ref().is_some_and(is_reported));
+    drop_refused(answers)
+}
+
+/// Returns the certificates of the nodes that most answering nodes, and at least two, accept as members.
+///
+/// A node has a say only if it has caught up with a leader, because it may have missed a revocation otherwise. A node
+/// that was given up has no say either, because the survivor of a recovery must prevail over the old majority.
+fn confirmed_members(answers: &[Answer]) -> Vec<CertificateFacts> {
+    let working = || answers.iter().map(|answer| &answer.status).filter(|status| status.quarantine.is_empty());
+    let is_given_up = |node| working().any(|other| node < other.given_up_below || other.given_up.contains(&node));
+    let has_say = |status: &&NodeStatus| {
+        status.shards.iter().any(|shard| shard.failure.is_empty() && !shard.is_behind) && !is_given_up(status.node)
+    };
+    let judges: Vec<_> = working().filter(has_say).map(|status| (status, status.refusals())).collect();
+    let names: BTreeSet<&String> = working().map(|status| &status.name).collect();
+    let is_confirmed = |answer: &&Answer| {
+        let address = answer.address.to_string();
+        let accepting = judges.iter().filter(|(judge, list)| {
+            (judge.name == answer.status.name || judge.peers.contains(&address)) && !answer.is_refused_by(list)
+        });
+        let votes = accepting.map(|(judge, _)| &judge.name).collect::<BTreeSet<_>>().len();
+        votes >= 2 && 2 * votes > names.len()
+    };
+    answers.iter().filter(is_confirmed).filter_map(|answer| answer.certificate.clone()).collect()
+}
+
 /// Drops the answer of node B if node A refuses B, unless more nodes refuse A than B. So two real nodes outvote a thief
 /// who refuses them both, and a tie drops both sides.
-fn credible(answers: Vec<Answer>) -> BTreeMap<Address, NodeStatus> {
+fn drop_refused(answers: Vec<Answer>) -> BTreeMap<Address, NodeStatus> {
     let lists: Vec<Refusals> = answers.iter().map(|answer| refusals_of(&answer.status)).collect();
     let name = |index: usize| answers[index].status.name.as_str();
     let refuses = |judge: usize, answer: &Answer| {
-        let is_listed = answer.certificate.as_ref().is_some_and(|shown| lists[judge].check(shown).is_err());
-        is_listed && answers[judge].certificate != answer.certificate
+        answer.is_refused_by(&lists[judge]) && answers[judge].certificate != answer.certificate
     };
     let judges: Vec<Vec<usize>> =
         answers.iter().map(|answer| (0..answers.len()).filter(|judge| refuses(*judge, answer)).collect()).collect();
@@ -117,15 +164,19 @@ fn credible(answers: Vec<Answer>) -> BTreeMap<Address, NodeStatus> {
 
 #[cfg(test)]
 mod tests {
+    use cairn_metadata::ShardStatus;
     use cairn_tls::{Identity, Role};
     use cairn_types::UnixMillis;
 
-    use super::{Answer, CertificateFacts, NodeStatus, credible};
+    use super::{Answer, CertificateFacts, NodeId, NodeStatus, credible};
 
-    /// Takes answers such as `a:bc`, in which node a says that b and c are revoked. Returns the credible names.
-    fn believed(answers: &str) -> String {
-        let answer = |(port, text): (usize, &str)| {
-            let (name, revoked) = text.split_once(':').unwrap();
+    /// Parses answers such as `a:bc`, in which node a says that b and c are revoked. A node with a capital letter has
+    /// caught up with a leader. The nodes have the ids 1, 2 and so on, and all know each other's addresses.
+    fn parse(answers: &str) -> Vec<Answer> {
+        let addresses: Vec<String> = (1..=answers.split(' ').count()).map(|port| format!("host:{port}")).collect();
+        let answer = |(index, text): (usize, &str)| {
+            let (letter, revoked) = text.split_once(':').unwrap();
+            let name = &letter.to_lowercase();
             let certificate = CertificateFacts {
                 identity: Identity::new(Role::Metadata, name).unwrap(),
                 serial: name.parse().unwrap(),
@@ -133,11 +184,58 @@ mod tests {
                 expires: UnixMillis(0),
                 hosts: Vec::new(),
             };
-            let revoked = revoked.chars().map(String::from).collect();
-            let status = NodeStatus { name: name.to_owned(), revoked, ..NodeStatus::default() };
-            Answer { address: format!("host:{port}").parse().unwrap(), certificate: Some(certificate), status }
+            let status = NodeStatus {
+                node: NodeId(index as u64 + 1),
+                name: name.clone(),
+                revoked: revoked.chars().map(String::from).collect(),
+                shards: vec![ShardStatus { is_behind: letter == name.as_str(), ..ShardStatus::default() }],
+                peers: addresses.clone(),
+                ..NodeStatus::default()
+            };
+            Answer { address: addresses[index].parse().unwrap(), certificate: Some(certificate), status }
         };
-        credible(answers.split(' ').enumerate().map(answer).collect()).into_values().map(|status| status.name).collect()
+        answers.split(' ').enumerate().map(answer).collect()
+    }
+
+    /// Returns the credible names. `reported` names the nodes that earlier answers have called revoked.
+    fn believed_after(reported: &str, answers: Vec<Answer>) -> String {
+        let reported = reported.chars().map(|name| name.to_string().parse().unwrap()).collect();
+        credible(answers, reported).into_values().map(|status| status.name).collect()
+    }
+
+    fn believed(answers: &str) -> String {
+        believed_after("", parse(answers))
+    }
+
+    #[test]
+    fn a_deceived_node_cannot_drop_the_members_of_a_working_majority() {
+        for answers in ["A: B: c:ab", "A: B: C:a", "A: B: C: d:ab e:ab"] {
+            let kept = credible(parse(answers), [].into());
+            assert_eq!(kept.len(), answers.split(' ').count(), "{answers}");
+            assert!(kept.values().all(|status| status.revoked.is_empty()), "{answers}");
+        }
+    }
+
+    #[test]
+    fn only_a_working_majority_refutes_an_earlier_report() {
+        assert_eq!(believed_after("ab", parse("A: B:")), "ab");
+        assert_eq!(believed_after("f", parse("F: F:")), "");
+        assert_eq!(believed_after("f", parse("b: F:")), "b");
+    }
+
+    #[test]
+    fn a_thief_is_confirmed_neither_by_a_node_that_is_behind_nor_by_nodes_that_do_not_know_it() {
+        assert_eq!(believed("A:f b: F:"), "ab");
+        let mut answers = parse("A:f B: C: F:");
+        answers.iter_mut().for_each(|answer| answer.status.peers.truncate(3));
+        assert_eq!(believed_after("", answers), "abc");
+    }
+
+    #[test]
+    fn the_survivor_of_a_recovery_prevails_over_the_old_majority() {
+        let mut answers = parse("A:ef E: F:");
+        answers[0].status.given_up = vec![NodeId(2), NodeId(3)];
+        assert_eq!(believed_after("", answers), "a");
     }
 
     #[test]
