@@ -2,6 +2,7 @@
 
 import re
 import resource
+import shutil
 import socket
 import ssl
 from contextlib import ExitStack
@@ -93,6 +94,30 @@ def test_a_deceived_metadata_node_does_not_turn_the_others_against_the_majority(
     starting = [cluster.process("storage-1"), cluster.process("gateway-1")]
     cluster.kill_processes(starting)
     cluster.start_processes(starting, seconds=30)
+    assert_all_read(cluster, bucket, expected)
+
+
+def test_an_invented_recovery_is_undone_as_the_manual_says(cluster):
+    kept, other, deceived = cluster.processes("metadata")
+    storage, bucket = cluster.process("storage-1"), create_bucket(cluster)
+    cluster.stop_processes([deceived])
+    expected = put_when_possible(cluster, bucket, [("before", 100_000)])
+    # This leaves the same list of given-up members in the directory as a thief's claim.
+    recover(deceived)
+    cluster.start_processes([deceived], ready=False)
+    for process in (kept, other):
+        wait_for_line(process, "the metadata node is quarantined")
+    wait_until(data_file(storage, "given-up").exists, "the storage node has stored the claim", 30)
+
+    cluster.kill_processes(cluster.processes())
+    for name in ("given-up", "given-up-below"):
+        data_file(storage, name).unlink(missing_ok=True)
+    recover(kept)
+    for process in (other, deceived):
+        shutil.rmtree(process["data"][0])
+        Path(process["data"][0]).mkdir()
+    cluster.start_processes([other, deceived], ready=False)
+    cluster.start_processes([kept, storage, cluster.process("gateway-1")])
     assert_all_read(cluster, bucket, expected)
 
 
