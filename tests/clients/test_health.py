@@ -1,6 +1,7 @@
 """The health checks say when a node has caught up, whether writes are possible, and whether a node may stop."""
 
 import os
+import shutil
 from pathlib import Path
 
 import pytest
@@ -109,6 +110,27 @@ def test_processes_that_wait_for_the_metadata_are_live_and_say_why(own_cluster):
     cluster.start_processes([third], ready=False)
     wait_until(lambda: cluster.admin.command("status", "--check", check=False).returncode == 0, "all is well", 60)
     assert cluster.admin_of(third).health("ready") == (200, "")
+
+
+def test_a_wiped_metadata_node_is_ready_only_after_it_has_replaced_its_old_self(own_cluster):
+    own_cluster.storage_count = own_cluster.gateway_count = 1
+    cluster = own_cluster.start()
+    wiped = cluster.process("metadata-3")
+    cluster.stop_processes([wiped])
+    shutil.rmtree(wiped["data"][0])
+    os.mkdir(wiped["data"][0])
+    cluster.start_processes([wiped], ready=False)
+    admin = cluster.admin_of(wiped)
+    wait_for_answer(admin, "ready", 503, "metadata add")
+    cluster.admin.show("metadata", "add", wiped["address"])
+    wait_for_answer(admin, "serving", 200)
+    wait_for_answer(admin, "ready", 503, "lacks a voter")
+
+    for noun in ("metadata", "node"):
+        cluster.admin.show(noun, "remove", "3")
+    wait_for_answer(admin, "ready", 200)
+    wait_for_answer(cluster.admin_of(cluster.process("metadata-1")), MAINTENANCE, 200)
+    wait_until(lambda: cluster.admin.command("status", "--check", check=False).returncode == 0, "all is well", 60)
 
 
 def test_a_server_is_ready_without_a_disk_and_may_never_go(own_server):

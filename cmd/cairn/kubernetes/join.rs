@@ -103,23 +103,35 @@ impl Joiner {
             let roster = self.trust.read_roster(&self.client, clock.now() + SEARCH_INTERVAL).await?;
             match (status, newest_state(&roster.nodes, &name)) {
                 (None, None) => break,
-                (Some(_), state) if state != Some(NodeState::Removed) => self.add(address).await,
+                (Some(_), state) if state != Some(NodeState::Removed) => {
+                    let Some(added) = self.add(address).await else { continue };
+                    // The old volume may only be unmounted, so an operator must decide.
+                    for NodeId(old) in other_ids(&roster.nodes, &name, added) {
+                        println!(
+                            "{name} was node {old} before. Unless its old volume will return, run \
+                             `cairn admin metadata remove {old}` and `cairn admin node remove {old}`"
+                        );
+                    }
+                }
                 _ => {}
             }
         }
         Ok(())
     }
 
-    async fn add(&mut self, address: String) {
+    /// Adds the node at `address`, and returns its id. Logs a failure.
+    async fn add(&mut self, address: String) -> Option<NodeId> {
         match roles::add_metadata_node(&self.context, &self.client, &self.trust, &address).await {
             Ok(node) => {
                 println!("{address} is added as metadata node {}", node.0);
                 self.unfinished.remove(&address);
+                Some(node)
             }
             Err(error) => {
                 println!("cannot add {address}: {error:#}");
                 self.unfinished.insert(address);
                 self.context.clock.sleep(FAILURE_PAUSE).await;
+                None
             }
         }
     }
@@ -131,9 +143,15 @@ fn newest_state(nodes: &[MemberNode], name: &str) -> Option<NodeState> {
     named.max_by_key(|node| node.node).map(|node| node.row.state)
 }
 
+/// Returns the ids other than `current` that are still registered under this name.
+fn other_ids(nodes: &[MemberNode], name: &str, current: NodeId) -> Vec<NodeId> {
+    let named = nodes.iter().filter(|node| node.row.profile.name == name && node.row.state != NodeState::Removed);
+    named.map(|node| node.node).filter(|node| *node != current).collect()
+}
+
 #[cfg(test)]
 mod tests {
-    use super::{MemberNode, NodeId, NodeState, newest_state};
+    use super::{MemberNode, NodeId, NodeState, newest_state, other_ids};
 
     #[test]
     fn an_older_row_with_the_same_name_does_not_hide_a_removal() {
@@ -145,5 +163,7 @@ mod tests {
         });
         assert_eq!(newest_state(&nodes, "metadata-3"), Some(NodeState::Removed));
         assert_eq!(newest_state(&nodes, "metadata-4"), None);
+        assert_eq!(other_ids(&nodes, "metadata-3", NodeId(11)), [NodeId(4)]);
+        assert_eq!(other_ids(&nodes, "metadata-3", NodeId(4)), []);
     }
 }

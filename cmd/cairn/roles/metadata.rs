@@ -20,7 +20,7 @@ use cairn_types::NodeId;
 use super::examine::in_directory;
 use super::frame::{Process, Stop};
 use super::open_member::{MemberOpener, OpenMember, set_aside};
-use super::status::{ClusterStatus, metadata_obstacle};
+use super::status::{ClusterStatus, ShardsInNeed, metadata_obstacle};
 use super::trust::Trust;
 use super::upgrade::{self, Participant};
 use super::{finder, register};
@@ -106,7 +106,11 @@ impl MetadataRole {
         let handler = MetadataHandler::new(node.service()).with_credentials(self.trust.credentials.clone());
         let router = Router::new(self.trust.security.clone()).with(SERVICE_NAME, Arc::new(handler));
         context.tasks.spawn("metadata service", OnExit::Ignore, serve_grpc(context.clone(), listener, router));
-        self.readiness.wait_for(move || metadata_obstacle(&node.status()));
+        let in_need = ShardsInNeed::watch(&context, self.client.clone(), node.clone());
+        self.readiness.wait_for(move || {
+            let status = node.status();
+            metadata_obstacle(&status).or_else(|| in_need.obstacle(&status))
+        });
         Ok(ServedNode { member, tasks: context.tasks, healer })
     }
 

@@ -2,6 +2,7 @@
 //! down.
 
 mod lines;
+mod needed_voter;
 mod verdict;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,6 +19,7 @@ use cairn_storage::{DiskStatus, FragmentService, RemoteStorage};
 use cairn_types::{DiskId, NodeId, ShardId};
 
 use self::lines::Responses;
+pub(super) use self::needed_voter::ShardsInNeed;
 pub(super) use self::verdict::metadata_obstacle;
 use super::frame::Process;
 use crate::admin::{ClusterVerdict, HealPage, StatusPage, StatusSource};
@@ -63,7 +65,7 @@ impl ClusterStatus {
             (members, storage)
         };
         let (metadata, (members, storage), sessions) =
-            futures::join!(self.metadata(deadline), members, self.sessions(deadline));
+            futures::join!(ask_metadata(&self.client, deadline), members, self.sessions(deadline));
         let in_session = sessions.sessions.iter().map(|session| session.row.node).collect();
         (members, Responses { metadata, storage, in_session, sessions })
     }
@@ -80,12 +82,6 @@ impl ClusterStatus {
             Ok(Answer::Cluster(state)) => state.cluster,
             _ => None,
         }
-    }
-
-    async fn metadata(&self, deadline: Instant) -> BTreeMap<NodeId, NodeStatus> {
-        let asked = self.client.status(deadline).await.into_iter();
-        // After a wipe, another node answers at the address of the old one.
-        asked.filter_map(|(node, status)| Some((node, status.ok().filter(|status| status.node == node)?))).collect()
     }
 
     /// Returns the registered sessions. Every gateway has one while it runs.
@@ -167,6 +163,13 @@ impl ClusterStatus {
         }
         Some(rows)
     }
+}
+
+/// Returns the status of each metadata node that answers.
+async fn ask_metadata(client: &MetadataClient, deadline: Instant) -> BTreeMap<NodeId, NodeStatus> {
+    let asked = client.status(deadline).await.into_iter();
+    // After a wipe, another node answers at the address of the old one.
+    asked.filter_map(|(node, status)| Some((node, status.ok().filter(|status| status.node == node)?))).collect()
 }
 
 #[async_trait]

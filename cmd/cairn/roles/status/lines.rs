@@ -35,6 +35,21 @@ impl Responses {
         self.storage.values().flatten().filter(|disk| !disk.has_failed())
     }
 
+    /// Returns the voters of a shard as its leader sees them; `None` if no leader has answered.
+    pub(super) fn voters(&self, shard: ShardId) -> Option<Vec<NodeId>> {
+        let nodes = self.metadata.values();
+        let led = nodes.flat_map(|node| node.shards.iter().filter(|one| one.leader == Some(node.node)));
+        let leader = led.filter(|one| one.shard == shard).max_by_key(|one| one.term)?;
+        Some(leader.members.iter().filter(|member| member.is_voter).map(|member| member.node).collect())
+    }
+
+    /// Returns whether a member of a shard can store a new entry at once.
+    pub(super) fn can_store(&self, node: NodeId, shard: ShardId) -> bool {
+        self.metadata.get(&node).is_some_and(|status| !status.is_full)
+            && self.failure(node, shard).is_none()
+            && !self.is_catching_up(node, shard)
+    }
+
     /// Returns whether a healthy member still starts, or lacks many entries.
     pub(super) fn is_catching_up(&self, node: NodeId, shard: ShardId) -> bool {
         let is_level = |status: &NodeStatus| {

@@ -92,17 +92,9 @@ impl Survey {
 
     /// Returns whether a shard has a leader, and more than half of its voters can store entries at once.
     fn has_majority(&self, shard: ShardId, without: Option<NodeId>) -> bool {
-        let nodes = &self.responses.metadata;
-        let led = nodes.values().flat_map(|node| node.shards.iter().filter(|one| one.leader == Some(node.node)));
-        let Some(leader) = led.filter(|one| one.shard == shard).max_by_key(|one| one.term) else { return false };
-        let voters = || leader.members.iter().filter(|member| member.is_voter).map(|member| member.node);
-        let works = |node: &NodeId| {
-            Some(*node) != without
-                && nodes.get(node).is_some_and(|status| !status.is_full)
-                && self.responses.failure(*node, shard).is_none()
-                && !self.responses.is_catching_up(*node, shard)
-        };
-        2 * voters().filter(works).count() > voters().count()
+        let voters = self.responses.voters(shard).unwrap_or_default();
+        let works = |node: &&NodeId| Some(**node) != without && self.responses.can_store(**node, shard);
+        2 * voters.iter().filter(works).count() > voters.len()
     }
 
     /// Counts the blobs that would lose a fragment with `node`, and that either lack one already or would become
@@ -133,10 +125,31 @@ impl Survey {
 
 #[cfg(test)]
 mod tests {
+    use cairn_metadata::ShardStatus;
     use cairn_placement::{ClusterMap, Disk, Node, PlacementGroup};
     use cairn_types::Geometry;
 
-    use super::{Arc, DiskId, GroupCount, NodeId, PlacementTable, Responses, Survey};
+    use super::{
+        Arc, DiskId, GroupCount, NodeId, NodeStatus, PlacementTable, Responses, ShardId, Survey, metadata_obstacle,
+    };
+
+    #[test]
+    fn a_metadata_node_is_ready_only_when_all_its_shards_run_and_have_caught_up() {
+        let shards = [3, 4].map(|id| ShardStatus { shard: ShardId(id), ..ShardStatus::default() }).into();
+        let ready = NodeStatus { node: NodeId(1), is_started: true, shards, ..NodeStatus::default() };
+        assert_eq!(metadata_obstacle(&ready), None);
+        let obstacle = |change: fn(&mut NodeStatus)| {
+            let mut status = ready.clone();
+            change(&mut status);
+            metadata_obstacle(&status).unwrap_or_default()
+        };
+        assert!(obstacle(|status| status.shards[1].is_behind = true).contains("catches up with the leader of shard 4"));
+        assert!(obstacle(|status| status.shards[1].failure.push('x')).contains("shard 4 has stopped"));
+        assert!(obstacle(|status| status.is_full = true).contains("full"));
+        assert!(obstacle(|status| status.is_started = false).contains("waits for a majority"));
+        assert!(obstacle(|status| status.node = NodeId(0)).contains("metadata add"));
+        assert!(obstacle(|status| status.quarantine.push('x')).contains("quarantined"));
+    }
 
     #[test]
     fn a_node_that_answers_too_late_is_still_needed() {
