@@ -270,6 +270,25 @@ def test_a_storage_node_that_replaced_another_after_the_backup_returns_under_its
     assert_all_read(cluster, BUCKET, expected)
 
 
+def test_a_metadata_node_that_joined_after_the_backup_can_be_added_again(own_cluster):
+    own_cluster.storage_count = own_cluster.gateway_count = 1
+    cluster = own_cluster.start()
+    shutil.copy(cluster.state / "cluster-key", cluster.directory)
+    runbook(cluster, "Take a backup")
+    late = cluster.process("metadata-3")
+
+    def start_and_add():
+        cluster.start_processes([late], ready=False)
+        wait_until(lambda: "metadata add" in cluster.admin_of(late).health("ready")[1], "the node is empty", 30)
+        return cluster.admin.show("metadata", "add", late["address"])["node"]
+
+    cluster.stop_processes([late])
+    lose_metadata(late["data"])
+    unknown_to_the_backup = start_and_add()
+    restore_cluster(cluster)
+    assert start_and_add() > unknown_to_the_backup
+
+
 def test_bad_backups_are_refused_and_an_interrupted_restore_is_repeated(own_server):
     own_server.disk_count = 3
     server = own_server.start()

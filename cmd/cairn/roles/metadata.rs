@@ -164,12 +164,13 @@ impl MetadataRole {
         let deadline = self.opener.context.clock.now() + CHECK_INTERVAL;
         let registered = register::members(&self.client, deadline).await?;
         let own = registered.nodes.into_iter().find(|member| member.node == identity.node);
-        let row = own.context("the node is not registered yet")?.row;
-        if row.state == NodeState::Removed || node.quarantine().is_some() {
+        // A quarantined node has no row if it joined after the backup from which the cluster was restored.
+        if node.quarantine().is_some() || own.as_ref().is_some_and(|own| own.row.state == NodeState::Removed) {
             let map = self.client.refresh_shard_map(deadline).await?;
             let is_needed = register::keeps_metadata(&map, identity.node);
             return Ok(if is_needed { NodeState::Draining } else { NodeState::Removed });
         }
+        let row = own.context("the node is not registered yet")?.row;
         self.trust.check_name(&row.profile).inspect_err(|error| tracing::error!("{error}"))?;
         let profile = register::profile(&self.trust.name(), self.config.advertise.to_string(), &["metadata"], "");
         if row.profile != profile {
