@@ -128,6 +128,8 @@ def test_revocations_outlive_a_recovery_from_a_member_that_lagged(cluster):
     serial = cluster.authority.serials("current")["heard"]
     cluster.kill_processes([cluster.process("gateway-1"), storage])
     cluster.stop_processes([survivor])
+    unnoted = cert_command(cluster, "revoke", "--again", check=False)
+    assert unnoted.returncode == 1 and b"no revocation is noted" in unnoted.stderr
     revoke(cluster, "heard", "missed")
     cluster.kill_processes(lost)
     # The survivor's log has neither revocation, but the node had heard of one from the leader.

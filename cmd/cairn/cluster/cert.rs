@@ -205,7 +205,13 @@ fn note_for_operator(matches: &ArgMatches, serial: &Serial) {
 }
 
 fn revoke_again(matches: &ArgMatches) -> Result<()> {
-    let noted = directories::known_refusals(operator_folder(matches))?.revoked;
+    let folder = operator_folder(matches);
+    let noted = directories::known_refusals(folder)?.revoked;
+    ensure!(
+        !noted.is_empty(),
+        "no revocation is noted in {}: use the folder with which you revoked, or repeat each `revoke --serial SERIAL`",
+        folder.display()
+    );
     with_cluster(matches, async |client, deadline| {
         for serial in &noted {
             submit_revocation(client, serial, UnixMillis(0), deadline).await?;
