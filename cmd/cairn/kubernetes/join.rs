@@ -3,7 +3,7 @@
 //! Storage nodes and gateways register themselves. A metadata node has no right to do so: an operator must add it.
 //! Only empty nodes are added, and never under a removed name, so this command does not undo an operator's removal.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,9 +12,9 @@ use cairn_catalog::query::MemberNode;
 use cairn_catalog::rows::NodeState;
 use cairn_metadata::{MetadataClient, RemoteMetadata};
 use cairn_rpc::{Peer, Transport};
-use cairn_runtime::Context;
 use cairn_runtime::production::stop_requested;
 use cairn_runtime::select::select;
+use cairn_runtime::{Context, Instant};
 use cairn_types::NodeId;
 use clap::{ArgMatches, Command, value_parser};
 
@@ -25,8 +25,9 @@ use crate::roles::{self, Trust, register};
 /// Pause between two searches for new pods, and the longest wait for one answer.
 const SEARCH_INTERVAL: Duration = Duration::from_secs(3);
 
-/// Pause after a node could not be added. It is long because each attempt may register another node id.
-const FAILURE_PAUSE: Duration = Duration::from_secs(30);
+/// Pause after a node could not be added. It doubles with each failure, because each attempt may register another id.
+const FAILURE_PAUSE_MIN: Duration = Duration::from_secs(30);
+const FAILURE_PAUSE_MAX: Duration = Duration::from_secs(6 * 3_600);
 
 pub(super) fn command() -> Command {
     Command::new("join").about("Adds each new metadata pod to the cluster. Runs until it is stopped").args([
@@ -48,7 +49,7 @@ pub(super) fn run(matches: &ArgMatches) -> Result<()> {
             trust,
             set: value::<String>(matches, "set").clone(),
             port: *value(matches, "port"),
-            unfinished: BTreeSet::new(),
+            unfinished: BTreeMap::new(),
             reported: BTreeSet::new(),
         };
         select(stop_requested(), joiner.search_always()).await;
@@ -64,9 +65,16 @@ struct Joiner {
     set: String,
     port: u16,
     /// Addresses of the nodes whose addition has failed. Such a node may have an id already.
-    unfinished: BTreeSet<String>,
+    unfinished: BTreeMap<String, Retry>,
     /// The unused nodes that the log has named.
     reported: BTreeSet<NodeId>,
+}
+
+/// The next attempt to add a node.
+struct Retry {
+    at: Instant,
+    /// The pause that ends with this attempt.
+    pause: Duration,
 }
 
 impl Joiner {
@@ -89,9 +97,16 @@ impl Joiner {
             let address = format!("{name}.{}:{}", self.set, self.port);
             let node = RemoteMetadata::new(Arc::clone(&self.transport), Peer::contact(address.parse()?));
             let status = node.probe(clock.now() + SEARCH_INTERVAL).await.ok();
+            if status.as_ref().is_some_and(|status| register::keeps_metadata(&map, status.node)) {
+                // An operator may have finished the addition. A late retry could undo a later removal.
+                self.unfinished.remove(&address);
+            }
+            if self.unfinished.get(&address).is_some_and(|retry| clock.now() < retry.at) {
+                continue;
+            }
             if let Some(status) = &status
                 && status.node != NodeId(0)
-                && !self.unfinished.contains(&address)
+                && !self.unfinished.contains_key(&address)
             {
                 // An interrupted addition looks like a removal that is under way, so an operator must decide.
                 if !register::keeps_metadata(&map, status.node) && self.reported.insert(status.node) {
@@ -128,13 +143,19 @@ impl Joiner {
                 Some(node)
             }
             Err(error) => {
+                let pause = next_pause(self.unfinished.get(&address).map(|retry| retry.pause));
                 println!("cannot add {address}: {error:#}");
-                self.unfinished.insert(address);
-                self.context.clock.sleep(FAILURE_PAUSE).await;
+                println!("the next attempt is in {} s, or run `cairn admin metadata add {address}`", pause.as_secs());
+                self.unfinished.insert(address, Retry { at: self.context.clock.now() + pause, pause });
                 None
             }
         }
     }
+}
+
+/// Returns the pause after a failure. `last` is the pause after the failure before, if any.
+fn next_pause(last: Option<Duration>) -> Duration {
+    last.map_or(FAILURE_PAUSE_MIN, |last| (2 * last).min(FAILURE_PAUSE_MAX))
 }
 
 /// Returns the state of the newest node with this name. A failed addition or an emptied volume leaves older ones.
@@ -151,7 +172,14 @@ fn other_ids(nodes: &[MemberNode], name: &str, current: NodeId) -> Vec<NodeId> {
 
 #[cfg(test)]
 mod tests {
-    use super::{MemberNode, NodeId, NodeState, newest_state, other_ids};
+    use super::{Duration, MemberNode, NodeId, NodeState, newest_state, next_pause, other_ids};
+
+    #[test]
+    fn a_pod_that_cannot_be_added_uses_up_few_node_ids() {
+        let pauses = || std::iter::successors(Some(next_pause(None)), |last| Some(next_pause(Some(*last))));
+        assert!(pauses().take(2).sum::<Duration>() < Duration::from_secs(120));
+        assert!(pauses().take(15).sum::<Duration>() > Duration::from_secs(24 * 3_600));
+    }
 
     #[test]
     fn an_older_row_with_the_same_name_does_not_hide_a_removal() {
