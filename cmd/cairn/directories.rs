@@ -102,6 +102,10 @@ pub(crate) fn open_with_pool(directory: &Path, folder: &str, pool_bytes: usize) 
     std::fs::create_dir_all(&path).with_context(|| format!("cannot create {}", path.display()))?;
     let disk =
         RealDisk::open_with_pool(&path, pool_bytes).with_context(|| format!("cannot open {}", path.display()))?;
+    // The key `disk-memory` applies only to the folder of the fragments.
+    if folder == FRAGMENTS {
+        disk.register_gauges();
+    }
     Ok(Arc::new(disk))
 }
 

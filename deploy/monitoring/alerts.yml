@@ -109,9 +109,13 @@ groups:
           summary: "More than 1 % of the requests fail."
           runbook_url: docs/operations.md#cairnrequestsfail
 
-      # Downloads go on in smaller steps when their memory is used up.
+      # Downloads go on in smaller steps when their memory is used up. Caches, buffers, the metadata log and the list
+      # of revoked certificates make room by themselves, so they may be full in normal use.
       - alert: CairnLimitReached
-        expr: avg_over_time(cairn_limit_used{limit!="read_ahead_bytes"}[5m]) / cairn_limit_capacity > 0.9
+        expr: >-
+          avg_over_time(cairn_limit_used{
+            limit!~"read_ahead_bytes|.*_(cache|buffer)_bytes|metadata_log_bytes|revoked_certificates"
+          }[5m]) / cairn_limit_capacity > 0.9
         for: 15m
         labels: {severity: warning}
         annotations:

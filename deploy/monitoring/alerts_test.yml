@@ -202,6 +202,18 @@ tests:
     input_series:
       - {series: 'cairn_limit_used{job="cairn-good",instance="a",limit="open_files"}', values: '89x17'}
       - {series: 'cairn_limit_capacity{job="cairn-good",instance="a",limit="open_files"}', values: '100x17'}
+      - {series: 'cairn_limit_used{job="cairn-good",instance="a",limit="revoked_certificates"}', values: '100x17'}
+      - {series: 'cairn_limit_capacity{job="cairn-good",instance="a",limit="revoked_certificates"}', values: '100x17'}
+      - {series: 'cairn_limit_used{job="cairn-good",instance="a",limit="metadata_log_bytes"}', values: '100x17'}
+      - {series: 'cairn_limit_capacity{job="cairn-good",instance="a",limit="metadata_log_bytes"}', values: '100x17'}
+      - {series: 'cairn_limit_used{job="cairn-good",instance="a",limit="write_buffer_bytes"}', values: '100x17'}
+      - {series: 'cairn_limit_capacity{job="cairn-good",instance="a",limit="write_buffer_bytes"}', values: '100x17'}
+      - {series: 'cairn_limit_used{job="cairn-good",instance="a",limit="row_cache_bytes"}', values: '100x17'}
+      - {series: 'cairn_limit_capacity{job="cairn-good",instance="a",limit="row_cache_bytes"}', values: '100x17'}
+      - {series: 'cairn_limit_used{job="cairn-good",instance="a",limit="digest_cache_bytes"}', values: '100x17'}
+      - {series: 'cairn_limit_capacity{job="cairn-good",instance="a",limit="digest_cache_bytes"}', values: '100x17'}
+      - {series: 'cairn_limit_used{job="cairn-good",instance="a",limit="idle_buffer_bytes"}', values: '100x17'}
+      - {series: 'cairn_limit_capacity{job="cairn-good",instance="a",limit="idle_buffer_bytes"}', values: '100x17'}
       - {series: 'cairn_limit_used{job="cairn-bad",instance="a",limit="open_files"}', values: '91x17'}
       - {series: 'cairn_limit_capacity{job="cairn-bad",instance="a",limit="open_files"}', values: '100x17'}
     alert_rule_test:

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use cairn_erasure::BlobLayout;
 use cairn_journal::Place;
+use cairn_runtime::gauges;
 use parking_lot::Mutex;
 
 use crate::keys::FragmentKey;
@@ -48,6 +49,10 @@ pub(crate) struct LeadCache {
 impl LeadCache {
     pub(crate) fn new(bytes_max: usize) -> Self {
         Self { bytes_max, entries: Mutex::default() }
+    }
+
+    pub(crate) fn register_gauges(self: &Arc<Self>) {
+        gauges::limit("digest_cache_bytes", self.bytes_max as u64, self, |cache| cache.entries.lock().bytes as u64);
     }
 
     pub(crate) fn get(&self, key: FragmentKey) -> Option<Arc<CachedLead>> {

@@ -131,6 +131,7 @@ impl FragmentStore {
 
     fn start(journal: Journal, index: Index, leads: LeadCache, loss_marker: LossMarker, tasks: &Tasks) -> Self {
         let (journal, index, leads) = (Arc::new(journal), Arc::new(index), Arc::new(leads));
+        leads.register_gauges();
         let applier = Arc::new(ApplierQueue::default());
         let (sequence, bounds) = index.tables(|tables| (tables.sequence_max(), tables.bounds.bounds.clone()));
         let run = applier::run(Arc::clone(&applier), Arc::clone(&index), Arc::clone(&leads));

@@ -19,6 +19,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 
 use crate::disk::SECTOR_BYTES;
+use crate::gauges;
 use crate::limits::{BUFFER_BYTES_MAX, BUFFER_BYTES_MIN};
 
 const CLASS_COUNT: usize = (BUFFER_BYTES_MAX / BUFFER_BYTES_MIN).trailing_zeros() as usize + 1;
@@ -58,6 +59,11 @@ impl BufferPool {
             None => Block::new(capacity.next_multiple_of(SECTOR_BYTES as usize)),
         };
         AlignedBuffer(Owned { block: Some(block), pool: Arc::clone(&self.0) })
+    }
+
+    /// Shows the free buffers in the metrics, as the limit `name`.
+    pub(crate) fn register_gauges(&self, name: &'static str) {
+        gauges::limit(name, self.0.bytes_max as u64, &self.0, |shared| shared.free.lock().bytes as u64);
     }
 
     /// Returns the total size of the free buffers.

@@ -111,8 +111,11 @@ impl Credentials {
         }
     }
 
-    /// Shows in the metrics when the certificates expire, and how many authorities are trusted.
-    pub fn register_gauges(&self) {
+    /// Shows in the metrics when the certificates expire, how many authorities are trusted, and how many of at most
+    /// `revoked_max` certificates are revoked.
+    pub fn register_gauges(&self, revoked_max: u64) {
+        let revoked = |shared: &Shared| shared.peers.read().refusals.revoked.len() as u64;
+        gauges::limit("revoked_certificates", revoked_max, &self.0, revoked);
         gauges::register(&self.0, |shared, samples| {
             let loaded = shared.files.current();
             samples.add("cairn_certificate_expiry_timestamp_seconds", &[], loaded.facts.expires.seconds());

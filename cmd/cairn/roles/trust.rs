@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
+use cairn_catalog::limits::REVOKED_CERTIFICATES_MAX;
 use cairn_catalog::query::Roster;
 use cairn_catalog::rows::NodeProfile;
 use cairn_metadata::{MetadataClient, known_peers};
@@ -47,7 +48,7 @@ impl Trust {
             .with_context(|| format!("a certificate with the role {role} is needed (see `cairn cluster cert`)"))?;
         credentials.add_refusals(directories::known_refusals(directory)?);
         credentials.follow(context);
-        credentials.register_gauges();
+        credentials.register_gauges(REVOKED_CERTIFICATES_MAX as u64);
         let security = if cfg!(feature = "measure-without-tls") {
             tracing::warn!("this build is only for measuring: connections between processes are not protected");
             Security::NONE

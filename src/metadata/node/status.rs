@@ -34,8 +34,11 @@ impl Node {
         }
     }
 
-    /// Adds the state of Raft for each shard on this node.
+    /// Adds the use of this node's limits, and the state of Raft for each shard on this node.
     pub(super) fn read_gauges(&self, samples: &mut Samples) {
+        self.leases.read_gauges(samples);
+        samples.add("cairn_limit_capacity", &[("limit", &"metadata_log_bytes")], self.settings.log_bytes_before_flush);
+        samples.add("cairn_limit_used", &[("limit", &"metadata_log_bytes")], self.log.bytes());
         let status = self.present_status();
         samples.add("cairn_metadata_device_full", &[("node", &status.node.0)], u64::from(status.is_short));
         for shard in status.shards.iter().filter(|shard| shard.failure.is_empty()) {

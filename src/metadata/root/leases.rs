@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cairn_catalog::limits::SESSIONS_MAX;
 use cairn_catalog::query::{Answer, OpenSessions, Query};
 use cairn_catalog::rows::{Nothing, NumberSet};
+use cairn_runtime::gauges::Samples;
 use cairn_runtime::{Clock, Instant};
 use cairn_types::{LogIndex, SessionId, ShardId};
 use parking_lot::Mutex;
@@ -35,6 +37,13 @@ struct Lease {
 impl Leases {
     pub(crate) fn new(lease: Duration) -> Self {
         Self { lease, table: Mutex::new(None) }
+    }
+
+    /// Adds the number of open sessions, if this node leads the root shard.
+    pub(crate) fn read_gauges(&self, samples: &mut Samples) {
+        let Some(open) = self.table.lock().as_ref().map(|table| table.sessions.len()) else { return };
+        samples.add("cairn_limit_capacity", &[("limit", &"sessions")], SESSIONS_MAX as u64);
+        samples.add("cairn_limit_used", &[("limit", &"sessions")], open as u64);
     }
 
     /// Drops all leases when the node no longer leads.

@@ -234,4 +234,11 @@ pub(super) const LIMITS: &[(&str, &str)] = &[
     ("disk_room_bytes", "Memory for fragments on their way to one disk (`disk-queue-size`)."),
     ("calls_to_one_disk", "Calls that this process makes at once to one disk of another process (`disk-calls-max`)."),
     ("queued_disk_calls", "Reads and writes that wait for a thread of one disk."),
+    ("sessions", "Processes that write metadata at the same time. Only the leader of the root shard shows this."),
+    ("revoked_certificates", "Revoked certificates, including expired ones. Those make room when the list is full."),
+    ("metadata_log_bytes", "Memory for recent log entries (`metadata-log-memory`). May be full in normal use."),
+    ("write_buffer_bytes", "Memory for changed rows (`write-buffer-memory`). May be full in normal use."),
+    ("row_cache_bytes", "Cache of rows (`metadata-memory`; on a storage node `index-memory`). Full in normal use."),
+    ("digest_cache_bytes", "Cache of the digests of one disk (two thirds of `disk-memory`). Full in normal use."),
+    ("idle_buffer_bytes", "Idle buffers of one disk (a third of `disk-memory`). May be full in normal use."),
 ];

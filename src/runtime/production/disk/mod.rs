@@ -125,6 +125,11 @@ impl RealDisk {
         })))
     }
 
+    /// Shows the memory of the disk's idle buffers in the metrics.
+    pub fn register_gauges(&self) {
+        self.0.pool.register_gauges("idle_buffer_bytes");
+    }
+
     /// Returns whether the file system supports direct I/O.
     pub fn is_direct(&self) -> bool {
         self.0.is_direct

@@ -1,11 +1,16 @@
 //! The memory budget shared by all key-value engines of a process.
 
+use std::sync::Arc;
+
 use rocksdb::{Cache, WriteBufferManager};
+
+use crate::gauges;
 
 /// One block cache and one limit on memtables, shared by every engine of a process. Cheap to clone.
 #[derive(Clone)]
 pub struct KvBudget {
     pub(super) cache: Cache,
+    cache_bytes: usize,
     pub(super) write_buffers: WriteBufferManager,
 }
 
@@ -16,7 +21,16 @@ impl KvBudget {
         Self {
             // With 0 the cache estimates the size of its entries itself.
             cache: Cache::new_hyper_clock_cache(cache_bytes, 0),
+            cache_bytes,
             write_buffers: WriteBufferManager::new_write_buffer_manager(write_buffer_bytes, false),
         }
+    }
+
+    /// Shows the budget and its use in the metrics for as long as `engine` lives.
+    pub(super) fn register_gauges<T: Send + Sync + 'static>(&self, engine: &Arc<T>) {
+        let (cache, buffers) = (self.cache.clone(), self.write_buffers.clone());
+        gauges::limit("row_cache_bytes", self.cache_bytes as u64, engine, move |_| cache.get_usage() as u64);
+        let buffer_bytes = buffers.get_buffer_size() as u64;
+        gauges::limit("write_buffer_bytes", buffer_bytes, engine, move |_| buffers.get_usage() as u64);
     }
 }

@@ -77,7 +77,7 @@ impl RocksKv {
             KvProfile::Metadata => open_db(&options, path)?,
             KvProfile::Index => open_or_recreate(&options, path)?,
         };
-        Ok(Self(Arc::new(Inner {
+        let inner = Arc::new(Inner {
             db: Arc::new(db),
             path: path.to_owned(),
             options,
@@ -87,7 +87,9 @@ impl RocksKv {
             cached: cached_only(),
             no_wait: write_options(true),
             wait: write_options(false),
-        })))
+        });
+        budget.register_gauges(&inner);
+        Ok(Self(inner))
     }
 
     /// Deletes the folder `path` and all data in it. The engine must be closed.
