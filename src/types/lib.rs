@@ -21,7 +21,7 @@ mod version;
 
 pub use address::{Address, AddressError, Host};
 pub use blob::{BlobId, BlobSequence, RunId};
-pub use bytesize::{GIB, KIB, MIB};
+pub use bytesize::{GIB, KIB, MIB, part_text, size_text};
 pub use digest::{Digest128, DigestBuilder, DigestMismatch, Digested};
 pub use error_kind::{ErrorKind, HasKind};
 pub use fragment_set::FragmentSet;

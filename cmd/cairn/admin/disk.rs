@@ -2,6 +2,7 @@
 
 use anyhow::Result;
 use cairn_gateway::admin::{AddDisk, AdmitDisk, DiskAdded, DrainDisk, RemoveDisk, ReplaceDisk};
+use cairn_types::size_text;
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 
 use super::arguments::{api_command, lose_argument, narrower_argument, required};
@@ -60,7 +61,7 @@ fn state(disk: &DiskSummary) -> String {
         (Some(minutes), _) => format!("missing for {minutes} min"),
         (None, "draining") if is_empty => "drained: it can be removed".to_owned(),
         (None, "draining") => "draining".to_owned(),
-        (None, _) if disk.places_not_whole > 0 => format!("gets {} GiB", gib(disk.left_bytes)),
+        (None, _) if disk.places_not_whole > 0 => format!("gets {}", size_text(disk.left_bytes)),
         (None, "active") if !disk.takes_writes => "takes no writes".to_owned(),
         (None, state) => state.to_owned(),
     }
@@ -89,7 +90,7 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
             let replace = ReplaceDisk { disk, unmounted: matches.get_flag("unmounted"), lose: number("lose") };
             output.print(&client.call(&replace)?, |replaced| {
                 let left = match replaced.left_bytes {
-                    Some(bytes) => format!("{} GiB left to rebuild", gib(bytes)),
+                    Some(bytes) => format!("{} left to rebuild", size_text(bytes)),
                     None => "rebuilding has not begun: see `cairn admin heal status`".to_owned(),
                 };
                 format!("{} replaces disk {disk}; {left}\n", name(&replaced.new))

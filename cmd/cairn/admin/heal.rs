@@ -8,12 +8,12 @@ use cairn_catalog::rows;
 use cairn_gateway::admin::Operation;
 use cairn_metadata::{DiskHealth, Health, NodeHealth, Notice, Redundancy};
 use cairn_placement::FailureDomain;
-use cairn_types::{MIB, UnixMillis};
+use cairn_types::{MIB, UnixMillis, part_text, size_text};
 use clap::Command;
 use serde::{Deserialize, Serialize};
 
 use super::arguments::api_command;
-use super::show::{OutputFormat, gib};
+use super::show::OutputFormat;
 use super::signed_client::SignedClient;
 
 /// The summary from the healer (the component that plans rebuilds), in the form that `--json` prints.
@@ -192,9 +192,9 @@ fn notice(notice: &Notice) -> String {
             )
         }
         Notice::RoomNeeded(needed) => format!(
-            "{} GiB must move and the other disks have {} GiB free: add a disk, or delete objects",
-            gib(needed.needed_bytes),
-            gib(needed.free_bytes)
+            "{} must move, and the disks that may take it have room for {}: add a disk, or delete objects",
+            size_text(needed.needed_bytes),
+            size_text(needed.free_bytes)
         ),
         Notice::VoterNeeded(needed) => {
             let advice = if needed.is_coming {
@@ -285,7 +285,8 @@ fn text(page: &HealPage) -> String {
         let rate = page.bytes_per_second / MIB;
         let unknown = || "time left unknown".to_owned();
         let left = page.left_seconds.map_or_else(unknown, |left| format!("{} min left", left / 60));
-        let _ = writeln!(text, "rebuilt {} of {} GiB at {rate} MiB/s, {left}", gib(page.rebuilt_bytes), gib(all));
+        let done = part_text(page.rebuilt_bytes, all);
+        let _ = writeln!(text, "rebuilt {done} of {} at {rate} MiB/s, {left}", size_text(all));
     }
     text.extend(page.notices.iter().map(|notice| format!("{notice}\n")));
     text.extend(page.stuck.iter().map(|stuck| {
@@ -331,9 +332,10 @@ fn numbers(unreadable: u64, can_lose: &BTreeMap<u8, u64>) -> String {
     let mut text = format!("blobs below full redundancy: {all}\n");
     if all > 0 {
         let _ = writeln!(text, "  {:<16} {unreadable:>12}", "unreadable now");
+        let _ = writeln!(text, "  {:<16} {:>12}", "can lose no more", can_lose.get(&0).unwrap_or(&0));
     }
-    for (spare, blobs) in can_lose {
-        let line = if *spare == 0 { "can lose no more".to_owned() } else { format!("can lose {spare} more") };
+    for (spare, blobs) in can_lose.range(1..) {
+        let line = format!("can lose {spare} more");
         let _ = writeln!(text, "  {line:<16} {blobs:>12}");
     }
     text
@@ -361,8 +363,8 @@ mod tests {
         };
         let blobs = EndangeredBlobs { by_spare_fragments: [(1, 1_212_408)].into(), ..EndangeredBlobs::default() };
         let rebuild = RebuildProgress {
-            done_bytes: GIB,
-            left_bytes: 3 * GIB,
+            done_bytes: 512 * GIB,
+            left_bytes: 1536 * GIB,
             bytes_per_second: 412 * MIB,
             left_seconds: Some(1_800),
             ..RebuildProgress::default()
@@ -380,8 +382,9 @@ mod tests {
             "disk 4 (storage-2, /mnt/disk4) missing for 66 min, being rebuilt on 9 disks\n\
              blobs below full redundancy: 1212408\n\
              \x20 unreadable now              0\n\
+             \x20 can lose no more            0\n\
              \x20 can lose 1 more       1212408\n\
-             rebuilt 1.0 of 4.0 GiB at 412 MiB/s, 30 min left\n"
+             rebuilt 0.5 of 2.0 TiB at 412 MiB/s, 30 min left\n"
         );
     }
 
