@@ -61,6 +61,7 @@ fn state(disk: &DiskSummary) -> String {
         (Some(minutes), _) => format!("missing for {minutes} min"),
         (None, "draining") if is_empty => "drained: it can be removed".to_owned(),
         (None, "draining") => "draining".to_owned(),
+        (None, "fenced") => "fenced".to_owned(),
         (None, _) if disk.places_not_whole > 0 => format!("gets {}", size_text(disk.left_bytes)),
         (None, "active") if !disk.takes_writes => "takes no writes".to_owned(),
         (None, state) => state.to_owned(),
@@ -136,5 +137,6 @@ mod tests {
         assert_eq!(state(&disk("draining", 0)), "drained: it can be removed");
         assert_eq!(state(&DiskSummary { missing_minutes: Some(5), ..disk("active", 3) }), "missing for 5 min");
         assert_eq!(state(&disk("active", 3)), "active");
+        assert_eq!(state(&DiskSummary { places_not_whole: 1, ..disk("fenced", 3) }), "fenced");
     }
 }

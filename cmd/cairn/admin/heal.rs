@@ -130,7 +130,7 @@ fn disk_state(disk: &DiskHealth, health: &Health) -> DiskSummary {
     let node = health.nodes.iter().find(|node| node.node == disk.node);
     let is_draining = node.is_some_and(|node| node.state == rows::NodeState::Draining);
     let state = match disk.state {
-        rows::DiskState::Active if is_draining => "draining",
+        rows::DiskState::Active | rows::DiskState::Fenced if is_draining => "draining",
         rows::DiskState::Active => "active",
         rows::DiskState::Draining => "draining",
         rows::DiskState::Fenced => "fenced",

@@ -107,7 +107,7 @@ impl Administrator {
             Some(_) if narrower => None,
             Some(_) => missing_domains(&map),
         };
-        let reason = reason.or_else(|| needs_missing_disk(&map, &missing_disks(health)));
+        let reason = reason.or_else(|| needs_failed_disk(&map, &health.disks));
         let reason = reason.or_else(|| missing_room(owner, leaving, &health.disks, &map));
         reason.map_or(Ok(()), |reason| Err(AdminError::Refused(reason)))
     }
@@ -194,18 +194,23 @@ fn loss(
     Some(loss)
 }
 
-/// Explains why a drain could only finish with a disk that is missing; `None` if the working disks are enough.
-fn needs_missing_disk(map: &ClusterMap, missing: &BTreeSet<DiskId>) -> Option<String> {
-    let first = missing.iter().find(|disk| map.takes_writes(**disk))?;
+/// Explains why a drain could only finish with a missing or fenced disk; `None` if the working disks are enough.
+fn needs_failed_disk(map: &ClusterMap, all: &[DiskHealth]) -> Option<String> {
+    let has_failed = |disk: &&DiskHealth| disk.missing_since.is_some() || disk.state == rows::DiskState::Fenced;
+    let failed: Vec<&DiskHealth> = all.iter().filter(has_failed).collect();
+    let first = failed.iter().find(|disk| map.takes_writes(disk.disk))?;
     let mut working = map.clone();
     if missing_domains(map).is_some() {
         // The operator has accepted a narrower geometry.
         working.target = fitting_target(map)?;
     }
-    working.disks.retain(|disk| !missing.contains(&disk.id));
-    missing_domains(&working).map(|_| {
-        format!("too few working disks would be left, because disk {} is missing: mount, replace or remove it", first.0)
-    })
+    working.disks.retain(|disk| failed.iter().all(|line| line.disk != disk.id));
+    let problem = match first.missing_since {
+        Some(_) => "missing: mount, replace or remove it",
+        None => "fenced: admit or replace it",
+    };
+    missing_domains(&working)
+        .map(|_| format!("too few working disks would be left, because disk {} is {problem}", first.disk.0))
 }
 
 /// Explains why the active disks of `map` have no room for the data of `leaving`; `None` if they have.
@@ -261,11 +266,11 @@ pub(super) fn gib(bytes: u64) -> String {
 #[cfg(test)]
 mod tests {
     use cairn_placement::{Disk, Node, PlacementGroup, Target};
-    use cairn_types::Geometry;
+    use cairn_types::{Geometry, UnixMillis};
 
     use super::{
         ClusterMap, DiskHealth, DiskId, DiskState, Entity, FailureDomain, GIB, GroupCount, Loss, NodeId, loss,
-        missing_domains, missing_room, needs_missing_disk,
+        missing_domains, missing_room, needs_failed_disk, rows,
     };
 
     /// Returns a map with one disk in each node. Disk 4 is being drained.
@@ -306,12 +311,27 @@ mod tests {
 
     #[test]
     fn a_drain_does_not_count_on_a_missing_disk() {
-        let reason = |nodes, missing| needs_missing_disk(&map(nodes), &[DiskId(missing)].into());
+        let reason = |nodes, disk| {
+            let missing =
+                DiskHealth { disk: DiskId(disk), missing_since: Some(UnixMillis(1)), ..DiskHealth::default() };
+            needs_failed_disk(&map(nodes), &[missing])
+        };
         assert!(reason(7, 2).unwrap().contains("because disk 2 is missing"));
         assert_eq!(reason(8, 2), None);
         assert_eq!(reason(7, 4), None, "the missing disk is the one that leaves");
         assert_eq!(reason(6, 2), None, "four working disks are enough for the narrower 2 + 2");
         assert!(reason(5, 2).is_some());
+    }
+
+    #[test]
+    fn a_drain_does_not_count_on_a_fenced_disk() {
+        let reason = |nodes, disk| {
+            let fenced = DiskHealth { disk: DiskId(disk), state: rows::DiskState::Fenced, ..DiskHealth::default() };
+            needs_failed_disk(&map(nodes), &[fenced])
+        };
+        assert!(reason(7, 2).unwrap().contains("because disk 2 is fenced"));
+        assert_eq!(reason(8, 2), None);
+        assert_eq!(reason(7, 4), None, "the fenced disk is the one that leaves");
     }
 
     #[test]

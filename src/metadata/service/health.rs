@@ -155,6 +155,7 @@ record! {
         2 => pub node: NodeId,
         /// Where the node mounts the disk.
         3 => pub directory: String,
+        /// The state in the disk's row, or `Fenced` if an active disk reports that it is fenced.
         4 => pub state: DiskState,
         /// `None` while the disk is present.
         5 => pub missing_since: Option<UnixMillis>,

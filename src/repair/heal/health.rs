@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cairn_catalog::query::{MemberDisk, MemberNode, Members};
+use cairn_catalog::rows::DiskState;
 use cairn_metadata::limits::VOTERS_MAX;
 use cairn_metadata::{
     DiskHealth, DomainNeeded, EndangeredBlobs, Health, NodeHealth, Notice, PlaceName, RebuildProgress, Redundancy,
@@ -63,11 +64,13 @@ impl Summary<'_> {
     fn disk(&self, disk: &MemberDisk) -> DiskHealth {
         let places = self.places_of(disk.disk);
         let report = self.disks.report(disk.disk);
+        // Only the disk knows that it is fenced. Its row keeps the state that an administrator has chosen.
+        let is_fenced = disk.row.state == DiskState::Active && report.is_some_and(|report| report.is_fenced);
         DiskHealth {
             disk: disk.disk,
             node: disk.row.node,
             directory: disk.row.directory.clone(),
-            state: disk.row.state,
+            state: if is_fenced { DiskState::Fenced } else { disk.row.state },
             missing_since: self.disks.out_since(disk.disk).filter(|_| self.disks.is_missing(disk.disk)),
             takes_writes: report.is_some_and(|report| report.takes_writes),
             capacity_bytes: report.map_or(disk.row.capacity, |report| report.capacity_bytes),

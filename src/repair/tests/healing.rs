@@ -179,6 +179,8 @@ fn a_fenced_disk_is_emptied_unless_it_takes_writes_again_in_time() {
             cluster.set_behavior(2, behavior);
             cluster.sleep(minutes * MINUTE).await;
             assert_eq!(cluster.group().await.disks, [1, 2, 3].map(DiskId));
+            let shown = cluster.health().await.disks.into_iter().find(|disk| disk.disk == DiskId(2)).unwrap().state;
+            assert_eq!(shown, if matches!(behavior, Behavior::Fenced) { DiskState::Fenced } else { DiskState::Active });
         }
         assert_eq!(cluster.endangered().await, EndangeredBlobs::default(), "a fenced disk serves reads");
         cluster.sleep(2 * MINUTE).await;
