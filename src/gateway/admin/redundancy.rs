@@ -1,14 +1,16 @@
 //! Checks whether disks can be drained or removed without endangering data.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cairn_catalog::query::{Answer, MemberNode, Members, Query};
 use cairn_catalog::rows::{self, Nothing};
 use cairn_metadata::{DiskHealth, Health, MetadataError, Redundancy};
-use cairn_placement::{ClusterMap, DiskState, FailureDomain, NodeState, fitting_target};
+use cairn_placement::{
+    ClusterMap, DiskLoad, DiskState, FailureDomain, NodeState, StuckPlace, StuckReason, evacuate, fitting_target,
+};
 use cairn_runtime::Instant;
-use cairn_types::{DiskId, ErrorKind, GIB, Geometry, GroupCount, HasKind, NodeId, ShardId};
+use cairn_types::{DiskId, ErrorKind, Geometry, GroupCount, HasKind, NodeId, ShardId, size_text};
 
 use super::administrator::Administrator;
 use super::catalog::UNEXPECTED;
@@ -108,7 +110,12 @@ impl Administrator {
             Some(_) => missing_domains(&map),
         };
         let reason = reason.or_else(|| needs_failed_disk(&map, &health.disks));
-        let reason = reason.or_else(|| missing_room(owner, leaving, &health.disks, &map));
+        if let Some(reason) = reason {
+            return Err(AdminError::Refused(reason));
+        }
+        // A silent shard must not keep a failing disk in use. Without counts, only the room of all disks is checked.
+        let counts = self.gateway.metadata().all_group_counts(self.deadline()).await.unwrap_or_default();
+        let reason = missing_room(owner, leaving, &health.disks, &map, &counts);
         reason.map_or(Ok(()), |reason| Err(AdminError::Refused(reason)))
     }
 
@@ -214,23 +221,48 @@ fn needs_failed_disk(map: &ClusterMap, all: &[DiskHealth]) -> Option<String> {
 }
 
 /// Explains why the active disks of `map` have no room for the data of `leaving`; `None` if they have.
-fn missing_room(owner: &Entity, leaving: &[&DiskHealth], all: &[DiskHealth], map: &ClusterMap) -> Option<String> {
-    let others = || all.iter().filter(|disk| disk.takes_writes && map.takes_writes(disk.disk));
-    let free: u64 = others().map(|disk| disk.capacity_bytes.saturating_sub(disk.used_bytes)).sum();
+fn missing_room(
+    owner: &Entity,
+    leaving: &[&DiskHealth],
+    all: &[DiskHealth],
+    map: &ClusterMap,
+    counts: &[GroupCount],
+) -> Option<String> {
+    let loads = loads(all);
+    let others = || loads.iter().filter(|(disk, load)| load.takes_writes && map.takes_writes(**disk));
+    let held: u64 = leaving.iter().map(|disk| disk.used_bytes).sum();
+    let mut room: u64 = others().map(|(_, load)| load.room_bytes()).sum();
+    // Failure domains may rule out most of these disks. The healer's planner knows how much would be left over.
+    let is_ours = |stuck: &&StuckPlace| {
+        let disk = map.group(stuck.group).map(|group| group.disks[usize::from(stuck.index.get())]);
+        stuck.reason == StuckReason::NeedsRoom && leaving.iter().any(|line| Some(line.disk) == disk)
+    };
+    let planned = evacuate(map, &loads, counts, &|_, disk| !map.takes_writes(disk), usize::MAX);
+    let left_over: u64 = planned.stuck.iter().filter(is_ours).map(|stuck| stuck.bytes).sum();
+    if left_over > 0 {
+        room = room.min(held.saturating_sub(left_over));
+    }
     // A narrower geometry may take more space for all data: 2 + 2 takes a third more than 4 + 2.
     let overhead = |geometry: Geometry| f64::from(geometry.fragments()) / f64::from(geometry.data());
     let growth = (overhead(fitting_target(map)?.geometry) / overhead(map.target.geometry) - 1.0).max(0.0);
-    let held: u64 = leaving.iter().map(|disk| disk.used_bytes).sum();
-    let more = ((held + others().map(|disk| disk.used_bytes).sum::<u64>()) as f64 * growth) as u64;
+    let more = ((held + others().map(|(_, load)| load.used_bytes).sum::<u64>()) as f64 * growth) as u64;
     let narrower =
-        if more > 0 { format!(", the narrower geometry takes {} GiB more", gib(more)) } else { String::new() };
-    (held + more > free).then(|| {
-        format!(
-            "{owner} holds {} GiB{narrower}, the others have room for {} GiB: add a disk first",
-            gib(held),
-            gib(free)
-        )
+        if more > 0 { format!(", the narrower geometry takes {} more", size_text(more)) } else { String::new() };
+    (held + more > room).then(|| {
+        let (held, room) = (size_text(held), size_text(room));
+        format!("{owner} holds {held}{narrower}, the others have room for {room}: add a disk first")
     })
+}
+
+/// Returns the loads of the disks that are there. Files of other programs reduce a disk's capacity.
+fn loads(all: &[DiskHealth]) -> BTreeMap<DiskId, DiskLoad> {
+    let load = |disk: &DiskHealth| DiskLoad {
+        capacity_bytes: disk.used_bytes + disk.free_bytes,
+        used_bytes: disk.used_bytes,
+        takes_writes: disk.takes_writes,
+    };
+    let here = all.iter().filter(|disk| disk.missing_since.is_none() && disk.state != rows::DiskState::Removed);
+    here.map(|disk| (disk.disk, load(disk))).collect()
 }
 
 /// Explains why the active disks of `map` are too few for its target; `None` if they are enough.
@@ -259,17 +291,13 @@ fn missing_domains(map: &ClusterMap) -> Option<String> {
         .then(|| format!("{geometry} needs {needed} {kind}, {left} would be left: add one or pass --narrower"))
 }
 
-pub(super) fn gib(bytes: u64) -> String {
-    format!("{:.1}", bytes as f64 / GIB as f64)
-}
-
 #[cfg(test)]
 mod tests {
-    use cairn_placement::{Disk, Node, PlacementGroup, Target};
-    use cairn_types::{Geometry, UnixMillis};
+    use cairn_placement::{Disk, Node, PlacementGroup, Target, growth};
+    use cairn_types::{GIB, Geometry, UnixMillis};
 
     use super::{
-        ClusterMap, DiskHealth, DiskId, DiskState, Entity, FailureDomain, GIB, GroupCount, Loss, NodeId, loss,
+        ClusterMap, DiskHealth, DiskId, DiskState, Entity, FailureDomain, GroupCount, Loss, NodeId, loss,
         missing_domains, missing_room, needs_failed_disk, rows,
     };
 
@@ -293,20 +321,43 @@ mod tests {
         assert_eq!(reason.as_deref(), Some("4+2 needs 6 nodes, 5 would be left: add one or pass --narrower"));
     }
 
+    /// Returns the refusal to drain disk 4. Each device has 110 GiB, and other programs take 10 of them.
+    fn room_refusal(mut map: ClusterMap, used_gib: u64) -> Option<String> {
+        let state = std::mem::replace(&mut map.disks[3].state, DiskState::Active);
+        map.grow(growth(&map).expect("the map has disks"));
+        map.disks[3].state = state;
+        let full_width = map.groups.iter().filter(|group| group.geometry == map.target.geometry);
+        let counts: Vec<_> =
+            full_width.map(|group| GroupCount { group: group.id, blobs: 10, ..GroupCount::default() }).collect();
+        let line = |disk: &Disk| DiskHealth {
+            disk: disk.id,
+            takes_writes: true,
+            capacity_bytes: 110 * GIB,
+            used_bytes: used_gib * GIB,
+            free_bytes: (100 - used_gib) * GIB,
+            ..DiskHealth::default()
+        };
+        let all: Vec<_> = map.disks.iter().map(line).collect();
+        missing_room(&Entity::Disk("4".into()), &[&all[3]], &all, &map, &counts)
+    }
+
     #[test]
     fn a_disk_can_leave_if_the_others_have_room() {
-        let reason = |nodes, used_gib: u64| {
-            let empty = DiskHealth { takes_writes: true, capacity_bytes: 100 * GIB, ..DiskHealth::default() };
-            let line = |id| DiskHealth { disk: DiskId(id), used_bytes: used_gib * GIB, ..empty.clone() };
-            let all: Vec<_> = (1..=nodes).map(line).collect();
-            missing_room(&Entity::Disk("4".into()), &[&all[3]], &all, &map(nodes))
-        };
-        assert_eq!((reason(7, 80), reason(6, 60)), (None, None));
-        assert_eq!(
-            reason(7, 90).unwrap(),
-            "disk 4 holds 90.0 GiB, the others have room for 60.0 GiB: add a disk first"
-        );
-        assert!(reason(6, 70).unwrap().contains("the narrower geometry takes 140.0 GiB more"));
+        assert_eq!((room_refusal(map(7), 75), room_refusal(map(6), 55)), (None, None));
+        let refusal = room_refusal(map(7), 90).unwrap();
+        assert!(refusal.starts_with("disk 4 holds 90.0 GiB, the others have room for 2"), "{refusal}");
+        assert!(room_refusal(map(7), 83).is_some(), "the planner leaves a twentieth of each disk free");
+        assert!(room_refusal(map(6), 70).unwrap().contains("the narrower geometry takes 140.0 GiB more"));
+    }
+
+    #[test]
+    fn only_the_room_in_allowed_failure_domains_counts() {
+        // Six nodes have two disks each. In 4 + 2, only the other disk of the same node can take the data.
+        let mut map = map(6);
+        (1..=6).for_each(|node| map.put_disk(Disk { id: DiskId(6 + node), node: NodeId(node), ..Disk::default() }));
+        assert_eq!(room_refusal(map.clone(), 40), None);
+        let refusal = room_refusal(map, 60).unwrap();
+        assert!(refusal.starts_with("disk 4 holds 60.0 GiB, the others have room for 3"), "{refusal}");
     }
 
     #[test]

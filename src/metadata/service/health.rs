@@ -173,6 +173,8 @@ record! {
         12 => pub successors: u64,
         /// Whether the disk is missing only because its device began to hang a short time ago.
         13 => pub hangs_briefly: bool,
+        /// Bytes that new fragments can still take, as in the disk's report.
+        14 => pub free_bytes: u64,
     }
 }
 
@@ -232,7 +234,7 @@ record! {
     pub struct RoomNeeded {
         /// Bytes that must move.
         1 => pub needed_bytes: u64,
-        /// Free bytes on the eligible disks.
+        /// Bytes that still fit on the eligible disks.
         2 => pub free_bytes: u64,
     }
 }

@@ -50,6 +50,11 @@ impl PlannedDisk {
         self.takes_writes && self.assigned + bytes <= self.capacity * FILLED_MAX
     }
 
+    /// Returns how many more bytes may be assigned to the disk.
+    pub(super) fn room(&self) -> f64 {
+        if self.takes_writes { (self.capacity * FILLED_MAX - self.assigned).max(0.0) } else { 0.0 }
+    }
+
     /// Returns a number that identifies the disk itself, its node or its zone, depending on `kind`.
     pub(super) fn domain(&self, kind: FailureDomain) -> u64 {
         match kind {

@@ -1,7 +1,7 @@
 //! Moves places off disks that are missing or must be emptied.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cairn_types::{DiskId, FragmentIndex, GroupCount, GroupId};
 
@@ -40,6 +40,8 @@ pub struct Evacuation {
     pub moves: Vec<PlaceMove>,
     /// Places that should move to another disk, but cannot.
     pub stuck: Vec<StuckPlace>,
+    /// Bytes that still fit on the disks that are allowed for the places that [need room](StuckReason::NeedsRoom).
+    pub room_bytes: u64,
 }
 
 /// Finds another disk for each place whose disk is `leaving`, and returns at most `most` moves.
@@ -61,9 +63,11 @@ pub fn evacuate(
         let sizes = disks.bytes_of(b.group.id).total_cmp(&disks.bytes_of(a.group.id));
         a.spare().cmp(&b.spare()).then(sizes)
     });
-    let mut plan = Plan { disks, leaving, found: Evacuation::default() };
+    let mut plan = Plan { disks, leaving, too_full: BTreeSet::new(), found: Evacuation::default() };
     impaired.iter().for_each(|group| plan.empty(group));
     plan.found.moves.truncate(most);
+    let too_full = plan.disks.iter().filter(|disk| plan.too_full.contains(&disk.id));
+    plan.found.room_bytes = too_full.map(|disk| disk.room() as u64).sum();
     plan.found
 }
 
@@ -89,6 +93,8 @@ impl<'a> ImpairedGroup<'a> {
 struct Plan<'a> {
     disks: Disks,
     leaving: &'a dyn Fn(&PlacementGroup, DiskId) -> bool,
+    /// Disks that could take a stuck place if they had more room.
+    too_full: BTreeSet<DiskId>,
     found: Evacuation,
 }
 
@@ -108,6 +114,9 @@ impl Plan<'_> {
             if let Err(reason) = self.new_disk(&group, index) {
                 let bytes = self.disks.bytes_of(group.id) as u64;
                 self.found.stuck.push(StuckPlace { group: group.id, index, reason, bytes });
+                let allowed = self.allowed_disks(&group, index).unwrap_or_default();
+                let allowed: Vec<DiskId> = allowed.iter().map(|disk| disk.id).collect();
+                self.too_full.extend(allowed);
             }
         }
     }
@@ -121,6 +130,21 @@ impl Plan<'_> {
     /// place before is preferred, because it already has most of the fragments. After that, the disk with the least
     /// work relative to its capacity wins.
     fn new_disk(&self, group: &PlacementGroup, index: FragmentIndex) -> Result<DiskId, StuckReason> {
+        let allowed = self.allowed_disks(group, index)?;
+        let former = group.filling_of(index).map_or(&[][..], |filling| &filling.former[..]);
+        let neighbours = self.disks.neighbours(group, index);
+        let (bytes, work) = (self.disks.bytes_of(group.id), self.disks.work_of(group.id));
+        let ready = allowed.into_iter().filter(|disk| disk.has_room(bytes));
+        let rank = |disk: &PlannedDisk| (neighbours.crowding(disk), Reverse(former.contains(&disk.id)));
+        let best = ready.min_by(|a, b| {
+            let by_work = a.relative_work(work).total_cmp(&b.relative_work(work));
+            rank(a).cmp(&rank(b)).then(by_work).then(a.level().total_cmp(&b.level()))
+        });
+        best.map(|disk| disk.id).ok_or(StuckReason::NeedsRoom)
+    }
+
+    /// Returns the disks that may take over a place if they have room.
+    fn allowed_disks(&self, group: &PlacementGroup, index: FragmentIndex) -> Result<Vec<&PlannedDisk>, StuckReason> {
         let present = group.disks[usize::from(index.get())];
         let former = group.filling_of(index).map(|filling| &filling.former[..]);
         if former.is_none() && group.filling.len() >= group.filling_max() {
@@ -142,13 +166,6 @@ impl Plan<'_> {
         if allowed.is_empty() {
             return Err(StuckReason::GroupIsBusy);
         }
-        let (bytes, work) = (self.disks.bytes_of(group.id), self.disks.work_of(group.id));
-        let ready = allowed.into_iter().filter(|disk| disk.has_room(bytes));
-        let rank = |disk: &PlannedDisk| (neighbours.crowding(disk), Reverse(former.contains(&disk.id)));
-        let best = ready.min_by(|a, b| {
-            let by_work = a.relative_work(work).total_cmp(&b.relative_work(work));
-            rank(a).cmp(&rank(b)).then(by_work).then(a.level().total_cmp(&b.level()))
-        });
-        best.map(|disk| disk.id).ok_or(StuckReason::NeedsRoom)
+        Ok(allowed)
     }
 }

@@ -16,6 +16,8 @@ mod rebalance;
 pub use evacuate::{Evacuation, StuckPlace, StuckReason, evacuate};
 pub use rebalance::rebalance;
 
+use crate::limits::FILLED_MAX;
+
 /// The load that a disk reports. The planner moves places only to disks that have reported.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct DiskLoad {
@@ -24,4 +26,12 @@ pub struct DiskLoad {
     pub used_bytes: u64,
     /// `false` for a disk that is full, fenced or stalled.
     pub takes_writes: bool,
+}
+
+impl DiskLoad {
+    /// Returns how many more bytes the planner would move onto the disk.
+    pub fn room_bytes(&self) -> u64 {
+        let usable = (self.capacity_bytes as f64 * FILLED_MAX) as u64;
+        if self.takes_writes { usable.saturating_sub(self.used_bytes) } else { 0 }
+    }
 }

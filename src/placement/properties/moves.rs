@@ -323,6 +323,16 @@ fn places_are_stuck_if_no_other_disk_has_room() {
 }
 
 #[test]
+fn only_disks_that_may_take_a_stuck_place_count_as_room() {
+    // With six nodes in 4 + 2, only disk 2 can take over from disk 1. The ten other disks have 3.5 TiB of room.
+    let mut cluster = Cluster::new(cluster(&[2; 6]), 60);
+    cluster.map.disks[0].state = DiskState::Draining;
+    let evacuation = cluster.evacuation(usize::MAX);
+    assert_eq!(reasons(&evacuation), [StuckReason::NeedsRoom].into());
+    assert!(evacuation.room_bytes > 0 && evacuation.stuck.iter().all(|stuck| evacuation.room_bytes < stuck.bytes));
+}
+
+#[test]
 fn a_group_moves_only_as_many_places_at_once_as_it_has_parity() {
     let mut cluster = Cluster::new(cluster(&[1; 12]), 30);
     cluster.map.groups.retain(|group| group.geometry == geometry(8, 4));

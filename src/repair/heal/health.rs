@@ -25,6 +25,8 @@ pub(super) struct Summary<'a> {
     pub(super) danger: Option<&'a Danger>,
     pub(super) silent: &'a [ShardId],
     pub(super) stuck: &'a [StuckPlace],
+    /// Bytes that still fit on the disks that are too full for the stuck places.
+    pub(super) room_bytes: u64,
     pub(super) shards: u64,
     /// Bytes that each place still lacks.
     pub(super) left: &'a BTreeMap<PlaceName, u64>,
@@ -75,6 +77,7 @@ impl Summary<'_> {
             takes_writes: report.is_some_and(|report| report.takes_writes),
             capacity_bytes: report.map_or(disk.row.capacity, |report| report.capacity_bytes),
             used_bytes: report.map_or(0, |report| report.used_bytes),
+            free_bytes: report.map_or(0, |report| report.free_bytes),
             places: places.len() as u64,
             places_not_whole: places.iter().filter(|(_, is_whole)| !is_whole).count() as u64,
             left_bytes: places.iter().filter_map(|(name, _)| self.left.get(name)).sum(),
@@ -171,14 +174,9 @@ impl Summary<'_> {
     }
 
     fn room_needed(&self) -> Notice {
-        let stuck = || self.stuck.iter().filter(|stuck| stuck.reason == StuckReason::NeedsRoom);
-        let disk_of = |stuck: &StuckPlace| Some(self.map.group(stuck.group)?.disks[usize::from(stuck.index.get())]);
-        let leaving: BTreeSet<DiskId> = stuck().filter_map(disk_of).collect();
-        let loads = self.disks.loads();
-        let others = loads.iter().filter(|(disk, load)| load.takes_writes && !leaving.contains(disk));
-        let free = others.map(|(_, load)| load.capacity_bytes.saturating_sub(load.used_bytes)).sum();
-        let needed = stuck().map(|stuck| stuck.bytes).sum();
-        Notice::RoomNeeded(RoomNeeded { needed_bytes: needed, free_bytes: free, ..RoomNeeded::default() })
+        let stuck = self.stuck.iter().filter(|stuck| stuck.reason == StuckReason::NeedsRoom);
+        let needed = stuck.map(|stuck| stuck.bytes).sum();
+        Notice::RoomNeeded(RoomNeeded { needed_bytes: needed, free_bytes: self.room_bytes, ..RoomNeeded::default() })
     }
 
     fn stuck_blobs(&self) -> Vec<StuckBlob> {

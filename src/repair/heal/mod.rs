@@ -129,6 +129,7 @@ impl Healer {
             danger: plan.danger.as_ref(),
             silent: &counts.silent,
             stuck: &plan.stuck,
+            room_bytes: plan.room_bytes,
             // The root shard has answered too.
             shards: counts.shards + 1,
             left: &left,

@@ -31,6 +31,8 @@ pub(super) struct Plan {
     pub(super) danger: Option<Danger>,
     /// Places that should move to another disk, but cannot.
     pub(super) stuck: Vec<StuckPlace>,
+    /// Bytes that still fit on the disks that are too full for the stuck places.
+    pub(super) room_bytes: u64,
 }
 
 /// Plans one turn.
@@ -49,12 +51,13 @@ pub(super) fn plan(
     {
         map.grow(growth);
     }
-    let mut stuck = Vec::new();
-    if disks.too_many_missing().is_none() {
-        stuck = move_places(&mut map, disks, counts, &disks.leaving(settings.rebuild_after));
-    }
+    let Evacuation { moves, stuck, room_bytes } = match disks.too_many_missing() {
+        Some(_) => Evacuation::default(),
+        None => planned_moves(&map, disks, counts, &disks.leaving(settings.rebuild_after)),
+    };
+    map.move_places(&moves);
     let danger = counts.complete().and_then(|counts| danger(&map, &|disk| disks.is_missing(disk), counts));
-    Plan { map, danger, stuck }
+    Plan { map, danger, stuck, room_bytes }
 }
 
 /// Marks a place as whole if the node that holds the place has reported it as whole.
@@ -86,26 +89,18 @@ fn exposed_groups(map: &ClusterMap, disks: &Disks<'_>, counts: &[GroupCount]) ->
     counts.iter().filter(is_exposed).map(|count| count.group).collect()
 }
 
-/// Plans moves and applies them to `map`. Returns the places that should move, but cannot.
-fn move_places(
-    map: &mut ClusterMap,
-    disks: &Disks<'_>,
-    counts: &Counts,
-    leaving: &BTreeSet<DiskId>,
-) -> Vec<StuckPlace> {
-    let Evacuation { mut moves, stuck } = match counts.complete() {
-        Some(counts) => evacuation(map, disks, counts, leaving, &exposed_groups(map, disks, counts)),
-        None => estimated_evacuation(map, disks, counts, leaving),
-    };
-    if let Some(counts) = counts.complete().filter(|_| moves.is_empty() && stuck.is_empty()) {
-        moves = rebalance(map, &disks.loads(), counts, moves_max(map));
+/// Plans the moves that empty disks. If there is nothing to empty, plans the moves that make the disks equally full.
+fn planned_moves(map: &ClusterMap, disks: &Disks<'_>, counts: &Counts, leaving: &BTreeSet<DiskId>) -> Evacuation {
+    let Some(counts) = counts.complete() else { return estimated_evacuation(map, disks, counts, leaving) };
+    let mut planned = evacuation(map, disks, counts, leaving, &exposed_groups(map, disks, counts));
+    if planned.moves.is_empty() && planned.stuck.is_empty() {
+        planned.moves = rebalance(map, &disks.loads(), counts, moves_max(map));
         if has_endangered(map, disks, counts) {
             // While data is being rebuilt, keep only the moves that return a place to a former disk that has come back.
-            moves.retain(|planned| map.group(planned.group).is_some_and(|group| !group.filling.is_empty()));
+            planned.moves.retain(|one| map.group(one.group).is_some_and(|group| !group.filling.is_empty()));
         }
     }
-    map.move_places(&moves);
-    stuck
+    planned
 }
 
 /// Plans the evacuation while some shards are silent.
