@@ -119,6 +119,26 @@ def test_a_disk_that_is_mounted_late_brings_back_the_added_ones(own_cluster):
     wait_until(lambda: disk_states(cluster) == {"disk1": "active", "second": "active"}, "both disks are used", 30)
 
 
+def test_commands_change_nothing_if_the_node_cannot_store_the_name_of_an_added_directory(own_cluster):
+    own_cluster.storage_count = own_cluster.gateway_count = 1
+    cluster = own_cluster.start()
+    (first,) = wait_until(lambda: list(disk_lines(cluster).values()), "the disk is listed", 30)
+    second = cluster.directory / "second"
+    second.mkdir()
+    add = ("disk", "add", str(first["node"]), second)
+    number = cluster.admin.show(*add)["disk"]
+    wait_until(lambda: disk_lines(cluster)[number]["takes_writes"], "the second disk is in use", 30)
+    cluster.admin.show("disk", "drain", str(number), "--narrower")
+    unmount([Path(first["directory"])])
+    wait_until(lambda: disk_states(cluster)["disk1"] == "missing", "the only configured disk is missing", 30)
+    assert cluster.admin.show(*add)["disk"] == number, "a repeated command needs no configured disk"
+    assert "Refused: no configured disk" in cluster.admin.refusal("disk", "admit", str(number))
+    assert disk_states(cluster)["second"] == "draining"
+    unmount([second])
+    assert "Refused: no configured disk" in cluster.admin.refusal("disk", "replace", str(number))
+    assert disk_states(cluster)["second"] == "missing"
+
+
 def test_a_disk_that_lost_its_segment_files_is_filled_again(own_server):
     server = own_server.start()
     bucket, expected = create_filled_bucket(server)

@@ -4,7 +4,7 @@
 //! open a disk. Each order can be repeated.
 
 use std::collections::BTreeSet;
-use std::path::{Component, Path};
+use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -127,6 +127,7 @@ async fn perform(disks: Arc<LocalDisks>, order: DiskOrder) -> Result<Option<Disk
     match order.action {
         DiskAction::CheckEmpty { needs_mount } => locked.check_empty(needs_mount).await?,
         DiskAction::Add => locked.add().await?,
+        DiskAction::CheckPresent(disk) => locked.check_present(DiskId(disk)).await?,
         DiskAction::Test(disk) => locked.test(DiskId(disk)).await?,
         DiskAction::Admit(disk) => locked.admit(DiskId(disk)).await?,
         DiskAction::Close(disk) => locked.close(DiskId(disk)).await,
@@ -138,7 +139,9 @@ fn find_directory(disks: &Arc<LocalDisks>, order: &DiskOrder) -> Result<Arc<Data
     let (known, path) = (disks.directories(), Path::new(&order.directory));
     // A removed disk may come back in another directory than its last one.
     let holds_the_disk = |one: &&Arc<DataDirectory>| match order.action {
-        DiskAction::Test(disk) | DiskAction::Admit(disk) => one.holds(&identity(disks, DiskId(disk))),
+        DiskAction::CheckPresent(disk) | DiskAction::Test(disk) | DiskAction::Admit(disk) => {
+            one.holds(&identity(disks, DiskId(disk)))
+        }
         DiskAction::CheckEmpty { .. } | DiskAction::Add | DiskAction::Close(_) => false,
     };
     if let Some(found) = known.iter().find(holds_the_disk).or_else(|| known.iter().find(|one| one.path == path)) {
@@ -187,7 +190,8 @@ impl LockedDirectory<'_> {
             "nothing is mounted on {path}: mount the new disk first or pass --unmounted"
         );
         self.check_no_files().await?;
-        self.test_write().await
+        self.test_write().await?;
+        self.check_can_remember().await
     }
 
     fn check_no_disk(&self) -> Result<()> {
@@ -242,6 +246,20 @@ impl LockedDirectory<'_> {
 
     /// Writes the list of added directories to the other disks, so that the next start finds this directory.
     async fn remember(&self) -> Result<()> {
+        self.on_other_disks(directories::keep_added_directories).await
+    }
+
+    /// Checks that `remember` would succeed, and changes nothing.
+    async fn check_can_remember(&self) -> Result<()> {
+        self.on_other_disks(|path, added| {
+            if directories::added_directories(path)? == added { Ok(()) } else { directories::test_write(path) }
+        })
+        .await
+    }
+
+    /// Calls `write` with the directory of each other open disk and the list of added directories. Fails unless that
+    /// succeeds on a configured disk. Does nothing if this directory is configured itself.
+    async fn on_other_disks(&self, write: fn(&Path, &[PathBuf]) -> Result<()>) -> Result<()> {
         if self.directory.examined.lock().origin == Origin::Configured {
             return Ok(());
         }
@@ -251,7 +269,7 @@ impl LockedDirectory<'_> {
             writes.push(disks.options.context.clock.within(REMEMBER_WAIT_MAX, async move {
                 let open = other.open.lock().await;
                 let added = disks.added_directories();
-                let write = move |path: &Path| directories::keep_added_directories(path, &added);
+                let write = move |path: &Path| write(path, &added);
                 let is_written = open.is_some() && in_directory(&other.path, write).await.is_ok();
                 is_written && other.examined.lock().origin == Origin::Configured
             }));
@@ -265,6 +283,11 @@ impl LockedDirectory<'_> {
     }
 
     async fn test(&self, disk: DiskId) -> Result<()> {
+        self.check_present(disk).await?;
+        self.check_can_remember().await
+    }
+
+    async fn check_present(&self, disk: DiskId) -> Result<()> {
         let path = self.directory.path.display();
         if let Content::Unreadable(reason) = &self.directory.examined.lock().content {
             bail!("{path} cannot be read ({reason}): replace the disk");
@@ -274,7 +297,7 @@ impl LockedDirectory<'_> {
     }
 
     async fn admit(&mut self, disk: DiskId) -> Result<()> {
-        self.test(disk).await?;
+        self.check_present(disk).await?;
         self.remember().await?;
         if self.working_disk().await == Some(disk) {
             return Ok(());

@@ -1,4 +1,5 @@
-//! Operations on disks. Each one checks everything before its first change, and can be repeated.
+//! Operations on disks. Each one checks everything before its first change, and can be repeated. If a later
+//! step fails nevertheless, the error says what was changed.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -124,7 +125,7 @@ impl Perform for AddDisk {
             return site.add().await;
         };
         // If the disk is there, the command was repeated.
-        match site.order(DiskAction::Test(known.0)).await {
+        match site.order(DiskAction::CheckPresent(known.0)).await {
             Ok(_) => Ok(site.added(known)),
             Err(reason) => Err(AdminError::Refused(format!(
                 "{reason}. For a new disk in its place, run `cairn admin disk replace {}`",
@@ -149,7 +150,8 @@ impl Perform for ReplaceDisk {
         site.order(DiskAction::CheckEmpty { needs_mount: old.row.is_mount_point && !self.unmounted }).await?;
         accept_loss(by, &BTreeSet::from([old.disk]), self.lose).await?;
         set_state(by, old.disk, DiskState::Removed, "replaced").await?;
-        Ok(DiskReplaced { new: site.add().await?, left_bytes: by.left_to_rebuild(old.disk).await })
+        let new = site.add().await.map_err(|error| error.after(format!("disk {} was removed", self.disk)))?;
+        Ok(DiskReplaced { new, left_bytes: by.left_to_rebuild(old.disk).await })
     }
 }
 
@@ -209,7 +211,7 @@ impl Perform for DrainDisk {
             }
         }
         if self.narrower {
-            by.narrow_target().await?;
+            by.narrow_target().await.map_err(|error| error.after(format!("disk {} takes no new data", self.disk)))?;
         }
         Ok(Nothing {})
     }
@@ -226,7 +228,8 @@ impl Perform for AdmitDisk {
         let site = Site::of(by, &members, disk)?;
         site.order(DiskAction::Test(self.disk)).await?;
         set_state(by, disk.disk, DiskState::Active, "admitted").await?;
-        site.order(DiskAction::Admit(self.disk)).await?;
+        let admitted = site.order(DiskAction::Admit(self.disk)).await;
+        admitted.map_err(|error| error.after(format!("disk {} is listed as active", self.disk)))?;
         Ok(Nothing {})
     }
 }

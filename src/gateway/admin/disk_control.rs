@@ -35,11 +35,13 @@ pub struct DiskOrder {
 #[derive(Serialize, Deserialize, Clone, Copy, Debug)]
 #[serde(rename_all = "kebab-case")]
 pub enum DiskAction {
-    /// Checks that the directory is empty and can be written.
+    /// Checks everything that `Add` needs: the directory is empty and can be written, and the node can store its name.
     CheckEmpty { needs_mount: bool },
     /// Makes the empty directory a new disk.
     Add,
     /// Checks that this disk is there and can be written.
+    CheckPresent(u64),
+    /// Checks everything that `Admit` needs: as `CheckPresent`, and the node can store the name of the directory.
     Test(u64),
     /// Opens this disk, and lifts its fence.
     Admit(u64),

@@ -64,6 +64,9 @@ pub(super) enum AdminError {
     /// The operation would do harm in the present state of the cluster. The text says what to do first.
     #[error("{0}")]
     Refused(String),
+    /// The operation has made its first change, and a later step has failed.
+    #[error("{done}, but the command could not be finished: {cause}. Repeat the command when that is fixed")]
+    Unfinished { done: String, cause: Box<AdminError> },
     #[error("{0} was changed by somebody else at the same time: check its new state and try again")]
     Changed(Entity),
     #[error("the key service failed: {0}")]
@@ -154,6 +157,11 @@ impl AdminError {
         }
     }
 
+    /// Adds to the error what the operation has changed already, such as "disk 4 was removed".
+    pub(super) fn after(self, done: String) -> Self {
+        Self::Unfinished { done, cause: Box::new(self) }
+    }
+
     pub(super) fn status(&self) -> StatusCode {
         match self {
             Self::Denied(_) => StatusCode::FORBIDDEN,
@@ -167,6 +175,7 @@ impl AdminError {
             | Self::Protected(_)
             | Self::Refused(_)
             | Self::Changed(_) => StatusCode::CONFLICT,
+            Self::Unfinished { cause, .. } => cause.status(),
             Self::KeyLookupFailed(_) => StatusCode::SERVICE_UNAVAILABLE,
             Self::KeyService(_) => StatusCode::INTERNAL_SERVER_ERROR,
             Self::Catalog(error) => match error.kind() {
@@ -193,10 +202,25 @@ impl AdminError {
             Self::BadPolicy(_) => "MalformedPolicy",
             Self::Protected(_) => "Protected",
             Self::Refused(_) => "Refused",
+            Self::Unfinished { .. } => "Unfinished",
             Self::Changed(_) => "ConcurrentModification",
             Self::KeyService(_) => "KeyServiceFailed",
             Self::Catalog(_) => "CatalogFailed",
         };
         AdminFailure { code: code.to_owned(), message: self.to_string() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{AdminError, StatusCode};
+
+    #[test]
+    fn a_failure_after_the_first_change_names_the_change_and_is_no_refusal() {
+        let error = AdminError::Refused("node 2 does not answer".into()).after("disk 4 was removed".into());
+        let failure = error.failure();
+        assert_eq!((error.status(), &failure.code[..]), (StatusCode::CONFLICT, "Unfinished"));
+        assert!(failure.message.starts_with("disk 4 was removed, but"), "{failure:?}");
+        assert!(failure.message.contains("node 2 does not answer"), "{failure:?}");
     }
 }

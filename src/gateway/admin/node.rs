@@ -115,7 +115,7 @@ impl Perform for DrainNode {
             }
         }
         if self.narrower {
-            by.narrow_target().await?;
+            by.narrow_target().await.map_err(|error| error.after(format!("node {} takes no new data", self.node)))?;
         }
         Ok(Nothing {})
     }
