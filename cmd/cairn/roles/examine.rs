@@ -15,6 +15,7 @@ use cairn_runtime::production::OpenDiskError;
 use cairn_storage::{BALLAST_NAME, needs_ballast};
 use cairn_types::ClusterId;
 use futures::StreamExt;
+use futures::future::Either;
 use futures::stream::FuturesUnordered;
 
 use super::directory_use::{Content, ExaminedDirectory, Origin, absolute};
@@ -28,6 +29,9 @@ const STRAGGLER_WAIT_FACTOR: u32 = 5;
 /// Bounds of that wait, which begins anew with each answer.
 const STRAGGLER_WAIT_MIN: Duration = Duration::from_millis(500);
 const STRAGGLER_WAIT_MAX: Duration = Duration::from_secs(1);
+
+/// Longest wait for a new disk before the next one is begun. A new disk usually opens in a tenth of this time.
+const NEW_DISK_WAIT_MAX: Duration = Duration::from_secs(3);
 
 /// Directories that a thread is reading. They are skipped, so that a hanging directory blocks only one thread.
 static BEING_READ: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
@@ -191,11 +195,29 @@ pub(super) async fn join_until<F: Future>(
     results
 }
 
+/// Like [`join_until`], but takes the next future only when the one before it is done, or has taken
+/// [`NEW_DISK_WAIT_MAX`].
+pub(super) async fn join_in_order<F: Future>(
+    futures: impl IntoIterator<Item = F>,
+    are_enough: impl Fn(&[Option<F::Output>]) -> bool,
+) -> Vec<Option<F::Output>> {
+    let clock = Context::current().clock;
+    let mut begun = Vec::new();
+    for future in futures {
+        let mut future = Box::pin(future);
+        begun.push(match clock.within(NEW_DISK_WAIT_MAX, &mut future).await {
+            Ok(result) => Either::Left(std::future::ready(result)),
+            Err(_) => Either::Right(future),
+        });
+    }
+    join_until(begun, are_enough).await
+}
+
 #[cfg(test)]
 mod tests {
     use cairn_runtime::sim::SimWorld;
 
-    use super::{Context, Duration, join_until};
+    use super::{Context, Duration, join_in_order, join_until};
 
     /// Waits for directories that answer after these times. Returns how many have answered, and after which time.
     async fn start_with(millis: [u64; 3]) -> (usize, u128) {
@@ -212,6 +234,22 @@ mod tests {
             assert_eq!(start_with([10, 30, 600_000]).await, (2, 530));
             assert_eq!(start_with([2_000, 2_100, 600_000]).await, (2, 3_100));
             assert_eq!(start_with([1_000, 1_900, 2_800]).await, (3, 2_800));
+        });
+    }
+
+    #[test]
+    fn new_directories_are_opened_in_order_and_a_hanging_one_is_left_behind() {
+        SimWorld::run(1, |_| async {
+            let clock = Context::current().clock;
+            let began = clock.now();
+            let clock = &clock;
+            let open = |millis| async move {
+                clock.sleep(Duration::from_millis(millis)).await;
+                (clock.now() - began).as_millis()
+            };
+            let opened = join_in_order([200, 100, 600_000, 100].into_iter().map(open), |_| true).await;
+            assert_eq!(opened, [Some(200), Some(300), None, Some(3_400)]);
+            assert_eq!((clock.now() - began).as_millis(), 3_900);
         });
     }
 }

@@ -28,7 +28,7 @@ use tokio::sync::Notify;
 
 use super::directory_use::{Content, DirectoryUse, ExaminedDirectory, Origin, directory_uses, report};
 use super::disks::{MountOptions, open_disk, prepare_directory};
-use super::examine::{examine_one, in_directory, join_until, make_space_on_all};
+use super::examine::{examine_one, in_directory, join_in_order, join_until, make_space_on_all};
 use super::register;
 use crate::directories;
 
@@ -38,7 +38,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// Pause before a disk that could not be opened is tried again.
 const OPEN_RETRY: Duration = Duration::from_secs(30);
 
-/// Longest wait for the root shard. A starting process also waits this long for each new disk to open.
+/// Longest wait for the root shard.
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// Longest time for each step of closing a disk, whose device may be dead.
@@ -107,9 +107,9 @@ impl LocalDisks {
         let half_are_done = |results: &[Option<_>]| 2 * results.iter().flatten().count() >= results.len();
         let mut results = join_until(known.into_iter().map(begin), half_are_done).await;
         // One after the other, so that the ids of new disks follow the order of the configuration.
-        for directory in new {
-            results.push(context.clock.within(ANSWER_WAIT_MAX, begin(directory)).await.ok());
-        }
+        let has_known = !results.is_empty();
+        let new = join_in_order(new.into_iter().map(begin), |new| has_known || half_are_done(new)).await;
+        results.extend(new);
         let has_none = results.iter().all(Option::is_some) && disks.storage.stores().is_empty();
         for error in results.into_iter().flatten().flatten().filter_map(Result::err) {
             if has_none {
