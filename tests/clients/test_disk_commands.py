@@ -2,6 +2,7 @@
 
 import os
 import shutil
+import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -42,7 +43,19 @@ def wait_for_three_members(server, directories):
     wait_until(is_complete, "the metadata has three voters", 120)
 
 
-def test_all_six_disks_are_replaced_in_turn_under_load(own_server):
+def kill_and_start(server, load):
+    """Kills the server and starts it again. Requests of the load's single writer may fail only while it is down."""
+    assert not load.refusals
+    server.kill()
+    server.start()
+    started = time.monotonic()
+    wait_until(lambda: load.acknowledged_after(started), "a write is acknowledged", 60)
+    load.refusals.clear()
+
+
+def test_all_six_disks_are_replaced_in_turn_under_load(own_server, seeded_random):
+    # Two of the replacements are interrupted, each after a random number of seconds.
+    kills = {number: seeded_random.uniform(0, 3) for number in seeded_random.sample(range(1, 7), 2)}
     server = own_server.start()
     bucket, expected = create_filled_bucket(server)
     with Load(server, bucket, writers=1, sizes=(100, 20_000), retries=4, pause=0.1) as load:
@@ -50,6 +63,9 @@ def test_all_six_disks_are_replaced_in_turn_under_load(own_server):
             shutil.rmtree(unmount([directory])[directory])
             new = server.admin.show("disk", "replace", str(number))
             assert (new["disk"], new["directory"]) == (number + 6, str(directory))
+            if number in kills:
+                time.sleep(kills[number])
+                kill_and_start(server, load)
             repeated = server.admin.show("disk", "replace", str(number))
             assert repeated | {"left_bytes": new["left_bytes"]} == new, "a repeated command changes nothing"
             wait_until_filled(server, new["disk"])

@@ -5,13 +5,25 @@ import json
 import os
 import shutil
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 
-from harness.load import Load, assert_all_read, put_all
+from conftest import new_bucket_name
+from harness.load import FAILURES, Load, assert_all_read, put_all
 from harness.waiting import wait_until
-from test_faults import create_bucket, create_filled_bucket, empty, mount, put_when_possible, unmount, wrong_or_missing
+from test_faults import (
+    LEADERLESS_SECONDS,
+    assert_right_or_503,
+    create_bucket,
+    create_filled_bucket,
+    empty,
+    mount,
+    put_when_possible,
+    unmount,
+    wrong_or_missing,
+)
 
 pytestmark = [
     pytest.mark.faults,
@@ -68,7 +80,7 @@ def test_disks_that_are_mounted_late_are_used_without_a_restart(own_server):
     wait_until(lambda: server.admin.heal_status()["unreadable"], "status names unreadable blobs", 30)
     counted, verified = server.admin.heal_status(), server.admin.show("heal", "verify")
     assert (counted["unreadable"], counted["can_lose"]) == (verified["unreadable"], verified["can_lose"])
-    assert wrong_or_missing(server, bucket, expected)
+    assert_right_or_503(server, bucket, expected)
     mount(aside)
 
     def is_whole():
@@ -170,9 +182,30 @@ def test_a_storage_node_is_held_drained_and_removed(own_cluster):
     assert_all_read(cluster, bucket, expected)
 
 
+def seconds_until_all_take_writes(s3, buckets):
+    """Writes to all buckets at once, and repeats each write until it succeeds. Returns how long the last one took."""
+    began = time.monotonic()
+
+    def write(bucket):
+        while time.monotonic() - began < 3 * LEADERLESS_SECONDS:
+            try:
+                s3.put_object(Bucket=bucket, Key="resumed", Body=b"resumed")
+                break
+            except FAILURES:
+                time.sleep(0.1)
+        return time.monotonic() - began
+
+    with ThreadPoolExecutor(len(buckets)) as pool:
+        return max(pool.map(write, buckets))
+
+
 def test_a_wiped_metadata_node_is_replaced_under_load(own_cluster):
     cluster = own_cluster.start()
     bucket = create_bucket(cluster)
+    # Each bucket lands in a random one of the eight shards. All slow preparations come before the measured time.
+    s3, spread = cluster.s3(), [new_bucket_name("spread") for _ in range(40)]
+    for name in spread:
+        s3.create_bucket(Bucket=name)
     with Load(cluster, bucket, prefix="during", sizes=(100, 30_000)) as load:
         wait_until(lambda: load.count() >= 50, "50 writes are acknowledged", 60)
         victim, other = cluster.processes("metadata")[:2]
@@ -193,8 +226,7 @@ def test_a_wiped_metadata_node_is_replaced_under_load(own_cluster):
 
         wait_until(is_complete, "the new node is up to date in every shard", 120)
         cluster.kill_processes([other])
-        killed = time.monotonic()
-        wait_until(lambda: load.acknowledged_after(killed + 0.5), "a write is acknowledged", 11)
+        assert seconds_until_all_take_writes(s3, spread) <= LEADERLESS_SECONDS
     assert_all_read(cluster, bucket, load.acknowledged)
 
 
