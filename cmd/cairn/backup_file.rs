@@ -1,7 +1,7 @@
-//! The file of a metadata backup: a signature, then encrypted blocks (docs/formats/backup.md).
+//! The file of a metadata backup: magic bytes and a version, then encrypted blocks (docs/formats/backup.md).
 //!
-//! The rows contain small objects and the names of all objects. So gateways encrypt each block before it leaves them.
-//! The encryption also reveals damage and forgery.
+//! The metadata contains the bodies of small objects and the names of all objects. So a gateway encrypts each block
+//! before it sends the block. The encryption also lets a reader detect damaged or forged blocks.
 
 use std::io::{BufRead, ErrorKind, Read as _};
 
@@ -17,7 +17,8 @@ const MAGIC: &[u8; 8] = b"CAIRNBAK";
 const VERSION: u16 = 1;
 const KEY_PURPOSE: &str = "metadata backup";
 
-/// Largest block. A piece has about 1 MiB of rows, and its last row may be as large as a command.
+/// Largest size of an encrypted block. A block holds one `BackupPiece`, which has about 1 MiB of rows. The limit is
+/// much higher, because the last row of a piece may be as large as the largest command to a shard.
 const BLOCK_BYTES_MAX: u32 = 16 << 20;
 
 const CUT_OFF: &str = "the backup is cut off";
@@ -71,7 +72,8 @@ impl<R: BufRead> BackupReader<R> {
         Ok(Self { input, key, header })
     }
 
-    /// Returns `None` at the end of the file. The caller checks that no piece is missing.
+    /// Reads and decrypts the next piece. Returns `None` at the end of the file. The caller must check that no piece is
+    /// missing.
     pub(crate) fn next_piece(&mut self) -> Result<Option<BackupPiece>> {
         if self.input.fill_buf()?.is_empty() {
             return Ok(None);

@@ -50,7 +50,8 @@ fn role_command(role: Role) -> Command {
     // Every user of the machine can read the arguments of a process, so secrets have no flag.
     let keys = keys_of(role).filter(|key| !key.secret);
     Command::new(role.name()).about(about).arg(file_argument()).args(keys.map(|key| {
-        // clap does not read the variable here. `config::resolve` reads it, so that one place decides the precedence.
+        // The help names the environment variable, but clap does not read it. `config::resolve` reads it, so that one
+        // place decides whether a flag, a variable or the file wins.
         let help = match key.default {
             Some(default) if !default.is_empty() => {
                 format!("{} ({}) [env {}, default {default}]", key.purpose, key.value, key.variable())
@@ -102,7 +103,7 @@ fn role_named(name: &str) -> Option<Role> {
 fn resolve(role: Role, matches: &ArgMatches) -> Result<config::Resolved> {
     let flags = keys_of(role)
         .filter_map(|key| {
-            // `config check` and `config print` only have the flag `--config`.
+            // Use `try_get_many`, because `config check` and `config print` do not define these flags.
             let values = matches.try_get_many::<String>(key.name).ok().flatten()?;
             Some((key.name, values.cloned().collect()))
         })

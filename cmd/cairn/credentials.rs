@@ -154,8 +154,8 @@ pub(crate) fn write(directory: &Path, pair: &RootPair) -> Result<PathBuf> {
     Ok(path)
 }
 
-/// Fails if the directory already contains a credentials file. The file may be the only way to access an existing
-/// cluster.
+/// Fails if the directory already contains the file `root-credentials`. That file must not be overwritten, because it
+/// may be the only way to access an existing cluster.
 pub(crate) fn refuse_to_replace(directory: &Path) -> Result<()> {
     let path = directory.join(ROOT_PAIR_FILE);
     if path.exists() {
@@ -170,7 +170,7 @@ pub(crate) fn write_private(path: &Path, text: &str) -> Result<()> {
     let write = || -> std::io::Result<()> {
         let mut new = path.as_os_str().to_owned();
         new.push(".new");
-        // Never write through a symbolic link that somebody has left under this name.
+        // Remove an old file of this name instead of opening it: it could be a symbolic link to another file.
         let _ = std::fs::remove_file(&new);
         let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&new)?;
         file.write_all(text.as_bytes())?;

@@ -9,11 +9,11 @@
 //! peers        in a metadata node: the last known addresses of the other metadata nodes, one on each line
 //! revoked      in a metadata or storage node: the serial numbers of revoked certificates, one on each line
 //! given-up     in a storage node: the ids of the metadata members that a recovery gave up, one on each line
-//! removed      in a metadata node: the number of changes of nodes, and then the removed names, one on each line
+//! removed      in a metadata node: a version number of this list, then the names of removed nodes, one on each line
 //! finishing    in a metadata node: exists while `cairn cluster upgrade finish` is incomplete (see `release.rs`)
-//! given-up-below  in a storage node: a restore has given up all metadata nodes with ids below this one
-//! format       the format number of the data, and a release that knows it (see `release.rs`)
-//! claim        16 random bytes by which the cluster recognises the directory, also before it is a disk
+//! given-up-below  in a storage node: a node id; a restore has given up all metadata nodes with lower ids
+//! format       the format number of the data, and the name of a release that can read it (see `release.rs`)
+//! claim        16 random bytes by which the cluster recognises the directory, even before it is used as a disk
 //! node         16 random bytes by which the cluster recognises the process; all its directories have a copy
 //! added        the directories that `cairn admin disk add` gave to the process, one on each line
 //! ```
@@ -74,7 +74,7 @@ pub(crate) const OWN_NAMES: &[&str] = &[
     ROOT_PAIR_FILE,
 ];
 
-/// Length of a test write: enough to need new blocks of the device.
+/// Length of a test write. It is large enough that the file system must allocate new blocks on the device.
 const TEST_WRITE_BYTES: usize = 1 << 20;
 
 #[derive(Debug, thiserror::Error)]
@@ -96,7 +96,7 @@ pub(crate) fn open(directory: &Path, folder: &str) -> Result<Arc<dyn Disk>> {
     open_with_pool(directory, folder, DISK_POOL_BYTES)
 }
 
-/// Like [`open`], but the disk keeps at most `pool_bytes` of idle buffers.
+/// Like [`open`], but the returned `Disk` keeps at most `pool_bytes` of idle buffers.
 pub(crate) fn open_with_pool(directory: &Path, folder: &str, pool_bytes: usize) -> Result<Arc<dyn Disk>> {
     let path = directory.join(folder);
     std::fs::create_dir_all(&path).with_context(|| format!("cannot create {}", path.display()))?;
@@ -125,12 +125,12 @@ pub(crate) fn has_metadata(directory: &Path) -> Result<bool> {
     Ok(directory.join(METADATA).join("metadata.identity").try_exists()?)
 }
 
-/// Returns the addresses at which a metadata node last knew its peers.
+/// Returns the last known addresses of the other metadata nodes.
 pub(crate) fn known_peers(directory: &Path) -> Result<BTreeSet<Address>> {
     read_lines(&directory.join(PEERS))
 }
 
-/// Returns the revoked certificates and removed names that are stored in a directory.
+/// Returns the revoked certificates and the names of removed nodes that are stored in a directory.
 pub(crate) fn known_refusals(directory: &Path) -> Result<Refusals> {
     let lines: BTreeSet<String> = read_lines(&directory.join(REMOVED))?;
     Ok(Refusals {
@@ -140,14 +140,15 @@ pub(crate) fn known_refusals(directory: &Path) -> Result<Refusals> {
     })
 }
 
-/// Stores the revoked certificates and the removed names.
+/// Stores the revoked certificates and the names of removed nodes.
 pub(crate) fn keep_refusals(directory: &Path, refusals: &Refusals) -> Result<()> {
     keep_revocations(directory, &refusals.revoked)?;
     let names: String = refusals.removed.iter().map(|identity| identity.dns_name() + "\n").collect();
     credentials::write_private(&directory.join(REMOVED), &format!("{}\n{names}", refusals.node_changes))
 }
 
-/// Adds to the stored revocations. None is dropped, because the root shard may forget some in a recovery.
+/// Adds `serials` to the file `revoked`. No entry is ever dropped from the file, because the root shard may lose
+/// revocations in a recovery.
 pub(crate) fn keep_revocations(directory: &Path, serials: &BTreeSet<Serial>) -> Result<()> {
     let path = directory.join(REVOKED);
     let stored = read_lines(&path)?;
@@ -158,7 +159,7 @@ pub(crate) fn keep_revocations(directory: &Path, serials: &BTreeSet<Serial>) -> 
     credentials::write_private(&path, &lines)
 }
 
-/// Returns the metadata members that a storage node knew as given up before its restart.
+/// Returns the ids in a storage node's file `given-up`: the metadata members that are permanently excluded.
 pub(crate) fn known_given_up(directory: &Path) -> Result<BTreeSet<NodeId>> {
     let ids: BTreeSet<u64> = read_lines(&directory.join(GIVEN_UP))?;
     Ok(ids.into_iter().map(NodeId).collect())
@@ -193,7 +194,8 @@ pub(crate) fn read_lines<T: FromStr + Ord>(path: &Path) -> Result<BTreeSet<T>> {
     Ok(String::from_utf8_lossy(&bytes).lines().filter_map(|line| line.parse().ok()).collect())
 }
 
-/// Writes the addresses of a metadata node's peers, so that the node finds them when all its first contacts are gone.
+/// Stores the addresses of the other metadata nodes. The node can then find them even if all addresses in its setting
+/// `metadata` are out of date.
 pub(crate) fn keep_peers(directory: &Path, peers: &BTreeSet<Address>) -> Result<()> {
     if known_peers(directory)? == *peers {
         return Ok(());
@@ -202,15 +204,16 @@ pub(crate) fn keep_peers(directory: &Path, peers: &BTreeSet<Address>) -> Result<
     credentials::write_private(&directory.join(PEERS), &lines.join("\n"))
 }
 
-/// Renames the folders of a metadata member that an operator has given up, so that a new member can take its place
-/// here. The old member never runs again.
+/// Renames the folders of a metadata member that an operator has given up, so that a new member can be created in this
+/// directory. The old member never runs again.
 pub(crate) fn set_metadata_aside(directory: &Path, member: NodeId) -> Result<()> {
     rename_metadata(directory, &format!("of-member-{}", member.0))
 }
 
 /// Appends `suffix` to the names of a member's folders.
 pub(crate) fn rename_metadata(directory: &Path, suffix: &str) -> Result<()> {
-    // The folder with the identity moves last, so that the next start finishes the work after a crash.
+    // Rename `METADATA` last, because it holds the identity file. After a crash between the two renames, the next start
+    // still finds the member, and finishes the work.
     for folder in [ROWS, METADATA] {
         let (from, to) = (directory.join(folder), directory.join(format!("{folder}-{suffix}")));
         if from.exists() {
@@ -239,7 +242,7 @@ pub(crate) fn claim(directory: &Path, entropy: &Entropy) -> Result<Bytes> {
     Ok(claim)
 }
 
-/// Returns the claim of the process that used a directory last.
+/// Returns the claim (the identifying random bytes) of the process that used this directory last.
 pub(crate) fn known_node_claim(directory: &Path) -> Result<Option<Bytes>> {
     read_claim(&directory.join(NODE))
 }
@@ -252,7 +255,7 @@ pub(crate) fn keep_node_claim(directory: &Path, claim: &Bytes) -> Result<()> {
     credentials::write_private(&directory.join(NODE), &hex(claim))
 }
 
-/// Reads the list of added directories that `directory` keeps.
+/// Reads the file `added` in `directory`. It lists the directories that `cairn admin disk add` gave to the process.
 pub(crate) fn added_directories(directory: &Path) -> Result<Vec<PathBuf>> {
     let path = directory.join(ADDED);
     match std::fs::read_to_string(&path) {
@@ -270,7 +273,8 @@ pub(crate) fn keep_added_directories(directory: &Path, added: &[PathBuf]) -> Res
     credentials::write_private(&directory.join(ADDED), &lines)
 }
 
-/// Returns the name of any file or folder in a directory; `None` if it is as empty as a new file system.
+/// Returns the name of one file or folder in a directory, or `None` if the directory is empty. Ignores `lost+found` and
+/// a file left over from `test_write`.
 pub(crate) fn first_file(directory: &Path) -> Result<Option<OsString>> {
     let mut names = std::fs::read_dir(directory)?.map(|entry| entry.map(|entry| entry.file_name()));
     Ok(names.find(|name| !name.as_ref().is_ok_and(|name| name == "lost+found" || name == TEST_FILE)).transpose()?)
@@ -279,7 +283,7 @@ pub(crate) fn first_file(directory: &Path) -> Result<Option<OsString>> {
 /// Writes a file, syncs it and deletes it.
 pub(crate) fn test_write(directory: &Path) -> Result<()> {
     let path = directory.join(TEST_FILE);
-    // Never write through a symbolic link that somebody has left under this name.
+    // Remove an old file of this name instead of opening it: it could be a symbolic link to another file.
     let _ = std::fs::remove_file(&path);
     let mut file = std::fs::File::create_new(&path)?;
     let written = file.write_all(&vec![0xA5; TEST_WRITE_BYTES]).and_then(|()| file.sync_all());

@@ -22,7 +22,8 @@ use crate::directories::hex;
 use crate::roles::register;
 use crate::root_key;
 
-/// Number of the region. It breaks ties between versions that two regions wrote in the same millisecond.
+/// The number that identifies the region. It decides the order of versions that two regions wrote in the same
+/// millisecond.
 const REGION_NUMBER: RegionNumber = RegionNumber(1);
 
 /// One of the first metadata nodes of a new cluster.

@@ -4,8 +4,9 @@
 //! `1 0.1.0`. A process reads this file before it opens anything else in the directory. The line never changes its
 //! layout, because the oldest release must understand the file of the newest.
 //!
-//! A metadata node marks its directory before the cluster has the new format. Until then it also keeps the cluster's
-//! format in the file `finishing`, so that the release after the next cannot start there.
+//! During `cairn cluster upgrade finish`, a metadata node writes the new format N + 1 into the file `format` while the
+//! cluster still has format N. Until the cluster has N + 1, the node also keeps the number N in the file `finishing`.
+//! This file stops a release with format N + 2 from starting there, which would skip a format.
 
 use std::io::ErrorKind;
 use std::path::Path;
@@ -22,7 +23,8 @@ use crate::{credentials, directories};
 pub(crate) const FORMAT_FILE: &str = "format";
 const FINISHING_FILE: &str = "finishing";
 
-/// Returns the release that this process acts as. An optimised build always acts as itself.
+/// Returns the release that this process acts as. Tests can make a debug build act as the next release. An optimised
+/// build ignores their variable.
 pub(crate) fn own() -> Release {
     #[cfg(debug_assertions)]
     match std::env::var("TEST_CAIRN_RELEASE").as_deref() {
@@ -66,7 +68,7 @@ pub(crate) fn check_knows(running: &ReleaseInfo, required: &ReleaseInfo) -> Resu
     Ok(())
 }
 
-/// Checks that `running` is at most one format ahead. Only neighbouring releases are made to work together.
+/// Checks that `running` is at most one format ahead of `found`. Only neighbouring releases can work together.
 fn check_skips_nothing(running: &ReleaseInfo, found: FormatNumber) -> Result<(), WrongRelease> {
     if running.format <= found.next() {
         return Ok(());
@@ -82,8 +84,8 @@ pub(crate) fn check_directory(directory: &Path) -> Result<Option<FormatNumber>> 
     Ok(Some(required.format))
 }
 
-/// Durably marks a data directory, so that releases before `required` refuse it. Never lowers a readable mark, and
-/// replaces an unreadable one.
+/// Durably writes the file `format` of a data directory, so that releases before `required` refuse the directory. Never
+/// lowers the number in the file. Replaces a file that cannot be read.
 pub(crate) fn mark_directory(directory: &Path, required: &ReleaseInfo) -> Result<()> {
     if read_mark(directory).ok().flatten().is_some_and(|mark| mark.format >= required.format) {
         return Ok(());
@@ -91,7 +93,8 @@ pub(crate) fn mark_directory(directory: &Path, required: &ReleaseInfo) -> Result
     credentials::write_private(&directory.join(FORMAT_FILE), &format!("{} {}\n", required.format, required.name))
 }
 
-/// Checks that a metadata node of release `running` may open its directory. The node cannot ask the root shard first.
+/// Checks that a metadata node of release `running` may open its directory. The check uses only the files in the
+/// directory, because the root shard may need this node before it can answer.
 pub(crate) fn check_metadata_directory(running: &ReleaseInfo, directory: &Path) -> Result<()> {
     let Some(mark) = read_mark(directory)? else { return Ok(()) };
     check_knows(running, &mark).with_context(|| format!("cannot use {}", directory.display()))?;
@@ -100,7 +103,8 @@ pub(crate) fn check_metadata_directory(running: &ReleaseInfo, directory: &Path) 
     Ok(check_skips_nothing(running, reached)?)
 }
 
-/// Marks the directory of a metadata node, and notes whether the cluster has reached the required format.
+/// Writes the file `format` of a metadata node. Also writes the file `finishing` if the cluster has not reached the
+/// required format yet, and deletes that file otherwise.
 pub(crate) fn mark_metadata_directory(directory: &Path, root: &FormatRow) -> Result<()> {
     let (required, finishing) = (required_by(root), directory.join(FINISHING_FILE));
     if root.format < required.format {
@@ -111,16 +115,17 @@ pub(crate) fn mark_metadata_directory(directory: &Path, root: &FormatRow) -> Res
     mark_directory(directory, &required)
 }
 
-/// Returns the release that the next `finish` leads to. An interrupted `finish` keeps its target, and no format is
-/// skipped.
+/// Returns the release that the next `cairn cluster upgrade finish` leads to. After an interrupted `finish`, this is
+/// the same release as before. It is never more than one format ahead of the cluster.
 pub(crate) fn upgrade_target<'a>(root: &FormatRow, mut running: impl Iterator<Item = &'a ReleaseInfo>) -> ReleaseInfo {
     let required = required_by(root);
     let next = running.find(|release| release.format == root.format.next() && release.format > required.format);
     next.cloned().unwrap_or(required)
 }
 
-/// Returns the release of each process of a node. Gateways may share a name, so each of their sessions counts. A
-/// metadata node registers only some seconds after its start, so its own `answer` is preferred.
+/// Returns the release of each process that runs as this node. Several gateways may share one node name, so the result
+/// has an entry for each of their sessions. A metadata node registers its release only some seconds after its start, so
+/// the status that it has just sent (`answer`) is preferred to its row.
 pub(crate) fn running_on(member: &MemberNode, answer: Option<&NodeStatus>, open: &OpenSessions) -> Vec<ReleaseInfo> {
     if member.row.profile.has_role("gateway") {
         let own = open.sessions.iter().filter(|session| session.row.node == member.node);

@@ -81,6 +81,8 @@ pub(crate) async fn stored_pairs(
     Ok(stored)
 }
 
+/// Stores `pair` as an active key pair of the root account. Of the account's other active keys, the newest
+/// `others_kept` stay active. Returns the ids of the keys that were disabled or deleted.
 async fn store(
     context: &Context,
     client: &MetadataClient,

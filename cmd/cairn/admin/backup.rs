@@ -18,28 +18,30 @@ use super::arguments::{api_command, lose_argument};
 use super::show::{OutputFormat, fields, table};
 use super::signed_client::SignedClient;
 
-/// Asks for the next bytes of a backup file. Any gateway can continue a backup.
+/// Asks for the next bytes of a backup file. The request holds all state of the download, so any gateway can answer it.
 #[derive(Serialize, Deserialize, Default)]
 pub(crate) struct ReadBackup {
     /// The id of the backup; `None` begins a new one.
     pub(crate) backup: Option<String>,
+    /// The number of the piece to read from each shard, counted from 0. A shard is copied in pieces of about 1 MiB.
     pub(crate) piece: u64,
-    /// The unfinished shards, each with the node that it is copied from.
+    /// The shards that are not fully copied yet, as pairs of a shard id and the id of the node that it is read from.
     pub(crate) sources: Vec<(u32, u64)>,
 }
 
 #[derive(Serialize, Deserialize)]
 pub(crate) struct BackupBytes {
     pub(crate) base64: String,
-    /// `None` at the end of the file.
+    /// The request for the following bytes. `None` at the end of the file.
     pub(crate) next: Option<ReadBackup>,
 }
 
-/// Takes one step of comparing the metadata with the disks.
+/// Asks for one step of the check that compares the restored metadata with the fragments on the disks. The fields say
+/// where the step begins.
 #[derive(Serialize, Deserialize, Default)]
 pub(crate) struct CheckRestore {
     pub(crate) shards_done: usize,
-    /// A position in the next shard, in base64.
+    /// The position after which the check continues in the first unfinished shard, in base64.
     pub(crate) after: String,
 }
 
@@ -66,7 +68,7 @@ pub(crate) struct LostLine {
     pub(crate) upload: Option<String>,
 }
 
-/// Allows fragments to be deleted again.
+/// Finishes a restore. Between the restore and this request, the cluster deletes no fragments.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct FinishRestore {}
 

@@ -8,7 +8,7 @@ use serde_json::{Map, Value};
 use super::show::OutputFormat;
 use super::signed_client::SignedClient;
 
-/// Runs a round of garbage collection. The answer has one number for each kind of work, such as `fragments_deleted`.
+/// Runs one pass of the garbage collector. The answer has a count for each kind of work, such as `fragments_deleted`.
 #[derive(Serialize, Deserialize)]
 struct CollectNow {}
 

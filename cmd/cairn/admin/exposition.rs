@@ -67,7 +67,7 @@ fn add_disk(disk: &DiskLine, out: &mut Samples) {
     let labels: [(_, &dyn Display); 2] = [("disk", &disk.disk), ("node", &disk.node)];
     let is_active = disk.state == "active" && disk.missing_bytes == 0;
     out.add("cairn_disk_active", &[labels[0], labels[1], ("state", &disk.state)], is_active.into());
-    // The status page shows zeros for an unreachable disk, but the real values are unknown.
+    // Omit the sizes of an unreachable disk. The status page shows zeros for it, but the real values are unknown.
     if matches!(disk.state.as_str(), "down" | "missing") {
         return;
     }
@@ -80,7 +80,8 @@ fn add_disk(disk: &DiskLine, out: &mut Samples) {
 }
 
 fn add_shard(shard: &ShardLine, out: &mut Samples) {
-    // Without a majority there is no election, so the survivors go on naming the last leader.
+    // `shard.leader` alone is not enough. A shard that has lost its majority holds no election, so its remaining
+    // members still report the last leader.
     let working = || shard.members.iter().filter(|member| member.failure.is_none());
     let has_majority = 2 * working().count() > shard.members.len();
     let has_leader = has_majority && working().any(|member| Some(member.node) == shard.leader);

@@ -23,21 +23,22 @@ pub(crate) struct HealPage {
     pub(super) nodes: Vec<NodeSummary>,
     /// Number of blobs that cannot be read now. `None` if the number is unknown because a shard did not answer.
     unreadable: Option<u64>,
-    /// Counts of readable blobs below full redundancy. The key is how many more fragments such a blob can lose.
+    /// Counts of the readable blobs below full redundancy. An entry `1 => 500` means that 500 blobs can each lose one
+    /// more fragment and stay readable.
     can_lose: Option<BTreeMap<u8, u64>>,
     /// Shards that did not answer.
     silent_shards: Vec<u32>,
     shards: u64,
     /// The lowest number of live voters in any shard. `None` if unknown.
     fewest_voters: Option<u64>,
-    /// Whether a shard lacks a voter that a free metadata node can give it.
+    /// Whether a shard has too few voters, and a free metadata node will become its new voter.
     awaits_voter: bool,
     places_not_whole: u64,
     rebuilt_bytes: u64,
     left_bytes: u64,
     bytes_per_second: u64,
     left_seconds: Option<u64>,
-    /// Problems that hold up the rebuilding, with advice for the operator.
+    /// Problems that block the rebuilding, with advice for the operator.
     notices: Vec<String>,
     /// Blobs that cannot be rebuilt.
     stuck: Vec<StuckLine>,
@@ -52,7 +53,7 @@ pub(super) struct DiskSummary {
     pub(super) directory: String,
     /// `active`, `draining`, `fenced` or `removed`.
     pub(super) state: String,
-    /// `None` unless the disk is missing.
+    /// Minutes since the disk went missing. `None` if the disk is not missing.
     pub(super) missing_minutes: Option<u64>,
     pub(super) takes_writes: bool,
     pub(super) capacity_bytes: u64,
@@ -80,10 +81,11 @@ pub(super) struct NodeSummary {
 
 #[derive(Serialize, Deserialize, Debug)]
 struct StuckLine {
-    /// Bucket, key and version are shown only to administrators.
+    /// The bucket of the object that the blob belongs to. Only administrators and operators may read this page, so the
+    /// server always sets `bucket` and `key`.
     bucket: Option<String>,
     key: Option<String>,
-    /// Absent for a part of an open upload, and for an object that was renamed.
+    /// The object's version id. `None` for a part of an open upload, and for an object that was renamed.
     version: Option<String>,
     blob: String,
     reason: String,
@@ -307,7 +309,8 @@ fn blobs(page: &HealPage) -> String {
     };
     let all = unreadable + can_lose.values().sum::<u64>();
     if all == 0 {
-        // An operator who reads 0 pulls the next disk.
+        // Print 0 only if no shard is waiting for a new voter. An operator who reads 0 assumes that it is safe to take
+        // out the next disk.
         let voters = match page.fewest_voters {
             _ if page.awaits_voter => return "not healed yet: a shard of the metadata lacks a voter\n".to_owned(),
             None => return "not known to be healed: the voters of a shard are not counted yet\n".to_owned(),

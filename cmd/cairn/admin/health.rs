@@ -1,7 +1,7 @@
-//! Answers the health checks of load balancers, Kubernetes and scripts. A refusal has its reason in the body.
+//! Answers the health checks of load balancers, Kubernetes and scripts. If a check fails, the body gives the reason.
 //!
-//! Anybody may send these checks, so they must be cheap. Questions about this process are answered from memory. For
-//! questions about the cluster, all callers share one survey.
+//! Anybody may send these checks, so they must be cheap. Checks of this process are answered from memory. A check of
+//! the cluster needs a survey, which asks every node for its state. All callers share the result of one survey.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -27,7 +27,7 @@ pub(crate) enum Probe {
     Live,
     /// The process has started, and reaches the metadata.
     Serving,
-    /// The process serves, and has caught up.
+    /// Like `Serving`, and the role sees no reason to wait. For example, a metadata node lags behind no leader.
     Ready,
     /// The cluster accepts writes.
     Cluster,
@@ -38,7 +38,8 @@ pub(crate) enum Probe {
 impl Probe {
     /// Returns the probe that a request to the admin port asks for.
     pub(super) fn of(uri: &Uri) -> Option<Self> {
-        // A misspelt value of `maintenance` must not select the weaker check of the cluster.
+        // Anything but `maintenance=false` selects `Maintenance`. Otherwise a typing error would select the weaker
+        // check `Cluster`, which may pass although the node must not stop.
         let is_maintenance = |pair: &str| pair.starts_with("maintenance") && pair != "maintenance=false";
         match uri.path().strip_prefix("/health/")? {
             "live" => Some(Self::Live),
@@ -55,6 +56,7 @@ impl Probe {
 #[derive(Clone, Default)]
 pub(crate) struct Readiness(Arc<State>);
 
+/// Returns the reason why the process is not ready, or `None` if there is no such reason.
 type Obstacle = Box<dyn Fn() -> Option<String> + Send>;
 
 #[derive(Default)]
@@ -120,7 +122,8 @@ impl Readiness {
     }
 
     fn why_not_ready(&self) -> Option<String> {
-        // Roles set their obstacle before they count as started, so the obstacle must be read last.
+        // Read `started` first and the obstacle second, because roles set them in the opposite order. Otherwise this
+        // call could see `started`, miss the obstacle, and wrongly report the process as ready.
         let not_serving = self.why_not_serving();
         self.0.obstacle.lock().as_ref().and_then(|obstacle| obstacle()).or(not_serving)
     }
@@ -144,7 +147,7 @@ mod tests {
     use super::{Arc, ClusterVerdict, Context, Duration, Mutex, NodeId, Probe, Readiness, StatusSource};
     use crate::admin::{HealPage, StatusPage};
 
-    /// Counts its surveys. Each takes a second.
+    /// A fake cluster that counts how often it is surveyed. Each survey takes a second.
     #[derive(Default)]
     struct SlowCluster(Mutex<u32>);
 

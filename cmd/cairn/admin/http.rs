@@ -31,7 +31,8 @@ pub(crate) struct Endpoint {
 struct Tls {
     config: Arc<ClientConfig>,
     host: ServerName<'static>,
-    /// Set for an operator, whose handshake accepts any certificate of the cluster.
+    /// The revoked certificates and removed nodes to check the server against. Set only with an operator's certificate:
+    /// in that case the TLS handshake itself accepts any certificate of the cluster.
     refusals: Option<Refusals>,
 }
 
@@ -118,8 +119,8 @@ impl Endpoint {
     }
 }
 
-/// Fails if the server is revoked or removed. A command also needs a gateway, because another node could read the
-/// secrets in the command, and pretend to perform it.
+/// Fails if the server's certificate is revoked or its node was removed. For any request but GET, also fails unless the
+/// server is a gateway. A node of another role could read the secrets in the request, and only pretend to perform it.
 fn check_server(session: &ClientConnection, refusals: &Refusals, request: &Request<'_>) -> Result<()> {
     let certificate =
         session.peer_certificates().unwrap_or_default().first().context("the server has no certificate")?;

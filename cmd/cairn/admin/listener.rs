@@ -1,7 +1,8 @@
 //! The admin listener: health checks, metrics, status and the admin API.
 //!
-//! Only health and metrics are open. All other requests need an administrator's signature or an operator's certificate,
-//! even on 127.0.0.1: web pages in an operator's browser can send requests to this port too.
+//! Only the health checks and the metrics need no authentication. All other requests need an administrator's signature
+//! or an operator's certificate. This is so even on 127.0.0.1, because web pages in an operator's browser can send
+//! requests to this port too.
 
 use std::collections::BTreeMap;
 use std::future::ready;
@@ -32,7 +33,7 @@ pub(crate) struct AdminListener {
     pub(crate) status: Arc<dyn StatusSource>,
     /// The jobs of this process, keyed by a URL path such as `heal/verify`. Metadata and storage nodes run none.
     pub(crate) jobs: BTreeMap<&'static str, Job>,
-    /// `None` in metadata and storage nodes.
+    /// The admin API for accounts, access keys, disks and so on. `None` in metadata and storage nodes.
     pub(crate) api: Option<AdminApi>,
 }
 
@@ -51,8 +52,8 @@ impl AdminListener {
         Ok(Arc::new(AdminPort::new(context.clock.clone(), listener, tls)))
     }
 
-    /// Runs a step of the start that may take long. Meanwhile the process counts as live, and all other requests get
-    /// 503 with `reason`.
+    /// Runs `step`, a part of the process's startup that may take long. Meanwhile `/health/live` answers 200, and all
+    /// other requests get 503 with `reason`.
     pub(crate) async fn refuse_during<T>(
         context: &Context,
         port: &Arc<AdminPort>,
@@ -86,7 +87,8 @@ impl AdminListener {
 /// Finds the answer for each path. `docs/security.md` has the same list.
 struct Routes {
     listener: AdminListener,
-    /// Every process shows metrics of its own. Gateways add the metrics of the whole cluster.
+    /// The metrics of the whole cluster, which gateways and `cairn server` show in addition to their own metrics.
+    /// `None` in metadata and storage nodes.
     cluster_metrics: Option<ClusterMetrics>,
     status_pages: StatusPages,
 }
@@ -162,7 +164,8 @@ struct StatusPages {
 }
 
 impl StatusPages {
-    /// Answers with a page whose scan began after this call. Waiting requests share the next page.
+    /// Answers with a page whose scan began after this call did. So all requests that arrive during one scan wait for
+    /// the next scan, and share its page.
     async fn answer(&self) -> Response<Bytes> {
         let asked = self.clock.now();
         let mut last = self.last.lock().await;

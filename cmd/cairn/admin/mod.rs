@@ -109,7 +109,8 @@ pub(crate) fn command() -> Command {
                 .subcommand(
                     api_command("remove", "Takes a metadata node out of all shards, after others have taken its place")
                         .arg(member.help("number of the node in `cairn admin metadata list`"))
-                        // `CAIRN_DATA` is also set beside a running server, so only the flag selects the offline way.
+                        // Ignore `CAIRN_DATA` here. `--data` makes the command work on the files of a stopped server,
+                        // and the variable is often set where a server is running.
                         .arg(data().env(None).long_help(
                             "data directories of a stopped `cairn server`, whose member is given up for good. The next \
                              start replaces it",
@@ -186,7 +187,8 @@ fn data(matches: &ArgMatches) -> Result<Vec<PathBuf>> {
     Ok(data)
 }
 
-/// Fails if root is about to write in another user's directory. The server could not open the new files.
+/// Fails if this command runs as the Unix user root and a directory belongs to another user. The server runs as that
+/// user, and could not open files that root has created.
 fn refuse_root(data: &[PathBuf]) -> Result<()> {
     for directory in data {
         let uid = directory.metadata().map_or(0, |metadata| metadata.uid());

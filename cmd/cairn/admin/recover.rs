@@ -3,7 +3,8 @@
 //!
 //! These steps are never automatic. Recovery loses any change that was stored only on the missing members, and only a
 //! person can know that those members will not return. At the next start the remaining member leads all shards, and new
-//! members are added. If several members remain, each shard without a majority continues on its own survivor.
+//! members are added. If several members remain, each shard that has lost its majority continues on the survivor with
+//! the newest log of that shard.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -31,12 +32,16 @@ struct Member {
     node: NodeId,
     /// Shards that the member has finished copying.
     shards: Vec<ShardId>,
+    /// The other members that this member has marked as given up.
     given_up: Vec<NodeId>,
+    /// After a restore from a backup: all members with lower ids are given up too.
     given_up_below: NodeId,
+    /// Why the member is quarantined, for example because its log is damaged. `None` if it is undamaged.
     quarantine: Option<String>,
 }
 
 impl Member {
+    /// Returns whether the member has all data shards and the root shard.
     fn has_all_shards(&self) -> bool {
         self.shards.len() > DATA_SHARDS as usize
     }
@@ -89,6 +94,7 @@ pub(crate) fn recover(data: &[PathBuf], output: OutputFormat) -> Result<()> {
     })
 }
 
+/// Recovers from several members. Each shard that has no majority among `survivors` continues on a single one of them.
 async fn recover_each_shard(context: &Context, survivors: &[&Member], output: OutputFormat) -> Result<()> {
     let files = survivors.iter().map(|member| open_files(&member.data_directory)).collect::<Result<_>>()?;
     let recovered = recover_shards(context, files).await.context("the recovery is unfinished: run it again")?;
@@ -154,7 +160,8 @@ async fn members(context: &Context, data: &[PathBuf]) -> Result<Vec<Member>> {
     Ok(members)
 }
 
-/// Returns `data` and the directories that `cairn admin disk add` gave to the server. These may hold members too.
+/// Returns the directories in `data`, plus those that were added with `cairn admin disk add`. An added directory may
+/// hold a member too.
 pub(super) fn with_added_directories(data: &[PathBuf]) -> BTreeSet<PathBuf> {
     let added = data.iter().flat_map(|directory| directories::added_directories(directory).unwrap_or_default());
     added.chain(data.iter().filter_map(|directory| std::path::absolute(directory).ok())).collect()
@@ -185,8 +192,8 @@ fn not_given_up(members: &[Member]) -> Vec<&Member> {
     members.iter().filter(|member| member.node >= first && !given_up.contains(&member.node)).collect()
 }
 
-/// Returns the undamaged members if their shards must be combined, and `None` if [`survivor`] decides. Fails if a
-/// shard is missing.
+/// Decides whether the recovery must combine the shards of several members. If so, returns the undamaged members, or
+/// fails if some shard is on none of them. Returns `None` if [`survivor`] is to choose a single member instead.
 fn partial_survivors(members: &[Member]) -> Result<Option<Vec<&Member>>> {
     let mut present = not_given_up(members);
     if present.is_empty() || (present.iter().any(|member| member.has_all_shards()) && !should_combine(&present)) {
@@ -209,8 +216,8 @@ fn partial_survivors(members: &[Member]) -> Result<Option<Vec<&Member>>> {
     Ok(Some(present))
 }
 
-/// Returns whether several undamaged members have all shards between them, and at most one has all by itself. That
-/// member may lag behind the others, so it must not continue alone.
+/// Returns whether several undamaged members together have all shards, while at most one of them has all shards by
+/// itself. Such a complete member must not continue alone, because the others may have newer changes.
 fn should_combine(present: &[&Member]) -> bool {
     let usable = || present.iter().filter(|member| member.quarantine.is_none() && !member.shards.is_empty());
     let shards: BTreeSet<&ShardId> = usable().flat_map(|member| &member.shards).collect();

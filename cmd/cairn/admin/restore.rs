@@ -61,11 +61,12 @@ pub(super) fn run(matches: &ArgMatches, data: &[PathBuf]) -> Result<()> {
             );
         }
         let node = build(&context, backup, &target, member).await?;
-        // Look again: a process may have been started meanwhile.
+        // Call `old_members` again, because a process may have been started during the build.
         for old in old_members(&header, data).await?.iter().chain([&target]) {
             directories::rename_metadata(old, &format!("before-restore-{}", node.0))?;
         }
-        // The folder with the identity moves last.
+        // Move `METADATA` last. It holds the member's identity file, and the member counts as present as soon as that
+        // file is there.
         for name in [ROWS, METADATA] {
             std::fs::rename(target.join(RESTORING).join(name), target.join(name))?;
             folder.sync_all()?;
@@ -80,7 +81,7 @@ pub(super) fn run(matches: &ArgMatches, data: &[PathBuf]) -> Result<()> {
     Ok(())
 }
 
-/// Returns the directory for the new member, and the member's registration.
+/// Returns the directory for the new member, and the values with which the member is registered in the cluster.
 async fn choose_target(
     context: &Context,
     header: &BackupHeader,
@@ -107,7 +108,8 @@ async fn choose_target(
     let disk = examined.iter().find(|one| one.cluster().is_some());
     let disk = disk.context("none of these directories is a disk of the server: mount the disks, or correct --data")?;
     let directory = PathBuf::from(disk.path());
-    // The server finds the disk of a member by the beginning of the member's claim.
+    // A claim is the random bytes that identify a disk or a node. The member's claim must begin with the claim of its
+    // directory, because the server uses this prefix to find the disk that the member lives on.
     let claim = [&directories::claim(&directory, &context.entropy)?[..], &random].concat().into();
     Ok((directory.clone(), RestoredMember { profile: roles::member_profile(&directory), claim }))
 }
@@ -150,7 +152,8 @@ async fn build(
         Ok(restore.finish(context, member).await?)
     }
     .await;
-    // An interrupted restore may have moved half of its files. Then the folder must stay as a warning.
+    // Clean up after a failure, unless an earlier restore was interrupted. That restore may have moved only half of its
+    // files, so the folder must stay: it keeps a process from starting with an empty member.
     if built.is_err() && !was_interrupted {
         let _ = std::fs::remove_dir_all(&staging);
     }

@@ -34,8 +34,8 @@ pub(super) fn command() -> Command {
         .arg(json_argument())
 }
 
-/// With `--data` the command opens the metadata itself, so the server must be stopped. With `--metadata` it asks
-/// running nodes.
+/// Adds a new key pair to the root account and prints it. With `--data`, the command opens the metadata files itself,
+/// so the server must be stopped. With `--metadata`, it asks running nodes.
 pub(super) fn run(matches: &ArgMatches) -> Result<()> {
     let is_offline = is_offline(matches)?;
     let source = ClusterKeySource::of(matches)?;

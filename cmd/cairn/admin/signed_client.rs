@@ -1,4 +1,4 @@
-//! Calls the admin API with requests that carry an administrator's signature or an operator's certificate.
+//! Calls the admin API. Each request is authenticated by an administrator's signature or an operator's certificate.
 
 use anyhow::{Context as _, Result, bail};
 use cairn_gateway::admin::{AdminFailure, Operation, PATH_PREFIX, SERVICE};
@@ -21,7 +21,7 @@ const REGION: &str = "us-east-1";
 
 pub(super) struct SignedClient {
     endpoint: Endpoint,
-    /// `None` if the connection shows an operator's certificate instead.
+    /// Signs requests with the administrator's key pair. `None` if an operator's certificate is used instead.
     signer: Option<Signer>,
     clock: Clock,
 }
@@ -44,7 +44,7 @@ impl SignedClient {
         self.send(&Method::POST, O::PATH, &serde_json::to_vec(operation).context("cannot write the request")?)
     }
 
-    /// Returns the page `status` or `heal`.
+    /// Fetches a JSON page from the admin listener. `name` is `status` or `heal`.
     pub(super) fn page<T: DeserializeOwned>(&self, name: &str) -> Result<T> {
         self.send(&Method::GET, name, b"")
     }

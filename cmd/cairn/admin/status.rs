@@ -15,7 +15,8 @@ pub(crate) trait StatusSource: Send + Sync + 'static {
     /// Returns the healer's summary.
     async fn heal(&self) -> Result<HealPage, MetadataError>;
 
-    /// Asks all nodes whether writes are possible, and whether the cluster can do without the node `leaving`.
+    /// Surveys all nodes to find out whether the cluster accepts writes. If `leaving` is set, also checks whether that
+    /// node may stop now.
     async fn verdict(&self, leaving: Option<NodeId>) -> ClusterVerdict;
 }
 
@@ -24,24 +25,25 @@ pub(crate) trait StatusSource: Send + Sync + 'static {
 pub(crate) enum ClusterVerdict {
     Fine,
     Unavailable(String),
-    /// Writes are possible, but the node must stay.
+    /// The cluster accepts writes, but the node that was asked about must not stop now.
     NodeNeeded(String),
 }
 
 /// The status of a cluster. A count is `None` if it is unknown because a shard did not answer.
 #[derive(Serialize, Deserialize, Default, Debug)]
 pub(crate) struct StatusPage {
-    /// Absent before the cluster is created.
+    /// The id of the cluster. `None` before the cluster is created.
     pub(crate) cluster: Option<String>,
     pub(crate) region: Option<String>,
     pub(crate) nodes: Vec<NodeLine>,
     pub(crate) disks: Vec<DiskLine>,
     pub(crate) shards: Vec<ShardLine>,
-    /// Absent while the cluster map cannot be read.
+    /// The numbers of placement groups. `None` while the cluster map cannot be read.
     pub(crate) groups: Option<GroupCounts>,
-    /// Versions and parts below full redundancy, counted exactly.
+    /// Number of versions and parts whose rows list a fragment as missing, counted exactly.
     pub(crate) degraded_versions: Option<u64>,
-    /// Blobs below full redundancy, counted exactly.
+    /// Number of blobs below full redundancy, including those with a fragment on a missing disk. The number comes from
+    /// the healer's summary.
     pub(crate) degraded_blobs: Option<u64>,
     /// Deleted objects and parts whose space is still to be freed.
     pub(crate) garbage_rows: Option<u64>,
@@ -50,7 +52,7 @@ pub(crate) struct StatusPage {
     /// Shards whose members have written different rows for the same commands.
     #[serde(default)]
     pub(crate) diverged_shards: Vec<u32>,
-    /// Present while an upgrade is unfinished.
+    /// The upgrade to a new release that is under way. `None` if there is none.
     pub(crate) upgrade: Option<UpgradeLine>,
 }
 
@@ -60,7 +62,7 @@ pub(crate) struct NodeLine {
     pub(crate) name: String,
     /// The roles, separated by spaces.
     pub(crate) role: String,
-    /// Empty for a metadata member inside `cairn server`, which has no network address.
+    /// The node's network address. Empty for a metadata member inside `cairn server`, which has none.
     pub(crate) address: String,
     pub(crate) up: bool,
 }
@@ -98,7 +100,7 @@ pub(crate) struct GroupCounts {
 
 #[derive(Serialize, Deserialize, Debug)]
 pub(crate) struct ShardLine {
-    /// 0 is the root shard.
+    /// The id of the shard; 0 is the root shard.
     pub(crate) shard: u32,
     pub(crate) leader: Option<u64>,
     pub(crate) members: Vec<MemberLine>,
@@ -113,7 +115,8 @@ pub(crate) struct MemberLine {
     /// calculated.
     #[serde(default)]
     pub(crate) failure: Option<String>,
-    /// Whether the member still starts, or lacks many entries. Its node is not ready then.
+    /// Whether the member is still starting, or lags many log entries behind its leader. If so, its node fails the
+    /// health check `ready`.
     #[serde(default)]
     pub(crate) is_catching_up: bool,
 }
@@ -122,6 +125,6 @@ pub(crate) struct MemberLine {
 pub(crate) struct UpgradeLine {
     /// The new release.
     pub(crate) release: String,
-    /// False once `cairn cluster upgrade finish` has begun.
+    /// Whether the cluster can still return to the old release. False once `cairn cluster upgrade finish` has begun.
     pub(crate) can_roll_back: bool,
 }

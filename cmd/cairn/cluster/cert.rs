@@ -196,14 +196,16 @@ fn revoke(matches: &ArgMatches) -> Result<()> {
     })
 }
 
-/// Adds a serial number to the file `revoked` in the operator's folder, which all commands read. The folder may be
-/// read-only, and the revocation holds anyway.
+/// Adds a serial number to the file `revoked` in the folder of the operator's certificate. Later commands that use this
+/// folder then refuse the revoked certificate. A failure is only printed: the folder may be read-only, and the cluster
+/// has stored the revocation anyway.
 fn note_for_operator(matches: &ArgMatches, serial: &Serial) {
     if let Err(error) = directories::keep_revocations(operator_folder(matches), &[serial.clone()].into()) {
         eprintln!("the revocation is not noted beside your certificate: {error:#}");
     }
 }
 
+/// Sends every revocation in the operator's file `revoked` to the cluster again. A recovery may have lost some of them.
 fn revoke_again(matches: &ArgMatches) -> Result<()> {
     let folder = operator_folder(matches);
     let noted = directories::known_refusals(folder)?.revoked;
@@ -245,7 +247,7 @@ async fn submit_revocation(
 fn refused(matches: &ArgMatches) -> Result<()> {
     let peers = with_cluster(matches, async |client, deadline| {
         let mut refusals = known_peers(&register::roster(client, deadline).await?).refusals;
-        // After a recovery, the nodes may know of revocations that the root shard has lost.
+        // Also ask each metadata node. After a recovery, a node may know of revocations that the root shard has lost.
         for (_, status) in client.status(cairn_runtime::Context::current().clock.now() + STATUS_WAIT_MAX).await {
             refusals.revoked.extend(status.unwrap_or_default().refusals().revoked);
         }
@@ -256,7 +258,8 @@ fn refused(matches: &ArgMatches) -> Result<()> {
     Ok(())
 }
 
-/// Registers a new node without an address. The next empty node with this name takes its place.
+/// Lets the name of a removed node be used again, by registering a placeholder node with this name and no address. The
+/// next empty node that starts with this name takes over the placeholder.
 fn readmit(matches: &ArgMatches) -> Result<()> {
     with_cluster(matches, async |client, deadline| {
         let removed = known_peers(&register::roster(client, deadline).await?).refusals.removed;

@@ -32,12 +32,13 @@ const ISSUED: &str = "ca/issued";
 /// Name of the first operator's certificate.
 pub(super) const OPERATOR: &str = "operator";
 
-/// Five years. Certificates that were made together expire together, which would stop the whole cluster.
+/// Default lifetime of a certificate: five years. It is long because certificates that were made together expire
+/// together, and their expiry would stop the whole cluster.
 pub(crate) const LIFETIME_DEFAULT: Duration = Duration::from_secs(5 * 365 * 86_400);
 
 pub(super) struct CertificateDirectory {
     path: PathBuf,
-    /// Keeps other commands out of the directory.
+    /// The directory, opened and locked. Other commands wait until this value is dropped.
     _lock: File,
 }
 
@@ -76,7 +77,7 @@ impl CertificateDirectory {
         path.try_exists()?.then(|| read_facts(&path)).transpose()
     }
 
-    /// Returns every certificate that was ever issued, sorted by holder and age.
+    /// Returns every certificate that was ever issued, sorted by identity (role and name), and then oldest first.
     pub(super) fn issued(&self) -> Result<Vec<CertificateFacts>> {
         let (folder, mut all) = (self.path.join(ISSUED), Vec::new());
         for entry in std::fs::read_dir(&folder).with_context(|| format!("cannot read {}", folder.display()))? {
@@ -125,11 +126,12 @@ impl CertificateDirectory {
         Ok(())
     }
 
-    /// Writes a new key and certificate into the holder's folder.
+    /// Makes a new private key and certificate, and writes them to the folder of the name in `order`.
     pub(super) fn issue(&self, order: &CertificateOrder) -> Result<CertificateFacts> {
         ensure!(order.identity.name() != "ca", "the name ca is reserved for the folder of the authority");
         let issued = self.authority(CURRENT)?.issue(order).context("cannot issue the certificate")?;
-        // The record comes first, so that every certificate in use can be listed and revoked.
+        // Write the copy in `ca/issued` first, so that every certificate in use can be listed and revoked, even after a
+        // crash.
         write_private(&self.record_of(&issued.facts.serial), &issued.certificate_pem)?;
         let folder = self.folder_of(order.identity.name());
         create_private(&folder)?;
@@ -139,7 +141,7 @@ impl CertificateDirectory {
         Ok(issued.facts)
     }
 
-    /// Replaces a certificate by a new one for the same holder and hosts.
+    /// Replaces a certificate by a new one with the same role, name and hosts.
     pub(super) fn renew(&self, old: CertificateFacts, lifetime: Duration) -> Result<CertificateFacts> {
         self.issue(&CertificateOrder { identity: old.identity, hosts: old.hosts, lifetime })
     }
@@ -165,7 +167,8 @@ impl CertificateDirectory {
         for old in self.in_use()? {
             self.renew(old, lifetime)?;
         }
-        // Delete this file last: while it exists, the third step is refused.
+        // Delete `NEXT` last. While it exists, `finish_rotation` refuses to run, so the old authority stays trusted
+        // until all certificates are replaced.
         self.delete(NEXT)
     }
 

@@ -57,11 +57,13 @@ impl Contacts {
         self.metadata.iter().map(|text| Ok(text.parse()?)).collect()
     }
 
+    /// Loads the operator's certificate, for connections to the nodes of the cluster.
     pub(crate) fn trust(&self, context: &Context) -> Result<Trust> {
         Trust::open(context, &self.certificates, Role::Operator)
     }
 
-    /// Returns a client of the metadata nodes. Fails at once if a certificate check fails with every running node.
+    /// Returns a client of the metadata nodes. Fails at once if every reachable node refuses our certificate, or has a
+    /// certificate that we refuse.
     pub(crate) async fn client(&self, context: &Context) -> Result<MetadataClient> {
         let trust = self.trust(context)?;
         self.check_certificates(context, &trust).await?;
@@ -70,7 +72,8 @@ impl Contacts {
         Ok(MetadataClient::new(context.clone(), directory))
     }
 
-    /// Returns the operator's trust, which refuses the peers that the metadata nodes refuse. Needs no leader.
+    /// Like `trust`, but first asks the metadata nodes for the revoked certificates and removed nodes, so that the
+    /// result refuses them too. Works without a leader. Asks nobody if no metadata addresses were given.
     pub(crate) async fn informed_trust(&self, context: &Context) -> Result<Trust> {
         let trust = self.trust(context)?;
         if !self.metadata.is_empty() && !Survey::new(context, trust.clone()).learn_refusals(&self.addresses()?).await {
@@ -83,6 +86,8 @@ impl Contacts {
         Ok(trust)
     }
 
+    /// Fails if no metadata node answers normally and at least one call is refused, usually because of a certificate.
+    /// Nodes that cannot be reached are ignored.
     async fn check_certificates(&self, context: &Context, trust: &Trust) -> Result<()> {
         let (transport, mut refusals) = (trust.metadata_transport(), Vec::new());
         for address in self.addresses()? {

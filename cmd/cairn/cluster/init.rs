@@ -27,13 +27,14 @@ use crate::founding::{self, ClusterKeySource, FounderNode, Founding};
 use crate::roles::{self, register};
 use crate::root_key;
 
-/// Folder beside the file of the root key pair. A generated pair waits there until the cluster is complete.
+/// Name of a temporary folder next to the file `root-credentials`. A generated root key pair is kept in this folder
+/// until the cluster is complete.
 const UNFINISHED_FOLDER: &str = ".cairn-init";
 
 /// Longest wait for metadata nodes that are not up yet. Storage nodes and gateways wait as long for their cluster.
 const NODES_WAIT_MAX: Duration = Duration::from_secs(600);
 
-/// Longest time of a command once the nodes are up.
+/// Time limit for `cluster init` after all metadata nodes have answered, and for `cluster grow`.
 const INIT_WAIT_MAX: Duration = Duration::from_secs(60);
 
 /// Timeout for one request. `PAUSE` is the delay before the next attempt.
@@ -112,8 +113,8 @@ pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
     Ok(())
 }
 
-/// Returns the root key pair of an earlier attempt, or generates one. The pair is in a file before the cluster knows
-/// it, so that a crash cannot lose it.
+/// Returns the root key pair that an earlier attempt left in `folder`, or generates one. A new pair is written to
+/// `folder` before the cluster gets it, so that a crash cannot lose it.
 fn find_or_generate_pair(folder: &Path) -> Result<RootPair> {
     if let Some(pair) = credentials::read(folder)? {
         return Ok(pair);
@@ -148,6 +149,10 @@ pub(crate) enum Initialised {
 }
 
 /// Creates a cluster from waiting metadata nodes, or completes an interrupted setup.
+///
+/// First waits until every node answers. If a node already has an id, an earlier attempt has begun, and its cluster id
+/// is used again. If that cluster is already complete, nothing is changed, and the result says whether it has the root
+/// key pair of `request`.
 pub(crate) fn initialise(request: &InitRequest<'_>) -> Result<Initialised> {
     let key = request.cluster_key.read(&roles::entropy())?;
     roles::run_client(async |context| {
@@ -210,7 +215,8 @@ async fn answer(
     }
 }
 
-/// Fails if a second node answers under the DNS name in `address`. The cluster would be made without that node.
+/// Fails if the DNS name in `address` resolves to several metadata nodes. The cluster would be made with only one of
+/// them. `first` is the status of the node that has already answered at this address.
 async fn require_single_node(
     context: &Context,
     transport: &Arc<dyn Transport>,
@@ -234,7 +240,8 @@ fn founders(waiting: &[(Address, NodeStatus)]) -> Vec<FounderNode> {
         let node = if status.node == NodeId(0) { free.next().expect("the range is endless") } else { status.node };
         let profile = register::profile(&status.name, address.to_string(), &["metadata"], "");
         let profile = NodeProfile { release: status.release.clone(), ..profile };
-        // Not random: a repeated attempt must register the same node, even at another address.
+        // The claim is the bytes by which the root shard recognises a node. Other claims are random. This one is
+        // derived from the id, so that a repeated attempt registers the same node, even at another address.
         let claim = Bytes::from(format!("founder {}", node.0));
         FounderNode { node, profile, claim }
     };

@@ -148,7 +148,8 @@ fn write_config(directory: &Path, process: &ProcessEntry, file: &ClusterFile) ->
         text += &format!("node-listen = {:?}\ndata = {:?}\n", process.address, process.data);
     }
     if process.role == "storage" {
-        // A node reserves free space for two segments. Small segments let a trial cluster run on a small device.
+        // Use small segments, so that a trial cluster can run on a small device. A storage node reserves free space for
+        // two segments.
         text += "segment-size = \"64MiB\"\n";
     }
     std::fs::write(&process.config, text).with_context(|| format!("cannot write {}", process.config.display()))

@@ -54,7 +54,7 @@ pub(crate) fn spawn(entry: &ProcessEntry, lifetime: Lifetime) -> Result<Child> {
         .with_context(|| format!("cannot start {}", entry.name))
 }
 
-/// Resolves when the supervisor of this process has ended. Never resolves in a process without a supervisor.
+/// Waits until the supervisor of this process (`cairn cluster up`) has ended. Waits forever if there is no supervisor.
 pub(crate) async fn supervisor_ended() {
     let input = std::io::stdin().as_fd().try_clone_to_owned();
     let pipe = input.ok().filter(|_| std::env::var_os(SUPERVISED).is_some()).map(Receiver::from_owned_fd);
@@ -63,6 +63,7 @@ pub(crate) async fn supervisor_ended() {
     while is_waiting(pipe.try_read(&mut [0])) && pipe.readable().await.is_ok() {}
 }
 
+/// Waits until the process answers `path` on its admin port with 200. Fails if the process ends, or at `until`.
 pub(crate) fn wait_for(entry: &ProcessEntry, path: &str, until: Instant) -> Result<()> {
     while !answers(&entry.admin_address, path) {
         if entry.process().is_some_and(|process| !is_alive(process)) {

@@ -161,7 +161,7 @@ impl Supervisor<'_> {
             let processes: Vec<ProcessId> = entries.filter_map(ProcessEntry::process).collect();
             processes.iter().copied().for_each(terminate);
             while processes.iter().any(|process| is_alive(*process)) {
-                // The operator has sent a second signal, or the time is up.
+                // Kill the processes if the operator has sent a second signal, or if the time is up.
                 if signals.count() > 1 || Instant::now() >= until {
                     processes.iter().copied().for_each(kill);
                 }

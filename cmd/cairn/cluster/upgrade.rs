@@ -1,8 +1,8 @@
 //! `cairn cluster upgrade`: shows which releases run in a cluster, and finishes an upgrade.
 //!
 //! # Invariants
-//! No shard is raised before every metadata node has marked its directory with the new format. So an old binary never
-//! opens a log or rows that it cannot read.
+//! The format number of a shard is raised only after every metadata node has marked its directory with the new format.
+//! An old binary refuses a directory with this mark, so it never opens a log or rows that it cannot read.
 //!
 //! # Crash
 //! If `finish` is interrupted, the cluster keeps working. Running the command again completes it.
@@ -22,7 +22,7 @@ use super::{Contacts, certificates_argument, metadata_argument};
 use crate::release;
 use crate::roles::{self, register};
 
-/// Longest time of each step.
+/// Time limit for each step of a command, such as reading the status or raising the format number.
 const STEP_WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// Longest wait for the status of a metadata node.
@@ -55,6 +55,9 @@ pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
     })
 }
 
+/// Finishes an upgrade in three steps. First the root shard starts to require the new release, which rules out a
+/// rollback. Then the command waits until every metadata node has marked its directory with the new format. Last, it
+/// raises the format number of all shards.
 async fn finish(context: &Context, client: &MetadataClient, status: &Status) -> Result<()> {
     let (target, obstacles) = (status.target(), status.obstacles());
     if status.is_finished() && !has_shard_below(context, client, target.format).await? {
@@ -78,7 +81,8 @@ async fn finish(context: &Context, client: &MetadataClient, status: &Status) -> 
     Ok(())
 }
 
-/// Returns whether a data shard has an older format. This can happen when a shard is recovered from a lagging member.
+/// Returns whether a data shard has a format number below `format`. This can happen after a recovery, if the surviving
+/// member had not yet applied the upgrade.
 async fn has_shard_below(context: &Context, client: &MetadataClient, format: FormatNumber) -> Result<bool> {
     let deadline = context.clock.now() + STEP_WAIT_MAX;
     let map = client.shard_map(deadline).await?;
@@ -99,7 +103,7 @@ struct Status {
 
 struct Process {
     member: MemberNode,
-    /// The answer of a metadata node.
+    /// The status that a metadata node has sent. `None` for other roles, and if the node did not answer.
     answer: Option<NodeStatus>,
     release: ReleaseInfo,
 }
@@ -151,7 +155,8 @@ impl Status {
         self.metadata_nodes().all(|process| process.answer.is_some())
     }
 
-    /// Returns a metadata node whose directory may still be opened by releases before `target`.
+    /// Returns a metadata node that has not confirmed that its directory is marked with the format of `target`. An
+    /// older release might still open that directory.
     fn unmarked(&self, target: &ReleaseInfo) -> Option<&Process> {
         self.metadata_nodes()
             .find(|one| one.answer.as_ref().is_none_or(|answer| answer.directory_format < target.format))
@@ -238,7 +243,8 @@ impl Process {
         json!({ "node": self.member.node.0, "name": self.name(), "release": release.name, "format": release.format.0 })
     }
 
-    /// Returns the digest of all writes of this node's member of a shard. Equal indexes must have equal digests.
+    /// Returns this node's digest of all writes to `shard`, and the log index up to which it was computed. Members that
+    /// report the same index must report the same digest.
     fn digest_json(&self, shard: ShardId) -> Option<Value> {
         let last = self.answer.as_ref()?.shards.iter().find(|status| status.shard == shard)?.last_digest;
         Some(json!({ "node": self.member.node.0, "index": last.index.0, "digest": format!("{:032x}", last.digest.0) }))

@@ -1,7 +1,8 @@
-//! Divides the key `memory` among the caches and buffers of a process.
+//! Divides the memory budget (the configuration key `memory`) among the caches and buffers of a process.
 //!
-//! A quarter stays undivided, for the program itself, rebuilding and the allocator. In a process that serves S3, up to
-//! another quarter is for connections. Each [`Part`] gets a share of the rest, unless its own key is set.
+//! A quarter of the budget is not handed out: it is for the program itself, for rebuilding and for the allocator. In a
+//! process that serves S3, up to another quarter is for connections. The rest is divided among the caches and buffers
+//! in [`Part`]. The operator can also set the size of each part with its own key, such as `upload-memory`.
 
 use cairn_fragments::limits::LEAD_CACHE_BYTES_DEFAULT;
 use cairn_gateway::limits::{
@@ -19,12 +20,14 @@ use super::key::Role;
 /// Smallest budget. The minimum sizes of all parts fit into it.
 pub(super) const MEMORY_BYTES_MIN: u64 = 256 * MIB;
 
-/// Largest value of a part's key.
+/// Largest size that the operator may configure for one part.
 pub(super) const PART_BYTES_MAX: u64 = 1_024 * GIB;
 
-/// Memory of a busy connection besides its buffer: one window of a download, TLS, and the state of the request.
+/// Memory that a busy connection needs in addition to its read buffer: one small piece of a download
+/// (`NARROW_WINDOW_BYTES`), the state of TLS, and the state of the request.
 const CONNECTION_STATE_BYTES: u64 = NARROW_WINDOW_BYTES + 64 * KIB;
 
+/// A cache or a pool of buffers that gets a part of the memory budget.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Part {
     Uploads,
@@ -37,14 +40,16 @@ pub(crate) enum Part {
     Disk,
     Index,
     Receiving,
-    /// Gets the memory that the other parts leave, up to its share.
+    /// The cache of the metadata. It is sized last, and gets what the other parts leave, but at most its share.
     MetadataCache,
 }
 
+/// Says how the size of one part is chosen.
 pub(super) struct Rule {
+    /// The configuration key with which the operator can set the size.
     pub(super) key: &'static str,
     pub(super) least: u64,
-    /// The default stops growing here, because more memory rarely helps.
+    /// The largest default size, in bytes. More memory than this rarely helps.
     enough: u64,
     /// The part's share of the budget, in units of 1/64, for the roles server, metadata, storage and gateway.
     shares: [u64; 4],
@@ -82,7 +87,7 @@ impl Part {
         Rule { key, least, enough, shares }
     }
 
-    /// Returns how many times a process holds this part.
+    /// Returns how many instances of this part a process has. For example, each disk has its own `Disk` part.
     fn copies(self, disks: usize) -> u64 {
         match self {
             Self::Disk => disks.max(1) as u64,
@@ -136,12 +141,13 @@ impl MemoryBudget {
         (self.total / 4 / self.connection_bytes()).min(CONNECTIONS_DEFAULT as u64)
     }
 
-    /// Returns the size of a connection's buffer, which reaches its maximum with a budget of 4 GiB.
+    /// Returns the size of a connection's read buffer. The size grows with the budget, up to a budget of 4 GiB.
     pub(super) fn connection_buffer_bytes(&self) -> usize {
         ((self.total / 16_384) as usize).clamp(READ_BUFFER_BYTES_MIN, READ_BUFFER_BYTES_MAX)
     }
 
-    /// Returns the computed value of a key, as text for a configuration file.
+    /// Returns the computed value of a configuration key, as text for a configuration file. Returns `None` if the key
+    /// does not depend on the budget.
     pub(super) fn value_of(&self, key: &str) -> Option<String> {
         let bytes = match key {
             "connections-max" => return Some(self.connections().to_string()),

@@ -1,4 +1,5 @@
-//! The section of `docs/config.md` about limits that have no key. The numbers come from the crates' `limits.rs`.
+//! The section of `docs/config.md` about limits that cannot be configured. The numbers come from the crates'
+//! `limits.rs`.
 
 use std::fmt::Display;
 

@@ -43,7 +43,8 @@ pub(crate) struct Key {
     /// Describes valid values, with unit and bounds.
     pub(crate) value: &'static str,
     pub(crate) purpose: &'static str,
-    /// A secret is never printed, and has no flag: every user of the machine can read the arguments of a process.
+    /// Whether the value is a secret. A secret is never printed. It also has no flag, because every user of the machine
+    /// can read the arguments of a process.
     pub(crate) secret: bool,
 }
 

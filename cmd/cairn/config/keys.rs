@@ -29,7 +29,8 @@ const fn secret(key: Key) -> Key {
     Key { secret: true, ..key }
 }
 
-/// The default depends on the role: gateways usually stand behind a load balancer, `cairn server` rarely does.
+/// The key `stop-delay`, without its default. `KEYS` lists it twice, with a different default for each role: gateways
+/// usually run behind a load balancer and need a delay, while `cairn server` rarely does.
 const STOP_DELAY: Key = one(
     "stop-delay",
     S3,
@@ -467,8 +468,8 @@ mod tests {
 
     #[test]
     fn the_reference_page_is_the_one_in_docs() {
-        // cargo runs tests in the folder of the package. A path compiled in with `env!` could belong to another
-        // checkout that shares the target directory.
+        // Use a relative path: cargo runs tests in the folder of the package. A path compiled in with `env!` could
+        // belong to another checkout that shares the target directory.
         let page = std::fs::read_to_string("../../docs/config.md").expect("docs/config.md is there");
         assert_eq!(page, reference(), "docs/config.md is out of date. Run: cairn config reference > docs/config.md");
     }

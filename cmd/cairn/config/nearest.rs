@@ -1,4 +1,4 @@
-//! Finds the key that an operator probably meant by a misspelt name.
+//! Finds the configuration key that an operator probably meant by a misspelt name.
 
 /// Returns the known name with the smallest edit distance to `unknown`, or `None` if more than half of the letters
 /// differ.

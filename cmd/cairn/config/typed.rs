@@ -40,7 +40,7 @@ pub(crate) struct Common {
 #[derive(Clone, Debug)]
 pub(crate) struct S3Settings {
     pub(crate) listen: SocketAddr,
-    /// Empty if the port speaks plain HTTP.
+    /// The TLS certificates of the S3 port. Empty if the port speaks plain HTTP.
     pub(crate) certificates: Vec<CertificateFiles>,
     pub(crate) proxies: TrustedProxies,
     pub(crate) access_log: Option<Destination>,
@@ -49,7 +49,7 @@ pub(crate) struct S3Settings {
     pub(crate) domains: Vec<String>,
     pub(crate) path_style: bool,
     pub(crate) virtual_style: bool,
-    /// Whether the `Authorization` header may carry signature version 2. Presigned URLs may always use it.
+    /// Whether the `Authorization` header may use signature version 2. Presigned URLs may always use it.
     pub(crate) allow_sigv2: bool,
     pub(crate) encrypt_all: EncryptAll,
     /// Whether clients may send SSE-C keys over plain HTTP.
@@ -66,7 +66,7 @@ pub(crate) struct S3Settings {
     pub(crate) connections_max: usize,
     /// Time for which connections are still accepted after the signal to stop.
     pub(crate) stop_delay: Duration,
-    /// Set only by `minio server`.
+    /// Buckets to create at the start. Set only when this program is started as `minio server`.
     pub(crate) default_buckets: Option<DefaultBuckets>,
 }
 
@@ -82,7 +82,8 @@ impl S3Settings {
     }
 }
 
-/// Settings for the root key pair of a new cluster. Each key is given either directly or as the path of a file.
+/// Settings for the root key pair of a new cluster. The access key and the secret key can each be given directly or as
+/// the path of a file.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RootPairSource {
     pub(crate) access_key: Option<String>,
@@ -95,7 +96,7 @@ pub(crate) struct RootPairSource {
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum RootPairUse {
     FirstStart,
-    /// A changed pair replaces the stored one, as users of MinIO expect.
+    /// At every start. If the configured pair has changed, it replaces the stored one, as users of MinIO expect.
     EveryStart,
 }
 
@@ -127,11 +128,13 @@ pub(crate) struct DiskLimits {
 }
 
 impl DiskLimits {
-    /// Returns the third of a disk's memory that holds idle buffers.
+    /// Returns the bytes that each disk may keep in idle buffers: a third of `disk-memory`.
     pub(crate) fn pool_bytes(&self) -> usize {
         self.memory.bytes(Part::Disk) as usize / 3
     }
 
+    /// Returns the size of each disk's cache of leads (the headers of fragments): the other two thirds of
+    /// `disk-memory`.
     pub(crate) fn lead_cache_bytes(&self) -> usize {
         2 * self.pool_bytes()
     }
@@ -220,12 +223,13 @@ pub(crate) fn check(role: Role, resolved: &Resolved) -> Result<(), Faults> {
     faults.check()
 }
 
-/// Returns the division of the memory. Invalid values count as not set.
+/// Returns how the role's memory is divided among its caches and buffers. Invalid values count as not set.
 pub(super) fn memory_budget(role: Role, resolved: &Resolved) -> MemoryBudget {
     Reader::new(role, resolved).memory
 }
 
-/// Parses the values of one role, and collects the errors.
+/// Parses the values of one role, and collects the errors. A method that meets an invalid value adds an error to
+/// `faults` instead of failing, so that `finish` can report all errors at once.
 struct Reader<'a> {
     resolved: &'a Resolved,
     faults: Faults,
@@ -463,7 +467,8 @@ impl ServerConfig {
     pub(crate) fn from_resolved(resolved: &Resolved) -> Result<Self, Faults> {
         let mut reader = Reader::new(Role::Server, resolved);
         let (common, s3) = (reader.common(), reader.s3());
-        // The other roles always have a certificate, from the cluster's CA.
+        // Only `cairn server` needs this check. The other roles can always use TLS on the admin port, because they have
+        // a certificate from the cluster's authority.
         if common
             .as_ref()
             .is_some_and(|common| !common.admin_listen.ip().is_loopback() && common.admin_certificates.is_empty())

@@ -20,8 +20,8 @@ pub(super) enum Access {
     Private,
 }
 
-/// Sets the access to `BUCKET` or `BUCKET/PREFIX`. Statements about other prefixes and other principals stay. Returns
-/// whether the policy now allows anonymous clients anything.
+/// Sets the anonymous access to `path`, which is `BUCKET` or `BUCKET/PREFIX`. Keeps the statements about other prefixes
+/// and other principals. Returns whether the new policy has any statement that allows anonymous access.
 pub(super) async fn set(client: &S3Client, path: &str, access: Access) -> Result<bool> {
     let mut all = stored_statements(client, path).await?;
     withdraw(&mut all, path);
@@ -35,7 +35,8 @@ pub(super) async fn set(client: &S3Client, path: &str, access: Access) -> Result
     Ok(all.iter().any(allows_anybody))
 }
 
-/// Returns the access that [`set`] has given to a path. Returns `None` if anonymous clients have other rights.
+/// Returns the level of access that [`set`] has given to a path. Returns `None` if the policy allows some anonymous
+/// access, but has the statements of no level for this path.
 pub(super) async fn get(client: &S3Client, path: &str) -> Result<Option<Access>> {
     let stored = stored_statements(client, path).await?;
     Ok(Access::value_variants().iter().copied().find(|access| match access {
@@ -57,7 +58,8 @@ async fn stored_statements(client: &S3Client, path: &str) -> Result<Vec<Value>> 
 struct Scope {
     bucket: String,
     objects: String,
-    /// Restricts listings to the prefix. Null for a whole bucket.
+    /// The policy condition that restricts listings to the prefix. JSON `null` if the path is a bucket without a
+    /// prefix.
     listing_condition: Value,
 }
 
@@ -97,7 +99,8 @@ fn allow(actions: &[&str], resource: &str) -> Value {
     json!({"Effect": "Allow", "Principal": {"AWS": ["*"]}, "Action": actions, "Resource": [resource]})
 }
 
-/// Removes the anonymous rights to a path, also from statements that another tool has written.
+/// Removes the resources of `path` from all statements that allow anonymous access, including statements that another
+/// tool has written. Drops a statement if none of its resources is left.
 fn withdraw(statements: &mut Vec<Value>, path: &str) {
     let scope = Scope::of(path);
     statements.retain_mut(|statement| {

@@ -1,4 +1,4 @@
-//! The part of `curl` that health checks and waiting scripts use.
+//! A small replacement for `curl`. It has the options that health checks use, and scripts that wait for a server.
 
 use std::ffi::OsString;
 use std::fs::File;

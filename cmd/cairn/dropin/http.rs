@@ -25,7 +25,8 @@ use crate::admin::SYSTEM_AUTHORITIES;
 
 const CONNECT_WAIT_DEFAULT: Duration = Duration::from_secs(10);
 
-/// Longest wait for an answer, or for the next piece of its body. It includes sending a part over a slow line.
+/// Longest wait for an answer, or for the next piece of its body. It is long because the wait includes sending the
+/// request, which may be a part of a multipart upload on a slow network.
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(900);
 
 /// The certificates that a client accepts from servers.
@@ -45,7 +46,7 @@ pub(super) struct HttpClient {
     pub(super) connect_wait: Duration,
     address: Address,
     tls: Option<(TlsConnector, ServerName<'static>)>,
-    /// A connection becomes ready again when the body of its last answer has been read.
+    /// The open connections, busy or idle. A connection can be reused once the body of its last answer has been read.
     connections: Mutex<Vec<SendRequest<Full<Bytes>>>>,
 }
 
@@ -100,7 +101,7 @@ impl HttpClient {
             stream = Box::new(connector.connect(name.clone(), cairn_tls::buffered(stream)).await?);
         }
         let (sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
-        // A failure of the connection also fails the request that uses it.
+        // Ignore the task's result: if the connection fails, the request that uses it gets an error too.
         self.context.tasks.spawn("client connection", OnExit::Ignore, async move { drop(connection.await) });
         Ok(sender)
     }

@@ -1,5 +1,5 @@
-//! The commands `minio`, `mc` and `curl`, for compose files and scripts written for MinIO (decision 1020). In the
-//! drop-in image they are links to the `cairn` binary, and so is the image's entry point.
+//! The commands `minio`, `mc` and `curl`, for compose files and scripts written for MinIO (decision 1020). In the image
+//! that replaces MinIO's, these commands and the entry point are all links to the `cairn` binary.
 
 mod anonymous;
 mod curl;

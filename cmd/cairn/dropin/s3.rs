@@ -18,7 +18,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::http::HttpClient;
 
-/// Pauses between the attempts of a call. They also bridge the start of a server in a neighbouring container.
+/// Pauses between the attempts of a call. They also give a server in another container time to start.
 const RETRY_PAUSES_MILLIS: [u64; 5] = [100, 200, 400, 800, 1_600];
 
 /// Longest XML or JSON answer. A page of 1,000 keys of the greatest length has about 3.5 MB.
@@ -28,7 +28,7 @@ pub(super) struct S3Client {
     pub(super) http: HttpClient,
     /// `None` for anonymous requests.
     keys: Option<Keys>,
-    /// The region to sign for. It changes when a server names its region in a refusal.
+    /// The region to sign for. It is updated when an error answer names another region.
     region: Mutex<String>,
 }
 

@@ -1,7 +1,7 @@
-//! `cairn kubernetes join`: adds new metadata pods to the cluster, so that growing only takes a higher `replicas`.
+//! `cairn kubernetes join`: adds new metadata pods to the cluster, so that an operator only has to raise `replicas`.
 //!
-//! Storage nodes and gateways register themselves. A metadata node has no right to do so: an operator must add it.
-//! Only empty nodes are added, and never under a removed name, so this command does not undo an operator's removal.
+//! Storage nodes and gateways register themselves. A metadata node has no right to do so: an operator must add it. This
+//! command adds only empty nodes, and skips the names of removed nodes. So it never undoes an operator's removal.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -87,10 +87,12 @@ impl Joiner {
         }
     }
 
-    /// Asks the pods in the order of their numbers, up to the first one that is both silent and unknown.
+    /// Asks the pods for their status in the order of their numbers, and adds the empty ones. Stops at the first pod
+    /// that neither answers nor is in the roster.
     async fn search(&mut self) -> Result<()> {
         let clock = self.context.clock.clone();
-        // The shard map appears when the cluster is complete. Until then, empty nodes belong to the setup job.
+        // This fails until the cluster is completely created, because the shard map comes last. That is intended: until
+        // then, the empty nodes are reserved for `cairn kubernetes setup`.
         let map = self.client.refresh_shard_map(clock.now() + SEARCH_INTERVAL).await?;
         for number in 0..=u16::MAX {
             let name = format!("{}-{number}", self.set);
@@ -108,13 +110,15 @@ impl Joiner {
                 && status.node != NodeId(0)
                 && !self.unfinished.contains_key(&address)
             {
-                // An interrupted addition looks like a removal that is under way, so an operator must decide.
+                // A node with an id but without shards may be half added or half removed. Both cases look the same, so
+                // leave the decision to an operator.
                 if !register::keeps_metadata(&map, status.node) && self.reported.insert(status.node) {
                     println!("{name} is unused. Unless you are removing it, run `cairn admin metadata add {address}`");
                 }
                 continue;
             }
-            // Read the roster after the probe: a node empties itself as soon as it is removed.
+            // Read the roster after the probe. A node empties itself as soon as it is removed, so with an older roster,
+            // a node that was just removed would be added again.
             let roster = self.trust.read_roster(&self.client, clock.now() + SEARCH_INTERVAL).await?;
             match (status, newest_state(&roster.nodes, &name)) {
                 (None, None) => break,

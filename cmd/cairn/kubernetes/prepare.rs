@@ -1,7 +1,7 @@
 //! `cairn kubernetes prepare`: gives a new pod its certificate and its zone.
 //!
-//! It runs as an init container, the only container of the pod that mounts the authority's key or an API token. Its
-//! results go to a directory in memory, which the serving container reads.
+//! It runs as an init container. No other container of the pod mounts the certificate authority's key or an API token.
+//! The command writes its results to a directory in memory, which the pod's main container reads.
 
 use std::path::{Path, PathBuf};
 
@@ -54,7 +54,7 @@ pub(super) fn run(matches: &ArgMatches) -> Result<()> {
     authority.issue(role, value::<String>(matches, "name"), hosts, directory)
 }
 
-/// The content of the authority's secret, as PEM.
+/// The content of the Kubernetes secret that holds the certificate authority, as PEM.
 pub(super) struct AuthoritySecret {
     pub(super) issuer: String,
     /// The certificates of all trusted authorities. There are two while the authority is being replaced.

@@ -4,8 +4,8 @@
 //! So the command never replaces a lost secret with a new one, or lost metadata with an empty cluster.
 //!
 //! # Crash
-//! Each step can be repeated. Secrets are only created, never changed, and the cluster gets the values that were read
-//! back from Kubernetes.
+//! Each step can be repeated. Secrets are only created, never changed. The cluster is always made with the secrets as
+//! Kubernetes has stored them, so a second attempt uses the same values as the first.
 
 use std::path::PathBuf;
 
@@ -95,8 +95,8 @@ impl Setup<'_> {
         })
     }
 
-    /// Returns the secret for a purpose. During the first setup, a missing secret is made from `new_entries`, unless
-    /// the operator has named an existing one.
+    /// Returns the Kubernetes secret for `purpose`, which is "authority", "cluster-key" or "root". During the first
+    /// setup, a missing secret is made from `new_entries`, unless the operator has named an existing one.
     fn secret(&self, purpose: &str, new_entries: &Value) -> Result<Value> {
         let secrets = in_own_namespace("secrets")?;
         if let Some(name) = self.matches.get_one::<String>(purpose) {

@@ -22,10 +22,11 @@ use crate::backup_file::BackupEncoder;
 
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(60);
 
-/// Longest step of a check: a little less than `cairn admin` waits for an answer.
+/// Longest time for one step of `check-restore`: a little less than `cairn admin` waits for an answer.
 const CHECK_STEP_MAX: Duration = Duration::from_secs(3_500);
 
-/// Attempts to store a rescued blob. One slow disk fails an attempt, because all fragments must be stored.
+/// Attempts to store a blob that `check-restore` encodes again. One slow disk makes an attempt fail, because all
+/// fragments must be stored.
 const STORE_ATTEMPTS_MAX: u32 = 5;
 const STORE_PAUSE: Duration = Duration::from_secs(1);
 
@@ -57,7 +58,8 @@ impl BackupJobs {
         (O::PATH, job)
     }
 
-    /// Returns one piece of each unfinished shard. Reading the shards in turn keeps all their views in use.
+    /// Begins a backup, or returns the next piece of each unfinished shard. The shards are read in turn because a node
+    /// drops its snapshot of a shard if nobody reads from it for some time.
     async fn read_backup(self: Arc<Self>, request: ReadBackup) -> Result<BackupBytes> {
         let Some(backup) = &request.backup else { return self.begin_backup().await };
         let id = backup.parse().context("the id of the backup is not valid")?;

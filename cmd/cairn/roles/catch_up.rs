@@ -1,7 +1,8 @@
-//! Keeps a storage node unready while blobs lack its fragments, so that a rollout waits for full redundancy.
+//! Makes a storage node report "not ready" while it lacks fragments that belong on its disks. A rolling restart then
+//! waits for full redundancy before it stops the next node.
 //!
-//! A check asks every shard. So the checks end a minute after the node has caught up. They begin again if the node may
-//! have missed writes: its disks have changed, or it was paused or cut off.
+//! A check is expensive, because it asks every shard. So the checks end a minute after the node has caught up. They
+//! begin again if the node may have missed writes: its disks have changed, or it was paused or cut off.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,7 +20,7 @@ use crate::admin::Readiness;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Longest time for a check: longer than an election.
+/// Longest time for a check. It is long enough for a shard to elect a new leader.
 const CHECK_MAX: Duration = Duration::from_secs(10);
 
 /// Time for which the checks go on after the node has caught up. Gateways may still write without the node, for example
@@ -35,18 +36,20 @@ pub(super) struct CatchUp {
 /// The result of a check.
 enum Progress {
     CaughtUp,
-    /// The node is ready, but goes on checking: the return of other disks may give it more to rebuild.
+    /// Fragments are missing, but the node cannot rebuild any more of them for now. It counts as ready, and goes on
+    /// checking: when other disks return, it may be able to rebuild more.
     Exhausted,
     Behind(String),
     /// A shard did not answer.
     Unknown(String),
 }
 
-/// The checks since the node last had a reason to miss writes.
+/// The results of the checks since the node last may have missed writes.
 #[derive(Default)]
 struct Checks {
     first_caught_up: Option<Instant>,
     are_done: bool,
+    /// Why the node is not ready; `None` if it is ready.
     obstacle: Option<String>,
 }
 

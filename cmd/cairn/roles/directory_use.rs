@@ -27,12 +27,13 @@ pub(crate) struct ExaminedDirectory {
     pub(crate) claim: Option<Bytes>,
     pub(crate) content: Content,
     pub(crate) origin: Origin,
-    /// The claim of the process that used the directory last.
+    /// The random bytes by which the cluster recognises the node that used the directory last.
     pub(crate) node_claim: Option<Bytes>,
-    /// The directories that were added to that process by command.
+    /// The directories that `cairn admin disk add` has added to that node.
     pub(crate) added_directories: Vec<PathBuf>,
-    /// The metadata members that this process must avoid since a recovery.
+    /// The metadata members that a recovery has given up. This process must not call them.
     pub(crate) given_up: BTreeSet<NodeId>,
+    /// After a restore: all metadata members with ids below this one are given up too.
     pub(crate) given_up_below: NodeId,
     pub(crate) revoked: BTreeSet<Serial>,
 }
@@ -104,10 +105,12 @@ impl ExaminedDirectory {
         absolute(&self.directory)
     }
 
-    /// Returns the cluster's record of the disk in this directory. A crash during a disk's first start can leave it
-    /// registered but without an identity file. Such a disk is found by the directory's claim. But if the disk is
-    /// listed in `in_use`, it must have lost its identity file along with its data. In that case the result is `None`:
-    /// the directory counts as empty, and the disk counts as missing.
+    /// Returns the cluster's record of the disk in this directory.
+    ///
+    /// A directory without an identity file is looked up by its claim, because a crash during a disk's first start can
+    /// leave the disk registered but without that file. But a disk in `in_use` belongs to a placement group, so its
+    /// first start was complete: it must have lost the file along with its data. Then the result is `None`, so the
+    /// directory counts as empty, and the disk counts as missing.
     fn registered<'a>(&self, disks: &'a [MemberDisk], in_use: &BTreeSet<DiskId>) -> Option<&'a MemberDisk> {
         match &self.content {
             Content::Disk(identity) => disks.iter().find(|disk| disk.disk == identity.disk),
@@ -126,8 +129,8 @@ pub(crate) fn absolute(path: &Path) -> String {
     std::path::absolute(path).unwrap_or_else(|_| path.to_owned()).display().to_string()
 }
 
-/// Returns the claim of the process that these directories belong to. A directory may come from another process, so the
-/// claim that most directories hold wins.
+/// Returns the claim (the identifying random bytes) of the node that these directories belong to. A disk may have been
+/// moved here from another node, so the claim that most directories hold wins.
 pub(crate) fn node_claim(examined: &[ExaminedDirectory]) -> Option<Bytes> {
     let claims = || examined.iter().filter_map(|one| one.node_claim.as_ref());
     claims().max_by_key(|claim| (claims().filter(|other| other == claim).count(), *claim)).cloned()
@@ -174,7 +177,8 @@ pub(crate) fn directory_uses(
         let mut own = disks.iter().filter(|disk| Some(disk.row.node) == node && disk.row.state != DiskState::Removed);
         own.any(|disk| disk.row.directory == *path)
     };
-    // After a restore, the cluster has forgotten the disks that this process got since the backup.
+    // After a restore, the cluster has forgotten the disks that this process got since the backup. Such a disk is
+    // recognised by its node claim, which is the same as in a configured directory. It is used again.
     let is_forgotten = |one: &ExaminedDirectory| {
         let is_own =
             examined.iter().any(|other| other.origin == Origin::Configured && other.node_claim == one.node_claim);

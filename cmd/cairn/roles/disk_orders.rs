@@ -1,7 +1,8 @@
-//! Carries an administrator's orders about directories to the process that has them, and performs them there.
+//! Sends an administrator's orders about a data directory (check it, add it, admit or close its disk) to the process
+//! that owns the directory, and performs them there.
 //!
-//! The gateway decides, and changes the rows of disks. But only a storage node can see whether a directory is empty, or
-//! open a disk. Each order can be repeated.
+//! The gateway runs the `cairn admin disk` commands, and changes the disks' rows in the root shard. But only a storage
+//! node can see whether a directory is empty, or open a disk. Each order is safe to repeat.
 
 use std::collections::BTreeSet;
 use std::path::{Component, Path, PathBuf};
@@ -34,7 +35,8 @@ const METHOD: &str = "disks/order";
 /// Longest wait for the end of an order. The order goes on afterwards: a large disk may take minutes to open.
 const ORDER_WAIT_MAX: Duration = Duration::from_secs(45);
 
-/// Longest wait for another process. Longer than [`ORDER_WAIT_MAX`], so that its timeout message still arrives.
+/// Longest wait for the storage node's answer. It is longer than [`ORDER_WAIT_MAX`], so that the node's own timeout
+/// message still arrives.
 const CALL_WAIT_MAX: Duration = Duration::from_secs(55);
 
 /// Longest wait for another disk to store the name of an added directory. That disk may hang.
@@ -82,7 +84,7 @@ impl OrderSender {
         let peer = Peer::named(address, &node.row.profile.name);
         let message = Message::of(serde_json::to_vec(order)?.into());
         let deadline = self.context.clock.now() + CALL_WAIT_MAX;
-        // A connection of its own, so that a slow order does not delay the pings of the node.
+        // Use a new connection, so that a slow order does not delay the pings to the node.
         match HttpTransport::new(self.context.clone(), self.security.clone())
             .call(&peer, METHOD, message, deadline)
             .await
@@ -135,6 +137,8 @@ async fn perform(disks: Arc<LocalDisks>, order: DiskOrder) -> Result<Option<Disk
     Ok(open.as_ref().map(|disk| disk.id))
 }
 
+/// Returns the directory that an order is about. A path that is new to this process must be absolute, and must lie
+/// outside the data directories.
 fn find_directory(disks: &Arc<LocalDisks>, order: &DiskOrder) -> Result<Arc<DataDirectory>> {
     let (known, path) = (disks.directories(), Path::new(&order.directory));
     // A removed disk may come back in another directory than its last one.
@@ -208,7 +212,8 @@ impl LockedDirectory<'_> {
 
     async fn check_no_files(&self) -> Result<()> {
         let path = self.directory.path.display();
-        // Accept the files of an interrupted order. The claim is the first file that an order writes.
+        // Accept the files that an interrupted order has left. They are recognised by the file `claim`, which an order
+        // writes first.
         let has_claim = self.directory.examined.lock().claim.is_some();
         if has_claim && matches!(self.disks.use_of(self.directory).await?, DirectoryUse::Usable | DirectoryUse::Unused)
         {

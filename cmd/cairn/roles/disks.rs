@@ -40,8 +40,9 @@ pub(super) struct PreparedDirectory {
     fragments: Arc<dyn Disk>,
 }
 
-/// Locks a directory, and writes the files that the next start needs. Every disk gets them, because all other disks
-/// may be replaced before that start.
+/// Locks a directory, and writes the files that the next start needs: the claims of the directory and of the node, the
+/// list of added directories, and the cluster key if disks keep it. Every disk gets these files, because all other
+/// disks may be replaced before that start.
 pub(super) async fn prepare_directory(
     options: &MountOptions,
     examined: &ExaminedDirectory,
@@ -95,7 +96,7 @@ pub(super) async fn open_disk(
     }
     let required = release::required_by(&options.client.format(ShardId::ROOT, deadline).await?);
     release::check_knows(&release::own().info(), &required)?;
-    // A full or read-only disk must still serve reads.
+    // Only warn if the file `format` cannot be written: a full or read-only disk must still serve reads.
     if let Err(error) = in_directory(&examined.directory, move |path| release::mark_directory(path, &required)).await {
         tracing::warn!(disk = %id, "cannot mark the disk with the format of the cluster: {error:#}");
     }

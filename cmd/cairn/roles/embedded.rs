@@ -212,7 +212,7 @@ pub(crate) async fn open_offline(
     Ok(members.client.clone())
 }
 
-/// Returns the directories that have answered. A call to any other directory might hang.
+/// Returns the directories that could be read. Access to any other directory might hang.
 fn readable(data: &[ExaminedDirectory]) -> Vec<PathBuf> {
     let readable = data.iter().filter(|one| !matches!(one.content, Content::Unreadable(_)));
     readable.map(|one| one.directory.clone()).collect()

@@ -1,7 +1,8 @@
 //! Keeps other storage nodes from raising the epoch of a placement group beyond the cluster map.
 //!
-//! A disk refuses writes below the highest epoch that it has seen, and it never forgets that epoch.
-//! Without this check, one call with a stolen storage key could stop all writes for ever.
+//! A disk refuses writes with an epoch below the highest one that it has seen, and it never forgets that epoch. Without
+//! this check, a thief with the certificate of a storage node could send one huge epoch, and so stop all writes for
+//! ever.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

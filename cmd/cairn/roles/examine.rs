@@ -22,8 +22,9 @@ use super::directory_use::{Content, ExaminedDirectory, Origin, absolute};
 use crate::directories::{self, HoldsMinioData};
 use crate::release::{self, WrongRelease};
 
-/// Once the start can go on without the slow directories, it waits for them this many times as long as the quick ones
-/// took. Without any wait, every start would leave healthy disks behind, and the first objects would lack fragments.
+/// Limits the wait for slow directories. Once enough directories have answered, the start waits for the others this
+/// many times as long as it has waited so far. Without this wait, every start would go on without some healthy disks,
+/// and the first objects would lack fragments.
 const STRAGGLER_WAIT_FACTOR: u32 = 5;
 
 /// Bounds of that wait, which begins anew with each answer.
@@ -39,7 +40,8 @@ static BEING_READ: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
 /// Examines the configured directories, and those that `cairn admin disk add` has added. Fails if another process uses
 /// a configured directory, or if their disks belong to different clusters.
 pub(crate) async fn examine(configured: &[PathBuf]) -> Result<Vec<ExaminedDirectory>> {
-    // Until one disk is found this may be a first start, which must know all directories.
+    // Wait without a time limit until one disk is found. Until then this may be the first start, which needs the
+    // answers of all directories.
     let has_disk = |found: &[Option<Result<ExaminedDirectory>>]| {
         found.iter().flatten().flatten().any(|one| one.cluster().is_some())
     };
@@ -64,7 +66,8 @@ pub(crate) async fn examine(configured: &[PathBuf]) -> Result<Vec<ExaminedDirect
     Ok(examined)
 }
 
-/// Calls [`make_space`] for all disks, before the first one is opened. Disks on one device share a ballast file.
+/// Calls [`make_space`] for all disks, before the first one is opened. Disks on one device share a ballast file, so a
+/// disk may need the space of a ballast that lies in another disk's directory.
 pub(super) async fn make_space_on_all(examined: &[ExaminedDirectory]) {
     let free = |path: &Path| {
         make_space(path);
@@ -107,7 +110,8 @@ fn silent(directory: &Path, origin: Origin) -> ExaminedDirectory {
 
 fn read(directory: &Path, origin: Origin) -> Result<ExaminedDirectory> {
     directories::refuse_minio_data(directory)?;
-    // An unreadable `format` file is no reason to give up a disk. `open_disk` asks the root shard and rewrites it.
+    // Ignore an unreadable `format` file, because the disk can still be used. `open_disk` gets the format from the root
+    // shard, and writes the file again.
     if let Err(error) = release::check_directory(directory)
         && error.is::<WrongRelease>()
     {
@@ -127,8 +131,8 @@ fn read(directory: &Path, origin: Origin) -> Result<ExaminedDirectory> {
     })
 }
 
-/// Deletes the ballast if the device is full. Logs and key-value engines need free space to open. Call this
-/// only for a disk of this cluster.
+/// Deletes the ballast (a file that only reserves space) if the device is full, because journals and key-value engines
+/// need free space to open. Call this only for a disk of this cluster.
 pub(super) fn make_space(directory: &Path) {
     let Ok(stat) = rustix::fs::statvfs(directory) else { return };
     let ballast = directory.join(directories::FRAGMENTS).join(BALLAST_NAME);

@@ -1,11 +1,13 @@
 //! Finds the metadata nodes, and follows them when their addresses change.
 //!
-//! The configuration only names first contacts. A contact that answers names its peers, which leads to the root shard.
-//! The root shard has the address that each node registered at its last start. The registered address is
-//! preferred, because a contact may be one DNS name for several nodes. A node that is silent at its registered address
-//! is called wherever it answers, because a node that has just moved has not registered yet.
+//! The configuration only names first contacts. A contact that answers names the other metadata nodes, through which
+//! this process reaches the root shard. The root shard has the address that each node registered at its last start. The
+//! registered address is preferred, because a contact may be one DNS name for several nodes. But a node that has just
+//! moved has not registered its new address yet. So if a node is silent at its registered address, this process uses
+//! any address at which the node answers.
 //!
-//! Nodes also name the members that a recovery gave up. Those are avoided: two of them could elect their own leader.
+//! The answers also name the members that a recovery gave up. This process never sends its requests to those members,
+//! because two of them could elect a leader of their own, with outdated metadata.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
@@ -26,7 +28,7 @@ use super::register;
 use super::survey::{ANSWER_WAIT_MAX, Survey, refusals_of};
 use super::trust::Trust;
 
-/// Pauses between two rounds of questions: while the root shard is silent, and after it has answered.
+/// Pauses before the nodes are asked again: the first while the root shard is silent, the second after it has answered.
 const SEARCH_PAUSE: Duration = Duration::from_millis(200);
 const FOUND_PAUSE: Duration = Duration::from_secs(3);
 
@@ -82,7 +84,8 @@ struct Finder {
     given_up: GivenUp,
     /// The nodes that answer at their registered addresses.
     confirmed: Mutex<BTreeMap<NodeId, Address>>,
-    /// The cluster of the first credible answer. An old address may belong to another cluster later.
+    /// The cluster named in the first credible answer. Nodes of other clusters are ignored from then on, because an old
+    /// address may be reused by another cluster.
     first_cluster: OnceLock<ClusterId>,
 }
 
@@ -107,8 +110,11 @@ impl Finder {
         }
     }
 
-    /// Applies the refusals that the nodes report. While the root shard is silent, one node's word is enough. Otherwise
-    /// only the revocations of a majority count: a recovery may have lost those, but a single node may be deceived.
+    /// Applies the revoked certificates and removed names that the metadata nodes report.
+    ///
+    /// While the root shard is silent, the report of one node is enough. Otherwise the root shard's roster is the main
+    /// source, and this function adds only the revocations that a majority of the answering nodes report. They are
+    /// needed because the roster may have lost them in a recovery. A single node could have been deceived by a thief.
     fn apply_refusals(&self, answers: &BTreeMap<Address, NodeStatus>, is_root_silent: bool) {
         let lists: BTreeMap<_, _> = answers.values().map(|status| (&status.name, refusals_of(status))).collect();
         if lists.is_empty() {
@@ -130,13 +136,13 @@ impl Finder {
     async fn ask_all(&self, mut known: BTreeSet<Address>) -> BTreeMap<Address, NodeStatus> {
         let cluster = match self.own.as_ref().map(MetadataNode::identity) {
             Some(Some(own)) => Some(own.cluster),
-            // An empty node waits for its invitation.
+            // The node of this process has not been added to a cluster yet, so it has no peers to find.
             Some(None) => return BTreeMap::new(),
             None => self.first_cluster.get().copied(),
         };
         known.extend(self.survey.resolve(&self.contacts).await);
         known.extend(self.client.directory().addresses());
-        // Follow no node before all have answered: the slowest may be the only one that knows of a recovery.
+        // Wait for all answers before using any: the slowest node may be the only one that knows of a recovery.
         let mut answers = self.survey.ask_all(known, cluster).await;
         answers.retain(|_, status| status.cluster == *self.first_cluster.get_or_init(|| status.cluster));
         for node in drop_given_up(&mut answers, self.client.directory().nodes(), &mut self.given_up.lock()) {
@@ -145,7 +151,8 @@ impl Finder {
         answers
     }
 
-    /// Notes the addresses of the nodes that have answered. Returns the node at each address, without quarantined ones.
+    /// Puts the addresses of the nodes that have answered into the client's `Directory`. Returns which node answered at
+    /// each address, leaving out quarantined nodes.
     fn note_addresses(&self, answers: BTreeMap<Address, NodeStatus>) -> BTreeMap<Address, NodeId> {
         let directory = self.client.directory();
         for (address, status) in &answers {
@@ -199,9 +206,11 @@ impl Finder {
     }
 }
 
-/// Adds the nodes that the answers name as given up to `given_up`, and returns the new ones. Drops the answers of nodes
-/// that were given up and still take part in shards.
-/// `known` are the nodes that this process calls so far: a restore may have given them up without naming them.
+/// Adds the nodes that the answers name as given up to `given_up`, and returns the newly added ones. Drops the answers
+/// of given-up nodes, unless these nodes are quarantined and so no longer take part in shards.
+///
+/// `known` lists the nodes that this process has been calling. A restore gives up all ids below a bound without naming
+/// them, so the nodes in `known` are compared with that bound.
 fn drop_given_up(
     answers: &mut BTreeMap<Address, NodeStatus>,
     known: Vec<NodeId>,

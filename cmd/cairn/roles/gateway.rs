@@ -53,8 +53,9 @@ pub(crate) async fn start(mut process: Process, config: GatewayConfig) -> Result
     start_edge(&process, edge, services, listeners).await
 }
 
-/// Returns the claim by which the root shard recognises this gateway. Other nodes keep random bytes on disk. A gateway
-/// has no disk, so it takes the claim that is registered for its name, or else a hash of its name.
+/// Returns the claim: the bytes by which the root shard recognises this gateway when it registers again. Other nodes
+/// keep random bytes on disk for this. A gateway has no disk, so it takes the claim that is registered for its name, or
+/// else a hash of its name.
 fn claim_of(profile: &NodeProfile, roster: &Roster) -> Bytes {
     let mut present = roster.nodes.iter().filter(|node| node.row.state != NodeState::Removed);
     match present.find(|node| identity_of(&node.row.profile) == identity_of(profile)) {

@@ -1,7 +1,7 @@
 //! Lets a storage node remember revoked certificates, and the metadata members that a recovery gave up.
 //!
-//! Two such members may return and elect a leader of their own. Their metadata lacks all later writes, so a storage
-//! node that followed them could delete the fragments of these writes as orphans.
+//! Two given-up members may return and elect a leader of their own. Their metadata lacks all writes since the recovery.
+//! A storage node that believed them could delete the fragments of these writes as orphans.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -19,18 +19,19 @@ use super::examine::in_directory;
 use super::local_disks::LocalDisks;
 use crate::directories;
 
-/// Pause between two checks whether each disk has the whole list.
+/// Pause between two checks whether the lists on each disk are up to date. Also the longest wait for one write.
 const STORE_INTERVAL: Duration = Duration::from_secs(1);
 /// Pause after a failed write, for example to a full disk.
 const RETRY_PAUSE: Duration = Duration::from_secs(60);
 
-/// The members that were given up. The finder adds to the list, and never removes a member.
+/// The members that were given up. The task in `finder.rs` adds members, and never removes one.
 pub(super) type GivenUp = Arc<Mutex<GivenUpMembers>>;
 
 #[derive(Clone, Default)]
 pub(super) struct GivenUpMembers {
     pub(super) listed: BTreeSet<NodeId>,
-    /// A restore gives up all ids below this one, because its backup lacks the nodes that joined later.
+    /// All members with ids below this one are given up too. A restore uses this bound instead of a list, because its
+    /// backup does not name the nodes that joined later.
     pub(super) below: NodeId,
 }
 
@@ -40,7 +41,8 @@ impl GivenUpMembers {
     }
 }
 
-/// Returns the members that any of the disks names. Adds the revoked certificates to `credentials`.
+/// Returns the given-up members that are stored on any of the disks. Adds the revoked certificates that are stored
+/// there to `credentials`.
 pub(super) fn recall(data: &[ExaminedDirectory], credentials: &Credentials) -> GivenUp {
     let revoked = data.iter().flat_map(|one| &one.revoked).cloned().collect();
     credentials.add_refusals(Refusals { revoked, ..Refusals::default() });
@@ -49,7 +51,8 @@ pub(super) fn recall(data: &[ExaminedDirectory], credentials: &Credentials) -> G
     Arc::new(Mutex::new(GivenUpMembers { listed, below }))
 }
 
-/// Starts a task that writes both lists to each open disk whenever one has grown.
+/// Starts a task that writes the given-up members and the revoked certificates to each open disk, whenever one of these
+/// lists has grown.
 pub(super) fn keep(given_up: GivenUp, credentials: Credentials, disks: Arc<LocalDisks>) {
     disks.options.context.tasks.clone().spawn("store given-up members", OnExit::Report, async move {
         select(disks.options.context.tasks.shutdown_requested(), store_always(&given_up, &credentials, &disks)).await;
@@ -73,7 +76,7 @@ async fn store_always(given_up: &GivenUp, credentials: &Credentials, disks: &Loc
                     .and(directories::keep_given_up_below(path, members.below))
                     .and(directories::keep_revocations(path, &revoked))
             };
-            // A slow write goes on in its thread.
+            // After the timeout, a slow write still goes on in its thread. It counts as failed, and is repeated later.
             let written = clock.within(STORE_INTERVAL, in_directory(&directory.path, write)).await;
             if let Err(error) = written.unwrap_or_else(|elapsed| Err(elapsed.into())) {
                 tracing::warn!(%disk, "cannot record the given-up members and revoked certificates: {error:#}");

@@ -4,10 +4,11 @@
 //! is closed. `disk_orders` changes the same directories by an administrator's command.
 //!
 //! # Concurrency
-//! Each directory has a task and a lock of its own, so a device that hangs holds up no other.
+//! Each directory has a task and a lock of its own, so a device that hangs does not block the others.
 //!
-//! In `cairn server`, `members.rs` watches the same directories for metadata members, with other tasks. Opening a disk
-//! waits for the root shard, and the root shard may be waiting for the member in that very directory.
+//! In `cairn server`, `members.rs` watches the same directories for metadata members. It must use separate tasks, or
+//! there could be a deadlock: opening a disk waits for the root shard, and the root shard may be waiting for the member
+//! in the same directory.
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt as _;
@@ -47,7 +48,7 @@ const CLOSE_WAIT_MAX: Duration = Duration::from_secs(5);
 /// Pause between two checks whether calls still use a closed disk.
 const RELEASE_PAUSE: Duration = Duration::from_millis(20);
 
-/// Pause before all blobs are compared with the disks, so that the other disks have started too.
+/// Pause before `find_losses` compares all blobs with the disks. It gives the other disks time to start.
 const VERIFY_DELAY: Duration = Duration::from_secs(10);
 
 /// Longest time for that comparison. It takes about a minute for 10 million blobs.
@@ -62,7 +63,7 @@ pub(crate) struct LocalDisks {
     maintenance: Maintenance,
     /// Signals that a disk may have lost fragments and cannot tell which ones.
     possible_loss: Arc<Notify>,
-    /// By absolute path.
+    /// The configured and the added data directories, by absolute path.
     directories: Mutex<BTreeMap<PathBuf, Arc<DataDirectory>>>,
 }
 
@@ -70,21 +71,21 @@ pub(super) struct DataDirectory {
     pub(super) path: PathBuf,
     /// The result of the last examination.
     pub(super) examined: Mutex<ExaminedDirectory>,
-    /// Locked while the directory is examined, opened or closed.
+    /// The disk that is open in this directory, if any. Locked while the directory is examined, opened or closed.
     pub(super) open: tokio::sync::Mutex<Option<OpenDisk>>,
-    /// The use that was logged last.
+    /// The last decision about how the directory may be used. A decision is logged only if it differs from this one.
     reported: Mutex<Option<DirectoryUse>>,
 }
 
 pub(super) struct OpenDisk {
     pub(super) id: DiskId,
     device: u64,
-    /// Owns compaction, scrub and ballast.
+    /// The disk's background tasks: compaction, scrub, and the task that manages the ballast file.
     background: Tasks,
 }
 
 impl LocalDisks {
-    /// Opens the disks of a process that starts. A disk that is much slower than the others is opened in the background.
+    /// Opens the disks of a starting process. A disk that is much slower than the others is opened in the background.
     /// Fails if there are disks and all of them fail.
     pub(crate) async fn open(options: MountOptions, examined: Vec<ExaminedDirectory>) -> Result<Arc<Self>> {
         let context = options.context.clone();
@@ -157,8 +158,8 @@ impl LocalDisks {
         self.directories.lock().values().cloned().collect()
     }
 
-    /// Returns the directory at an absolute path. A directory that is new to the process is watched from now on, and is
-    /// forgotten again unless it gets a disk.
+    /// Returns the directory at an absolute path. If the directory is new to this process, a task starts to check it
+    /// regularly. That task forgets the directory again unless it gets a disk.
     pub(super) fn directory(self: &Arc<Self>, path: &Path) -> Arc<DataDirectory> {
         let mut directories = self.directories.lock();
         let directory = directories.entry(path.to_owned()).or_insert_with(|| {
@@ -202,7 +203,8 @@ impl LocalDisks {
     /// Forgets an added directory in which no disk belongs any more. Returns whether the directory is forgotten.
     fn forget_if_unused(&self, directory: &Arc<DataDirectory>) -> bool {
         let mut directories = self.directories.lock();
-        // The map and the watching task hold the directory. A third holder is a command that works on it.
+        // Two references belong to the map and to the task that checks the directory. A third one means that an
+        // administrator's command is working on it.
         let is_unused = Arc::strong_count(directory) == 2 && *directory.reported.lock() == Some(DirectoryUse::Unused);
         is_unused && directories.remove(&directory.path).is_some()
     }
@@ -217,7 +219,7 @@ impl LocalDisks {
     pub(super) async fn examine_again(&self, directory: &DataDirectory, open: &mut Option<OpenDisk>) {
         let ExaminedDirectory { claim, origin, .. } = directory.examined.lock().clone();
         if let Some(disk) = open {
-            // An error proves nothing: the process may only be short of file descriptors.
+            // If the check fails, the disk stays open: the process may only be short of file descriptors.
             let device = disk.device;
             let has_left = move |path: &Path| {
                 // A device that was plugged in again has a new number, and the open files are dead.
@@ -295,7 +297,7 @@ impl LocalDisks {
         Ok(open)
     }
 
-    /// Refuses a disk of another cluster, and the copy of a disk that is in another directory too.
+    /// Fails if the disk belongs to another cluster, or if another directory of this process holds a copy of the disk.
     fn refuse_foreign(&self, examined: &ExaminedDirectory) -> Result<()> {
         let Content::Disk(identity) = &examined.content else { return Ok(()) };
         if identity.cluster != self.options.cluster {
@@ -322,7 +324,7 @@ impl LocalDisks {
             }
         };
         let _ = clock.within(CLOSE_WAIT_MAX, close).await;
-        // The index waits for its threads when it is dropped.
+        // Drop the store on a blocking thread, because its index waits for its own threads when it is dropped.
         let _ = clock.within(CLOSE_WAIT_MAX, tokio::task::spawn_blocking(move || drop(store))).await;
     }
 
@@ -344,7 +346,8 @@ impl DataDirectory {
     }
 }
 
-/// Compares all blobs with the disks after each signal. The comparison records the losses, so that they are rebuilt.
+/// Compares all blobs with the disks each time that `possible_loss` is signalled. The comparison records the lost
+/// fragments in the metadata, so that they are rebuilt.
 async fn find_losses(clock: Clock, collector: Collector, storage: Arc<StorageNode>, possible_loss: Arc<Notify>) {
     loop {
         possible_loss.notified().await;
@@ -363,7 +366,8 @@ async fn record_losses(collector: &Collector, storage: &StorageNode, deadline: I
     if damaged.is_empty() {
         return Ok(());
     }
-    // The comparison reads the whole cluster, and can tell nothing about a dead disk.
+    // Skip the comparison if all damaged disks are dead: it reads the whole cluster, and would learn nothing about
+    // them.
     let statuses = FragmentService::status(storage, deadline).await?;
     let works = |disk: DiskId| statuses.iter().any(|status| status.disk == disk && !status.has_failed());
     ensure!(damaged.iter().any(|(disk, _)| works(*disk)), "no damaged disk answers");
@@ -382,7 +386,8 @@ async fn record_losses(collector: &Collector, storage: &StorageNode, deadline: I
     Ok(())
 }
 
-/// Logs that directories share a device. A single device is usual in a trial. A mix points to a forgotten mount.
+/// Logs if directories share a device. Having all of them on one device is usual when somebody tries Cairn out. If only
+/// some share a device, a mount was probably forgotten, so that case is a warning.
 fn report_shared_devices(all: &[Arc<DataDirectory>]) {
     let mut devices: Vec<u64> = all.iter().filter_map(|one| Some(one.open.try_lock().ok()?.as_ref()?.device)).collect();
     let directories = devices.len();

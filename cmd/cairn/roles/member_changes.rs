@@ -1,12 +1,12 @@
-//! Keeps three metadata members in `cairn server`: adds new ones on free disks, and removes those that they replace.
-//! The root shard's leader then moves the shards, as in a cluster of many processes.
+//! Keeps three metadata members in `cairn server`. It adds new members on disks that have none, and removes the members
+//! that were replaced. The root shard's leader then moves the shards, as in a cluster of many processes.
 //!
 //! # Invariants
 //! A member is given up only after it has left every shard. Until then a majority may need its vote.
 //!
 //! # Crash
-//! Each round decides anew from the rows of the root shard. After a restart, the wait for a missing member begins
-//! again.
+//! Each check decides anew from the rows of the root shard, so a crash leaves nothing to clean up. After a restart, the
+//! wait for a missing member begins again.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -46,6 +46,9 @@ struct Changes {
 }
 
 /// Decides the next changes for a server that should have `wanted` members.
+///
+/// A new member is needed for each one that is lacking; `Replaceable` and `Removed` members do not count. As many
+/// `Replaceable` members stay as new members are still needed, and the others leave.
 fn decide(conditions: &BTreeMap<NodeId, Condition>, wanted: usize) -> Changes {
     let with = |condition| conditions.iter().filter(move |(_, own)| **own == condition).map(|(node, _)| *node);
     let staying = with(Condition::Working).chain(with(Condition::Missing)).count();
@@ -172,7 +175,8 @@ impl Rounds {
     }
 }
 
-/// Returns the disk for the claim of a directory or of a member. A member's claim begins with that of its directory.
+/// Returns the disk that a directory or a member is on, given its claim (the random bytes that identify it). This works
+/// for both, because a member's claim begins with the claim of its directory.
 fn disk_of<'a>(claim: &Bytes, registered: &'a Registered) -> Option<&'a DiskRow> {
     registered.disks.iter().map(|disk| &disk.row).find(|row| claim.starts_with(&row.claim))
 }

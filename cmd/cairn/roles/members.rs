@@ -5,8 +5,8 @@
 //! A member that was given up never runs again, even if its directory returns.
 //!
 //! # Concurrency
-//! Work on a directory runs in a task, and each directory has at most one such task. So a device that hangs holds up no
-//! other.
+//! Work on a directory runs in a task, and each directory has at most one such task. So a device that hangs does not
+//! block the others.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -49,7 +49,8 @@ const MAJORITY_NOTICE_AFTER: Duration = Duration::from_secs(5);
 pub(crate) struct RunningMembers(Arc<Mutex<BTreeMap<PathBuf, OpenMember>>>);
 
 impl RunningMembers {
-    /// Returns the board of the member that leads the root shard, if it runs in this process.
+    /// Returns the `HealthBoard` of the member that leads the root shard, if that member runs in this process. The
+    /// healer reads the reports of the storage nodes from this board.
     pub(crate) fn leading_board(&self) -> Option<Arc<HealthBoard>> {
         self.all().iter().map(MetadataNode::health_board).find(|board| board.is_leading())
     }
@@ -88,7 +89,7 @@ pub(crate) struct Members {
 /// The content of a data directory, as far as the metadata is concerned.
 enum Found {
     Member,
-    /// A disk with room for a new member.
+    /// A disk without a member, and with enough free space for one.
     FreeDisk {
         claim: Bytes,
     },
@@ -130,7 +131,8 @@ impl Members {
         let cluster = data.iter().find_map(ExaminedDirectory::cluster).context("none of the directories is a disk")?;
         let members = Self::new(opener, running, cluster);
         make_space_on_all(data).await;
-        // Read the lists of given-up members before any member runs: two of those could elect a leader of their own.
+        // Read the lists of given-up members before any member runs. Otherwise two given-up members could start and
+        // elect a leader of their own.
         let disks = data.iter().filter(|one| one.cluster().is_some()).map(|one| identity_in(&one.directory));
         let identities = join_until(disks, |read| 2 * read.iter().flatten().count() >= read.len()).await;
         let identities = identities.into_iter().filter_map(|read| read?.ok()?).filter(|one| one.cluster == cluster);
@@ -168,7 +170,8 @@ impl Members {
         for node in ids {
             let path = begun.remove(&node).or_else(|| free.next()).context("two directories hold the same member")?;
             members.opener.directory.put(node, members.open_in(&path).await?.service());
-            // With the claim of its directory, a repeated first start registers the same node.
+            // The member uses the claim (the identifying random bytes) of its directory. So if the first start is
+            // repeated, it registers the same node again.
             let claim = directories::claim(&path, &members.opener.context.entropy)?;
             founders.push(FounderNode { node, profile: profile(&path), claim });
         }
@@ -181,7 +184,7 @@ impl Members {
         loop {
             self.check(paths).await;
             let until = context.clock.now() + CHECK_INTERVAL;
-            // Usually all members start within moments. The first status should not report one of them as failed.
+            // Wait briefly for all members to start. Otherwise the first status page could show a slower one as failed.
             join_all(self.running.all().iter().map(|member| member.started(until))).await;
             if let Ok(row) = register::cluster(context, &self.client, context.clock.now() + CHECK_INTERVAL).await {
                 return row;
@@ -219,12 +222,14 @@ impl Members {
         let paths: BTreeSet<PathBuf> = self.running.0.lock().keys().chain(paths).cloned().collect();
         self.found.lock().retain(|path, _| paths.contains(path));
         let begin = |path: &PathBuf| self.work_on(path, Arc::clone(self).check_one(path.clone()));
-        // The start has already waited for a directory that hangs, so its check runs in the background at once.
+        // Do not wait for the check of a directory that `examine` is still reading. That directory hangs, and the start
+        // has already waited for it once.
         let checks: Vec<_> = paths.iter().filter_map(|path| begin(path).filter(|_| !is_being_read(path))).collect();
         let _ = self.opener.context.clock.within(CHECK_INTERVAL, join_all(checks)).await;
     }
 
-    /// Runs `work` in a task, and notes the result. Returns `None` if the directory is busy or has just failed.
+    /// Runs `work` in a task, and stores the result in `found`. Returns `None` without running it if another task works
+    /// on the directory, or if the directory has failed within `RETRY_PAUSE`.
     fn work_on(
         self: &Arc<Self>,
         path: &Path,
@@ -311,12 +316,13 @@ impl Members {
         if let Some(id) = member.id() {
             self.opener.directory.remove(id);
         }
-        // The status must stop counting this voter now: an operator who reads "3 voters" pulls the next disk.
+        // The status must stop counting this voter now. An operator who still reads "3 voters" might remove another
+        // disk.
         self.running.all().iter().for_each(|other| other.health_board().forget_voters());
         member.close().await;
     }
 
-    /// Returns the directories with room for a new member, and their claims.
+    /// Returns the directories that can take a new member, each with its claim.
     pub(super) fn free_directories(&self) -> Vec<(PathBuf, Bytes)> {
         let busy = self.busy.lock().clone();
         let free = |(path, found): (&PathBuf, &Found)| match found {
@@ -338,7 +344,8 @@ impl Members {
         // A member that has lost its identity file may have left a log or rows here.
         in_directory(&path, |path| directories::set_metadata_aside(path, NodeId(0))).await?;
         let member = self.open_in(&path).await?;
-        // Add random bytes: with the directory's claim alone, the member could get the id of its predecessor.
+        // Append random bytes to the claim. The same claim always gets the same node id, so with the directory's claim
+        // alone, the new member could get the id of an earlier member in this directory.
         let claim = [&directory_claim[..], &context.entropy.bytes::<8>()].concat().into();
         let deadline = context.clock.now() + ADD_WAIT_MAX;
         let node = register::node(&self.client, self.cluster, claim, profile(&path), deadline).await?;

@@ -1,7 +1,7 @@
-//! The role `metadata`: members of the metadata's shards, served over gRPC.
+//! The role `metadata`: holds members of shards, and serves them over gRPC.
 //!
-//! The node registers its address at every start. If the cluster has given the node up, the node sets its old state
-//! aside and waits to be added again, like a new one.
+//! The node registers its address at every start. If the cluster has given the node up, the node renames the folders
+//! with its old state. It then waits to be added again, like a new node.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -79,7 +79,8 @@ struct MetadataRole {
 struct ServedNode {
     member: OpenMember,
     tasks: Tasks,
-    /// A child of `tasks`. The healer stops first, because its calls fail while the node stops.
+    /// The tasks of the healer, a child group of `tasks`. They are stopped first, because the healer's calls would fail
+    /// while the node stops.
     healer: Tasks,
 }
 
@@ -119,11 +120,13 @@ impl MetadataRole {
         let tasks = Context::current().tasks;
         loop {
             let end = select(tasks.shutdown_requested(), self.until_given_up(&served.member.node)).await;
-            // This also drops a reference to the node, which could not close its files otherwise.
+            // This also drops the previous readiness check, which holds a reference to the node. With that reference,
+            // the node could not close its files.
             self.readiness.wait_for(|| Some("the metadata node stops".to_owned()));
             let Either::Right(old) = end else {
                 served.healer.shutdown(CALLS_WAIT_MAX).await;
-                // A node that stops soon after joining has not stored its peers yet, and could not find them again.
+                // Store the addresses of the peers now. A node that has just joined may not have stored them yet, and
+                // could not find its peers after the restart.
                 if served.member.node.has_caught_up()
                     && served.member.node.status().is_started
                     && let Err(error) = self.store_peers().await

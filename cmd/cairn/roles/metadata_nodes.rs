@@ -106,7 +106,8 @@ pub(crate) async fn add(context: &Context, client: &MetadataClient, trust: &Trus
         NodeId(0) => register_new(context, client, cluster, profile, deadline).await?,
         known => known,
     };
-    // The node may have the name of a removed node, which this gateway has refused until now.
+    // The new node may have the name of a removed node. Read the roster again, so that this process stops refusing that
+    // name.
     trust.read_roster(client, deadline).await?;
     client.directory().put_remote(node, &transport, Peer::named(parsed, &status.name));
     add_member(client, node, deadline).await?;

@@ -31,7 +31,8 @@ pub(super) struct ProcessPages {
     pub(super) clock: Clock,
     pub(super) client: MetadataClient,
     pub(super) readiness: Readiness,
-    /// Locked while a page is built, because each page scans the cluster.
+    /// The source of the cluster's status. The lock lets only one `mc admin info` run at a time, because each one scans
+    /// the cluster.
     pub(super) status: Mutex<Arc<ClusterStatus>>,
     pub(super) node: NodeId,
     pub(super) started: Instant,
@@ -56,7 +57,8 @@ impl MinioPages for ProcessPages {
             MinioPage::Maintenance => Probe::Maintenance,
             MinioPage::Info => return self.info_answer().await,
         };
-        // The reason for a failed check names nodes and disks, and the S3 port may be public.
+        // Drop the body. It gives the reason for a failed check, which names nodes and disks, and the S3 port may be
+        // public.
         self.readiness.answer(probe).await.map(|_| Bytes::new())
     }
 }

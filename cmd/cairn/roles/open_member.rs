@@ -121,7 +121,7 @@ impl OpenMember {
             while Arc::strong_count(&engine) > 1 {
                 clock.sleep(RELEASE_PAUSE).await;
             }
-            // The engine waits for its threads when it is dropped.
+            // Drop the engine on a blocking thread, because it waits for its own threads when it is dropped.
             tokio::task::spawn_blocking(move || drop(engine)).await
         };
         if clock.within(CLOSE_WAIT_MAX, close).await.is_err() {

@@ -36,10 +36,12 @@ pub(crate) async fn cluster(context: &Context, client: &MetadataClient, deadline
     }
 }
 
-/// Waits until the root shard has a map, and then returns the cluster's row.
+/// Waits until the root shard has the shard map and, for `MapKind::Groups`, also the map of placement groups. Then
+/// returns the cluster's row.
 ///
-/// The shard map is the last step of `cairn cluster init`. A node that registered earlier could take the id of one of
-/// the first metadata nodes. The map of groups follows with `cairn cluster grow`.
+/// Nodes must wait for the shard map before they register. Otherwise they could take the id of one of the first
+/// metadata nodes. `cairn cluster init` writes the shard map as its last step, and `cairn cluster grow` writes the map
+/// of placement groups.
 pub(super) async fn cluster_with(map: MapKind, client: &MetadataClient, deadline: Instant) -> Result<ClusterRow> {
     let (context, needs_groups) = (Context::current(), matches!(map, MapKind::Groups));
     loop {
@@ -77,7 +79,7 @@ pub(crate) fn is_metadata(node: &MemberNode) -> bool {
     node.row.profile.has_role("metadata")
 }
 
-/// Returns whether a node holds members of shards, or may get some.
+/// Returns whether a node holds members of shards, or is one of the hosts on which new members are placed.
 pub(crate) fn keeps_metadata(map: &ShardMap, node: NodeId) -> bool {
     map.hosts.contains(&node) || shards_of(map, node).next().is_some()
 }

@@ -24,7 +24,8 @@ pub(super) struct Registration {
     pub(super) node: NodeId,
     pub(super) profile: NodeProfile,
     pub(super) storage: Option<Arc<StorageNode>>,
-    /// The last restore before the registration, named by its metadata node.
+    /// Identifies the last restore that this process knows of, by the id of the metadata node that the backup was
+    /// restored into. `None` if there was no restore.
     pub(super) restore: Option<NodeId>,
 }
 
@@ -32,7 +33,7 @@ impl Registration {
     pub(super) fn watch(mut self, context: &Context, client: MetadataClient) {
         let Context { clock, tasks, .. } = context.clone();
         let watch = async move {
-            // Other tasks report a root shard that is silent.
+            // Ignore errors: other tasks already log that the root shard does not answer.
             while !self.is_forgotten(&client, clock.now() + CHECK_INTERVAL).await.unwrap_or(false) {
                 clock.sleep(CHECK_INTERVAL).await;
             }

@@ -38,7 +38,7 @@ const SESSION_WAIT_MAX: Duration = Duration::from_secs(30);
 /// How long a stopping process waits for the last lines of the access log.
 const ACCESS_LOG_WAIT_MAX: Duration = Duration::from_secs(2);
 
-/// Timeout for a garbage collection round started by an administrator.
+/// Timeout for one pass of the garbage collector that an administrator has started.
 const COLLECT_WAIT_MAX: Duration = Duration::from_secs(100);
 
 /// Timeout for checking all blobs against the disks. The check takes about a minute for 10 million blobs.
@@ -212,7 +212,7 @@ fn collect(context: Context, collector: Collector) -> Job {
         let (context, collector) = (context.clone(), collector.clone());
         Box::pin(async move {
             let deadline = context.clock.now() + COLLECT_WAIT_MAX;
-            // Run the round in a separate task, so that it finishes even if the client disconnects.
+            // Collect in a separate task, so that the work finishes even if the client disconnects.
             let round = async move { collector.collect_once(deadline).await };
             let collected = context.tasks.spawn("collect now", OnExit::Ignore, round).await?;
             if collected.failed.contains(&CollectError::UnfinishedRestore) {

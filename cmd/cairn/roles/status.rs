@@ -25,9 +25,11 @@ use super::frame::Process;
 use crate::admin::{ClusterVerdict, HealPage, StatusPage, StatusSource};
 
 const PAGE_WAIT_MAX: Duration = Duration::from_secs(4);
-/// Longest wait of the page for the healer's summary. A new leader has none for some seconds.
+/// Longest time that the status page waits for the healer's count of endangered blobs. After the root shard has elected
+/// a new leader, there is no count for some seconds.
 const SUMMARY_WAIT_MAX: Duration = Duration::from_secs(1);
-/// `heal status` waits longer: a new leader has no summary until it knows which disks are missing.
+/// The same wait for `cairn admin heal status`. It is longer, so that a new leader has time to find out which disks are
+/// missing.
 const NEW_LEADER_WAIT_MAX: Duration = Duration::from_secs(15);
 
 /// Asks the whole cluster for its status.

@@ -106,7 +106,8 @@ pub(crate) async fn start(mut process: Process, config: StorageConfig) -> Result
     let receiving = ByteBudget::new(memory.bytes(Part::Receiving));
     serving.spawn("storage service", OnExit::Ignore, serve_within(served, listener, router, receiving));
     Ok(Box::pin(async move {
-        // The last quarter of the stop timeout is kept for closing the disks.
+        // Half of the stop timeout is for fragments that gateways have already announced, and a quarter is for running
+        // calls. The last quarter is kept for closing the disks.
         let _ = context.clock.within(config.common.stop_timeout / 2, handler.leave()).await;
         serving.shutdown(config.common.stop_timeout / 4).await;
         disks.stop().await;

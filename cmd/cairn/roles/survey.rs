@@ -19,13 +19,14 @@ use super::trust::Trust;
 /// Longest wait for the answer of a node or of the DNS.
 pub(super) const ANSWER_WAIT_MAX: Duration = Duration::from_secs(2);
 
-/// Addresses that are taken from the answer of one node, which may be lying.
+/// Maximum number of peer addresses taken from one answer. The limit is needed because a node may lie.
 const PEERS_PER_ANSWER_MAX: usize = 64;
 
 pub(crate) struct Survey {
     context: Context,
     trust: Trust,
-    /// Private to the survey, so the last certificate seen at an address belongs to the node that just answered.
+    /// The connections to the nodes. Only the survey uses them, so the last certificate seen at an address belongs to
+    /// the node that just answered.
     transport: Arc<GrpcTransport>,
 }
 
@@ -99,7 +100,8 @@ impl Survey {
     }
 }
 
-/// Returns the refusals of a node. A quarantined node counts as refusing nobody, because it may be an old copy.
+/// Returns the revoked certificates and removed names that a node reports. The lists of a quarantined node are ignored,
+/// because its directory may be an old copy.
 pub(super) fn refusals_of(status: &NodeStatus) -> Refusals {
     if status.quarantine.is_empty() { status.refusals() } else { Refusals::default() }
 }

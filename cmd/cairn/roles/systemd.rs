@@ -19,7 +19,7 @@ const REPORTS_PER_TIMEOUT: u32 = 4;
 /// The service manager of this process. Without one, all methods do nothing.
 #[derive(Clone)]
 pub(super) struct Systemd {
-    /// Opened once, so that a process that has run out of file descriptors can still report.
+    /// The socket to systemd. It is opened once, so that a process without free file descriptors can still report.
     channel: Option<Arc<Channel>>,
 }
 
@@ -55,8 +55,9 @@ impl Systemd {
         self.send("STOPPING=1");
     }
 
-    /// Runs on the threads that serve requests, so the reports end when those threads hang. A process reports even
-    /// while it is not ready. A restart cannot bring back a disk or a peer.
+    /// Sends the reports to the watchdog. This runs on the threads that serve requests, so the reports end when those
+    /// threads hang, and systemd restarts the process. The reports go on while the process is not ready, because a
+    /// restart would not bring back a missing disk or peer.
     async fn report(self, context: Context, readiness: Readiness) {
         let interval = report_interval();
         while !self.send("READY=1") {

@@ -1,4 +1,5 @@
-//! Gives a process its certificate, and keeps it informed about revoked certificates and removed nodes.
+//! Gives a process its certificate, and keeps it informed about revoked certificates and removed nodes. These two lists
+//! together are called the *refusals*.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -42,7 +43,8 @@ pub(crate) struct Trust {
 }
 
 impl Trust {
-    /// Reads the certificate files in `directory`, and follows their changes. Applies the file `revoked`, if any.
+    /// Reads the certificate files in `directory`, and reloads them when they change. If the directory has a file
+    /// `revoked`, the certificates listed there are refused.
     pub(crate) fn open(context: &Context, directory: &Path, role: Role) -> Result<Self> {
         let credentials = Credentials::read(directory, role)
             .with_context(|| format!("a certificate with the role {role} is needed (see `cairn cluster cert`)"))?;
@@ -123,7 +125,8 @@ impl Trust {
         }
     }
 
-    /// Stores the refusals when they change. Runs beside the reading, so that a slow disk delays no revocation.
+    /// Stores the refusals when they change. This loop is separate from `read_roster_always`, so that a slow disk does
+    /// not delay a revocation.
     async fn store_refusals_always(&self, data: Option<&Path>) {
         let Some(data) = data else { return std::future::pending().await };
         let mut stored = Refusals::default();

@@ -1,7 +1,8 @@
 //! The part that a running process plays in an upgrade.
 //!
-//! Every process watches the format of the cluster. Once the new release is required, the process marks its
-//! data directories. A process of the old release exits. `cairn server` also finishes its own upgrade.
+//! Every process watches the format of the cluster. Once the cluster requires the new release, the process writes the
+//! new format into the file `format` of its data directories ("marks" them), so that the old release refuses them. A
+//! process of the old release exits. `cairn server` also finishes its own upgrade.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -64,7 +65,7 @@ impl Watcher {
     async fn run(&self) {
         let mut handled = FormatRow::default();
         loop {
-            // Other tasks report a root shard that is silent.
+            // Ignore an error: other tasks already log that the root shard does not answer.
             if let Ok(root) = self.client.format(ShardId::ROOT, self.deadline()).await {
                 match self.step(&root, &handled).await {
                     Ok(()) => handled = root,
@@ -102,7 +103,7 @@ impl Watcher {
         metrics::gauge!("cairn_cluster_format").set(root.format.0);
         let required = release::required_by(root);
         if let Err(error) = release::check_knows(&self.own, &required) {
-            // An orderly stop would go on serving for a while. Ending at once is as safe as a crash.
+            // Exit at once, because an orderly stop would go on serving for a while. This is as safe as a crash.
             tracing::error!("{error}");
             std::process::exit(1);
         }
@@ -134,7 +135,8 @@ impl Watcher {
         let required = &release::required_by(root);
         match &self.participant {
             Participant::Gateway => {}
-            // A storage node may have lost all its disks. It asks the root shard before it opens one.
+            // It is fine if no disk could be marked: a storage node may have lost all its disks. An old release is
+            // still stopped, because a storage node checks the format with the root shard before it opens a disk.
             Participant::Storage(disks) => drop(mark_disks(disks, required).await),
             // One marked directory is enough to stop an old server.
             Participant::Server { disks, .. } => {

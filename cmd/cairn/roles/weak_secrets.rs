@@ -21,7 +21,8 @@ pub(super) fn check(pair: &RootPair, config: &ServerConfig) -> Result<()> {
             );
         }
     }
-    // The access key is left out, because it may be the secret too (X5).
+    // The message leaves out the access key, which may be the same text as the secret. No secret may be in a log
+    // (invariant X5 in docs/architecture.md).
     tracing::warn!(
         "INSECURE: THE ROOT SECRET IS EASY TO GUESS: it {weakness}. Anybody who reaches this server, also through a \
          published port or a proxy, can read and delete all data. Use this secret only for tests"

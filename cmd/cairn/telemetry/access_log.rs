@@ -1,4 +1,4 @@
-//! Writes the access log. Requests add their lines to a buffer, and a thread of its own empties the buffer.
+//! Writes the access log. Requests add their lines to a buffer, and a separate thread writes the buffer to the file.
 //!
 //! # Invariants
 //! No request waits for the file. While the process runs, each line is either written or counted as lost.

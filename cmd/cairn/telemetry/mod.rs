@@ -12,7 +12,8 @@ use tracing_subscriber::fmt::format::FmtSpan;
 /// Starts to write logs to standard error.
 pub(crate) fn start(level: &str, json: bool) -> Result<()> {
     let filter = EnvFilter::try_new(level).with_context(|| format!("log-level: {level:?} is not valid"))?;
-    // That module logs an error for each call that reaches a member during a normal stop. Callers get the error too.
+    // Silence openraft's module `raft_inner`. During a normal stop, it logs an error for each call that still reaches a
+    // member of a shard. Nothing is lost, because the callers get the same error.
     let filter = filter.add_directive("openraft::raft::raft_inner=off".parse().expect("the directive is valid"));
     let builder =
         tracing_subscriber::fmt().with_env_filter(filter).with_span_events(FmtSpan::NONE).with_writer(std::io::stderr);

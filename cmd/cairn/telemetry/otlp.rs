@@ -11,7 +11,7 @@ const STATUS_ERROR: i32 = 2;
 
 /// Returns the body of an export request. `process` holds the attributes that all spans share.
 pub(super) fn encode(process: &[(&'static str, String)], spans: impl Iterator<Item = SpanData>) -> Vec<u8> {
-    // `Clock::wall` counts whole milliseconds, and many spans are shorter.
+    // Use `SystemTime` instead of `Clock::wall`, which counts only whole milliseconds. Many spans are shorter.
     let (now, wall) = (Instant::now(), SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default());
     let unix_nanos = |then: Instant| wall.saturating_sub(now - then).as_nanos() as u64;
     let spans = spans.map(|span| Span {
@@ -109,7 +109,7 @@ struct KeyValue {
     value: AnyValue,
 }
 
-/// Exactly one field is set.
+/// The value of an attribute. Exactly one field is set.
 #[derive(Message)]
 struct AnyValue {
     #[prost(string, optional, tag = "1")]

@@ -1,6 +1,7 @@
 //! Sends ended spans to a receiver of OTLP over HTTP, such as the OpenTelemetry Collector, Jaeger or Tempo.
 //!
-//! The task sleeps while there are no spans. A batch is sent once. If that fails, its spans are counted as lost.
+//! One background task sends the spans in batches, and sleeps while there are none. There are no retries: if a batch
+//! cannot be sent, its spans are counted as lost.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -22,14 +23,15 @@ use tokio_rustls::TlsConnector;
 use super::otlp;
 use crate::config::{Common, Role};
 
-/// Spans that may wait to be sent. They take about 4 MiB.
+/// Maximum number of spans that wait to be sent. A full queue takes about 4 MiB.
 const QUEUED_SPANS_MAX: usize = 8_192;
-/// A full batch has about 400 KiB, which stays below the usual limit of proxies (1 MiB).
+/// Maximum number of spans in one request. A full batch has about 400 KiB, which stays below the usual limit of proxies
+/// (1 MiB).
 const BATCH_SPANS_MAX: usize = 2_048;
 /// How long the first span of a batch waits for more.
 const BATCH_WAIT: Duration = Duration::from_millis(250);
 const SEND_WAIT_MAX: Duration = Duration::from_secs(10);
-/// The time that a stopping process spends on its last spans.
+/// Longest time that a stopping process spends on sending its last spans.
 const STOP_WAIT_MAX: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug)]
@@ -43,12 +45,12 @@ pub(crate) struct TraceSettings {
 pub(crate) struct TraceEndpoint {
     address: Address,
     path: String,
-    /// `None` for plain HTTP.
+    /// The name that the receiver's certificate must have. `None` for plain HTTP.
     tls_name: Option<ServerName<'static>>,
 }
 
 impl TraceEndpoint {
-    /// Parses a URL. Without a path, it gets OTLP's usual one.
+    /// Parses a URL. If the URL has no path, uses OTLP's default path, `/v1/traces`.
     pub(crate) fn parse(url: &str) -> Option<Self> {
         let url: Uri = url.parse().ok().filter(|_| !url.contains(['@', '?']))?;
         let host = url.host()?;

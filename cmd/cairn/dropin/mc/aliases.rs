@@ -1,4 +1,5 @@
-//! Aliases: short names for a server and its keys. They are kept in the same file as those of the real `mc`.
+//! Aliases of `mc`. An alias is a short name for a server's URL and a key pair. The aliases are stored in the same file
+//! that MinIO's real `mc` uses.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -87,7 +88,7 @@ impl Aliases {
         Ok(S3Client::new(HttpClient::new(&self.context, &url, &self.verification)?, keys))
     }
 
-    /// Parses `ALIAS/BUCKET/KEY`. An argument that begins with no known alias is a local path.
+    /// Parses `ALIAS/BUCKET/KEY`. If the first component is not a known alias, the argument is a local path.
     pub(super) fn locate(&self, argument: &str) -> Result<Location> {
         let (name, path) = argument.split_once('/').unwrap_or((argument, ""));
         let alias = match (std::env::var(format!("MC_HOST_{name}")), self.stored.get(name)) {
@@ -117,7 +118,8 @@ impl Aliases {
     }
 }
 
-/// Returns `~/.mc`. A container that runs under an arbitrary uid has no home, and gets a folder in `/tmp`.
+/// Returns `~/.mc`, or `.mc` in the temporary folder (usually `/tmp`) if there is no usable home directory. A container
+/// that runs under an arbitrary uid has none.
 fn default_folder() -> PathBuf {
     let is_usable =
         |home: &PathBuf| home.join(".mc").exists() || rustix::fs::access(home, rustix::fs::Access::WRITE_OK).is_ok();

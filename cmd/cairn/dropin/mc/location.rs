@@ -53,8 +53,8 @@ impl Entry {
 }
 
 impl Location {
-    /// Returns the location of `name` in this folder. A local folder refuses keys such as `../x`, which would leave it,
-    /// and `a//b`, which would become the same file as `a/b`.
+    /// Returns the location of `name` in this folder. For a local folder, some names are errors: `../x` would lead out
+    /// of the folder, and `a//b` would become the same file as `a/b`.
     pub(super) fn join(&self, name: &str) -> Result<Self> {
         let stays_inside = || name.split_terminator('/').all(|part| !matches!(part, "" | "." | ".."));
         match self {
@@ -64,7 +64,8 @@ impl Location {
         }
     }
 
-    /// Returns whether this folder is `outer` or lies inside it. Two host names count as two servers.
+    /// Returns whether this folder is `outer` or lies inside it. Different host names count as different servers, even
+    /// if they lead to the same one.
     pub(super) fn is_inside(&self, outer: &Self) -> Result<bool> {
         Ok(match (self, outer) {
             (Self::Local(inner), Self::Local(outer)) => {
@@ -118,7 +119,8 @@ impl Location {
         }
     }
 
-    /// Lists this folder. A recursive listing has folders only if they are buckets, or objects whose key ends with `/`.
+    /// Lists this folder. A recursive listing has no entries for subfolders. Its only names that end with `/` are
+    /// buckets, and objects whose key ends with `/`.
     pub(super) async fn list(&self, depth: Depth) -> Result<Listing> {
         let listing = match self {
             Self::Local(folder) => list_files(folder, depth),
@@ -195,7 +197,8 @@ impl Remote {
         call.query("list-type", "2").query("encoding-type", "url").query("prefix", self.key())
     }
 
-    /// Lists the keys that begin with this path. The names begin after the last slash of the path.
+    /// Lists the keys that begin with this path. The names omit the path up to its last slash: for the path
+    /// `bucket/photos/a`, the key `photos/ant.jpg` is listed as `ant.jpg`.
     pub(super) async fn list_prefix(&self, depth: Depth) -> Result<Listing> {
         let folder = self.key().trim_end_matches(|character| character != '/');
         let name = |encoded: &str| -> Result<String> {
@@ -241,7 +244,8 @@ impl Remote {
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct Page {
-    /// Required, so that another kind of document never counts as an empty listing.
+    /// Whether more pages follow. The field has no default, so that another kind of XML document fails to parse and
+    /// never counts as an empty listing.
     is_truncated: bool,
     next_continuation_token: Option<String>,
     #[serde(default)]

@@ -155,7 +155,8 @@ impl AliasCommand {
             Self::Set { name, url, access_key, secret_key, api, .. } => {
                 let alias = Alias::new(url, Keys { access_key, secret_key });
                 let client = aliases.client(alias.clone())?;
-                // Scripts repeat this command until the server is up. Valid keys may lack the right to list buckets.
+                // Test the alias by listing the buckets. Scripts rely on this test: they repeat the command until the
+                // server is up. `AccessDenied` counts as success, because valid keys may lack the right to list.
                 if api.is_none()
                     && let Err(error) = client.send(Call::new(Method::GET, "")).await
                     && error.downcast_ref::<Refusal>().is_none_or(|refusal| refusal.code != "AccessDenied")
@@ -180,7 +181,8 @@ impl AliasCommand {
     }
 }
 
-/// Waits without a time limit, as the real `mc` does. Health checks bring their own.
+/// Waits until the server is ready. As in the real `mc`, there is no time limit: a container's health check has a
+/// timeout of its own.
 async fn wait_until_ready(client: &HttpClient, alias: &str) -> Result<()> {
     loop {
         match client.send(Request::get("/minio/health/cluster").body(Bytes::new())?).await {

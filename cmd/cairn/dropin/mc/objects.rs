@@ -71,7 +71,8 @@ impl Cp {
     pub(super) async fn run(self, aliases: &Aliases) -> Result<()> {
         let Some((target, sources @ [_, ..])) = self.paths.split_last() else { bail!("name a source and a target") };
         let target = aliases.locate(target)?;
-        // A user who may only upload cannot list. Any other failure shows again in the upload.
+        // `is_folder` fails for a user who may upload but not list, so its error is ignored. If the error has another
+        // cause, the upload will report it.
         let into_folder = sources.len() > 1 || target.name().is_empty() || target.is_folder().await.unwrap_or(false);
         for source in sources {
             let source = aliases.locate(source)?;
@@ -139,7 +140,8 @@ impl Mirror {
                     return Ok(());
                 }
             }
-            // With the listed time, a file is older than any change that its source gets during the copy.
+            // A local copy gets the modification time from the listing. If the source changes during the copy, the
+            // source is then newer than the copy, and the next mirror notices the change.
             transfer::copy(&from, &to, &HeaderMap::new(), Some(entry.modified.into())).await
         };
         for_each(wanted.keys(), copy).await?;
@@ -170,11 +172,14 @@ async fn prepare(target: &Location, wanted: &Listing) -> Result<()> {
     Ok(())
 }
 
+/// Returns whether the existing `copy` at `target` differs from its `source`. Two objects are compared by ETag. If a
+/// local file is involved, size and modification time decide.
 async fn is_outdated(target: &Location, copy: &Entry, source: &Entry) -> Result<bool> {
     let (Location::Remote(object), Some(old), Some(new)) = (target, &copy.etag, &source.etag) else {
         return Ok(copy.bytes != source.bytes || copy.modified < source.modified);
     };
-    // An ETag with a dash also depends on the size of the parts, so it can differ for the same content.
+    // The ETag of a multipart upload contains a dash. It also depends on the size of the parts, so it can differ for
+    // the same content. In that case, compare with the source's ETag that the copy has in its metadata.
     if old == new || !(old.contains('-') || new.contains('-')) {
         return Ok(old != new);
     }

@@ -25,7 +25,8 @@ const PARTS_MAX: u64 = 10_000;
 const KEPT_HEADERS: [&str; 6] =
     ["cache-control", "content-disposition", "content-encoding", "content-language", "content-type", "expires"];
 
-/// The header in which a copy notes the ETag of its source, if either of them has parts.
+/// The metadata header in which a copied object stores the ETag of its source. It is set if the source or the copy is a
+/// multipart upload, because their own ETags may then differ. `mc mirror` reads it.
 pub(super) const SOURCE_ETAG: &str = "x-amz-meta-mc-source-etag";
 
 /// S3's limit for the names and values of user metadata.
@@ -88,7 +89,8 @@ impl Source {
                     && (bytes >= PART_BYTES || etag.as_bytes().contains(&b'-'))
                 {
                     let used: usize = headers.iter().map(|(name, value)| name.as_str().len() + value.len()).sum();
-                    // Without room for the note, each mirror copies the object again.
+                    // Leave the header out if it would exceed the limit. Each `mc mirror` then sees the copy as
+                    // changed.
                     if used + SOURCE_ETAG.len() + etag.len() <= METADATA_BYTES_MAX {
                         headers.insert(SOURCE_ETAG, etag.clone());
                     }
@@ -147,14 +149,15 @@ pub(super) fn attributes(text: &str) -> Result<HeaderMap> {
 }
 
 async fn download(source: Source, path: &Path, modified: Option<SystemTime>) -> Result<()> {
-    // Renaming would replace a device such as /dev/null.
+    // Write directly to a device such as /dev/null. The rename below would replace it with a regular file.
     if path.exists() && !path.is_file() {
         return source.write_to(&mut File::create(path)?).await;
     }
     let path = std::path::absolute(path)?;
     let folder = path.parent().context("the target has no name")?;
     create_folder(folder)?;
-    // The process id would not be unique: containers that share a volume often have the same one.
+    // The temporary name is random. A process id would not be unique: processes in different containers often have the
+    // same id, and may share a volume.
     let unfinished = folder.join(format!(".mc-{:x}", crate::roles::entropy().u64()));
     let mut file = File::create_new(&unfinished)?;
     let written = source.write_to(&mut file).await;

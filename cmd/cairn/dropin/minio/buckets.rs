@@ -23,7 +23,8 @@ use crate::founding::CLUSTER_KEY_FILE;
 #[derive(Clone, Debug)]
 pub(crate) struct DefaultBuckets {
     wanted: BTreeMap<String, Access>,
-    /// The folders that stand for buckets. A folder is removed once its bucket exists, so a crash forgets no bucket.
+    /// The folders in the data directory that become buckets, as they would in MinIO. A folder is removed only after
+    /// its bucket exists, so the next start finds the folder again after a crash.
     folders: Vec<PathBuf>,
     access_key: String,
     secret_key: Secret,
@@ -46,9 +47,10 @@ impl DefaultBuckets {
     }
 
     /// Adds a bucket for each folder that somebody has made in a data directory. After the first start, only empty
-    /// folders count: a folder with files stays, and would bring a deleted bucket back.
+    /// folders count. A folder with files is never removed, so it would otherwise create its bucket again after a user
+    /// has deleted that bucket.
     pub(super) fn add_folders(&mut self, directory: &Path) -> Result<()> {
-        // The server reports a directory that it cannot read.
+        // Ignore an unreadable directory here. The server reports it when it starts.
         let Ok(entries) = std::fs::read_dir(directory) else { return Ok(()) };
         let is_new = !directory.join(CLUSTER_KEY_FILE).exists()
             && matches!(directories::known_claim(directory), Ok(None))
@@ -87,7 +89,7 @@ impl DefaultBuckets {
 
     async fn make_with(&self, client: &S3Client) -> Result<()> {
         for (name, access) in &self.wanted {
-            // An existing bucket keeps its policy: its owner may have closed it on purpose.
+            // An existing bucket keeps its policy: its owner may have made it private on purpose.
             if client.make_bucket(name, HeaderMap::new()).await? {
                 anonymous::set(client, name, *access).await?;
                 tracing::info!(?access, "made the bucket {name}");

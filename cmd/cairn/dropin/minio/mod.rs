@@ -104,7 +104,7 @@ impl Minio {
     fn data(&self, variables: &mut Variables) -> Result<Vec<String>> {
         let mut data = self.directories.clone();
         if data.is_empty() {
-            // Files for Bitnami's image have no command, and mount their volume below /bitnami.
+            // Compose files for Bitnami's image give no command line, and mount their volume below /bitnami.
             let default = if Path::new("/bitnami").exists() { "/bitnami/minio/data" } else { "/data" };
             let named =
                 variables.take(&["MINIO_VOLUMES", "MINIO_DATA_DIR"]).or_else(|| std::env::var("CAIRN_DATA").ok());
@@ -135,20 +135,22 @@ impl Minio {
             return Ok(Vec::new());
         }
         let entries = std::fs::read_dir(&top).with_context(|| format!("cannot read {}", top.display()))?;
-        // Kubernetes keeps copies of a mounted secret in hidden folders.
+        // Skip hidden folders: Kubernetes keeps copies of a mounted secret in them.
         let visible = entries.flatten().filter(|entry| !entry.file_name().as_encoded_bytes().starts_with(b"."));
         let others = visible.map(|entry| files(&entry.path())).filter(|files| files.key.exists());
         Ok([first].into_iter().chain(others).collect())
     }
 }
 
-/// Reads the root key pair while the process can still read root's files, and puts the pair into `config`.
+/// Reads the root key pair, and puts it into `config`. Call this before `drop_root`, because the pair may be in files
+/// that only the Unix user root can read.
 fn choose_root_pair(config: &mut ServerConfig, variables: &mut Variables) -> Result<RootPair> {
     let given = match variables.take_root_pair()? {
         Some(pair) => Some(pair),
         None => credentials::configured_even_if_weak(&config.root)?,
     };
-    // The default never replaces a pair: a forgotten variable must not open an existing cluster to everybody.
+    // The default pair applies only to a new cluster, and never replaces a stored pair. Otherwise a forgotten variable
+    // would open an existing cluster to everybody.
     config.root_pair_use = if given.is_some() { RootPairUse::EveryStart } else { RootPairUse::FirstStart };
     let default = || RootPair { access_key: DEFAULT_CREDENTIAL.into(), secret_key: DEFAULT_CREDENTIAL.into() };
     let pair = given.unwrap_or_else(default);
@@ -162,7 +164,7 @@ fn choose_root_pair(config: &mut ServerConfig, variables: &mut Variables) -> Res
 
 /// Parses `HOST:PORT`. `:PORT` and `PORT` mean all addresses of the machine.
 fn listen_address(text: &str) -> Result<SocketAddr> {
-    // The list form of a compose command hands quotes on to the program.
+    // Remove quotes. If a compose file gives the command as a list, no shell removes them.
     let text = text.trim_matches(['"', '\'']);
     let (host, port) = text.rsplit_once(':').unwrap_or(("", text));
     let serves_both = std::fs::read("/proc/sys/net/ipv6/bindv6only").is_ok_and(|value| value.starts_with(b"0"));

@@ -1,4 +1,5 @@
-//! Gives up root. MinIO's image runs as root, so the volumes and key files of its users often belong to root.
+//! Switches the process from the Unix user root to an ordinary user. MinIO's image runs as root, so volumes and TLS key
+//! files from a MinIO installation often belong to root.
 
 use std::ffi::OsStr;
 use std::fs::File;
@@ -32,8 +33,8 @@ struct Owner {
     gid: u32,
 }
 
-/// Hands the data directories to an ordinary user, and becomes that user for good. Does nothing unless the process
-/// runs as root. Returns warnings for the log.
+/// Gives the data directories to an ordinary user, and becomes that user permanently. TLS files that this user cannot
+/// read are replaced with copies in memory. Does nothing unless the process runs as root. Returns warnings for the log.
 pub(super) fn drop_root(config: &mut ServerConfig) -> Result<Vec<String>> {
     if !geteuid().is_root() {
         return Ok(Vec::new());
@@ -120,8 +121,8 @@ fn hand_over(directory: &File, owner: Owner) -> io::Result<()> {
     fchown(directory, Some(owner.uid), Some(owner.gid))
 }
 
-/// Changes the owner of `name` and of all that it contains. Uses open folders instead of paths, because somebody could
-/// replace a folder with a link meanwhile, and so get files outside the volume.
+/// Changes the owner of `name` and of all that it contains. Works on open folders instead of paths. With paths, an
+/// attacker could replace a folder with a link meanwhile, and so become the owner of files outside the volume.
 fn hand_over_entry(parent: &File, name: &[u8], owner: Owner) -> io::Result<()> {
     match openat(parent, name, OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC, Mode::empty()) {
         Ok(folder) => {

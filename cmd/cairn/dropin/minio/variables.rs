@@ -7,7 +7,8 @@ use anyhow::{Context as _, Result, bail};
 
 use crate::credentials::RootPair;
 
-/// Variables that stop the start, and the harm that ignoring them would do.
+/// Prefixes of variables with which the server refuses to start. Each comes with the harm that would follow if the
+/// variable were ignored.
 const REFUSED: [(&str, &str); 4] = [
     ("MINIO_KMS_", "objects would not be encrypted with your keys (CAIRN_ENCRYPT_ALL=true uses Cairn's own keys)"),
     ("MINIO_NOTIFY_", "no event would be delivered"),
@@ -62,7 +63,8 @@ impl Variables {
         Ok(None)
     }
 
-    /// Returns the content of the file `NAME_FILE`, or else the value of `NAME`. A relative path names a Docker secret.
+    /// Returns the content of the file that the variable `NAME_FILE` names, or else the value of the variable `NAME`. A
+    /// relative path is first looked up in /run/secrets, where Docker mounts secrets.
     fn take_secret(&mut self, name: &str) -> Result<Option<String>> {
         let Some(file) = self.take(&[&format!("{name}_FILE")]) else { return Ok(self.take(&[name])) };
         let text = std::fs::read_to_string(Path::new("/run/secrets").join(&file))

@@ -163,7 +163,7 @@ fn shard(responses: &Responses, node: NodeId, status: &ShardStatus) -> ShardLine
 }
 
 /// Returns the shards in which two members report different digests at the same log index. A member quarantines itself
-/// only if a majority contradicts it, so this is the only sign when there is no majority.
+/// only if a majority contradicts it. If no majority agrees on a digest, this list is the only sign of the problem.
 pub(super) fn diverged_shards(responses: &Responses) -> Vec<u32> {
     let (mut first_seen, mut diverged) = (BTreeMap::new(), BTreeSet::new());
     let working = responses.metadata.values().filter(|status| status.quarantine.is_empty());

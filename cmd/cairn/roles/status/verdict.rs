@@ -1,6 +1,7 @@
 //! Decides whether the cluster accepts writes, and whether a node may stop.
 //!
-//! The nodes are asked directly. The healer's summary is some seconds old, which is enough time to stop a second node.
+//! The nodes are asked directly, because the healer's summary is some seconds old. Within those seconds another node
+//! may have stopped, and the summary would wrongly allow this one to stop too.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -90,15 +91,17 @@ impl Survey {
         choice.is_none().then(|| "too few disks take writes".to_owned())
     }
 
-    /// Returns whether a shard has a leader, and more than half of its voters can store entries at once.
+    /// Returns whether a shard has a leader, and more than half of its voters can store log entries right now. The node
+    /// `without` counts as stopped.
     fn has_majority(&self, shard: ShardId, without: Option<NodeId>) -> bool {
         let voters = self.responses.voters(shard).unwrap_or_default();
         let works = |node: &&NodeId| Some(**node) != without && self.responses.can_store(**node, shard);
         2 * voters.iter().filter(works).count() > voters.len()
     }
 
-    /// Counts the blobs that would lose a fragment with `node`, and that either lack one already or would become
-    /// unreadable. Blobs that are lost for good are left out, because they would block all maintenance.
+    /// Counts the blobs for which `node` must keep running. Such a blob has a fragment on `node`, and either lacks
+    /// another fragment already or would be unreadable without `node`. Blobs that are lost for good are left out,
+    /// because they would block all maintenance.
     fn blobs_that_need(&self, node: NodeId) -> u64 {
         let map = self.table.map();
         let mut working: BTreeSet<DiskId> = self.responses.working_disks().map(|disk| disk.disk).collect();

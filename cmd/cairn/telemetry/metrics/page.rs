@@ -1,4 +1,4 @@
-//! The answer to `/metrics`, in the text format of Prometheus. It shows only the metrics of the table.
+//! The answer to `/metrics`, in the text format of Prometheus. It shows only the metrics that `table.rs` lists.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Display, Formatter};
@@ -7,6 +7,7 @@ use cairn_runtime::gauges::Samples;
 
 use super::table::{self, Kind, Metric};
 
+/// The values to show, by metric name and then by labels.
 #[derive(Default)]
 pub(crate) struct Page(BTreeMap<String, BTreeMap<Labels, Value>>);
 
@@ -27,8 +28,8 @@ impl Page {
         }
     }
 
-    /// Adds a value. Of several values with the same labels, the largest stays. So a limit that exists once for each
-    /// disk shows the busiest disk.
+    /// Adds a value. If the metric already has a value with the same labels, the larger value is kept. For example,
+    /// each disk adds its own `cairn_limit_used`, and the page shows the value of the busiest disk.
     pub(super) fn add(&mut self, name: &str, labels: Labels, value: f64) {
         let series = self.0.entry(name.to_owned()).or_default();
         if let Value::Number(known) = series.entry(labels).or_insert(Value::Number(value)) {
@@ -41,7 +42,8 @@ impl Page {
     }
 
     fn write_metric(&self, f: &mut Formatter<'_>, metric: &Metric, name: &str) -> fmt::Result {
-        // Prometheus misses the first increase of a counter unless it has seen the counter at 0.
+        // Prometheus misses the first increase of a counter unless it has seen the counter at 0. So a counter without
+        // labels is shown as 0 until it is first used.
         let zero = BTreeMap::from([(Labels::default(), Value::Number(0.0))]);
         let series = match self.0.get(metric.name) {
             Some(series) => series,

@@ -19,7 +19,7 @@ const BOUNDS: [f64; 16] =
 #[derive(Default)]
 pub(super) struct Values {
     counters: Series<AtomicU64>,
-    /// Each number holds the bits of an `f64`.
+    /// The value of each gauge: an `f64`, stored as its bits.
     gauges: Series<AtomicU64>,
     histograms: Series<Buckets>,
 }
@@ -37,7 +37,7 @@ impl Values {
 }
 
 impl Recorder for Values {
-    // The descriptions come from the table.
+    // These do nothing, because the descriptions of all metrics are in `table.rs`.
     fn describe_counter(&self, _: KeyName, _: Option<Unit>, _: SharedString) {}
     fn describe_gauge(&self, _: KeyName, _: Option<Unit>, _: SharedString) {}
     fn describe_histogram(&self, _: KeyName, _: Option<Unit>, _: SharedString) {}
@@ -73,7 +73,7 @@ impl<T: Default> Series<T> {
 
 #[derive(Default)]
 struct Buckets {
-    /// The last bucket has no upper bound.
+    /// The number of values in each bucket of `BOUNDS`. One more bucket counts the values above the last bound.
     counts: [AtomicU64; BOUNDS.len() + 1],
     /// The sum of all values, in microseconds.
     micros: AtomicU64,

@@ -1,4 +1,4 @@
-//! Makes `docs/metrics.md` from the table.
+//! Makes `docs/metrics.md` from the list of metrics in `table.rs`.
 
 use super::table::{LIMITS, Metric, REPLACED, Replaced, SECTIONS, Section};
 
