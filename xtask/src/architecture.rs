@@ -17,7 +17,7 @@ impl Architecture {
         known.with_context(|| format!("unknown architecture {name:?}: choose amd64 or arm64"))
     }
 
-    /// Returns the name in Debian and in images.
+    /// Returns the name that Debian and container images use for this architecture.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Amd64 => "amd64",

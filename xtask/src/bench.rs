@@ -11,8 +11,8 @@ use crate::command;
 use crate::places::Places;
 use crate::run::{Profile, binary};
 
-/// Builds the binary and prints the standard table, then those of healing and of TLS. With `arguments`, prints only the
-/// standard table and passes them on.
+/// Builds the binary and runs three benchmarks: the standard table, healing and TLS. If there are `arguments`, runs
+/// only `cairn bench table`, with these arguments.
 pub(crate) fn bench(places: &Places, arguments: &[String]) -> Result<()> {
     let binary = binary(places, Profile::Release)?;
     // Avoid /tmp: on many machines it is an in-memory file system, where syncs cost nothing and would distort the

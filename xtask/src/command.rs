@@ -1,4 +1,4 @@
-//! Starts other programs. cargo always gets the prebuilt RocksDB and the shared target directory.
+//! Starts other programs. Every cargo command is set up to use the prebuilt RocksDB and the shared target directory.
 
 use std::ffi::OsStr;
 use std::process::{Command, Stdio};

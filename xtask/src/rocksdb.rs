@@ -51,19 +51,23 @@ const DEFINITIONS: [&str; 11] = [
 /// Returns the compiler flag that selects the instruction set (`docs/decisions/1001-processors.md`).
 fn processor_flag(architecture: Architecture) -> &'static str {
     match architecture {
-        // On amd64 RocksDB uses instructions without a check, and many virtual machines lack PCLMUL.
+        // On amd64, RocksDB uses every enabled instruction without checking that the processor has it. Many virtual
+        // machines lack PCLMUL, so enable only SSE 4.2.
         Architecture::Amd64 => "-msse4.2",
-        // On arm64 RocksDB asks the kernel first, so it also runs on a Raspberry Pi 4, which lacks `crypto`.
+        // On arm64, RocksDB asks the kernel whether the processor has these instructions. So the binary also runs on a
+        // Raspberry Pi 4, which lacks `crypto`.
         Architecture::Arm64 => "-march=armv8-a+crc+crypto",
     }
 }
 
-/// Returns the folder of the archive. Each recipe has its own, because cargo notices a new path but not a new file.
+/// Returns the folder of the archive. Each `RECIPE` number has its own folder, because cargo links again when the path
+/// changes, but not when the file at the same path does.
 fn folder(places: &Places, architecture: Architecture) -> PathBuf {
     places.cache.join("rocksdb").join(format!("{}-recipe-{RECIPE}", architecture.name()))
 }
 
-/// Returns the folder of the user's own library, which can only be one for this machine.
+/// Returns the folder that the user has set in `ROCKSDB_LIB_DIR`. Returns `None` when compiling for another
+/// architecture, because the user's library is taken to be for this machine.
 fn own_library(architecture: Architecture) -> Option<PathBuf> {
     std::env::var_os(OWN_LIBRARY).filter(|_| architecture == Architecture::HOST).map(PathBuf::from)
 }
@@ -88,7 +92,9 @@ pub(crate) fn ensure_for(places: &Places, architecture: Architecture) -> Result<
 /// Runs a build command of cargo, and builds the archive at the same time if it is missing.
 pub(crate) fn ensure_during(places: &Places, cargo: &mut Command) -> Result<()> {
     let Some(missing) = missing_archive(places, Architecture::HOST)? else { return command::run(cargo) };
-    // Cargo takes only one wrapper, and the user's own (sccache, for example) must stay.
+    // The script `wait-for-rocksdb` wraps rustc, and makes cargo wait when it needs the archive. The script needs
+    // `flock`, and cannot be combined with a wrapper of the user's own, such as sccache. Without the script, build the
+    // archive first.
     if std::env::var_os("RUSTC_WRAPPER").is_some() || !command::is_installed("flock") {
         missing.build(places)?;
         return command::run(cargo);
@@ -101,7 +107,7 @@ pub(crate) fn ensure_during(places: &Places, cargo: &mut Command) -> Result<()> 
     })
 }
 
-/// An archive that this process must build. Other builds wait for the lock.
+/// An archive that this process must build. Holds a file lock, so other builds wait until this value is dropped.
 struct MissingArchive {
     architecture: Architecture,
     stamp: String,
@@ -130,7 +136,7 @@ fn missing_archive(places: &Places, architecture: Architecture) -> Result<Option
     if is_built(&directory, &stamp) {
         return Ok(None);
     }
-    // If the build fails, cargo must not pack the archive of another version.
+    // Delete the outdated archive now. Otherwise, if this build fails, cargo could use the archive of another version.
     let _ = fs::remove_file(directory.join(ARCHIVE));
     Ok(Some(MissingArchive { architecture, stamp, _lock: lock }))
 }

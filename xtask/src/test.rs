@@ -18,7 +18,7 @@ use crate::tally::Tally;
 /// The pytest mark of tests that kill processes and delete directories.
 const FAULTS: &str = "faults";
 
-/// The pytest mark of the chart's tests. They run alone, because a Kubernetes under load keeps two cores busy.
+/// The pytest mark of the Helm chart's tests. They run alone, because a Kubernetes under load keeps two cores busy.
 const KUBERNETES: &str = "kubernetes";
 
 /// Installs missing tools, builds, and runs every test.
@@ -133,7 +133,8 @@ fn or_one_failure(outcome: Result<Tally>) -> Tally {
     })
 }
 
-/// Prints the last line.
+/// Prints the last line of the output, with the numbers of passed and failed tests. Fails if a test has failed, or if
+/// none has passed.
 fn print_total(outcome: Result<Tally>) -> Result<()> {
     let tally = or_one_failure(outcome);
     println!("{tally}");

@@ -37,13 +37,13 @@ pub(super) fn binary(places: &Places, architecture: Architecture, profile: Profi
     Ok(places.target.join(target).join(profile.name()).join("cairn"))
 }
 
-/// Keeps the names of this machine's folders out of the binary, where panics and assertions would put them. This also
-/// replaces the user's own compiler flags: `target-cpu=native` must not reach an image.
+/// Keeps this machine's paths out of the binary. Otherwise the messages of panics and assertions would contain them.
+/// Also replaces the user's own compiler flags, because an image must not be built with `target-cpu=native`.
 fn hide_folders(cargo: &mut Command, places: &Places) {
     let folders = [(&places.checkout, "/cairn"), (&places.cargo_home(), "/cargo"), (&places.target, "/target")];
     let pairs = folders.map(|(folder, name)| format!("{}={name}", folder.display()));
     let for_rust = pairs.each_ref().map(|pair| format!("--remap-path-prefix={pair}"));
-    // The checkout has no C sources, and a space in its name would split the flag.
+    // Leave the checkout out of the C flags. It has no C sources, and a space in its path would split the flag in two.
     let for_c: Vec<_> = pairs[1..].iter().map(|pair| format!("-ffile-prefix-map={pair}")).collect();
     cargo.env("CARGO_ENCODED_RUSTFLAGS", for_rust.join("\x1f")).env("CFLAGS", for_c.join(" "));
 }

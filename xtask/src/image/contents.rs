@@ -11,13 +11,13 @@ use super::tree::{Entry, Tree, read};
 use crate::architecture::Architecture;
 use crate::command;
 
-/// All crates of the workspace have the same version.
+/// The version of the images. It equals that of `xtask`, because all crates of the workspace have the same version.
 pub(super) const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 #[derive(Clone, Copy)]
 pub(super) enum Image {
     Cairn,
-    /// The drop-in for users of MinIO.
+    /// A drop-in replacement for MinIO's image.
     CairnMinio,
 }
 
@@ -37,7 +37,8 @@ impl Image {
                 "Cmd": ["server", "--data", "/data", "--listen", "0.0.0.0:9000"],
                 "ExposedPorts": {"9000/tcp": {}},
             }),
-            // This image starts as root, so that `minio` can take over a volume. `minio` then drops root.
+            // This image starts as root, so that `minio` can change the owner of a volume. `minio` then switches to an
+            // ordinary user.
             Self::CairnMinio => json!({
                 "Entrypoint": ["/usr/bin/docker-entrypoint.sh"],
                 "ExposedPorts": {"9000/tcp": {}, "9001/tcp": {}},
@@ -55,7 +56,8 @@ impl Image {
 pub(super) fn program(debian: &Debian, binary: &Path) -> Result<Tree> {
     let stripped = debian.scratch().join("cairn");
     let mut strip = Command::new(debian.architecture.tool("strip"));
-    // The build id is a digest that also covers the stripped parts.
+    // Remove the build id too. It is a digest that also covers the stripped parts, so it could differ between two
+    // binaries that are otherwise equal after stripping.
     command::run(strip.args(["--remove-section=.note.gnu.build-id", "-o"]).arg(&stripped).arg(binary))?;
 
     let mut tree = Tree::default();
@@ -78,7 +80,8 @@ pub(super) fn program(debian: &Debian, binary: &Path) -> Result<Tree> {
     Ok(tree)
 }
 
-/// Returns the second layer of the drop-in: a shell, the given commands of BusyBox, and the other names of `cairn`.
+/// Returns the second layer of the image `cairn-minio`. It has a shell, the given commands of BusyBox, and links to
+/// `cairn` under other names, such as `minio` and `mc`.
 pub(super) fn shell(debian: &Debian, busybox_commands: &[String]) -> Result<Tree> {
     let mut tree = Tree::default();
     for name in busybox_commands {

@@ -1,10 +1,10 @@
 //! Downloads the Debian packages that the images take files from, and unpacks them in the user's cache.
 //!
-//! apt uses this machine's sources and checks their signatures. It gets a state folder of its own, so it needs no root
-//! and can fetch another architecture.
+//! apt uses this machine's package sources and checks their signatures. It gets a state folder of its own, so it needs
+//! no root and can fetch packages for another architecture.
 //!
 //! # Crash
-//! The stamp is written last, so an interrupted download is repeated.
+//! The file `stamp` marks a complete download. It is written last, so an interrupted download is repeated.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -28,7 +28,8 @@ pub(super) enum Download {
     IfMissing,
 }
 
-/// The unpacked packages of one architecture. Other processes wait until this value is dropped.
+/// The unpacked packages of one architecture. Holds a file lock, so other processes that need these packages wait until
+/// this value is dropped.
 pub(super) struct Debian {
     pub architecture: Architecture,
     folder: PathBuf,
@@ -79,7 +80,8 @@ impl Debian {
         Ok(())
     }
 
-    /// Adds the licences of packages, and their versions in the place where vulnerability scanners look.
+    /// Adds the licences of packages. Also records their versions in `/var/lib/dpkg/status.d`, where vulnerability
+    /// scanners look.
     pub(super) fn add_notices(&self, tree: &mut Tree, packages: &[&str]) -> Result<()> {
         for package in packages {
             let copyright = format!("share/doc/{package}/copyright");
@@ -93,7 +95,8 @@ impl Debian {
         Ok(())
     }
 
-    /// Returns the public certificate authorities. This machine's own list may also have private ones.
+    /// Returns the certificates of the public certificate authorities, from Debian's package. This machine's own list
+    /// is not used, because it may include private authorities.
     pub(super) fn authorities(&self) -> Result<Vec<u8>> {
         let files = list(&self.file("share/ca-certificates/mozilla")?)?;
         Ok(files.iter().map(|file| read(file)).collect::<Result<Vec<_>>>()?.join(&b'\n'))

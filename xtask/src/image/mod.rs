@@ -34,7 +34,7 @@ pub(crate) fn build(places: &Places, arguments: &[String]) -> Result<()> {
         }
     }
     for architecture in chosen.map_or_else(|| installed_architectures(places), |chosen| Ok(vec![chosen]))? {
-        // The download comes first, because it may fail and compiling takes long.
+        // Download Debian's packages first, so that a failed download is noticed before the long compilation.
         drop(Debian::open(places, architecture, Download::Always)?);
         let binary = compile::binary(places, architecture, profile)?;
         let job = Job { places, architecture, binary: &binary, compression: Compression::Gzip };
