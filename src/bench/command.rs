@@ -21,11 +21,12 @@ use crate::server_use::ServerProbe;
 use crate::table::{Plan, Row, canonical_rows, render};
 use crate::target::Target;
 
-/// Duration of each measurement of the machine's best rates, which are printed below the table.
+/// How long each peak rate of the machine's CPU and disk is measured. These rates (the "floor") are printed below the
+/// table.
 pub(crate) const FLOOR_TIME: Duration = Duration::from_secs(2);
 
-/// Runs `cairn bench` and prints its report. Blocks the thread. Returns an error after the report if any operation
-/// failed.
+/// Runs `cairn bench` and prints its report. Blocks the thread. If any operation failed, still prints the report and
+/// then returns an error.
 pub fn run(arguments: BenchArguments) -> Result<()> {
     match arguments.command {
         BenchCommand::Run(arguments) => run_one(&arguments),

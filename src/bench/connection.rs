@@ -1,5 +1,5 @@
-//! One keep-alive connection. It speaks only the part of HTTP/1.1 that S3 needs, to leave the machine's CPU to the
-//! server.
+//! One keep-alive connection. It implements only the part of HTTP/1.1 that S3 needs. This keeps the client's CPU use
+//! low, which matters because the server runs on the same machine.
 //!
 //! # Cancel safety
 //! Cancelling [`Connection::exchange`] can leave a request half sent. This is harmless: the socket is taken out of the
@@ -15,12 +15,12 @@ use crate::limits::{HEAD_BYTES_MAX, KEPT_BODY_BYTES_MAX, READ_BYTES};
 use crate::pieces::Pieces;
 use crate::response::{Framing, Head};
 
-/// The treatment of the body of a response.
+/// What to do with the body of a response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum BodyHandling {
     /// The response has no body (HEAD).
     Absent,
-    /// Count its bytes and discard them. The body of an error response is kept.
+    /// Count the bytes of the body and discard them. The body of an error response is still kept.
     Count,
     /// Keep the body.
     Keep,
@@ -202,7 +202,7 @@ impl Socket {
     }
 }
 
-/// Responses with status 204 or 304 have no body, whatever their headers say.
+/// Sets the body length to 0 for status 204 and 304. These responses have no body, whatever their headers say.
 fn with_true_framing(mut head: Head) -> Head {
     if matches!(head.status, 204 | 304) {
         head.framing = Framing::Length(0);

@@ -141,6 +141,8 @@ async fn closed_loop(load: &Arc<Load>, shared: &Arc<Shared>, workers: Vec<Worker
     sum(load, tasks).await
 }
 
+/// Runs this thread's part of a load with a fixed rate. A helper thread puts the scheduled start time of each operation
+/// into a queue when that time has come. Each free worker takes the next time from the queue and runs one operation.
 fn open_loop(
     runtime: &Runtime,
     load: &Arc<Load>,

@@ -1,5 +1,5 @@
-//! A fake S3 server for tests. It stores only the lengths of objects, and lists them in order. It verifies the
-//! signatures of requests and of body chunks with the same code as the gateway.
+//! A fake S3 server for tests. It stores only the key and the length of each object, and lists the keys in order. It
+//! verifies the signatures of requests and of body chunks with the same code as the gateway.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;

@@ -1,4 +1,5 @@
-//! Keeps track of the keys that exist. Keys are numbered, so two counters describe a million of them.
+//! Keeps track of the object keys that exist. Keys are numbered, so two counters are enough to describe even a million
+//! keys.
 
 use std::collections::VecDeque;
 use std::sync::Mutex;
@@ -16,7 +17,7 @@ pub struct KeySet {
     name: String,
     made: AtomicU64,
     taken: AtomicU64,
-    /// Keys that a mixed load created and has not deleted yet.
+    /// Numbers of the keys that a load with `Workload::Mixed` created and has not deleted yet.
     remembered: Mutex<VecDeque<u64>>,
 }
 

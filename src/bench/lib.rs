@@ -3,8 +3,8 @@
 //! # Invariants
 //! In an open loop (a fixed request rate), the latency of an operation is measured from its scheduled start, even if it
 //! had to wait for a free connection. So a server that stalls cannot hide the requests that it delayed (no "coordinated
-//! omission"). Every answer is checked: its status, its length and, for listings, that no key is missing. A wrong
-//! answer counts as an error and not as an operation.
+//! omission"). The status of every answer is checked. So are the length of each object that is read, and the number of
+//! keys in each complete listing. A wrong answer counts as an error and not as an operation.
 //!
 //! # Limits
 //! See [`limits`]. The client must use little CPU, because it shares a machine with the server. So it uses one thread

@@ -17,8 +17,8 @@ pub const LATENCY_MICROS_MAX: u64 = 600_000_000;
 pub const RUN_TIME_MAX: Duration = Duration::from_secs(365 * 24 * 3_600);
 /// Time after which a request without an answer counts as an error.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
-/// Open loop: length of the queue of operations that are due. When the queue is full, the sender waits, but the due
-/// times stay the same.
+/// Open loop: length of the queue of operations that are due. When the queue is full, the thread that fills it waits.
+/// Latencies are still measured from the original due times.
 pub const DUE_QUEUE_MAX: usize = 4_096;
 /// Open loop: grace period after the end of a run. Overdue operations that have not started by then count as missed.
 pub const OVERRUN: Duration = Duration::from_secs(10);

@@ -54,7 +54,7 @@ pub struct Load {
     pub connections: usize,
     /// Number of client threads, which share the connections.
     pub threads: usize,
-    /// Closed or open loop.
+    /// Whether operations start as fast as possible (closed loop) or at a fixed rate (open loop).
     pub pace: Pace,
     pub stop: Stop,
     /// The policy of the bucket.

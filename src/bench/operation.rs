@@ -32,7 +32,7 @@ pub(crate) struct OperationCounts {
     pub bytes: u64,
 }
 
-/// An operation. Numbers stand for keys of the load's [`KeySet`].
+/// An operation. Each number identifies an object key in the load's [`KeySet`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Operation {
     Put(u64),
@@ -103,7 +103,7 @@ impl Worker {
         }
     }
 
-    /// Returns a PUT of a key outside the range of keys that are read.
+    /// Returns a PUT of a random key that the load never reads.
     fn mixed_put(&mut self) -> Operation {
         Operation::Put(MIXED_FIRST + self.random.next() % MIXED_FIRST)
     }
@@ -277,7 +277,7 @@ impl Worker {
     }
 }
 
-/// First key number that a mixed load writes. Larger than the number of every key that was prepared.
+/// First key number that a mixed load writes. All keys that are stored before the load have lower numbers.
 const MIXED_FIRST: u64 = 1 << 32;
 
 fn expect(answer: &Answer, status: u16) -> Result<()> {

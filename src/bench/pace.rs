@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::mpsc;
 
-/// Closed or open loop.
+/// Whether operations start as fast as possible or at a fixed rate.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Pace {
     /// Closed loop: as fast as the connections allow.
@@ -19,8 +19,8 @@ pub enum Pace {
 }
 
 /// Sends the times at which operations are due, one every `interval`, from `start` until `end`. Needs a thread of its
-/// own, because the async timer only counts whole milliseconds. If the queue is full, the sender waits, but the due
-/// times stay the same.
+/// own, because the async timer only counts whole milliseconds. If the queue is full, this function waits. Waiting does
+/// not postpone the due times that follow.
 pub(crate) fn send_due_times(start: Instant, end: Instant, interval: Duration, queue: &mpsc::Sender<Instant>) {
     let mut number: u32 = 0;
     loop {

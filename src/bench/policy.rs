@@ -1,5 +1,5 @@
-//! Builds the largest bucket policy that S3 accepts. The server must check each of its statements for every read, and
-//! none of them applies.
+//! Builds the largest bucket policy that S3 accepts. No statement of the policy matches the keys of the benchmark, so
+//! the server must check all statements for every read.
 
 use std::fmt::Write as _;
 

@@ -1,4 +1,5 @@
-//! Runs a `cairn server` on several directories, or a cluster of processes, for the tables.
+//! Starts and stops the servers that the benchmarks measure: either one `cairn server` on several directories, or a
+//! cluster of processes.
 
 use std::fs;
 use std::net::TcpListener;
@@ -52,7 +53,7 @@ impl ServerProcess {
         Ok(Self { process, binary: binary.to_owned(), endpoint, admin })
     }
 
-    /// Returns the server's address, root key and bucket.
+    /// Returns the server's address, the root key pair and the bucket of the benchmark.
     pub(crate) fn target(&self) -> Target {
         target_at(self.endpoint.clone())
     }
@@ -63,7 +64,7 @@ impl ServerProcess {
         Ok(ServerProbe { pid: Some(self.process.child.id()), metrics: Some(metrics) })
     }
 
-    /// Returns a page of the admin listener.
+    /// Fetches `path`, such as `/metrics`, from the server's admin port.
     pub(crate) fn page(&self, path: &str) -> Result<String> {
         http_get(&self.admin, path)
     }
@@ -184,7 +185,7 @@ mod tests {
     #[test]
     fn a_failed_server_start_reports_the_last_log_lines() {
         let directory = tempfile::tempdir().unwrap();
-        // `ls` prints an error about our options.
+        // `ls` plays a server that fails to start: it prints an error about the option `--data` and exits.
         let error = ServerProcess::start(Path::new("/bin/ls"), directory.path(), 6).err().unwrap();
         assert!(format!("{error:#}").contains("--data"), "{error:#}");
     }

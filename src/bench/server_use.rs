@@ -1,4 +1,4 @@
-//! Measures what a load costs the server, from `/proc` and the server's metrics before and after the load.
+//! Measures what a load costs the server. Reads `/proc` and the server's metrics before and after the load.
 
 use std::fs;
 use std::time::Duration;
@@ -143,8 +143,8 @@ impl ServerSnapshot {
     }
 }
 
-/// Returns the CPU time in seconds from `/proc/<pid>/stat`: the sum of `utime` and `stime`, fields 14 and 15. Counts
-/// the fields after the process name, because the name may contain spaces and parentheses.
+/// Returns the CPU time in seconds from `/proc/<pid>/stat`: the sum of `utime` and `stime`, fields 14 and 15. The
+/// process name (field 2) may contain spaces and parentheses, so the fields are counted from the end of the name.
 fn cpu_seconds(stat: &str) -> Result<f64> {
     let (_, after_name) = stat.rsplit_once(')').context("/proc/<pid>/stat has no process name in parentheses")?;
     let mut times = after_name.split_whitespace().skip(11).take(2).map(str::parse::<u64>);

@@ -1,8 +1,9 @@
 //! Signs requests with AWS signature version 4.
 //!
 //! We do not use the general signer `cairn_s3::auth::sign`, because it hashes every chunk of every request. Here the
-//! payload digests are precomputed, to leave the CPU to the server. This signer can also be simple: keys need no URL
-//! encoding, and the signed headers are fixed. Both signers share the code that derives the signing key.
+//! payload digests are precomputed, so that the client takes little CPU time away from the server. This signer can also
+//! be simple: our object keys need no URL encoding, and the signed headers are fixed. Both signers share the code that
+//! derives the signing key.
 
 use std::fmt::Write as _;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -39,7 +40,7 @@ pub(crate) struct UnsignedRequest<'a> {
 pub(crate) struct SignedHead {
     /// The head, to be sent before the body.
     pub bytes: Bytes,
-    /// The signature of the head. The signature of the first chunk builds on it.
+    /// The signature of the head. It is an input to the signature of the first chunk.
     pub signature: String,
 }
 

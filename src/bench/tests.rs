@@ -112,8 +112,8 @@ fn a_server_that_is_not_there_is_an_error() {
     assert!(drive(&load(Workload::Put, Stop::Operations(1)), &target).is_err());
 }
 
-/// A server that answers after 20 ms serves one connection 50 times per second. A closed loop measures 20 ms. In an
-/// open loop with 100 operations per second, each operation waits longer than the one before.
+/// A server that answers after 20 ms can answer 50 requests per second on one connection. A closed loop measures 20 ms.
+/// In an open loop with 100 operations per second, each operation waits longer than the one before.
 #[test]
 fn open_loop_latency_counts_the_time_in_the_queue() {
     let server = FakeServer::start(Duration::from_millis(20));

@@ -1,7 +1,8 @@
 //! Measures the cost of TLS (docs/performance.md).
 //!
-//! The cost for S3 is measured on `cairn server`, which has no other connections. The cost between processes is
-//! measured on a cluster whose S3 port speaks plain HTTP. So the two rows of a pair differ in one kind of connection.
+//! Each load runs once without TLS and once with TLS, which gives a pair of rows. TLS on the S3 port is measured on
+//! `cairn server`, which has no connections between processes. TLS between processes is measured on a cluster whose S3
+//! port speaks plain HTTP. So within a pair, only one kind of connection changes.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -19,18 +19,20 @@ pub const FIRST_FORMAT: FormatNumber = FormatNumber(1);
 /// The newest format of this release.
 pub const CURRENT_FORMAT: FormatNumber = FormatNumber(FIRST_RELEASES.len() as u32);
 
-/// The format of the stand-in for the next release. It adds one field, one row and one command.
+/// The format of the "stand-in", a test build that acts as the next release. This format adds one field, one row and
+/// one command.
 pub const STAND_IN_FORMAT: FormatNumber = FormatNumber(CURRENT_FORMAT.0 + 1);
 
-/// The release that a process acts as. Only builds for tests have a choice.
+/// The release that a process acts as. Only debug builds, which tests use, can act as another release than `Current`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Release {
     #[default]
     Current,
-    /// Plays the next release in tests of upgrades.
+    /// Acts as the next release in tests of upgrades.
     #[cfg(debug_assertions)]
     StandIn,
-    /// A stand-in with a bug that the tests must find: it writes its new field before the format has risen.
+    /// A stand-in with a bug that the tests must find: it writes its new field before the shard's format number has
+    /// been raised.
     #[cfg(debug_assertions)]
     StandInWritingEarly,
 }

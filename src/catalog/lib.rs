@@ -3,11 +3,11 @@
 //! reply; [`answer`](answer::answer) answers a query from the rows.
 //!
 //! # Invariants
-//! [`apply`](apply::apply) is deterministic: equal rows, context, index and command give equal writes and an equal
-//! reply on every member. A refusal is a reply, never an error. These invariants from `docs/architecture.md` depend on
-//! this crate: E1 (a command takes effect at most once), E2 (a run has one holder), E3 (abandoned blobs are never
-//! added), E5 (later requests obey a recorded configuration), E8 (counters are exact), E9 (feeds have no gaps), E10
-//! (tables are bounded) and C1–C6 (consistency).
+//! [`apply`](apply::apply) is deterministic: given the same rows, `ShardContext`, log index and command, every member
+//! computes the same writes and the same reply. A refusal is a reply, never an error. These invariants from
+//! `docs/architecture.md` depend on this crate: E1 (a command takes effect at most once), E2 (a run has one holder), E3
+//! (abandoned blobs are never added), E5 (later requests obey a recorded configuration), E8 (counters are exact), E9
+//! (feeds have no gaps), E10 (tables are bounded) and C1–C6 (consistency).
 //!
 //! # Crash
 //! The caller writes the changes of one command and its log index in one batch. So a crash never leaves a command half
@@ -18,8 +18,8 @@
 //! stopped.
 //!
 //! # Not here
-//! The log and its consensus, batching and the engine are in `metadata`. Documents, policies and maps are opaque bytes
-//! in this crate.
+//! The crate `metadata` has the Raft log, the batching of commands and the key-value engine. Documents, policies and
+//! maps are opaque bytes in this crate.
 
 pub mod answer;
 pub mod apply;

@@ -6,15 +6,15 @@ use cairn_types::MIB;
 /// which is one storage block.
 pub const BLOBS_PER_PAGE: usize = 64;
 
-/// Maximum number of blobs in a run. The largest body of one PUT or part, 5 GiB, has 1,280 blobs of 4 MiB.
+/// Maximum number of blobs in a run. The largest body of one PUT or part is 5 GiB, which makes 1,280 blobs of 4 MiB.
 pub const BLOBS_PER_RUN_MAX: usize = 2_048;
 
 /// Maximum number of overflow pages of a run. The run's own row is not counted.
 pub const PAGES_PER_RUN_MAX: usize = BLOBS_PER_RUN_MAX / BLOBS_PER_PAGE - 1;
 
-/// Number of consecutive placement groups whose blob counts share one row. Rows should be small, because publishing a
-/// blob rewrites its row (16 counts take about 150 bytes). But they should also be few, because publishing a long run
-/// touches almost every group.
+/// Number of consecutive placement groups whose blob counts share one row. A row should be small, because publishing a
+/// blob rewrites the row of the blob's group (16 counts take about 150 bytes). But there should also be few rows,
+/// because publishing a long run touches almost every group.
 pub const GROUPS_PER_COUNTS_ROW: u32 = 16;
 
 /// Longest inline body in bytes. The configured inline limit is always lower.
@@ -30,7 +30,7 @@ pub const APPENDS_MAX: u32 = 10_000;
 /// parts of the upload never removes an append.
 pub const APPENDED_PART_FIRST: u16 = PART_NUMBER_MAX + 1;
 
-/// Highest number of a part row.
+/// Highest part number, including the parts that appends create.
 pub const PART_ROW_NUMBER_MAX: u16 = PART_NUMBER_MAX + APPENDS_MAX as u16;
 
 /// A repeated CompleteMultipartUpload searches this many versions of the key, newest first, for the version that the
@@ -57,10 +57,11 @@ pub const SESSIONS_MAX: usize = 1_024;
 /// [`ErrorKind::Busy`](cairn_types::ErrorKind::Busy).
 pub const REPLIES_PER_SESSION_MAX: usize = 4_096;
 
-/// Maximum number of exceptions to a session's blob floor: blobs with lower numbers that the session may still publish.
+/// Maximum size of `SessionRow::blob_exceptions`. That set lists the blobs that a session may still publish although
+/// their numbers are below `SessionRow::blob_floor`.
 pub const FLOOR_EXCEPTIONS_MAX: usize = 4_096;
 
-/// Garbage rows that one command may remove.
+/// Maximum number of garbage rows that one `GarbageDone` command removes.
 pub const GARBAGE_DONE_MAX: usize = 32;
 
 /// Parts or uploads that one step of [`UnrollGarbage`](crate::command::UnrollGarbage) processes.
@@ -70,20 +71,21 @@ pub const UNROLL_STEP: usize = 64;
 /// blobs. The limit is needed because the step reads every blob's entry to update the placement group counts.
 pub const UNROLL_STEP_BLOBS: usize = BLOBS_PER_RUN_MAX;
 
-/// Feed rows that one command removes.
+/// Maximum number of feed rows that one `TrimFeed` command removes.
 pub const FEED_TRIM_STEP: usize = 256;
 
 /// Maximum number of feed rows for one bucket in one shard. A feed that reaches this limit is marked as broken, and its
-/// followers must read the whole bucket again.
+/// readers must read the whole bucket again.
 pub const FEED_ROWS_MAX: u64 = 1_000_000;
 
-/// Maximum number of deleted buckets that one command forgets. Each takes up to three writes.
+/// Maximum number of deleted buckets in one `ForgetBuckets` command. Each bucket takes up to three writes.
 pub const BUCKETS_FORGOTTEN_MAX: usize = 512;
 
-/// Disks in one [`NoteDisks`](crate::command::NoteDisks).
+/// Maximum number of disks in one [`NoteDisks`](crate::command::NoteDisks).
 pub const DISKS_NOTED_MAX: usize = 1_024;
 
-/// Revoked certificates of a cluster. Every process reads the whole list every few seconds: at most 50 KB.
+/// Maximum number of revoked certificates in a cluster. Every process reads the whole list every few seconds, and this
+/// limit keeps the list within 50 KB.
 pub const REVOKED_CERTIFICATES_MAX: usize = 1_024;
 
 /// Longest serial number of a certificate: 20 bytes in hexadecimal (RFC 5280).
@@ -99,18 +101,18 @@ pub const ROWS_PER_QUERY_MAX: usize = 10_000;
 /// Maximum number of entries that one query returns, even if the caller asks for more.
 pub const ENTRIES_PER_QUERY_MAX: usize = 1_000;
 
-/// Counts in one answer to [`GroupCounts`](crate::query::GroupCounts), about 200 KiB. The counts of most clusters fit
-/// in one answer.
+/// Limit on the number of counts in one answer to [`GroupCounts`](crate::query::GroupCounts), about 200 KiB. The counts
+/// of most clusters fit in one answer.
 pub const COUNTS_PER_ANSWER_MAX: usize = 16_384;
 
-/// Blobs in one answer to [`ListRuns`](crate::query::ListRuns), about 500 KiB.
+/// Limit on the number of blobs in one answer to [`ListRuns`](crate::query::ListRuns), about 500 KiB.
 pub const LISTED_BLOBS_MAX: usize = 8_192;
 
-/// Maximum number of stretches (contiguous byte ranges of a body) that one lookup returns: enough for the first second
-/// of a stream, small enough for one message.
+/// Maximum number of stretches (contiguous byte ranges of a body) that one lookup returns. That is enough for the first
+/// second of a download, and the answer still fits in one message.
 pub const STRETCHES_PER_ANSWER_MAX: usize = 16;
 
-/// Blobs in one [`CheckBlobs`](crate::query::CheckBlobs).
+/// Maximum number of blobs in one [`CheckBlobs`](crate::query::CheckBlobs).
 pub const BLOBS_PER_CHECK_MAX: usize = 1_024;
 
 /// Longest document in the root shard, in bytes. The placement maps are the largest.

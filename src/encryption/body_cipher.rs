@@ -11,11 +11,12 @@ use crate::lengths::{SegmentLengths, TAG_BYTES};
 
 type DerivedKey = Zeroizing<[u8; KEY_BYTES]>;
 
-/// The keys and the segment lengths of one body.
+/// The encryption keys and the segment lengths of one body.
 #[derive(Clone)]
 pub struct BodyCipher {
     /// One cipher for each layer. The first one encrypts the plain bytes.
     layers: Vec<Aes256Gcm>,
+    /// The key from which `entity_tag` computes the ETag. It is not used for authentication tags.
     tag_key: DerivedKey,
     lengths: SegmentLengths,
 }
@@ -23,7 +24,7 @@ pub struct BodyCipher {
 /// The position of a segment in its body.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct SegmentPlace {
-    /// Counted from 0.
+    /// The segment's number within the body, counted from 0.
     pub(crate) number: u64,
     pub(crate) is_last: bool,
 }

@@ -7,7 +7,7 @@ use crate::opener::Damaged;
 use crate::sealing_key::PartSalt;
 use crate::wrapping_key::{WRAP_NONCE_BYTES, WrappingKey};
 
-/// Encrypts the checksums of one body, because the checksum of a very short body would reveal its content.
+/// Encrypts the checksums of one body, because the content of a very short body could be guessed from its checksum.
 #[derive(Clone, Debug)]
 pub struct ChecksumKey {
     wrapping: WrappingKey,

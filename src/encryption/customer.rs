@@ -1,4 +1,4 @@
-//! Keys that customers send with every request (SSE-C).
+//! Encryption keys that customers send with every request (SSE-C).
 
 use bytes::Bytes;
 use subtle::ConstantTimeEq;
@@ -13,8 +13,8 @@ use crate::wrapping_key::WrappingKey;
 #[error("the object was written with another customer key")]
 pub struct WrongCustomerKey;
 
-/// Two values derived from a customer's key for one object: the key that wraps the object's data key, and a verifier
-/// for checking that later requests send the same customer key.
+/// Two values that are derived from a customer's key for one object. The wrapping key encrypts the object's data key.
+/// The verifier is used to check that later requests send the same customer key.
 #[derive(Debug)]
 pub struct DerivedCustomerKey {
     wrapping: WrappingKey,
@@ -22,8 +22,8 @@ pub struct DerivedCustomerKey {
 }
 
 impl DerivedCustomerKey {
-    /// Derives both values. The object's id is the salt, so two objects with the same customer key have different
-    /// verifiers.
+    /// Derives both values. The object's encryption id is the salt, so two objects with the same customer key have
+    /// different verifiers.
     pub fn new(customer_key: &[u8; KEY_BYTES], id: EncryptionId) -> Self {
         Self {
             wrapping: WrappingKey::new(derive(customer_key, &id.0, &[b"cairn customer key"])),

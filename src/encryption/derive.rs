@@ -7,8 +7,8 @@ use zeroize::Zeroizing;
 /// Length of a derived key.
 pub(crate) const KEY_BYTES: usize = 32;
 
-/// Derives a key with HKDF-SHA-256 (RFC 5869): extracts with `salt`, and expands with the concatenated pieces of
-/// `info`.
+/// Derives a key with HKDF-SHA-256 (RFC 5869): the extract step uses `salt`, and the expand step uses the concatenated
+/// pieces of `info`.
 pub(crate) fn derive(secret: &[u8], salt: &[u8], info: &[&[u8]]) -> Zeroizing<[u8; KEY_BYTES]> {
     let extracted = mac(salt, &[secret]);
     // HKDF appends a block counter, starting at 1. A key needs only the first block.

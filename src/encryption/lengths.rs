@@ -10,7 +10,7 @@ pub const SEGMENT_BYTES: u64 = 64 * 1024;
 /// Length of the authentication tag that each layer adds to a segment.
 pub(crate) const TAG_BYTES: usize = 16;
 
-/// Converts between plain and stored lengths of bodies with a given number of layers.
+/// Converts between the plain and the stored length of a body, for a given number of encryption layers.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct SegmentLengths {
     overhead: u64,
@@ -31,7 +31,7 @@ impl SegmentLengths {
         SEGMENT_BYTES + self.overhead
     }
 
-    /// Returns the stored length of a body.
+    /// Returns the stored length of a body that has `plain` bytes before encryption.
     pub fn sealed(self, plain: u64) -> u64 {
         plain + plain.div_ceil(SEGMENT_BYTES) * self.overhead
     }

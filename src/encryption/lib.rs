@@ -3,9 +3,11 @@
 //!
 //! # Invariants
 //! X4: a [`Sealer`] outputs only ciphertext. A segment decrypts only with the data key, encryption id and salt of its
-//! body. Its segment number and its last-segment flag must match too (`docs/formats/encryption.md`, golden vectors in
-//! the tests). Encrypted bodies are not bound to bucket, key or version. No nonce is used twice under one key, if every
-//! body has its own data key or salt. X5: `Debug` never shows a key, and keys are wiped when dropped.
+//! body. The segment's number and its last-segment flag must match too (`docs/formats/encryption.md`, golden vectors in
+//! the tests). Bucket, object key and version are not inputs to the encryption. As long as every body has its own data
+//! key or salt, no nonce is used twice with the same encryption key.
+//!
+//! X5: `Debug` never shows an encryption key, and encryption keys are wiped from memory when dropped.
 //!
 //! # Limits
 //! A [`Sealer`] or [`Opener`] holds one segment of [`SEGMENT_BYTES`].

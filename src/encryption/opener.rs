@@ -16,6 +16,7 @@ pub struct Opener {
     position: u64,
     /// Stored length of the whole body.
     length: u64,
+    /// The stored bytes of the current segment that have arrived so far.
     partial: Vec<u8>,
 }
 

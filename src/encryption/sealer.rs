@@ -5,12 +5,12 @@ use bytes::Bytes;
 use crate::body_cipher::{BodyCipher, SegmentPlace};
 use crate::lengths::SEGMENT_BYTES;
 
-/// Encrypts a body that arrives in pieces. A full segment is held back until more bytes follow, because the last
-/// segment is encrypted differently.
+/// Encrypts a body that arrives in pieces. The last segment is encrypted with a special nonce. So a full segment is
+/// encrypted only when more bytes arrive or the body ends: only then is it known whether the segment is the last one.
 pub struct Sealer {
     cipher: BodyCipher,
     number: u64,
-    /// The plain bytes of the current segment, with room for its authentication tags.
+    /// The plain bytes of the current segment, with spare capacity for its authentication tags.
     segment: Vec<u8>,
 }
 

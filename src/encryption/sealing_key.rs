@@ -22,12 +22,13 @@ impl fmt::Debug for EncryptionId {
     }
 }
 
-/// Distinguishes the bodies of an object, so that each has its own keys. Every attempt to upload a part has a new salt.
+/// An input to key derivation that gives each body of an object (for example each part) its own encryption keys. Every
+/// attempt to upload a part has a new salt.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum PartSalt {
     /// Used for the body that the object was created with, and for the whole-object checksums of a multipart object.
     Whole,
-    /// One attempt to upload a part, or an append.
+    /// The random salt of one attempt to upload a part, or of one append.
     Part([u8; 16]),
 }
 

@@ -48,8 +48,8 @@ impl WrappingKey {
         Self::new(derive(self.key.as_slice(), b"", &[b"cairn purpose ", purpose.as_bytes()]))
     }
 
-    /// Encrypts `secret`. Decrypting it needs the same `context`, which names the secret's owner, such as an object's
-    /// id. `nonce` must be random.
+    /// Encrypts `secret`. `context` says what the secret belongs to, for example an object's encryption id. Decryption
+    /// needs the same `context`. `nonce` must be random.
     pub fn wrap(&self, context: &[&[u8]], nonce: [u8; WRAP_NONCE_BYTES], secret: &[u8]) -> Bytes {
         let payload = Payload { msg: secret, aad: b"" };
         let sealed =
@@ -73,7 +73,8 @@ impl WrappingKey {
     }
 
     /// Derives the cipher for one `context`. Each context has its own key, so a nonce collision between two contexts is
-    /// harmless. The length of each piece is included, so that different lists give different keys.
+    /// harmless. The length of each piece of `context` is an input too, so that the pieces "ab", "c" give another key
+    /// than "a", "bc".
     fn cipher(&self, context: &[&[u8]]) -> Aes256Gcm {
         let lengths: Vec<[u8; 8]> = context.iter().map(|piece| (piece.len() as u64).to_be_bytes()).collect();
         let mut info: Vec<&[u8]> = vec![b"cairn wrap"];

@@ -21,16 +21,16 @@ use crate::stripe_number::StripeNumber;
 
 /// Encodes a blob, or one stretch (a range of stripes) of it, into buffers that the caller provides.
 ///
-/// [`BlobLayout`] defines where each byte goes in the buffers. Full stripes are never moved. The last stripe is
-/// different, because its cells are shorter and their length depends on the blob's length. The encoder assumes that
-/// `len_max` bytes will come. If that is true (a body with `Content-Length`), no byte moves. Otherwise
+/// [`BlobLayout`] defines where each byte goes in the buffers. Full stripes are never moved. The bytes of the last
+/// stripe may have to move, because its cells are shorter and their length depends on the blob's length. The encoder
+/// assumes that `len_max` bytes will come. If that is true (a body with `Content-Length`), no byte moves. Otherwise
 /// [`BlobEncoder::finish`] moves the bytes of the last stripe once, in place.
 pub struct BlobEncoder<B> {
     blob: BlobId,
     codec: &'static dyn Codec,
-    /// First stripe of this stretch in the blob.
+    /// The stripe at which this stretch begins, counted from the start of the blob.
     first_stripe: StripeNumber,
-    /// Layout of this stretch alone, assuming that all `len_max` bytes are pushed.
+    /// Layout of this stretch as if it were a blob of its own, with all `len_max` bytes.
     full_layout: BlobLayout,
     buffers: PerFragment<B>,
     digests: PerFragment<Vec<Digest128>>,
@@ -45,9 +45,9 @@ pub struct EncodedBlob<B> {
     /// Layout of the blob from its start to the end of this stretch. After the last stretch this is the layout of the
     /// whole blob.
     pub layout: BlobLayout,
-    /// First stripe in `fragments`.
+    /// The number of the first stripe in `fragments`, counted from the start of the blob.
     pub first_stripe: StripeNumber,
-    /// All fragments have the same length.
+    /// The encoded data and parity fragments. All have the same length.
     pub fragments: PerFragment<EncodedFragment<B>>,
 }
 

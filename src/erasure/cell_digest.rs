@@ -8,8 +8,8 @@ use crate::stripe_number::StripeNumber;
 /// is written to or read from the wrong position therefore fails verification, even if its bytes are intact.
 ///
 /// The seed is `mix(mix(blob seed) ^ (stripe << 8 | index))`, where `mix` is the finaliser of SplitMix64. Within a
-/// blob, no two cells share a seed. The inner `mix` separates neighbouring blobs, whose own seeds are multiples of one
-/// constant.
+/// blob, no two cells share a seed. The blob seeds of neighbouring blobs are multiples of one constant. The inner `mix`
+/// removes this pattern, which could otherwise give cells of different blobs the same seed.
 pub fn cell_seed(blob: BlobId, stripe: StripeNumber, index: FragmentIndex) -> u64 {
     mix(mix(blob.digest_seed()) ^ (u64::from(stripe.0) << 8 | u64::from(index.get())))
 }

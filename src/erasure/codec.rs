@@ -16,9 +16,9 @@ pub trait Codec: Send + Sync {
     /// If there are not exactly `k` data and `m` parity cells, or if the cells are empty or differ in length.
     fn encode(&self, data: &[&[u8]], parity: &mut [&mut [u8]]);
 
-    /// Reconstructs the data or parity cells in `want` from the cells in `have`. All belong to one stripe. At least `k`
-    /// cells are needed and any further ones are ignored. The caller must have verified the cells: a damaged one would
-    /// give wrong bytes.
+    /// Reconstructs the data or parity cells in `want` from the cells in `have`. All belong to one stripe. `have` must
+    /// contain at least `k` cells, and only `k` of them are used. The caller must have verified the cells: a damaged
+    /// one would give wrong bytes.
     fn reconstruct(
         &self,
         have: &[(FragmentIndex, &[u8])],

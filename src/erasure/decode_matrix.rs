@@ -9,7 +9,8 @@ const ROWS_MAX: usize = FRAGMENTS_MAX as usize;
 /// One coefficient per cell.
 pub(crate) type Row = [u8; ROWS_MAX];
 
-/// Row `i` expresses data cell `i` as a linear combination of the available cells.
+/// The coefficients for computing the data cells from the `k` available cells. Row `i` expresses data cell `i` as a
+/// linear combination of the available cells.
 pub(crate) struct DecodeMatrix {
     rows: [Row; ROWS_MAX],
     size: usize,
@@ -25,7 +26,7 @@ impl DecodeMatrix {
         }
         for column in 0..size {
             let pivot = (column..size).find(|row| rows[*row][column] != 0);
-            // Any k rows of a systematic Vandermonde matrix are independent.
+            // A pivot always exists, because any k rows of a systematic Vandermonde matrix are independent.
             let pivot = pivot.expect("any k rows of the encoding matrix can be inverted");
             rows.swap(column, pivot);
             inverse.swap(column, pivot);

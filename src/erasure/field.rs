@@ -1,7 +1,8 @@
 //! The field GF(2^8) of reed-solomon-erasure, made safe for processors without AVX2.
 //!
-//! On x86-64 the library compiles its kernels for Haswell and calls them without a check, so an older processor would
-//! crash. This field asks the processor first, and falls back to the library's multiplication table.
+//! On x86-64 the library compiles its SIMD functions ("kernels") for Haswell and calls them without a check, so the
+//! program would crash on an older processor. `Field` first checks which instructions the processor supports. If any
+//! are missing, it uses the library's multiplication table instead.
 
 use std::sync::LazyLock;
 
@@ -69,7 +70,7 @@ fn add_products_from_table(factor: u8, cell: &[u8], out: &mut [u8]) {
     }
 }
 
-/// Checks the instruction sets that `-march=haswell` allows a compiler to use.
+/// Returns whether the processor supports the instruction sets that `-march=haswell` allows a compiler to use.
 #[cfg(target_arch = "x86_64")]
 fn can_run_kernels() -> bool {
     is_x86_feature_detected!("avx2")

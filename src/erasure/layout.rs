@@ -15,8 +15,8 @@ use crate::stripe_number::StripeNumber;
 /// All `k + m` cells of a stripe have the same length: 64 KiB, or ⌈remaining bytes / k⌉ in the last (or only) stripe.
 /// The last stripe is padded with up to `k - 1` zero bytes to fill its data cells.
 ///
-/// The payload of a fragment is all cells of one index, one after the other. So all fragments of a blob have the same
-/// length.
+/// The payload of fragment `i` consists of cell `i` of every stripe, one after the other. So all fragments of a blob
+/// have the same length.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct BlobLayout {
     geometry: Geometry,

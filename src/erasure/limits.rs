@@ -9,14 +9,15 @@ pub const CELL_BYTES: usize = 64 * KIB as usize;
 /// Usual size of a blob. Blobs are smaller when memory is scarce.
 pub const BLOB_BYTES_DEFAULT: u64 = 16 * MIB;
 
-/// Maximum size of a blob. This limits the number of digests per fragment, the memory per blob and the duration of one
-/// append.
+/// Maximum size of a blob. This limits the number of digests per fragment, the memory per blob and the time that a disk
+/// needs to write one fragment.
 pub const BLOB_BYTES_MAX: u64 = 64 * MIB;
 
 /// Maximum number of stripes in a blob. The largest blob reaches it when `k` is 1.
 pub const STRIPES_MAX: u32 = (BLOB_BYTES_MAX / CELL_BYTES as u64) as u32;
 
-// A fragment's payload starts on a 4 KiB boundary on disk. Each full cell in it must do so too.
+// A fragment's payload starts on a 4 KiB boundary on disk. Each full cell in the payload must start on a 4 KiB boundary
+// too.
 const _: () = assert!(CELL_BYTES.is_multiple_of(4096));
 const _: () = assert!(BLOB_BYTES_DEFAULT <= BLOB_BYTES_MAX);
 const _: () = assert!(BLOB_BYTES_MAX.is_multiple_of(CELL_BYTES as u64));

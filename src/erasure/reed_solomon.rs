@@ -1,8 +1,8 @@
 //! The codec implementation. Runs the SIMD kernels of the reed-solomon-erasure crate directly on the caller's slices.
 //!
-//! Encoding uses the library's encoder. Decoding uses only its kernels, with our own matrix, because the library's
-//! decoder needs mutable cells and rebuilds every missing cell. Our received cells are immutable, and reading a small
-//! range needs only one rebuilt cell.
+//! Encoding uses the library's encoder. Decoding uses the library's kernels with our own matrix. The library's decoder
+//! does not fit, for two reasons. It needs mutable cells, but the cells that we receive are immutable. And it rebuilds
+//! every missing cell, but a read of a small range needs only one.
 
 use std::sync::OnceLock;
 
@@ -27,8 +27,8 @@ pub fn codec(geometry: Geometry) -> &'static dyn Codec {
 
 struct ReedSolomonCodec {
     geometry: Geometry,
-    /// `None` if no arithmetic is needed: either `m` is 0, or `k` is 1 and the parity cells are copies of the data
-    /// cell.
+    /// The library's encoder. `None` if no arithmetic is needed: either `m` is 0, or `k` is 1 and the parity cells are
+    /// copies of the data cell.
     encoder: Option<ReedSolomon<Field>>,
     /// Row `j` holds the coefficients for computing parity cell `j` from the data cells.
     parity_rows: [Row; INDEXES],
@@ -137,7 +137,8 @@ impl Sources<'_> {
     }
 }
 
-/// Recovers the library's encoding matrix, which is private, by encoding the identity matrix.
+/// Returns the parity rows of the library's encoding matrix. The library keeps its matrix private, so this function
+/// encodes the identity matrix: the resulting parity cells are the wanted rows.
 fn encoding_rows(encoder: &ReedSolomon<Field>, data: usize, parity: usize) -> [Row; INDEXES] {
     let mut identity = [[0u8; INDEXES]; INDEXES];
     for (place, row) in identity.iter_mut().enumerate().take(data) {

@@ -5,8 +5,8 @@
 ///
 /// Example: 5 bytes in two cells of 4 bytes are `abcd` `e`. In cells of 3 bytes they are `abc` `de0`.
 ///
-/// Each byte either stays where it is or moves to a later cell, because shorter cells fill up sooner. So moving the
-/// last byte first never overwrites a byte that has yet to move.
+/// Shorter cells fill up sooner. So a byte can only move to a later cell, or to a later position in the same cell. The
+/// function moves the last bytes first, and therefore never overwrites a byte that has yet to move.
 pub(crate) fn resplit<B: AsMut<[u8]>>(buffers: &mut [B], start: usize, len: usize, from: usize, to: usize) {
     assert!(to <= from && len <= buffers.len() * to, "cells must not grow, and must still hold the whole stripe");
     for target in (0..buffers.len()).rev() {

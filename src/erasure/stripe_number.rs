@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-/// Counts from 0.
+/// The number of a stripe. The first stripe of a blob has the number 0.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Debug)]
 pub struct StripeNumber(pub u32);
 

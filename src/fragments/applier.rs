@@ -1,9 +1,10 @@
-//! The only task that changes the index. It applies changes in the order in which their records became durable.
+//! The *applier* is the only task that changes the fragment index of a disk. It applies changes in the order in which
+//! their records became durable.
 //!
 //! # Invariants
-//! After a failed write to the index nothing is acknowledged until a restart has replayed the segments. Otherwise the
-//! position where replay starts could advance past a record that is missing from the index. Acknowledgements also stop
-//! if the task ends before the queue is closed.
+//! After a write to the index has failed, the applier refuses all further changes until the next restart. A later
+//! change would mark the segment as indexed beyond the record that is missing from the index. The restart would then
+//! skip that record when it replays the segment. Changes are also refused if the task ends before the queue is closed.
 //!
 //! A full disk is different: changes stay queued in order until the index has space for them, and new work is refused
 //! before anything is written.
@@ -28,7 +29,7 @@ pub(crate) type Waiter = oneshot::Sender<Result<(), WriteError>>;
 
 struct Work {
     changes: Vec<Change>,
-    /// `None` if the caller was already told that the index has no space.
+    /// The channel for the result. `None` if the caller was already told that the index has no space.
     waiter: Option<Waiter>,
 }
 
@@ -41,7 +42,8 @@ struct State {
     full: Option<Arc<io::Error>>,
 }
 
-/// Queue of changes for the applier task. Its length is bounded by the limits of the journal and of the callers.
+/// Queue of changes for the applier task. The queue has no length limit of its own: the journal and the callers already
+/// limit the number of changes in flight.
 #[derive(Default)]
 pub(crate) struct ApplierQueue {
     state: Mutex<State>,
@@ -71,7 +73,8 @@ impl ApplierQueue {
         let _ = waiter.send(Err(refused));
     }
 
-    /// Returns [`WriteError::Full`] while the index has no space, and makes the applier try again.
+    /// Returns [`WriteError::Full`] while the index has no space. In that case it also wakes the applier, which retries
+    /// the failed write.
     pub(crate) fn check_space(&self) -> Result<(), WriteError> {
         if self.try_again() { Err(WriteError::Full) } else { Ok(()) }
     }
@@ -93,7 +96,7 @@ impl ApplierQueue {
         completion.await.unwrap_or(Err(WriteError::Closed))
     }
 
-    /// Returns the error after which the index accepts no more changes.
+    /// Returns the error that made the index refuse all further changes, if there was one.
     pub(crate) fn failed(&self) -> Option<Arc<io::Error>> {
         self.state.lock().failed.clone()
     }
@@ -104,8 +107,8 @@ impl ApplierQueue {
         self.changed.notify_one();
     }
 
-    /// Returns the next changes to apply; `None` if there are none yet. An empty list means that the queue is closed and
-    /// nothing is left.
+    /// Returns the next changes to apply, or `None` if there are none yet. An empty list means that the queue is closed
+    /// and nothing is left.
     fn take(&self) -> Option<Vec<Work>> {
         let mut state = self.state.lock();
         let (mut batch, mut changes) = (Vec::new(), 0);
@@ -141,7 +144,7 @@ impl ApplierQueue {
     }
 
     /// Handles a full disk: reports the error to all waiters and keeps their changes queued. Returns `false` if the
-    /// queue is closed, because then no later request would trigger another try.
+    /// queue is closed. The applier must then give up, because no later request will wake it for a retry.
     fn report_full(&self, error: &Arc<io::Error>) -> bool {
         let waiting: Vec<Waiter> = {
             let mut state = self.state.lock();
@@ -162,8 +165,8 @@ fn notify_all(waiters: impl IntoIterator<Item = Waiter>, result: &Result<(), Wri
     }
 }
 
-/// The applier task's end of the queue. Dropping it marks the queue as stopped, before the remaining waiters get their
-/// error.
+/// The applier task's end of the queue. Dropping it calls `ApplierQueue::stop` first, and only then drops `waiters`. So
+/// the queue has already stopped when these waiters see an error.
 struct Applier {
     queue: Arc<ApplierQueue>,
     /// Waiters for the changes that are being applied right now.
@@ -177,8 +180,8 @@ impl Drop for Applier {
 }
 
 impl Applier {
-    /// Writes changes to the index. On a full disk this waits; every request refused for lack of space triggers another
-    /// try.
+    /// Writes changes to the index. On a full disk, this function waits until the write succeeds. It retries the write
+    /// whenever a new request is refused for lack of space.
     async fn apply(&mut self, index: &Index, changes: Vec<Change>) -> io::Result<Vec<FragmentKey>> {
         let prepared = index.prepare(changes).await?;
         while let Err(error) = index.write(&prepared).await {

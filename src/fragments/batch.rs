@@ -1,10 +1,12 @@
 //! Computes how records change the index, as a pure function of rows and records.
 //!
 //! # Invariants
-//! S2: if a fragment has several records, the record with the highest sequence number wins, unless a tombstone has an
-//! even higher number. A copy made by compaction has the same number as its original, and wins because it comes later.
-//! So segments can be applied in any order, and a record can be applied twice. A tombstone keeps its row as long as an
-//! existing segment may hold a record that the tombstone deletes.
+//! S2: a fragment may have several records. The index points to the record with the highest sequence number, which is
+//! called *live*. If a tombstone has an even higher number, the fragment is deleted. A copy made by compaction has the
+//! same number as its original. Of two records with the same number, the one at the later position in the segments
+//! wins. So segments can be applied in any order, and a record can be applied twice.
+//!
+//! A tombstone keeps its row as long as an existing segment may hold a record that the tombstone deletes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,7 +33,8 @@ pub(crate) enum Change {
     Tombstone(Place, Tombstone),
     /// A bounds record (the lowest blob numbers and epochs that the disk accepts), either new or copied by compaction.
     Bounds(Place, Bounds),
-    /// A record of a kind that this version of Cairn does not know. Its segment is kept.
+    /// A record of a kind that this version of Cairn does not know. The record counts as live, so compaction never
+    /// deletes its segment.
     Unknown(Place),
     /// The index has every record of this segment.
     Complete(FileId),
@@ -42,8 +45,8 @@ pub(crate) enum Change {
     BadFragment(FragmentKey, Position),
     /// New progress of the scrub.
     ScrubProgress(ScrubRow),
-    /// Compaction wants to drop the tombstone at this position: its row is removed, unless another segment may still
-    /// hold a record that the tombstone deletes.
+    /// Compaction wants to drop the tombstone at this position. The tombstone's row is removed, unless another segment
+    /// may still hold a record that the tombstone deletes.
     DropTombstone(FragmentKey, Position),
     /// The segment is about to be deleted.
     Freeing(FileId),
@@ -78,7 +81,9 @@ impl Change {
 /// The index rows of one fragment.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct FragmentState {
+    /// The row of the fragment's live record, if the disk has the fragment.
     pub(crate) live: Option<FragmentRow>,
+    /// The row of the fragment's newest tombstone, as long as that tombstone is needed.
     pub(crate) dead: Option<TombstoneRow>,
 }
 
@@ -194,7 +199,7 @@ impl<'a> Batch<'a> {
         }
     }
 
-    /// Returns the writes for the engine and the matching changes of the in-memory tables.
+    /// Returns the writes for the key-value engine and the matching changes of the in-memory tables.
     pub(crate) fn finish(self) -> PreparedBatch {
         let mut writes = Vec::with_capacity(self.touched.len() * 2 + self.segments.len() + 2);
         for key in &self.touched {
@@ -228,6 +233,9 @@ impl<'a> Batch<'a> {
         PreparedBatch { writes, stale, tables: TablesChange { segments, groups, bounds, scrub, gone, sequence_gone } }
     }
 
+    /// Indexes a fragment record. The record becomes the live one, unless the index already has a newer record or a
+    /// newer tombstone. The segment of a record that is not live is remembered in a list `older`. These lists decide
+    /// how long a tombstone must be kept.
     fn fragment(&mut self, place: Place, lead: &Lead) {
         let key = FragmentKey { blob: lead.blob, index: lead.index };
         let mut state = self.take(key);
@@ -330,6 +338,8 @@ impl<'a> Batch<'a> {
         self.gone.push(file);
     }
 
+    /// Removes the deleted segment `file` from the `older` lists of the fragments in `keys`. Also removes a tombstone's
+    /// row if its list becomes empty, or if the tombstone itself was in `file`.
     fn forget(&mut self, file: FileId, keys: Vec<FragmentKey>) {
         let retain_others = |files: &mut Vec<u64>, batch: &Self| {
             files.retain(|other| FileId(*other) != file && batch.is_there(FileId(*other)));
@@ -351,7 +361,8 @@ impl<'a> Batch<'a> {
         }
     }
 
-    /// Updates the counters of the segment. Returns `false` if the record was indexed before.
+    /// Adds a record to the counters of its segment. If the record was indexed before, changes nothing and returns
+    /// `false`.
     fn count_record(&mut self, place: Place, sequence: u64) -> bool {
         let segment = self.segment(place.position.file);
         if place.position.offset < segment.indexed_end {
@@ -372,7 +383,7 @@ impl<'a> Batch<'a> {
 
     fn remove_live(&mut self, place: StoredPlace, payload: u64) {
         let place = place.place();
-        // The counters of a deleted segment went away with its row.
+        // A deleted segment has no row any more, so there are no counters to update.
         if !self.is_there(place.position.file) {
             return;
         }

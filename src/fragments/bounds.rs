@@ -1,5 +1,6 @@
-//! Raises a disk's *bounds*: the lowest blob number that it accepts per session, and the lowest epoch per placement
-//! group. Each call returns only when the new bounds are durable.
+//! Raises a disk's *bounds*. These are the lowest blob number that the disk accepts from each session (the session's
+//! *floor*), and the lowest epoch that it accepts for each placement group. Each call returns only when the new bounds
+//! are durable.
 
 use cairn_types::{Epoch, GroupId, SessionId};
 
@@ -8,22 +9,22 @@ use crate::lead::Bounds;
 use crate::limits::BOUNDS_ENTRIES_MAX;
 use crate::store::FragmentStore;
 
-/// The lowest blob number that a disk accepts from a session. No new fragment can arrive below this floor, so a sweep
-/// of the lower blobs finds all orphans.
+/// The lowest blob number that a disk accepts from a session. The disk refuses new fragments of blobs with lower
+/// numbers, so a sweep finds all orphans among those blobs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct SweptFloor {
     pub session: SessionId,
-    /// The first blob sequence that is still accepted; `u64::MAX` for a fenced session.
+    /// The lowest blob number that is still accepted; `u64::MAX` for a fenced session.
     pub floor: u64,
 }
 
 impl FragmentStore {
-    /// Refuses fragments below these floors from now on, even after a restart. When this returns,
-    /// [`FragmentStore::list`] shows every fragment below the floors that was accepted earlier. A sweep that begins now
-    /// therefore misses none.
+    /// Makes the disk refuse every fragment whose blob number is below its session's floor, even after a restart. When
+    /// this returns, [`FragmentStore::list`] shows every fragment below the floors that was accepted earlier. A sweep
+    /// that begins now therefore misses none.
     ///
-    /// If a session is below `horizon` and has no floor, all its fragments are refused. This avoids storing a floor for
-    /// every old session.
+    /// If a session's id is below `horizon` and the session has no floor, all its fragments are refused. This avoids
+    /// storing a floor for every old session.
     pub async fn raise_floors(&self, horizon: SessionId, floors: &[SweptFloor]) -> Result<(), WriteError> {
         self.raise(|bounds| raise_floors(bounds, horizon, floors)).await
     }
@@ -42,7 +43,7 @@ impl FragmentStore {
         .await
     }
 
-    /// Returns the floor below which fragments of `session` are refused.
+    /// Returns the lowest blob number that the disk accepts from `session`.
     pub fn swept_floor(&self, session: SessionId) -> u64 {
         self.index.tables(|tables| {
             let bounds = &tables.bounds.bounds;
@@ -67,7 +68,7 @@ fn raise_floors(bounds: &mut Bounds, horizon: SessionId, floors: &[SweptFloor]) 
         let known = bounds.floors.entry(floor.session).or_default();
         *known = (*known).max(floor.floor);
     }
-    // A floor of `u64::MAX` is redundant for a session below the horizon, which is refused by default.
+    // A session below the horizon is refused completely if it has no floor. So its floor of `u64::MAX` can be removed.
     let horizon = bounds.horizon;
     bounds.floors.retain(|session, floor| *session >= horizon || *floor < u64::MAX);
     debug_assert!(bounds.floors.len() <= BOUNDS_ENTRIES_MAX, "the root shard limits the number of sessions");

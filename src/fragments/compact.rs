@@ -1,4 +1,5 @@
-//! Compaction: copies the records that still count out of a segment, then deletes the segment.
+//! Compaction: copies the live records out of a segment, then deletes the segment. A record is *live* while the index
+//! points to it.
 //!
 //! # Crash
 //! The copies are synced first, then indexed, then the index is flushed, and only then is the segment deleted. So at
@@ -39,7 +40,8 @@ struct Compaction<'a> {
     store: &'a FragmentStore,
     segment: FileId,
     clock: &'a Clock,
-    /// When the current burst of work began, see [`Compaction::settle`].
+    /// When the compaction began or last woke up. [`Compaction::settle`] computes the length of the next pause from
+    /// this time.
     resumed: Instant,
     completions: Vec<Completion>,
     bytes_in_flight: u64,
@@ -52,15 +54,16 @@ struct Compaction<'a> {
 }
 
 impl FragmentStore {
-    /// Returns the percentage of live bytes up to which a segment is worth compacting now. The percentage is higher
-    /// while the disk has space for less than one more segment of new fragments.
+    /// Returns the current threshold for compaction: a segment is worth compacting if at most this percentage of its
+    /// bytes is live. The percentage is higher while the disk has space for less than one more segment of new
+    /// fragments.
     pub async fn compaction_live_percent(&self) -> u64 {
         let is_short = self.journal.is_nearly_full().await.unwrap_or(false);
         if is_short { COMPACTION_LIVE_PERCENT_WHEN_SHORT } else { COMPACTION_LIVE_PERCENT }
     }
 
-    /// Returns the segments worth compacting, beginning with the smallest live share. Leaves out a segment in which
-    /// every record that still counts is damaged, until these fragments are deleted or written again.
+    /// Returns the segments worth compacting, sorted by their percentage of live bytes, lowest first. A segment whose
+    /// live records are all damaged is left out until the damaged fragments are deleted or written again.
     pub async fn compaction_candidates(&self) -> Vec<FileId> {
         let percent = self.compaction_live_percent().await;
         let worth = |segment: &SegmentUsage| {
@@ -72,7 +75,7 @@ impl FragmentStore {
         segments.into_iter().map(|segment| segment.segment).collect()
     }
 
-    /// Seals the segment that is being written, so that it can be compacted. The next record starts a new segment.
+    /// Closes the segment that is being written, so that it can be compacted. The next record starts a new segment.
     pub async fn end_segment(&self) -> Result<(), WriteError> {
         let Some(segment) = self.journal.files().last().copied() else { return Ok(()) };
         self.journal.end_file().await?;
@@ -213,7 +216,8 @@ impl Compaction<'_> {
         Ok(())
     }
 
-    /// Waits until the copies are durable and indexed, then sleeps for as long as the work took.
+    /// Waits until the copies are durable and indexed, then sleeps for as long as the work since the last sleep took.
+    /// This leaves at least half of the disk's time to other requests.
     async fn settle(&mut self) -> Result<(), CompactError> {
         for completion in std::mem::take(&mut self.completions) {
             completion.await.unwrap_or(Err(WriteError::Closed)).map_err(CompactError::Write)?;

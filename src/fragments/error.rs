@@ -105,7 +105,8 @@ pub enum WriteError {
     Unknown(#[source] AppendError),
     #[error("the record is larger than a segment")]
     TooLarge,
-    /// The record is durable but not indexed. It becomes visible when the disk has space again, or after a restart.
+    /// The index could not be read or updated. If a record was already written, it is durable but not indexed. It
+    /// becomes visible when the disk has space again, or after a restart.
     #[error("cannot write to the index")]
     Index(#[source] Arc<io::Error>),
     /// The store was closed or has stopped. The record may or may not be durable.
@@ -145,7 +146,8 @@ pub enum PutError {
     /// The disk has this fragment with different bytes.
     #[error("the disk already has different bytes for fragment {index} of blob {blob}")]
     Different { blob: BlobId, index: FragmentIndex },
-    /// The blob's number is below the floor that an orphan sweep set for its session. The blob can never be published.
+    /// The blob's number is lower than the lowest number that the disk still accepts from its session (`SweptFloor`).
+    /// The blob can never be published.
     #[error("blob {0} is below the swept floor of its session")]
     FloorRefused(BlobId),
     #[error("the fragment was sent under epoch {sent} of group {group}, but the disk knows epoch {known}")]
@@ -233,7 +235,8 @@ impl CompactError {
     /// Returns whether the error affects only this segment, so that other segments can still be compacted.
     pub fn is_of_segment(&self) -> bool {
         match self {
-            // A record written before `segment-size` was reduced may be too large for a new segment.
+            // `TooLarge` is in this list because a record that was written before `segment-size` was reduced may not
+            // fit into a new segment.
             Self::Read(_)
             | Self::Release(_)
             | Self::Damaged(_)

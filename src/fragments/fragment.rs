@@ -1,4 +1,4 @@
-//! A fragment as a client hands it to a disk.
+//! A fragment in the form in which callers pass it to `FragmentStore::put`.
 
 use bytes::Bytes;
 use cairn_erasure::{BlobLayout, cell_digest};
@@ -6,13 +6,13 @@ use cairn_types::{BlobId, Digest128, Epoch, FragmentIndex, Geometry, GroupId, La
 
 use crate::error::FragmentError;
 
-/// All cells of a blob at one index, with everything a disk must know about them.
+/// One cell from each stripe of a blob, with everything a disk must know about these cells.
 #[derive(Clone, Debug)]
 pub struct Fragment {
     /// Identifies the metadata row of the blob's run.
     pub label: Label,
     pub blob: BlobId,
-    /// Position of the cells in their stripes.
+    /// The fragment's number within the blob, from 0 to `k + m - 1`.
     pub index: FragmentIndex,
     pub geometry: Geometry,
     pub group: GroupId,

@@ -22,6 +22,7 @@ pub(crate) struct Index {
     disk: DiskId,
     kv: Arc<dyn Kv>,
     tables: Mutex<Tables>,
+    /// Whether damage was found in the index. The index is then marked to be rebuilt at the next start.
     is_condemned: AtomicBool,
 }
 
@@ -85,7 +86,7 @@ impl Index {
         }
     }
 
-    /// Returns the row of a deleted fragment, as long as its tombstone is needed.
+    /// Returns the tombstone row of a deleted fragment. The row exists only as long as the tombstone is needed.
     pub(crate) async fn tombstone(&self, key: FragmentKey) -> io::Result<Option<TombstoneRow>> {
         self.row(key.tombstone_row()).await
     }
@@ -118,7 +119,8 @@ impl Index {
         Ok(places)
     }
 
-    /// Applies `changes` in one batch. Returns the fragments whose cached leads are now outdated.
+    /// Applies `changes` in one batch. Returns the fragments that were moved or deleted. Their entries in the
+    /// `LeadCache` are now outdated.
     pub(crate) async fn apply(&self, changes: Vec<Change>) -> io::Result<Vec<FragmentKey>> {
         let prepared = self.prepare(changes).await?;
         self.write(&prepared).await?;
@@ -147,7 +149,8 @@ impl Index {
         written
     }
 
-    /// Updates the in-memory tables after [`Index::write`]. Returns the fragments whose cached leads are now outdated.
+    /// Updates the in-memory tables after [`Index::write`]. Returns the fragments whose entries in the `LeadCache` are
+    /// now outdated.
     pub(crate) fn finish(&self, written: PreparedBatch) -> Vec<FragmentKey> {
         written.tables.apply(&mut self.tables.lock());
         written.stale
@@ -178,7 +181,7 @@ impl Index {
     }
 
     /// Looks a row up in the engine's cache. The outer `None` means a cache miss. A row that cannot be decoded also
-    /// gives `None`: the following read from disk reports the damage.
+    /// counts as a cache miss. The caller then reads the row from disk, and that read reports the damage.
     fn cached_row<R: Record>(&self, key: &[u8]) -> io::Result<Option<Option<R>>> {
         Ok(match self.kv.get_cached(key)? {
             CachedRead::Found(value) => decode(value).ok().map(Some),

@@ -1,4 +1,4 @@
-//! Keys of the index: one letter for the table, then big-endian ids.
+//! Row keys of the fragment index. A row key is one letter for the table, followed by big-endian ids.
 
 use std::ops::Range;
 
@@ -6,7 +6,7 @@ use bytes::Bytes;
 use cairn_journal::FileId;
 use cairn_types::{BlobId, FragmentIndex, GroupId};
 
-/// Identifies a fragment in keys and tombstones. `index` is a plain number, not checked against a geometry.
+/// Identifies a fragment in row keys and tombstones. `index` is a plain number, not checked against a geometry.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) struct FragmentKey {
     pub(crate) blob: BlobId,
@@ -58,13 +58,13 @@ pub(crate) const FRAGMENTS: u8 = b'f';
 pub(crate) const TOMBSTONES: u8 = b't';
 pub(crate) const SEGMENTS: u8 = b's';
 pub(crate) const GROUPS: u8 = b'g';
-/// Fragments by placement group: keys without a value.
+/// The table that lists the fragments of each placement group. Its rows have empty values.
 pub(crate) const PLACED: u8 = b'p';
-/// Key of the single row that stores the disk's bounds.
+/// Key of the single row that stores the lowest blob numbers and epochs that the disk accepts (`Bounds`).
 pub(crate) const BOUNDS: &[u8] = b"b";
 /// Key of the single row that stores the scrub's progress.
 pub(crate) const SCRUB: &[u8] = b"c";
-/// Key of the row that identifies the index.
+/// Key of the `MetaRow`, which stores the index's format version and disk id.
 pub(crate) const META: &[u8] = b"m";
 
 /// Returns the exclusive end of the key range of `table`.

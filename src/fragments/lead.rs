@@ -33,7 +33,7 @@ record! {
         4 => pub index: u8,
         5 => pub geometry: Geometry,
         6 => pub group: GroupId,
-        /// Epoch of the group under which the fragment was written.
+        /// The epoch of the placement group when the fragment was written.
         7 => pub epoch: Epoch,
         /// Length of the blob. The lengths of all cells follow from it.
         8 => pub blob_bytes: u64,
@@ -45,7 +45,7 @@ record! {
 record! {
     /// Deletes a fragment: cancels all of its records with a lower sequence number than the tombstone's.
     pub struct Tombstone {
-        /// Number of the record on this disk.
+        /// Sequence number of the record on this disk.
         1 => pub sequence: u64,
         2 => pub blob: BlobId,
         3 => pub index: u8,
@@ -56,11 +56,12 @@ record! {
     /// The lowest blob numbers and epochs that the disk accepts. Each record holds the complete bounds, and the record
     /// with the highest sequence number wins.
     pub struct Bounds {
-        /// Number of the record on this disk.
+        /// Sequence number of the record on this disk.
         1 => pub sequence: u64,
-        /// Fragments of a session below the horizon are refused, unless `floors` names the session.
+        /// The disk refuses all fragments of a session whose id is lower than this one, unless `floors` has an entry
+        /// for that session.
         2 => pub horizon: SessionId,
-        /// For each session the lowest blob sequence that is accepted.
+        /// For each session the lowest blob number that is accepted.
         3 => pub floors: std::collections::BTreeMap<SessionId, u64>,
         /// For each group the oldest epoch that is accepted.
         4 => pub epochs: std::collections::BTreeMap<GroupId, Epoch>,
@@ -68,7 +69,7 @@ record! {
 }
 
 impl Lead {
-    /// Builds the lead of `fragment` with the given record number.
+    /// Builds the lead of `fragment` with the given sequence number.
     pub(crate) fn of(fragment: &Fragment, sequence: u64) -> Self {
         let digests: Vec<u8> = fragment.digests.iter().flat_map(|digest| digest.to_be_bytes()).collect();
         Self {

@@ -1,4 +1,4 @@
-//! Caches leads in memory, so that reading a cell costs one disk read instead of two.
+//! Caches leads (the headers of fragment records) in memory, so that reading a cell costs one disk read instead of two.
 //!
 //! # Limits
 //! Bounded in bytes. The least recently used entry is evicted first.
@@ -22,7 +22,8 @@ pub(crate) struct CachedLead {
     pub(crate) lead: Lead,
 }
 
-/// Memory of an entry without its digests and key: the structs and two map entries.
+/// Memory for the structs and the two map entries of one cached lead. The digests and the object key are counted
+/// separately.
 const ENTRY_BYTES: usize = 400;
 
 impl CachedLead {

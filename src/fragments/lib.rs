@@ -1,16 +1,21 @@
-//! Stores the fragments of one disk: records in segment files, an index over them, compaction and scrub.
+//! Stores the fragments of one disk as records in segment files, and keeps an index of these records. Also compacts and
+//! scrubs the segments.
 //!
 //! # Invariants
-//! S1: an acknowledged fragment survives a crash; an unacknowledged fragment is either absent or complete. S2: the
-//! index names only records that the segments hold. S3: recovery may be interrupted and repeated. S4: after a failed
-//! write or sync nothing is acknowledged, not even after a restart. S5: a full disk refuses puts but still accepts
-//! deletes. S6: damage is always reported. P2: a fragment sent with an outdated epoch of its group is refused. D5 (this
-//! crate's part): once a sweep has set a floor for a session, blobs with lower numbers are refused.
+//! - S1: an acknowledged fragment survives a crash; an unacknowledged fragment is either absent or complete.
+//! - S2: the index points only to records that exist in the segments.
+//! - S3: recovery may be interrupted and repeated.
+//! - S4: after a failed write or sync, the disk acknowledges no more writes. A restart does not change this.
+//! - S5: a full disk refuses puts but still accepts deletes.
+//! - S6: damage is always reported.
+//! - P2: a fragment that is sent with an outdated epoch of its placement group is refused.
+//! - D5 (this crate's part): a sweep for orphans sets the lowest blob number that the disk accepts from a session
+//!   (`SweptFloor`). From then on, the disk refuses the session's blobs with lower numbers.
 //!
 //! # Crash
-//! The segments are the source of truth; the index is derived from them. A row is written after its record is synced.
-//! The same batch stores the position up to which the segment is indexed. After a crash, replay starts at that
-//! position. An index that does not match the segments is rebuilt.
+//! The segments are the source of truth; the index is derived from them. An index row is written only after its record
+//! is synced. The same atomic write stores the position up to which the segment is indexed. After a crash, the records
+//! from that position on are read and indexed again ("replayed"). An index that does not match the segments is rebuilt.
 //!
 //! # Limits
 //! [`limits`].

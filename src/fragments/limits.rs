@@ -5,14 +5,15 @@ use cairn_types::{GIB, KIB, MIB};
 /// Default size of a segment.
 pub const SEGMENT_BYTES_DEFAULT: u64 = GIB;
 
-/// Smallest segment size: enough for a one-cell fragment with its lead, plus the segment's header and its end marker
-/// (the seal).
+/// Smallest segment size: enough for a fragment of one cell and its record header, plus the segment's header and its
+/// end marker (the seal).
 pub const SEGMENT_BYTES_MIN: u64 = 128 * KIB;
 
 /// Disk space reserved for the index. Space for two segments is reserved on top of this.
 pub const INDEX_RESERVE_BYTES: u64 = 256 * MIB;
 
-/// Default memory for cached leads. A lead takes 16 bytes for each cell and about 150 more.
+/// Default memory for cached leads (the headers of fragment records). A lead takes 16 bytes for each cell and about 150
+/// more.
 pub const LEAD_CACHE_BYTES_DEFAULT: usize = 32 * MIB as usize;
 
 /// Bytes that are read at once when a fragment is verified. A device needs long reads to reach its bandwidth.
@@ -38,7 +39,8 @@ pub const COMPACTION_FAILED_READS_MAX: u32 = 16;
 /// Compaction considers a segment when at most this percentage of its record bytes is live.
 pub const COMPACTION_LIVE_PERCENT: u64 = 50;
 
-/// The same percentage while the disk is short of space. Compaction then copies up to nine bytes to free one.
+/// Replaces `COMPACTION_LIVE_PERCENT` while the disk is short of space. Compaction then copies up to nine bytes to free
+/// one byte.
 pub const COMPACTION_LIVE_PERCENT_WHEN_SHORT: u64 = 90;
 
 /// Number of index rows that a scrub scans in one read, when it looks for the fragments in a damaged range.
@@ -47,5 +49,6 @@ pub const SCRUB_ROWS_PER_READ: usize = 4_096;
 /// Maximum number of attempts to read a fragment. A read is retried if compaction moves the fragment meanwhile.
 pub const READ_TRIES_MAX: u32 = 4;
 
-/// Maximum number of session floors, and of group epochs, that a disk stores.
+/// Maximum number of sessions for which a disk stores a lowest accepted blob number. The same limit applies to the
+/// placement groups for which it stores a lowest accepted epoch.
 pub const BOUNDS_ENTRIES_MAX: usize = 65_536;

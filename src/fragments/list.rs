@@ -1,5 +1,5 @@
-//! Lists the fragments of a disk. An orphan sweep lists all of them. Filling another disk of a placement group needs
-//! only the fragments of that group.
+//! Lists the fragments of a disk, either all of them or those of one placement group. A sweep for orphans needs all of
+//! them. The list of one group is needed to copy or rebuild that group's fragments onto another disk.
 
 use std::io;
 
@@ -17,11 +17,11 @@ pub struct ListedFragment {
     /// Identifies the metadata row of the blob's run.
     pub label: Label,
     pub blob: BlobId,
-    /// Position of the cells in their stripes.
+    /// The fragment's number within the blob, from 0 to `k + m - 1`.
     pub index: FragmentIndex,
     pub geometry: Geometry,
     pub group: GroupId,
-    /// Epoch under which the fragment was written.
+    /// The epoch of the placement group when the fragment was written.
     pub epoch: Epoch,
     /// Length of the payload.
     pub bytes: u64,

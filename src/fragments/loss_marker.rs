@@ -4,7 +4,8 @@
 //! fragments, and the process may crash before that comparison ends.
 //!
 //! # Crash
-//! The marker is an empty file. It is durable before the index changes.
+//! The marker is an empty file. It is made durable before the index is rebuilt or updated, because the updated index no
+//! longer shows that something was lost.
 
 use std::io;
 use std::sync::Arc;
@@ -46,16 +47,17 @@ impl LossMarker {
 }
 
 impl FragmentStore {
-    /// Returns whether this or an earlier start has rebuilt the index or found damage, and the disk has not been
-    /// compared with the metadata since.
+    /// Returns whether the disk may have lost fragments that the metadata does not know about. This becomes true when
+    /// opening the store rebuilds the index or finds damage. It stays true, also across restarts, until the disk has
+    /// been compared with the metadata.
     pub fn may_have_unknown_losses(&self) -> bool {
         self.loss_marker.is_set.load(Ordering::Relaxed)
     }
 
-    /// Records that the metadata knows all fragments that the disk has lost.
+    /// Clears the marker. Call this once all fragments that the disk has lost are recorded in the metadata.
     pub async fn note_losses_known(&self) {
         self.loss_marker.is_set.store(false, Ordering::Relaxed);
-        // If the file stays, the next start merely compares once more.
+        // Ignore an error: if the file stays, the disk is only compared with the metadata again after the next start.
         let _ = self.loss_marker.directory.remove(NAME).await;
     }
 }

@@ -1,9 +1,10 @@
 //! Appends records to the segments and hands them to the index once they are durable.
 //!
 //! # Invariants
-//! The order of sequence numbers equals the order of the records in the segments. One lock covers taking a number,
-//! checking the bounds and queueing the record. So by the time a call to raise the bounds returns, every fragment that
-//! was accepted under the old bounds is indexed.
+//! The order of sequence numbers equals the order of the records in the segments. A put holds one lock while it checks
+//! the disk's `Bounds` (the lowest accepted blob numbers and epochs), takes a sequence number and queues its record.
+//! New bounds are queued under the same lock. So when the new bounds are indexed, every fragment that was accepted
+//! under the old bounds is indexed too.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -60,7 +61,8 @@ impl Order {
     }
 }
 
-/// Numbers of appends since the disk was opened. They show whether the device still writes.
+/// Counts the appends since the disk was opened. If `ended` is below `begun` and does not grow, the device has stopped
+/// writing.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Appends {
     pub begun: u64,
@@ -68,7 +70,7 @@ pub struct Appends {
     pub ended: u64,
 }
 
-/// Numbers records and appends them in that order.
+/// Gives each record a sequence number, and appends the records in the order of their numbers.
 pub(crate) struct Pipeline {
     journal: Arc<Journal>,
     applier: Arc<ApplierQueue>,
@@ -126,8 +128,8 @@ impl Pipeline {
         bounds.sequence = order.next();
         let record = JournalRecord::of_head(kind::BOUNDS, bounds.encode());
         let completion = self.append(vec![(record, PendingChange::Bounds(bounds.clone()))], Reserve::Use)?;
-        // Keep the new bounds even if this append fails later. A failed write fences the disk, so stricter bounds do no
-        // harm.
+        // Keep the new bounds even if this append fails later. After a failed write the disk refuses all writes anyway,
+        // so stricter bounds do no harm.
         order.bounds = bounds;
         Ok(Some(completion))
     }
@@ -181,8 +183,8 @@ fn check_bounds(bounds: &Bounds, fragment: &Fragment) -> Result<(), PutError> {
     }
 }
 
-/// Returns whether the blob's number is below the floor that a sweep set for its session. Such a blob can never be
-/// published.
+/// Returns whether the blob's number is lower than the lowest number that the disk still accepts from its session. Such
+/// a blob can never be published.
 fn is_below_floor(bounds: &Bounds, blob: BlobId) -> bool {
     match bounds.floors.get(&blob.session) {
         Some(floor) => blob.sequence.0 < *floor,

@@ -16,7 +16,8 @@ use crate::lead_cache::CachedLead;
 use crate::limits::{CACHED_READ_BYTES_MAX, READ_TRIES_MAX};
 use crate::store::FragmentStore;
 
-/// Cells as they are on disk, with the digests from their lead. They are not verified: the reader must check them.
+/// Cells as they are on disk, with their stored digests. The cells are not verified: the caller must compare them with
+/// the digests.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Cells {
     pub geometry: Geometry,
@@ -69,7 +70,7 @@ impl FragmentStore {
         Err(GetError::Corrupt)
     }
 
-    /// Reads a lead from disk. Returns `None` if its segment was deleted meanwhile.
+    /// Reads a lead (the header of a fragment record) from disk. Returns `None` if its segment was deleted meanwhile.
     async fn read_lead(&self, key: FragmentKey, place: Place) -> Result<Option<CachedLead>, GetError> {
         let read = match self.journal.try_read_head(place) {
             Ok(None) => self.journal.read_head(place, ReadMode::Cached).await,
@@ -101,7 +102,8 @@ impl FragmentStore {
         let end = known.layout.cell_in_payload(StripeNumber(last)).end;
         let read = self.read_payload(known.place, start as u32, end - start).await;
         if !self.journal.has(known.place.position.file) {
-            // The bytes may belong to another file: the disk space of a deleted segment is used again.
+            // The segment was deleted. Its disk space may already hold another segment, so discard the bytes that were
+            // read.
             return Ok(None);
         }
         let payload = match read {

@@ -1,8 +1,8 @@
 //! Brings the index up to date with the segments when a disk is opened.
 //!
 //! # Crash
-//! Each batch stores its rows together with the position up to which each segment is indexed. After a crash, replay
-//! resumes at these positions.
+//! Each atomic write to the index stores new rows together with the position up to which each segment is indexed. After
+//! a crash, replay resumes at these positions.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -28,7 +28,8 @@ pub(crate) struct CaughtUp {
     pub(crate) replayed: u64,
 }
 
-/// Loads the index, or creates a new one, and replays the records that it lacks.
+/// Loads the index, then reads the records that are missing from it and adds them. Starts with an empty index if there
+/// is no usable one, or if a segment that the index lists has vanished.
 pub(crate) async fn catch_up(
     journal: &Journal,
     disk: DiskId,

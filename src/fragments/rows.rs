@@ -12,7 +12,7 @@ record! {
     #[derive(Copy, Eq)]
     pub struct StoredPlace without unknown {
         1 => pub file: u64,
-        /// Start of the record's frame.
+        /// Start of the record in the segment file, including the header that the journal adds (the frame).
         2 => pub offset: u64,
         /// Start of the flush that wrote the record.
         3 => pub flush_offset: u64,
@@ -51,14 +51,14 @@ impl StoredPlace {
 record! {
     /// A fragment that the disk has.
     pub struct FragmentRow {
-        /// Number of the fragment's record.
+        /// Sequence number of the fragment's live record.
         1 => pub sequence: u64,
         2 => pub place: StoredPlace,
         /// Identifies the metadata row of the blob's run.
         3 => pub label: Label,
         4 => pub geometry: Geometry,
         5 => pub group: GroupId,
-        /// Epoch under which the fragment was written.
+        /// The epoch of the placement group when the fragment was written.
         6 => pub epoch: Epoch,
         7 => pub blob_bytes: u64,
         /// Digest over the digests of all cells. Distinguishes a repeated put from a put of different bytes.
@@ -98,7 +98,7 @@ pub(crate) fn content_digest(blob: BlobId, digests: &[u8]) -> Digest128 {
 record! {
     /// A deleted fragment. The row exists as long as the tombstone is needed.
     pub struct TombstoneRow {
-        /// Number of the tombstone.
+        /// Sequence number of the tombstone.
         1 => pub sequence: u64,
         2 => pub place: StoredPlace,
         /// Segments that may hold older records of the fragment, which the tombstone deletes.
@@ -125,11 +125,11 @@ record! {
         4 => pub is_freeing: bool,
         /// Bytes of all records.
         5 => pub record_bytes: u64,
-        /// Bytes of the live records.
+        /// Bytes of the live records, which are the records that the index still needs.
         6 => pub live_bytes: u64,
         /// Payload bytes of the live fragments.
         7 => pub payload_bytes: u64,
-        /// Highest record number in the segment.
+        /// Highest sequence number of any record in the segment.
         8 => pub sequence_max: u64,
         9 => pub is_damaged: bool,
         /// Whether compaction has moved all good records, so that the only live records left are damaged.
@@ -143,7 +143,7 @@ record! {
     pub struct GroupRow without unknown {
         /// Number of fragments.
         1 => pub fragments: u64,
-        /// Sum of the hashes of their blob ids, see [`set_member`].
+        /// Sum of the hashes of the fragments' blob ids, see [`set_member`].
         2 => pub set: Digest128,
     }
 }
@@ -156,7 +156,7 @@ pub(crate) fn set_member(blob: BlobId) -> u128 {
 }
 
 record! {
-    /// The disk's current bounds.
+    /// The disk's current bounds: the lowest blob numbers and epochs that it accepts.
     pub struct BoundsRow {
         /// Location of the bounds record. All zeros if no bounds have been written yet.
         1 => pub place: StoredPlace,
@@ -165,12 +165,12 @@ record! {
 }
 
 record! {
-    /// Progress of the scrub.
+    /// Progress of the scrub. A *round* is one pass of the scrub over all segments of the disk.
     #[derive(Copy, Eq)]
     pub struct ScrubRow without unknown {
         /// The segment being scrubbed, or 0 between two rounds.
         1 => pub file: u64,
-        /// Start of the next flush to read in that segment.
+        /// Offset in that segment at which the scrub continues. A flush begins at this offset.
         2 => pub offset: u64,
         /// Start of the current round, or of the last round if none is running. In Unix milliseconds.
         3 => pub began_ms: u64,
@@ -189,7 +189,8 @@ record! {
         /// Version of the row format.
         1 => pub version: u32,
         2 => pub disk: DiskId,
-        /// Highest record number in segments that were deleted. Numbers up to this one must not be reused.
+        /// Highest sequence number of any record in the segments that were deleted. Numbers up to this one must not be
+        /// reused.
         3 => pub sequence_max: u64,
     }
 }

@@ -1,9 +1,9 @@
 //! Scrub: reads every record of the disk and verifies it.
 //!
 //! # Invariants
-//! S6: all damage is reported. If a header is damaged, the segment cannot tell which fragments are affected. The scrub
-//! then looks up the fragments of the damaged range in the index and reads each of them separately. A damaged record is
-//! reported only if the fragment has no newer record.
+//! S6: all damage is reported. If a header is damaged, the segment's bytes no longer show which fragments are affected.
+//! The scrub then looks up the fragments of the damaged range in the index and reads each of them separately. A damaged
+//! record is reported only if the fragment has no newer record.
 //!
 //! A read error may be transient, so a fragment that cannot be read counts as damaged only after a second failure.
 //!
@@ -48,7 +48,7 @@ pub enum ScrubStep {
     Damage(Damage),
 }
 
-/// Progress of the scrub of a disk.
+/// Progress of the scrub of a disk. A *round* is one pass of the scrub over all segments.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct ScrubProgress {
     /// Where to continue; `None` between two rounds.
@@ -169,7 +169,8 @@ impl FragmentStore {
     }
 }
 
-/// Result of scanning some index rows. `next` is the key to continue with.
+/// Result of scanning some index rows. `next` is the row key at which the scan continues, or `None` at the end of the
+/// table.
 struct Page {
     found: Vec<(FragmentKey, FragmentRow)>,
     next: Option<Vec<u8>>,
@@ -193,7 +194,7 @@ fn page_in(view: &dyn KvRead, start: &[u8], segment: FileId, range: &Range<u64>)
     Ok(Page { found, next })
 }
 
-/// Returns the range in which the damaged records may begin.
+/// Returns the range of offsets in the segment at which the damaged records may begin.
 fn range_of(damage: &Damage) -> Range<u64> {
     match damage {
         Damage::FileHeader(_) | Damage::Purpose(..) => 0..u64::MAX,
@@ -261,7 +262,7 @@ impl Scrub<'_> {
         self.examine_all(range).await
     }
 
-    /// Reads the fragments that should begin in `range`, one by one.
+    /// Looks up in the index which fragments begin in `range` of the segment, and verifies them one by one.
     async fn examine_all(&mut self, range: Range<u64>) -> Result<(), GetError> {
         for (key, row) in self.store.fragments_in(self.segment, range).await? {
             self.ready.extend(self.store.examine(key, &row).await?);

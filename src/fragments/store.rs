@@ -38,8 +38,8 @@ pub struct StoreOptions {
     pub index_reserve_bytes: u64,
     /// Number of empty segment files kept for reuse, because their disk space is already allocated.
     pub spares_max: usize,
-    /// Whether to accept writes again on a disk that was fenced after a failed write or sync. Lift the fence only after
-    /// the root shard has readmitted the disk.
+    /// Whether to accept writes again on a disk that was fenced after a failed write or sync. Pass `OnFence::Lift` only
+    /// after the root shard has allowed the disk to take writes again.
     pub on_fence: OnFence,
 }
 
@@ -70,7 +70,8 @@ impl StoreOptions {
 /// Findings of [`FragmentStore::open`].
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct StoreRecovered {
-    /// Damage in segment headers, in the newest segment and in the replayed records. Only a scrub finds the rest.
+    /// The damage that was found. Opening checks only the segment headers, the newest segment and the records that were
+    /// missing from the index. A scrub finds damage elsewhere.
     pub damage: Vec<Damage>,
     /// Whether the disk refuses writes because an earlier one failed.
     pub is_fenced: bool,
@@ -224,7 +225,7 @@ impl FragmentStore {
             let _ = task.await;
         }
         match self.index.kv().flush().await {
-            // Harmless: the next start replays the missing records from the segments.
+            // A full disk is harmless here: the next start rebuilds the unflushed index rows from the segments.
             Err(error) if is_full(&error) => Ok(()),
             flushed => flushed,
         }

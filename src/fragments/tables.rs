@@ -7,15 +7,15 @@ use cairn_types::GroupId;
 
 use crate::rows::{BoundsRow, GroupRow, ScrubRow, SegmentRow};
 
-/// In-memory copies of all index rows except the per-fragment rows. The applier updates the copies after it has written
-/// a change to the index.
+/// In-memory copies of all index rows except the per-fragment rows. The applier task updates the copies after it has
+/// written a change to the index.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Tables {
     pub(crate) segments: BTreeMap<FileId, SegmentRow>,
     pub(crate) groups: BTreeMap<GroupId, GroupRow>,
     pub(crate) bounds: BoundsRow,
     pub(crate) scrub: ScrubRow,
-    /// Highest record number in segments that were deleted.
+    /// Highest sequence number of any record in the segments that were deleted.
     pub(crate) sequence_gone: u64,
 }
 
@@ -27,7 +27,7 @@ impl Tables {
         is_complete || self.segments.last_key_value().is_some_and(|(last, _)| *last > file)
     }
 
-    /// Returns the highest number that was given to a record.
+    /// Returns the highest sequence number that was given to a record.
     pub(crate) fn sequence_max(&self) -> u64 {
         let segments = self.segments.values().map(|segment| segment.sequence_max).max();
         segments.unwrap_or_default().max(self.sequence_gone)

@@ -16,7 +16,8 @@ pub struct Usage {
     pub fragments: u64,
     /// Payload bytes of these fragments.
     pub payload_bytes: u64,
-    /// Bytes of live records: fragments, tombstones that are still needed, and bounds.
+    /// Bytes of live records. These are fragments, tombstones that are still needed, and the record of the disk's
+    /// bounds (the lowest blob numbers and epochs that the disk accepts).
     pub live_bytes: u64,
     /// Bytes of all other records. Compaction frees them.
     pub dead_bytes: u64,
@@ -26,7 +27,8 @@ pub struct Usage {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct SegmentUsage {
     pub segment: FileId,
-    /// Whether the segment is sealed and completely indexed. Otherwise the numbers below may still change.
+    /// Whether the segment is sealed (takes no more writes) and completely indexed. Otherwise the numbers below may
+    /// still change.
     pub is_settled: bool,
     /// Bytes of all records.
     pub record_bytes: u64,
@@ -38,7 +40,7 @@ pub struct SegmentUsage {
 }
 
 impl SegmentUsage {
-    /// Returns whether at most `percent` of the segment's record bytes still count.
+    /// Returns whether at most `percent` of the segment's record bytes belong to live records.
     pub fn is_live_up_to(&self, percent: u64) -> bool {
         self.live_bytes * 100 <= self.record_bytes * percent
     }
@@ -87,7 +89,7 @@ impl FragmentStore {
         files.into_iter().map(of).collect()
     }
 
-    /// Returns whether a segment is sealed and completely indexed.
+    /// Returns whether a segment is sealed (takes no more writes) and completely indexed.
     pub(crate) fn is_settled(&self, segment: FileId) -> bool {
         // Check `is_sealed` first: once a segment is sealed, all its records have been queued for the index.
         self.journal.is_sealed(segment) && self.index.tables(|tables| tables.has_all_of(segment))

@@ -26,7 +26,7 @@ enum Verdict {
     Good,
     /// The record is damaged.
     Bad,
-    /// The segment was deleted during the read. The fragment has moved to another one.
+    /// The segment was deleted during the read. The fragment has moved to another segment.
     Moved,
 }
 
@@ -75,7 +75,8 @@ impl FragmentStore {
 
     async fn read_back(&self, key: FragmentKey, place: Place) -> Result<Verdict, GetError> {
         match self.compare(key, place).await {
-            // The bytes may belong to another file: the disk space of a deleted segment is used again.
+            // The segment was deleted during the read, so ignore the result. The space of a deleted segment is used
+            // again, and the bytes that were read may belong to another file.
             _ if !self.journal.has(place.position.file) => Ok(Verdict::Moved),
             Ok(true) => Ok(Verdict::Good),
             Ok(false) | Err(ReadError::Corrupt(_)) => Ok(Verdict::Bad),

@@ -1,8 +1,8 @@
 //! The lines of the access log. `docs/operations.md` describes the fields.
 //!
 //! # Invariants
-//! X5: a line has only the fields below. Signatures, tokens and customers' keys travel in the query, in headers and in
-//! form fields, so the log never copies those as a whole.
+//! X5: a line has only the fields below. The query, the headers and the form fields can contain signatures, tokens and
+//! SSE-C keys. So the log never copies a complete query, all headers or all form fields.
 
 use std::fmt::Debug;
 use std::net::IpAddr;

@@ -16,8 +16,8 @@ pub(crate) struct KnownAccount {
     pub(crate) number: AccountId,
 }
 
-/// The accounts that were looked up; `None` for an id that does not exist. Entries need no invalidation. An account
-/// never changes its name, and because ids are random, an unknown id will not be assigned later.
+/// The accounts that were looked up; `None` for an id that does not exist. Entries need no invalidation, for two
+/// reasons. An account never changes its name. And ids are random, so an unknown id will not be assigned later.
 #[derive(Default)]
 pub(crate) struct AccountNames(RwLock<BTreeMap<CanonicalId, Option<KnownAccount>>>);
 

@@ -15,7 +15,8 @@ use futures::stream::BoxStream;
 
 use crate::limits::INFLATE_STEP_BYTES;
 
-/// The first byte of a gzip file. It is a control character, so no reasonable path in a plain archive begins with it.
+/// The first byte of a gzip file. It is a control character, so it does not begin an uncompressed archive, whose first
+/// bytes are the path of an entry.
 const GZIP_START: u8 = 0x1f;
 
 type Body<'b> = BoxStream<'b, Result<Bytes, S3Error>>;
@@ -32,7 +33,8 @@ pub(crate) struct ArchiveReader<'b> {
 }
 
 impl<'b> ArchiveReader<'b> {
-    /// `body` must be a fused stream.
+    /// Starts to read an archive. `body` must be a fused stream, because it may be polled again after its end.
+    /// `bytes_max` limits the unpacked size.
     pub(crate) async fn open(body: Body<'b>, bytes_max: u64) -> Result<Self, S3Error> {
         Ok(Self { source: Source::open(body).await?, ready: Bytes::new(), data_left: 0, position: 0, bytes_max })
     }
@@ -70,7 +72,8 @@ impl<'b> ArchiveReader<'b> {
     async fn next_header(&mut self) -> Result<Option<TarHeader>, S3Error> {
         assert_eq!(self.data_left, 0, "the data of the previous entry was read");
         self.take_exactly(self.position.next_multiple_of(BLOCK_BYTES as u64) - self.position).await?;
-        // MinIO's SDK for Go leaves out the blocks of zeros that should end an archive.
+        // MinIO's SDK for Go leaves out the blocks of zeros that should end an archive. So the end of the body also
+        // counts as the end of the archive.
         if !self.has_more().await? {
             return Ok(None);
         }
@@ -130,7 +133,7 @@ impl<'b> ArchiveReader<'b> {
 struct Source<'b> {
     body: Body<'b>,
     input: Bytes,
-    /// `None` for a plain archive, and after the end of a compressed one.
+    /// The decompressor. `None` for an uncompressed archive, and after the end of a compressed one.
     gzip: Option<MultiGzDecoder<Vec<u8>>>,
 }
 

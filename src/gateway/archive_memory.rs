@@ -1,7 +1,7 @@
-//! The memory for archives whose files wait to be published.
+//! The memory budget for uploads of tar archives. The files of an archive take up memory until they are published.
 //!
-//! An account may hold half of the memory, so that its stalled uploads leave room for other accounts. An archive never
-//! waits for memory, because two archives could then wait for each other.
+//! An account may hold at most half of the memory, so that its stalled uploads leave memory for other accounts. If no
+//! memory is free, an upload fails instead of waiting, because two uploads could wait for each other for ever.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ pub(crate) struct ArchiveMemory {
     held: Mutex<BTreeMap<AccountId, u64>>,
 }
 
-/// The memory that one archive has reserved; returned on drop.
+/// The memory that one archive has reserved. The memory is released when this value is dropped.
 pub(crate) struct ArchiveRoom<'a> {
     memory: &'a ArchiveMemory,
     account: AccountId,
@@ -62,7 +62,8 @@ impl ArchiveRoom<'_> {
         Ok(())
     }
 
-    /// Returns whether small files may wait in memory. Otherwise they become fragments, like large files.
+    /// Returns whether more than three quarters of the budget are free. Only then are small files stored inline, which
+    /// keeps their bytes in memory until they are published. Otherwise they are written as fragments, like large files.
     pub(crate) fn is_plentiful(&self) -> bool {
         self.memory.budget.free_bytes() > self.memory.account_bytes_max / 2 * 3
     }

@@ -65,7 +65,7 @@ pub struct ClusterKeyError;
 /// A wrapped secret cannot be decrypted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum UnwrapError {
-    /// Written by a newer build, or not a wrapped secret.
+    /// The bytes were written by a newer build, or are not a wrapped secret at all.
     #[error("the secret has an unknown format")]
     Form,
     #[error("the secret was wrapped with another cluster key")]
@@ -75,7 +75,7 @@ pub enum UnwrapError {
 }
 
 impl ClusterKey {
-    /// Parses a key. Nonces are drawn from `entropy`.
+    /// Parses a cluster key from 64 hexadecimal digits. `wrap` later takes its random nonces from `entropy`.
     pub fn parse(text: &str, entropy: Entropy) -> Result<Self, ClusterKeyError> {
         let mut key = Zeroizing::new([0; 32]);
         hex::decode_to_slice(text.trim(), key.as_mut_slice()).map_err(|_| ClusterKeyError)?;

@@ -2,8 +2,8 @@
 //!
 //! # Invariants
 //! L2: there are never more connections than allowed. X2: idle clients cannot lock others out. When the limit is
-//! reached, the connection that has been idle longest is closed. A connection counts as idle until a request head is
-//! complete. It also counts as idle while it waits for the body of an unauthenticated client.
+//! reached, the connection that has been idle longest is closed. A connection counts as idle until the head of a
+//! request has arrived completely. It also counts as idle while it waits for the body of an unauthenticated client.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -56,14 +56,14 @@ pub(crate) struct Connection {
     _permit: OwnedSemaphorePermit,
 }
 
-/// A request under way. The connection becomes idle when this is dropped.
+/// A request under way. The connection becomes idle when this value is dropped.
 pub(crate) struct Busy {
     connections: Connections,
     state: Arc<State>,
 }
 
-/// The sender of a request before authentication. While the gateway waits for more of the body, the connection counts
-/// as idle and can be closed to make room for another client.
+/// A handle for a request whose sender is not authenticated yet. While the gateway waits for more of that request's
+/// body, the connection counts as idle and can be closed to make room for another client.
 #[derive(Clone)]
 pub(crate) struct UnauthenticatedSender {
     connections: Connections,
@@ -109,7 +109,8 @@ impl Connections {
     /// Waits until no connection is open.
     pub(crate) async fn all_ended(&self) {
         let all = u32::try_from(self.0.max).unwrap_or(u32::MAX);
-        // Return the permits at once: another listener may also be waiting for all permits.
+        // Each open connection holds one permit of the semaphore, so all permits are free only when none is open.
+        // Release them at once, because another listener may be waiting in this function too.
         let _ = self.0.free.acquire_many(all).await;
     }
 
@@ -160,14 +161,15 @@ impl Connection {
         }
     }
 
-    /// Waits until the connection must make room for another.
+    /// Waits until this connection is told to close, so that a new connection can be opened.
     pub(crate) async fn told_to_end(&self) {
         self.state.end.notified().await;
     }
 }
 
 impl Busy {
-    /// Returns the sender of the request, to be used until authentication succeeds.
+    /// Returns a handle that marks the connection as idle during waits for the body. Use it only until authentication
+    /// succeeds.
     pub(crate) fn unauthenticated_sender(&self) -> UnauthenticatedSender {
         UnauthenticatedSender { connections: self.connections.clone(), state: Arc::clone(&self.state) }
     }

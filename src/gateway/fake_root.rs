@@ -1,4 +1,5 @@
-//! A fake root shard for tests, which answers as the test tells it to, and a gateway that uses it.
+//! A fake root shard for tests. It answers queries as the test tells it to. This file also builds a gateway that uses
+//! the fake shard.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,7 +27,7 @@ use crate::{ClusterKey, Components, Gateway, GatewaySettings};
 
 type Answering = Box<dyn FnMut(&Query) -> Result<Answer, ServiceError> + Send>;
 
-/// A metadata node that answers queries with a function, and counts them.
+/// A metadata node that answers queries with a function, and counts the queries.
 #[derive(Clone)]
 pub(crate) struct FakeRoot(Arc<State>);
 
@@ -94,7 +95,7 @@ impl FragmentServices for NoDisks {
     fn follow(&self, _: &ClusterMap) {}
 }
 
-/// The answer to all calls except queries and the opening of a session. No test makes such calls.
+/// The answer to all calls except queries and the opening of a session. No test makes these other calls.
 const NEVER: ServiceError = ServiceError::Invalid;
 
 #[async_trait]

@@ -1,4 +1,4 @@
-//! The gateway object that the process builds, starts and stops.
+//! The `Gateway` type, which the process builds, starts and stops.
 
 use std::net::IpAddr;
 use std::pin::pin;
@@ -158,7 +158,8 @@ impl Gateway {
         }
     }
 
-    /// Makes the handshakes of an accepted connection, then answers its requests.
+    /// Serves an accepted connection: reads the PROXY header and makes the TLS handshake if they are configured, then
+    /// answers the requests.
     async fn serve_peer(self, stream: BoxStream, peer: IpAddr, connection: Connection) {
         let (clock, entrance, leaving) = (&self.0.context.clock, &self.0.settings.entrance, &self.0.leaving);
         let Entered { stream, client } =

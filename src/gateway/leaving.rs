@@ -1,8 +1,9 @@
 //! Stops a gateway behind a load balancer without failing a request.
 //!
-//! A request fails if the gateway closes a connection while the request is on its way. So during a *delay* the gateway
-//! still accepts connections, and ends each of them with an answer that says `Connection: close`. The gateway closes a
-//! connection without an answer only after the client has been silent for a whole delay.
+//! A request fails if the gateway closes a connection while the request is on its way. So after the stop has begun, the
+//! gateway goes on accepting connections for a time called the *delay*. Every answer now says `Connection: close`, so
+//! that the client sends no further request on that connection. The gateway closes a connection without such an answer
+//! only if the connection has been idle for as long as the delay.
 
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -17,7 +18,8 @@ use crate::limits::LAST_ACCEPT_WAIT;
 
 pub(crate) struct Leaving {
     clock: Clock,
-    /// Set when the stop begins. Every answer reads this value, so it is kept outside the lock of `has_begun`.
+    /// How long the gateway goes on accepting connections. Set when the stop begins. It is not stored in `has_begun`,
+    /// because every answer checks it, and reading that channel takes a lock.
     delay: OnceLock<Duration>,
     has_begun: watch::Sender<bool>,
 }

@@ -8,8 +8,8 @@
 //!
 //! # Invariants
 //! X1: every bad request gets its exact error and changes nothing. X2: the memory that a client can occupy is bounded.
-//! X5: no secret and no signature is logged. X6: a revoked key is refused within 5 s. C7: a write that another gateway
-//! acknowledged is visible.
+//! X5: no secret and no signature is logged. X6: a revoked access key is refused within 5 s. C7: a write that another
+//! gateway acknowledged is visible.
 //!
 //! # Cancel safety
 //! A request is dropped when its client disconnects. Steps that publish or delete run in separate tasks, so a

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cairn_types::{KIB, MIB};
 
-/// Longest request line: percent-encoding can triple the length of a 1,024-byte key, and a presigned URL adds a
+/// Longest request line: percent-encoding can triple the length of a 1,024-byte object key, and a presigned URL adds a
 /// signature and a session token of a few KiB.
 pub const REQUEST_LINE_BYTES_MAX: usize = 16 * KIB as usize;
 /// Maximum number of headers in one request. hyper's default is 100, which 2 KiB of user metadata can exceed.
@@ -26,7 +26,8 @@ pub const READ_BUFFER_BYTES_MIN: usize = 64 * KIB as usize;
 pub const HANDSHAKE_MAX: Duration = Duration::from_secs(10);
 /// Longest PROXY header of version 2, without its fixed part. Load balancers send a few hundred bytes at most.
 pub const PROXY_HEADER_BYTES_MAX: usize = 4 * KIB as usize;
-/// Maximum number of open connections of the admin port. Each may hold a request of 256 KiB, which makes 64 MiB.
+/// Maximum number of open connections of the admin port. Each may hold a request of 256 KiB, so together they hold at
+/// most 64 MiB.
 pub const ADMIN_CONNECTIONS_MAX: usize = 256;
 
 /// How long a connection may be idle between two requests.
@@ -57,7 +58,8 @@ pub const IDLE_SEARCH_PAUSE: Duration = Duration::from_millis(100);
 pub const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
 /// Time for which a stopping gateway accepts connections whose TCP handshake has already begun. It is much longer than
-/// a round trip to a load balancer, and shorter than the second after which a client repeats an attempt to connect.
+/// a round trip to a load balancer. It is shorter than 1 s, after which a client repeats an unanswered attempt to
+/// connect.
 pub const LAST_ACCEPT_WAIT: Duration = Duration::from_millis(250);
 
 /// How long a request may wait for the catalog.
@@ -84,8 +86,8 @@ pub const UNKNOWN_KEYS_MAX: usize = 4_096;
 pub const UNKNOWN_KEY_KEPT_MAX: Duration = Duration::from_secs(5);
 /// Age after which a cached identity is refreshed in the background when a request uses it.
 pub const IDENTITY_REFRESH: Duration = Duration::from_secs(2);
-/// Age after which a cached identity is used only if the catalog does not answer. This upholds invariant X6: a revoked
-/// key is refused within 5 s.
+/// Age after which a cached identity is used only if the catalog does not answer. The reason is invariant X6: a revoked
+/// access key is refused within 5 s.
 pub const IDENTITY_FRESH_MAX: Duration = Duration::from_secs(4);
 /// Age after which a cached identity is never used (X6).
 pub const IDENTITY_STALE_MAX: Duration = Duration::from_secs(60);
@@ -106,16 +108,17 @@ pub const NAMES_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// Maximum number of KMS keys in the cache; each takes about 200 bytes, and 60 more for each version.
 pub const KEYS_KEPT_MAX: usize = 1_024;
-/// Age after which a cached key is looked up again before it is used, so that a disabled or deleted key stops working.
+/// Age after which a cached KMS key is looked up again before it is used, so that a disabled or deleted key stops
+/// working.
 pub const KEY_FRESH_MAX: Duration = Duration::from_secs(4);
 /// Age after which a cached KMS key is never used, even if the catalog is unreachable.
 pub const KEY_STALE_MAX: Duration = Duration::from_secs(60);
 /// Maximum number of accounts that a KMS key can be shared with. Keeps the key's row far below the catalog's document
 /// size limit.
 pub const KEY_SHARES_MAX: usize = 1_000;
-/// Days between the request to delete a key and its deletion; the same bounds as in AWS.
+/// Allowed numbers of days between the request to delete a KMS key and its deletion; the same bounds as in AWS.
 pub const KEY_DELETION_DAYS: std::ops::RangeInclusive<u32> = 7..=30;
-/// Page size when the gateway searches for keys that are due for deletion.
+/// Page size when the gateway searches for KMS keys that are due for deletion.
 pub const KEYS_LISTED: u32 = 1_000;
 /// Interval between scans for KMS keys that are due for deletion. The delay is harmless, because these keys are already
 /// unusable.
@@ -137,22 +140,24 @@ pub const RENAME_TOKENS_MAX: usize = 4_096;
 /// Maximum number of distinct unknown header names to log and remember. A new SDK adds only a few, but an attacker
 /// could send any number.
 pub const IGNORED_HEADERS_LOGGED_MAX: usize = 256;
-/// Default memory for archives whose files wait to be published: enough for 30,000 files of one account.
+/// Default memory for unpacking uploaded archives. Each file needs some memory until its object is published. This is
+/// enough for 30,000 files of one account.
 pub const ARCHIVE_MEMORY_DEFAULT: u64 = 256 * MIB;
 /// Memory that an archive needs for its reader: the state of gzip, one piece of output and one extension header.
 pub const ARCHIVE_READER_BYTES: u64 = 256 * KIB;
-/// Memory that a staged file of an archive needs besides its key and metadata.
+/// Memory that a staged file of an archive needs besides its object key and metadata.
 pub const ARCHIVE_FILE_BYTES: u64 = 1_536;
-/// Memory for each further blob of such a file.
+/// Memory that a staged file of an archive needs for each blob after its first.
 pub const ARCHIVE_BLOB_BYTES: u64 = 256;
-/// Files of one archive that are published at the same time, so that they share syncs.
+/// Number of files of one archive that are published at the same time, so that one disk sync serves several of them.
 pub const ARCHIVE_PUBLISHES_AT_ONCE: usize = 32;
-/// Most compressed bytes in one step of gzip. A step also ends after about 32 KiB of output.
+/// Maximum number of input bytes for one step of gzip decompression. A step also ends after about 32 KiB of output.
 pub const INFLATE_STEP_BYTES: usize = 32 * KIB as usize;
 
 /// Default memory for documents (XML or JSON request bodies) and for the fields of posted forms.
 pub const DOCUMENT_MEMORY_DEFAULT: u64 = 144 * MIB;
-/// Least memory for documents. Anonymous callers get a ninth, which must hold the largest batch delete.
+/// Minimum memory for documents. Anonymous callers get a ninth of it, which must hold the largest body of
+/// `DeleteObjects`.
 pub const DOCUMENT_MEMORY_MIN: u64 = 9 * cairn_s3::limits::DELETE_OBJECTS_BODY_BYTES_MAX as u64;
 /// Initial memory reservation for a document, enough for most documents. The reservation doubles whenever more is
 /// needed.

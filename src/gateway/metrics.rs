@@ -24,7 +24,8 @@ fn class_of(status: StatusCode) -> usize {
     }
 }
 
-/// The counters of all operations. Each counter is looked up in the recorder only once.
+/// The counters of all operations. Each counter is registered with the `metrics` crate on its first use and then kept
+/// here, so that later requests need no lookup by name.
 #[derive(Default)]
 pub(crate) struct Metrics {
     operations: RwLock<FixedMap<&'static str, Arc<OperationMetrics>>>,

@@ -1,11 +1,11 @@
 //! Remembers finished renames, so that a repeated request gets the same answer.
 //!
-//! A client that got no answer repeats its rename, but the source is gone by then. The client token lets the gateway
-//! recognise the request as a retry. Only the gateway that did the rename knows the token; any other gateway treats the
-//! repeat as a new request.
+//! A client that got no answer repeats its rename, but the source object is gone by then. The client sends the same
+//! token (an id of its own choice) in both requests, so the gateway can recognise the retry. Only the gateway that did
+//! the rename knows the token; any other gateway treats the retry as a new request.
 //!
 //! # Limits
-//! [`RENAME_TOKENS_MAX`] tokens. The oldest is forgotten first.
+//! At most [`RENAME_TOKENS_MAX`] tokens are kept. The oldest is forgotten first.
 
 use std::collections::VecDeque;
 

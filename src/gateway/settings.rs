@@ -28,7 +28,7 @@ pub struct GatewaySettings {
     pub(crate) access_log: Option<Arc<dyn AccessLog>>,
 }
 
-/// The time and the memory that clients may take. `docs/config.md` explains each value.
+/// Limits on the time and the memory that clients may use. `docs/config.md` explains each value.
 #[derive(Clone, Copy, Debug)]
 pub struct ClientLimits {
     pub idle_timeout: Duration,
@@ -57,7 +57,7 @@ impl Default for ClientLimits {
 /// Whether to encrypt objects if neither the request nor the bucket asks for it.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub enum EncryptAll {
-    /// Encrypt with the cluster's key (SSE-S3).
+    /// Encrypt them with SSE-S3.
     On,
     #[default]
     Off,
@@ -114,7 +114,7 @@ impl GatewaySettings {
         Ok(self)
     }
 
-    /// Sets where signatures of version 2 are accepted.
+    /// Sets which requests may be signed with AWS Signature Version 2.
     #[must_use]
     pub fn with_sigv2(mut self, sigv2: SigV2) -> Self {
         self.auth.sigv2 = sigv2;
@@ -133,7 +133,7 @@ impl GatewaySettings {
         self
     }
 
-    /// Sets the certificates of the S3 port, and the proxies in front of it.
+    /// Sets the TLS certificates of the S3 port, and which proxies in front of the port are trusted.
     #[must_use]
     pub fn with_entrance(mut self, entrance: Entrance) -> Self {
         self.entrance = entrance;

@@ -1,4 +1,4 @@
-//! Lays out the records of a batch as one flush: a single write to a journal file, followed by a sync.
+//! Lays out a batch of records as one flush. A flush is a single write to a journal file, followed by a sync.
 
 use bytes::{Bytes, BytesMut};
 use cairn_runtime::disk::SECTOR_BYTES;
@@ -39,11 +39,11 @@ pub(crate) struct Composer {
     salt: u64,
     start: u64,
     end: u64,
-    /// Total length of `pieces`.
+    /// Total length of `first` and `pieces`, in bytes.
     pieces_len: u64,
     pieces: Vec<Bytes>,
-    /// The staged bytes that precede the first zero-copy piece. They stay mutable, because they start with the flush
-    /// header, which is filled in last.
+    /// The bytes that were copied before the first zero-copy piece. This buffer stays mutable, because it starts with
+    /// the flush header, which is filled in last.
     first: Option<BytesMut>,
     staging: BytesMut,
     records: u32,
@@ -93,7 +93,8 @@ impl Composer {
         self.copied
     }
 
-    /// Returns the header and the pieces to write. The first piece already contains the header.
+    /// Returns the header and the pieces to write. The first piece already contains the header. `number` is the number
+    /// of this flush, and `synced` is the number of the last flush that is known to be synced.
     pub(crate) fn finish(mut self, number: u64, synced: u64) -> (FlushHeader, Vec<Bytes>) {
         let end = self.end.next_multiple_of(SECTOR_BYTES);
         self.fill_to(end);

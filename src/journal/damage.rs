@@ -12,14 +12,14 @@ pub enum Damage {
     FileHeader(FileId),
     #[error("{0}: the file belongs to a journal of another purpose ({1})")]
     Purpose(FileId, u16),
-    /// Flushes are damaged. This cannot be a torn write, because valid flushes follow or the file is sealed.
+    /// Flushes are damaged. A torn write is ruled out, because valid flushes follow or the file is sealed.
     #[error("{file}: flushes in bytes {}..{} are damaged", range.start, range.end)]
     Flushes {
         file: FileId,
         /// The unreadable bytes.
         range: Range<u64>,
     },
-    /// A frame or head is damaged. The rest of its flush cannot be read either.
+    /// The frame or the head of a record is damaged. The records after it in the same flush cannot be read either.
     #[error("{position}: a record is damaged, and the rest of its flush up to {end} is unreadable")]
     Record {
         /// Expected start of the frame.

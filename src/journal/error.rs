@@ -36,7 +36,7 @@ impl HasKind for OpenError {
     }
 }
 
-/// An append was not acknowledged.
+/// The reason why an append was not acknowledged.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum AppendError {
     /// Writing or syncing the flush failed. After a restart the records may or may not exist.
@@ -45,7 +45,7 @@ pub enum AppendError {
     /// An earlier flush failed, so the journal refuses all appends. Nothing was written.
     #[error("the journal refuses writes because an earlier one failed")]
     Fenced(#[source] Arc<io::Error>),
-    /// Only the reserved space is left.
+    /// The device is full, or only its reserve is left and this append may not use the reserve.
     #[error("the device of the journal is full")]
     Full,
     /// Creating or enlarging a file failed. Nothing was written, and a later append may succeed.

@@ -1,5 +1,5 @@
-//! The fence file. It records that a write or sync failed, so that nothing is acknowledged until the disk is admitted
-//! again.
+//! The fence file. It records that a write or sync failed. While it exists, the journal refuses all appends, even after
+//! a restart. Opening the journal with `OnFence::Lift` removes the file.
 
 use std::io;
 
@@ -57,7 +57,8 @@ impl DurableEnd {
 pub(crate) async fn mark(disk: &dyn Disk, folder: &str, end: Option<DurableEnd>) -> io::Result<()> {
     let name = Name::Fence.in_folder(folder);
     let file = disk.create(&name, 0).await?;
-    // Sync the directory first: even an empty fence file fences the journal.
+    // Make the file's name durable before writing its content: even an empty fence file keeps the journal from being
+    // written.
     disk.sync_names().await?;
     if let Some(end) = end {
         file.write_at(0, vec![end.encode()]).await?;
@@ -66,7 +67,8 @@ pub(crate) async fn mark(disk: &dyn Disk, folder: &str, end: Option<DurableEnd>)
     Ok(())
 }
 
-/// Reads the fence file. Returns `None` if no file was being written, or if the content is missing or damaged.
+/// Reads the fence file. Returns `None` if the content is missing or damaged. The content is missing, for example, if
+/// no journal file was being written when the failure occurred.
 pub(crate) async fn read(disk: &dyn Disk, folder: &str) -> Option<DurableEnd> {
     let name = Name::Fence.in_folder(folder);
     let read = async { disk.open(&name).await?.read_at(0, CONTENT_BYTES, ReadMode::Direct).await };

@@ -34,7 +34,7 @@ impl FileHeader {
         sector.into()
     }
 
-    /// Decodes a header. Returns `None` unless the sector was written completely.
+    /// Decodes a header. Returns `None` if the sector is incomplete or damaged, or is not a file header.
     pub(crate) fn decode(sector: &[u8]) -> Option<Self> {
         if sector.len() != SECTOR_BYTES as usize || sector[..8] != MAGIC || u16_at(sector, 8) != VERSION {
             return None;

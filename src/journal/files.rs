@@ -1,4 +1,4 @@
-//! The journal's files with records, and its spare files.
+//! The files of a journal: those that contain records, and the spares, which are kept for reuse.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -45,8 +45,8 @@ impl OpenFile {
 /// A file without records. Only the owner of this value may write, rename or remove the file.
 #[derive(PartialEq, Eq, Debug)]
 pub(crate) struct Spare {
-    /// The id in the spare's file name. A released file keeps its old id; a new spare has the id of the journal file
-    /// that it is meant to become.
+    /// The id in the spare's file name. A spare that was a journal file before keeps the id of that file. A newly
+    /// created spare has the id of the journal file that it is meant to become.
     pub(crate) id: FileId,
     pub(crate) len: u64,
 }
@@ -83,7 +83,7 @@ impl Files {
         self.spares.lock().insert(spare.id, spare.len);
     }
 
-    /// Takes the longest spare. Space that was written before is faster to write again.
+    /// Takes the longest spare, because overwriting used disk space is faster than writing to new space.
     pub(crate) fn take_spare(&self) -> Option<Spare> {
         let mut spares = self.spares.lock();
         let (id, len) = spares.iter().max_by_key(|(_, len)| **len).map(|(id, len)| (*id, *len))?;
@@ -106,7 +106,7 @@ impl Files {
     }
 
     /// Returns whether `id` is greater than the id of every file with records. A spare with such an id must stay on
-    /// disk, because its name prevents the id from being used again.
+    /// disk: after a restart, the next id is derived from the file names, so the id could otherwise be used twice.
     pub(crate) fn is_newest(&self, id: FileId) -> bool {
         self.known.read().last_key_value().is_none_or(|(newest, _)| id > *newest)
     }

@@ -25,7 +25,7 @@ pub(crate) struct FlushHeader {
     pub(crate) synced: u64,
     /// Number of records.
     pub(crate) records: u32,
-    /// Whether this is a seal: the file ends here.
+    /// Whether this flush is a seal, which marks the end of the file.
     pub(crate) is_seal: bool,
 }
 
@@ -50,7 +50,7 @@ impl FlushHeader {
         bytes
     }
 
-    /// Decodes a header. Returns `None` unless the bytes were written at this offset under this salt.
+    /// Decodes a header. Returns `None` unless the bytes are a valid header that was encoded for this offset and salt.
     pub(crate) fn decode(bytes: &[u8], salt: u64, offset: u64) -> Option<Self> {
         if bytes.len() < FLUSH_HEADER_BYTES as usize || bytes[..4] != MAGIC || u16_at(bytes, 4) != VERSION {
             return None;

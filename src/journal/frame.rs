@@ -1,4 +1,5 @@
-//! The frame of a record: a small header in front of the record's head.
+//! The frame of a record. On disk, a record consists of the frame (a small header that the journal adds), then the
+//! caller's head, then the caller's payload.
 
 use cairn_runtime::disk::SECTOR_BYTES;
 use cairn_types::Digest128;
@@ -25,7 +26,7 @@ pub(crate) const fn next_frame(end: u64) -> u64 {
     end.next_multiple_of(FRAME_ALIGN)
 }
 
-/// A frame. Its digest covers the frame itself and the head.
+/// The fields of a frame. On disk they are followed by a digest that covers these fields and the record's head.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Frame {
     pub(crate) kind: u16,
@@ -44,7 +45,7 @@ impl Frame {
         if self.is_aligned { head_end.next_multiple_of(SECTOR_BYTES) } else { head_end }
     }
 
-    /// Returns the place of the record whose frame is at `position`, in the flush at `flush_offset`.
+    /// Returns the location of the record whose frame is at `position`, in the flush at `flush_offset`.
     pub(crate) const fn place(&self, position: Position, flush_offset: u64) -> Place {
         let offset = position.offset;
         Place {
@@ -77,7 +78,8 @@ impl Frame {
         bytes
     }
 
-    /// Decodes the fields without checking the digest. Returns `None` if they are outside the limits.
+    /// Decodes the fields without checking the digest. Returns `None` if the bytes are not a frame, or if the length of
+    /// the head or payload exceeds its limit.
     pub(crate) fn decode_fields(bytes: &[u8]) -> Option<Self> {
         if bytes.len() < FRAME_BYTES as usize || bytes[..4] != MAGIC || bytes[4] != VERSION {
             return None;
@@ -94,7 +96,8 @@ impl Frame {
         is_bounded.then_some(frame)
     }
 
-    /// Returns whether `bytes`, a frame with its head, were written at `offset` under `salt`.
+    /// Returns whether the digest in a frame is correct for this `offset` and `salt`. `bytes` contains the frame,
+    /// followed by the record's head.
     pub(crate) fn verifies(bytes: &[u8], salt: u64, offset: u64) -> bool {
         let (frame, head) = bytes.split_at(FRAME_BYTES as usize);
         head_digest(salt, offset, &frame[..DIGEST_AT], head).to_be_bytes() == digest_at(frame, DIGEST_AT)

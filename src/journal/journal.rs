@@ -36,7 +36,7 @@ pub struct Journal {
 
 impl Journal {
     /// Recovers the files in the folder and starts the writer task under `tasks`. Recovery seals the newest file and
-    /// changes no other. New records go to a new file, created with the first append.
+    /// leaves the other files unchanged. New records go to a new file, which the first append creates.
     pub async fn open(
         disk: Arc<dyn Disk>,
         entropy: Entropy,
@@ -132,7 +132,7 @@ impl Journal {
         self.folder.files.all().iter().map(|file| file.id).collect()
     }
 
-    /// Returns whether `file` exists. As long as it does, its disk space is not reused.
+    /// Returns whether `file` exists. The disk space of an existing file is never reused.
     pub fn has(&self, file: FileId) -> bool {
         self.folder.files.get(file).is_some()
     }
@@ -165,7 +165,7 @@ impl Journal {
         Ok(())
     }
 
-    /// Deletes the spare files if the device's free space is below the reserve.
+    /// Deletes the spare files if the device has less than `Options::reserve_bytes` free.
     pub async fn give_back_spares(&self) -> io::Result<()> {
         self.folder.has_reserve().await.map(drop)
     }
@@ -183,7 +183,8 @@ impl Journal {
         wanted.saturating_sub(free_bytes + self.folder.files.spare_bytes())
     }
 
-    /// Returns whether less than one whole file fits beside the reserve.
+    /// Returns whether the space that this journal may still use is less than the reserve plus one file of the largest
+    /// size.
     pub async fn is_nearly_full(&self) -> io::Result<bool> {
         Ok(self.free_bytes().await? < self.folder.options.reserve_bytes + self.file_bytes())
     }
@@ -226,7 +227,7 @@ impl Journal {
     }
 }
 
-/// Resolves when an append is durable, with the place of each record.
+/// A future that resolves when an append is durable. It yields the location of each record.
 pub struct Pending(Result<oneshot::Receiver<Result<Vec<Place>, AppendError>>, Option<AppendError>>);
 
 impl Future for Pending {

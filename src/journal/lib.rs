@@ -3,13 +3,13 @@
 //!
 //! The writer collects many appends into one *flush*: a single write followed by a single sync. All parts of a flush
 //! have digests. The digests are seeded with a random per-file salt, so old bytes in reused disk space never look
-//! valid.
+//! valid. A finished file ends with a *seal*: a flush without records, which says that nothing follows.
 //!
 //! # Invariants
-//! S1: acknowledged records survive a crash; any other append is absent or whole. S3: recovery may be interrupted and
-//! repeated. S4: after a failed write or sync, no further append is acknowledged. S6: damage at or before the last
-//! flush known to be synced is always reported, never mistaken for a torn tail. A synced sector is never overwritten
-//! under the same file id and salt.
+//! S1: acknowledged records survive a crash; any other append survives completely or not at all. S3: recovery may be
+//! interrupted and repeated. S4: after a failed write or sync, no further append is acknowledged. S6: damage in a flush
+//! that is known to be synced is always reported. It is never mistaken for a write that a crash left unfinished (a
+//! *torn* write). A synced sector is never overwritten under the same file id and salt.
 //!
 //! # Crash
 //! Recovery reads the newest file, truncates it after its last good flush and seals it. New records always go to a new

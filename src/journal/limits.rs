@@ -4,7 +4,7 @@ use cairn_runtime::disk::SECTOR_BYTES;
 use cairn_types::{KIB, MIB};
 
 /// A payload of at least this length starts at a sector boundary and is written without a copy. Smaller payloads are
-/// packed, because copying them costs less than padding up to two sectors.
+/// copied directly behind their head, because the copy costs less than up to two sectors of padding.
 pub const ALIGNED_PAYLOAD_BYTES_MIN: usize = 64 * KIB as usize;
 
 /// Maximum payload of one record. This is the largest possible fragment: a blob of maximum size stored with `k` = 1.
@@ -13,7 +13,8 @@ pub const PAYLOAD_BYTES_MAX: usize = 64 * MIB as usize;
 /// Largest head of one record. Bounds the memory that recovery and reads need for one frame.
 pub const HEAD_BYTES_MAX: usize = 16 * MIB as usize;
 
-/// A flush takes no more appends once it has this many bytes, so that its first append does not wait for a long write.
+/// The writer adds no more appends to a flush that has this many bytes. Otherwise the first append of the flush would
+/// have to wait for a long write.
 pub const FLUSH_BYTES_TARGET: u64 = 8 * MIB;
 
 /// Maximum total size of the appends that are queued or being written. This is the last resort: the caller's own limits
@@ -29,19 +30,19 @@ pub const APPEND_RECORDS_MAX: usize = 65_536;
 /// Smallest file: a header, one flush and the seal.
 pub const FILE_BYTES_MIN: u64 = 4 * SECTOR_BYTES;
 
-/// Default size of a new file. It is small, so that an almost empty server needs little space. A file then reaches 1
-/// GiB in about twenty steps.
+/// Default size of a new file. It is small, so that an almost empty server needs little space. From this size a file
+/// grows to 1 GiB in about twenty steps.
 pub const FIRST_BYTES_DEFAULT: u64 = MIB;
 
-/// Maximum number of bytes by which a file grows in one step, unless a single append needs more. If several journals on
-/// one device grow at the same time, they then use only a small part of the device's reserve.
+/// Maximum number of bytes by which a file grows in one step, unless a single append needs more. Several journals on
+/// one device may grow at the same time. With this limit, they use only a small part of the device's reserve.
 pub const GROWTH_BYTES_MAX: u64 = 64 * MIB;
 
 /// Number of flushes between two checks of the device's free space.
 pub const SPACE_CHECK_FLUSHES: u32 = 64;
 
-/// Bytes that one read fetches when only flush headers are needed. Several small flushes then cost one read, and large
-/// ones are skipped.
+/// Size of one read when payloads are not needed. One read of this size covers several small flushes, and most of a
+/// large flush is skipped.
 pub const WALK_WINDOW_BYTES: usize = 64 * KIB as usize;
 
 /// Size of one read during a replay that includes payloads.

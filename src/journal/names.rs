@@ -7,8 +7,8 @@ use crate::position::FileId;
 pub(crate) enum Name {
     /// A file with records.
     Journal(FileId),
-    /// Allocated disk space without records. A released file keeps its old id; a new spare has the id of the journal
-    /// file that it is meant to become.
+    /// Allocated disk space without records. A spare that was a journal file before keeps the id of that file. A newly
+    /// created spare has the id of the journal file that it is meant to become.
     Spare(FileId),
     /// The file that [`crate::fence`] writes after a failure.
     Fence,

@@ -8,11 +8,12 @@ use cairn_types::{GIB, MIB};
 
 use crate::limits::{FILE_BYTES_MIN, FIRST_BYTES_DEFAULT, GROWTH_BYTES_MAX};
 
-/// Verifies a payload whose digests are in the head. The parameters are kind, head and payload. Used for flushes that
-/// may be torn, and wherever a whole record is read.
+/// Verifies a payload against the digests that the caller put into the record's head (`Payload::Covered`). The
+/// parameters are the record's kind, head and payload. The journal calls this function when recovery checks a flush
+/// that may be partly written, and whenever a record is read with its payload.
 pub type PayloadCheck = Arc<dyn Fn(u16, &[u8], &[u8]) -> bool + Send + Sync>;
 
-/// Whether an append may use the reserved space of the device.
+/// Whether an append may use the reserve: the last `Options::reserve_bytes` of free space on the device.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Reserve {
     /// Refuse the append as full if it would reduce the free space below the reserve.
@@ -26,8 +27,8 @@ pub enum Reserve {
 pub enum OnFence {
     /// Keep the fence: the journal can be read but not written.
     Keep,
-    /// Discard everything not known to be synced, remove the fence and allow writes. Use this only after the disk was
-    /// admitted again.
+    /// Discard everything not known to be synced, remove the fence and allow writes. Use this only on the request of an
+    /// administrator, such as `cairn admin disk admit`.
     Lift,
 }
 
@@ -40,8 +41,8 @@ pub struct Options {
     pub purpose: u16,
     /// Maximum size of a file.
     pub file_bytes: u64,
-    /// Size of a new file. A full file doubles its size, but grows by [`GROWTH_BYTES_MAX`] at most. So a small journal
-    /// takes little space.
+    /// Size of a new file. It is small, so that a small journal takes little space. When a file is full, its size is
+    /// doubled, but it grows by at most [`GROWTH_BYTES_MAX`] in one step.
     pub first_bytes: u64,
     /// Number of released files that are kept for reuse, because rewriting allocated space is twice as fast. Others are
     /// deleted.
@@ -78,14 +79,14 @@ impl Options {
             first_bytes: FIRST_BYTES_DEFAULT,
             spares_max: 2,
             reserve_bytes: 0,
-            // The journal computes the digests of all log payloads. A payload whose digests are in the record's head
-            // cannot belong to a log.
+            // The Raft log never uses `Payload::Covered`: the journal itself computes the digests of all its payloads.
+            // So this check rejects every payload that it is asked about.
             payload_check: Arc::new(|_, _, _| false),
             on_fence: OnFence::Keep,
         }
     }
 
-    /// Returns whether a file of this size can hold a record and consists of whole sectors.
+    /// Returns whether `file_bytes` is a multiple of the sector size and large enough for a record.
     pub(crate) fn is_sound(&self) -> bool {
         self.file_bytes >= FILE_BYTES_MIN && self.file_bytes.is_multiple_of(SECTOR_BYTES)
     }

@@ -19,7 +19,7 @@ impl fmt::Display for FileId {
     }
 }
 
-/// A byte position in a journal. Positions are ordered like the appends.
+/// A byte position in a journal. A later append has a greater position.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Debug)]
 pub struct Position {
     pub file: FileId,

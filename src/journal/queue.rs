@@ -16,7 +16,7 @@ use crate::options::Reserve;
 use crate::position::Place;
 use crate::record::Record;
 
-/// Result of an append. On success the records are durable at these places.
+/// Result of an append. On success the records are durable, and the result has the location of each.
 pub(crate) type Outcome = Result<Vec<Place>, AppendError>;
 
 /// Called with the result of an append. The writer makes these calls in the order of the appends.
@@ -33,7 +33,8 @@ pub(crate) struct Queued {
 pub(crate) enum Work {
     /// Appends to write, oldest first.
     Batch(VecDeque<Queued>),
-    /// The queue is empty and a caller wants the current file sealed. The senders report when that is done.
+    /// The queue is empty and a caller wants the current file sealed. The writer uses these senders to tell the callers
+    /// that the seal is written.
     EndFile(Vec<oneshot::Sender<()>>),
     /// The queue is empty and closed.
     Close,
@@ -115,7 +116,8 @@ impl Queue {
         }
     }
 
-    /// Releases the memory budget of appends that were written or refused.
+    /// Subtracts the bytes of appends that were written or refused, so that they no longer count against
+    /// `QUEUE_BYTES_MAX`.
     pub(crate) fn written(&self, bytes: u64) {
         self.inner.lock().bytes -= bytes;
     }
@@ -130,8 +132,8 @@ impl Queue {
         self.changed.notify_one();
     }
 
-    /// Runs when the writer task ends. Dropping the queued appends informs their callers. If the writer panicked or was
-    /// aborted, the journal is fenced, so that it no longer counts as writable.
+    /// Runs when the writer task ends. Drops the queued appends, so that their callers stop waiting. If the writer
+    /// panicked or was aborted, also fences the journal, so that it no longer counts as writable.
     pub(crate) fn stop(&self) {
         let waiting = {
             let mut inner = self.inner.lock();

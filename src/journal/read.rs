@@ -1,4 +1,4 @@
-//! Reads the records of a flush, and single records by their place.
+//! Reads all records of a flush in order, or a single record at a known location.
 
 use std::io;
 
@@ -189,7 +189,7 @@ pub(crate) async fn read_at(
 ) -> Result<Bytes, ReadError> {
     match file.file.read_at(offset, len, mode).await {
         Ok(bytes) => Ok(bytes),
-        // The file is too short for the record. That is damage, not a failing device.
+        // The file is too short for the record. Report this as damaged data, not as an I/O error of the device.
         Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Err(ReadError::Corrupt(place.position)),
         Err(source) => Err(ReadError::Io { at: place.position, source }),
     }

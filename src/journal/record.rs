@@ -7,7 +7,8 @@ use bytes::Bytes;
 pub struct Record {
     /// The record type, as defined by the user of the journal.
     pub kind: u16,
-    /// Copied into the flush and protected by a digest in the record's frame.
+    /// The caller's data that describes the record. It is copied into the flush, and the journal protects it with a
+    /// digest.
     pub head: Bytes,
     pub payload: Payload,
 }
@@ -20,7 +21,8 @@ pub enum Payload {
     None,
     /// The journal computes and stores a digest of the payload.
     Plain(Vec<Bytes>),
-    /// The head already contains digests of the payload. Recovery verifies them with [`crate::PayloadCheck`].
+    /// The caller has put digests of the payload into the head, so the journal computes none. Recovery verifies the
+    /// payload with [`crate::PayloadCheck`].
     Covered(Vec<Bytes>),
 }
 

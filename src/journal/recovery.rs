@@ -1,4 +1,4 @@
-//! Recovers a journal when it is opened: finds the end of the newest file and seals it.
+//! Recovers a journal when it is opened: finds the end of the newest file and seals that file.
 //!
 //! # Crash
 //! Every step may be interrupted and repeated. The newest file is synced before it is sealed, and the seal is a single
@@ -31,7 +31,7 @@ use crate::window::OnUnreadable;
 pub struct Recovered {
     /// Files with records, oldest first.
     pub files: Vec<FileId>,
-    /// Damage in file headers and in the newest file. Only a replay or a scrub finds the rest.
+    /// Damage in file headers and in the newest file. Damage elsewhere is found only by a replay or a scrub.
     pub damage: Vec<Damage>,
     /// Where recovery truncated the newest file; `None` if it had a seal already.
     pub cut: Option<Cut>,
@@ -44,7 +44,8 @@ pub struct Recovered {
 pub struct Cut {
     /// Nothing after this position was acknowledged.
     pub at: Position,
-    /// Whether a torn flush was found after the cut. A torn flush header cannot be recognized.
+    /// Whether a torn (partly written) flush was cut off. A flush with a torn header cannot be recognized, so it does
+    /// not count. Always `true` if the position came from the fence file.
     pub was_torn: bool,
 }
 
@@ -56,7 +57,7 @@ struct Listing {
     has_fence: bool,
 }
 
-/// Opens all files and seals the newest. Also returns the greatest file id in use.
+/// Opens all files and seals the newest. Returns the findings, the files, and the greatest file id in use.
 pub(crate) async fn recover(disk: &dyn Disk, options: &Options) -> Result<(Recovered, Files, FileId), OpenError> {
     let listing = list(disk, &options.folder).await?;
     let files = Files::default();
@@ -137,7 +138,7 @@ struct End {
     was_torn: bool,
 }
 
-/// Finds the end of the newest file and seals it.
+/// Finds the end of the newest file and seals the file there.
 struct Recovery<'a> {
     file: &'a Arc<OpenFile>,
     options: &'a Options,
@@ -201,7 +202,8 @@ impl Recovery<'_> {
                         file.set_durable_end(from);
                         return Ok(None);
                     }
-                    // Replays will return the flushes before the damage, so they must be durable.
+                    // The file is left without a seal. But replays will return the flushes before the damage, so sync
+                    // them.
                     return file.file.sync().await.map(|()| None);
                 }
                 Step::NoMoreHeaders(from) => break from,
@@ -240,8 +242,8 @@ fn note_flush(maybe_torn: &mut Vec<FlushAt>, flush: FlushAt) {
 }
 
 async fn seal(file: &OpenFile, end: &End) -> io::Result<()> {
-    // After a kill, flushes in the page cache look good but may not be on disk. Sync them, because the seal declares
-    // them durable.
+    // If the process was killed, flushes may be readable from the page cache although they are not on disk. Sync them
+    // first, because the seal says that everything before it is durable.
     file.file.sync().await?;
     let header = FlushHeader::seal(end.number);
     file.file.write_at(end.at, vec![seal_sector(header, file.salt, end.at)]).await?;
@@ -256,8 +258,8 @@ pub(crate) fn seal_sector(header: FlushHeader, salt: u64, offset: u64) -> Bytes 
     sector.into()
 }
 
-/// Truncates a sealed file after its seal. A clean stop or an interrupted recovery leaves unused space there. A nearly
-/// full file is left as it is, so that it can be reused at its full size later.
+/// Truncates a sealed file after its seal. A clean stop or an interrupted recovery leaves unused space there. If at
+/// most an eighth of the file is unused, the file keeps its size, so that it can later be reused as a full-size spare.
 async fn trim_after_seal(file: &OpenFile, len: u64, end: u64) -> io::Result<()> {
     if len.saturating_sub(end) <= len / 8 {
         return Ok(());

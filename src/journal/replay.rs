@@ -42,9 +42,9 @@ pub enum ReplayStep {
     Record(ReplayedRecord),
     /// A flush ends here. A later replay may start at this position.
     FlushEnd(Position),
-    /// The file is sealed here and complete.
+    /// The seal of the file is at this position. No more records follow in this file.
     FileEnd(Position),
-    /// Unreadable data. If only a payload is damaged, its record comes first, without the payload.
+    /// Unreadable data. If only a payload is damaged, this step follows a `Record` step with `payload: None`.
     Damage(Damage),
 }
 
@@ -75,8 +75,8 @@ impl Replay {
         Self { files, depth, check, unreadable: OnUnreadable::Fail, walk: None, ready: VecDeque::new() }
     }
 
-    /// Reports bytes that the device cannot read as damage and continues after them. Without this setting, such bytes
-    /// end the replay with an error.
+    /// Makes the replay report bytes that the device cannot read as damage, and continue after them. By default, such
+    /// bytes end the replay with an error.
     pub fn past_unreadable(mut self) -> Self {
         self.unreadable = OnUnreadable::TreatAsMissing;
         self
@@ -152,8 +152,8 @@ impl Replay {
             }
             Step::NoMoreHeaders(from) => {
                 let end = walk.walk.window().len();
-                // The current file must end at its durable end, and every other file must end with a seal. Any other
-                // ending is damage.
+                // A sealed file must end with its seal, and the file that is still being written must have valid
+                // flushes up to its durable end. Any other ending is damage.
                 if walk.is_sealed || from < end {
                     let range = from..end.max(from);
                     self.ready.push_back(ReplayStep::Damage(Damage::Flushes { file, range }));

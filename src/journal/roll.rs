@@ -1,9 +1,9 @@
 //! Creates the next file of a journal and recycles released ones.
 //!
 //! # Crash
-//! A new file starts as a spare. It gets its `.journal` name by a single rename, once its own header and the previous
-//! file's seal have been synced. A released file is durably renamed to a spare before its space is written again. So
-//! every `.journal` file has a valid header, and only the newest may lack a seal.
+//! A new file starts as a spare. Its header is synced, and so is the seal of the previous file. Only then does a single
+//! rename give the file its `.journal` name. A released file is durably renamed to a spare before its space is written
+//! again. So every `.journal` file has a valid header, and only the newest may lack a seal.
 
 use std::io;
 use std::sync::Arc;
@@ -41,8 +41,8 @@ impl Folder {
         Ok(self.disk.space().await?.free_bytes + self.files.spare_bytes())
     }
 
-    /// Returns whether the device has `bytes` free. If not, deletes the spare files first: other users of the device,
-    /// such as the index of a disk, need the space, too.
+    /// Returns whether the device has `bytes` free. If it has less, deletes the spare files and checks again. Other
+    /// users of the device, such as the index of a disk, need that space too.
     async fn has_free(&self, bytes: u64) -> io::Result<bool> {
         if self.disk.space().await?.free_bytes >= bytes {
             return Ok(true);
@@ -56,9 +56,11 @@ impl Folder {
         self.has_free(self.options.reserve_bytes).await
     }
 
-    /// Returns the new size for a file that has `allocated` bytes (0 for a new file) and must hold `end` bytes. Adds
-    /// space for later records if the reserve stays free, otherwise returns just `end`. Returns `None` if the file
-    /// would be too large or if it would need the reserve and the append is not allowed to use it.
+    /// Returns the new size for a file that has `allocated` bytes (0 for a new file) and must hold `end` bytes. The
+    /// size includes space for later records if the reserve stays free; otherwise it is exactly `end`.
+    ///
+    /// Returns `None` if `end` exceeds the largest file size. Also returns `None` if the file would need the reserve
+    /// and `reserve` is `Reserve::Keep`.
     pub(crate) async fn length_for(&self, allocated: u64, end: u64, reserve: Reserve) -> io::Result<Option<u64>> {
         let Some(roomy) = self.options.grown(allocated, end) else { return Ok(None) };
         for len in [roomy, end] {
@@ -85,8 +87,8 @@ impl Folder {
         }
     }
 
-    /// Puts back a spare that could not be prepared. It is truncated, because the failed sync may have lost some of its
-    /// content.
+    /// Puts back a spare that could not be prepared. The spare is truncated to 0 bytes, because a failed sync may have
+    /// lost some of its content.
     async fn take_back(&self, spare: Spare, file: &dyn File) {
         match file.set_len(0).await {
             Ok(()) => self.files.put_spare(Spare { len: 0, ..spare }),
@@ -126,7 +128,8 @@ impl Folder {
         self.has_reserve().await.map(drop)
     }
 
-    /// Writes the fence file. If even this fails, the callers that saw the first error must keep the disk fenced.
+    /// Writes the fence file. If this fails too, the journal forgets the failure at a restart. The callers that saw the
+    /// first error must then keep the disk fenced themselves.
     pub(crate) async fn mark_fenced(&self, end: Option<DurableEnd>) {
         let folder = &self.options.folder;
         if let Err(error) = fence::mark(self.disk.as_ref(), folder, end).await {
@@ -134,7 +137,8 @@ impl Folder {
         }
     }
 
-    /// Deletes all but `max` spares. A spare whose name is still needed is truncated instead.
+    /// Deletes all but `max` spares. A spare whose id is greater than the id of every journal file is only truncated,
+    /// because its name keeps that id from being used twice.
     async fn drop_surplus(&self, max: usize) -> io::Result<()> {
         while let Some(spare) = self.files.take_surplus_spare(max) {
             let name = Name::Spare(spare.id).in_folder(&self.options.folder);

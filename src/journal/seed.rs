@@ -1,7 +1,7 @@
 //! Seeds for the journal's digests.
 
-/// Returns the digest seed for bytes at `offset` in the file with `salt`. Bytes from another offset, or from an earlier
-/// use of the same disk space, therefore fail verification.
+/// Returns the digest seed for bytes at `offset` in the file with `salt`. Because the seed depends on both,
+/// verification fails for bytes that were written for another offset, or during an earlier use of the same disk space.
 pub(crate) const fn seed_at(salt: u64, offset: u64) -> u64 {
     mix(salt ^ mix(offset))
 }

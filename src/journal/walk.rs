@@ -1,10 +1,13 @@
 //! Steps through the flush headers of one file.
 //!
 //! # Invariants
-//! S6: an unreadable header counts as the end of the file only if no readable header follows. A later header proves
-//! that the unreadable flush was synced, since each flush waits for the sync of the one before. The search for later
-//! headers looks only at sector starts and accepts only headers with a valid digest, so payload bytes are never taken
-//! for a header. Bytes that the device cannot read are not treated as a torn end either; see [`Walk::met_unreadable`].
+//! S6: an invalid header counts as the end of the file only if no valid header follows. Each flush waits for the sync
+//! of the one before, so a later header proves that the flush with the invalid header was synced.
+//!
+//! The search for later headers looks only at sector starts, and accepts only headers with a valid digest. So payload
+//! bytes are never mistaken for a header.
+//!
+//! Bytes that the device cannot read are never mistaken for an interrupted write; see [`Walk::met_unreadable`].
 
 use std::io;
 use std::ops::Range;
@@ -37,7 +40,7 @@ pub(crate) enum Step {
     Flush(FlushAt),
     /// The seal at the proper end of the file.
     Seal(FlushAt),
-    /// Unreadable bytes, followed by a valid header.
+    /// A range without a valid flush header. A valid header follows after it.
     Damaged(Range<u64>),
     /// From this offset on there is no valid header.
     NoMoreHeaders(u64),
@@ -55,7 +58,8 @@ pub(crate) struct Walk {
 }
 
 impl Walk {
-    /// Starts at the first flush of `file` and ignores everything after the first `len` bytes.
+    /// Starts at the first flush of `file` and ignores everything after the first `len` bytes. Reads `step` bytes at
+    /// once.
     pub(crate) fn new(file: Arc<OpenFile>, len: u64, step: usize, unreadable: OnUnreadable) -> Self {
         let window = Window::new(Arc::clone(&file.file), len, step, unreadable);
         Self { file, window, unreadable, at: SECTOR_BYTES, number: Some(1), met_unreadable: false }
@@ -70,7 +74,7 @@ impl Walk {
         self
     }
 
-    /// Returns the window, for reading the records of the last returned flush.
+    /// Returns the read buffer, through which the caller can read the records of the flush that `next` returned last.
     pub(crate) fn window(&mut self) -> &mut Window {
         &mut self.window
     }

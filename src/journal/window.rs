@@ -1,6 +1,6 @@
-//! Reads a file forward in large steps, so that many small requests cost one read.
+//! Reads a file from front to back in large pieces, so that many small requests cost one disk read.
 //!
-//! If the device cannot read a whole step, smaller steps find out which bytes are unreadable.
+//! If the device cannot read a large piece, smaller reads find out which bytes are unreadable.
 
 use std::io;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cairn_runtime::disk::{File, ReadMode, SECTOR_BYTES, is_unreadable};
 
-/// A part of a file in memory. It moves forward with the requests.
+/// A read buffer: the part of a file that is in memory. A request outside this part replaces it.
 pub(crate) struct Window {
     file: Arc<dyn File>,
     len: u64,
@@ -45,7 +45,8 @@ impl Window {
         std::mem::take(&mut self.met_unreadable)
     }
 
-    /// Returns `len` bytes at `offset`, or `None` if they lie beyond the end, or are unreadable and treated as missing.
+    /// Returns `len` bytes at `offset`. Returns `None` if they lie beyond the end. With `OnUnreadable::TreatAsMissing`,
+    /// also returns `None` if the device cannot read them.
     pub(crate) async fn get(&mut self, offset: u64, len: usize) -> io::Result<Option<Bytes>> {
         let Some(end) = offset.checked_add(len as u64).filter(|end| *end <= self.len) else {
             return Ok(None);
@@ -64,7 +65,9 @@ impl Window {
         Ok(Some(self.bytes.slice(from..from + len)))
     }
 
-    /// Reads at least `len` bytes at `offset`.
+    /// Reads at least `len` bytes at `offset`, and normally `step` bytes. If the device cannot read them, the bad
+    /// sector may lie after the wanted bytes, so the read is repeated with smaller steps, down to `len`. After a good
+    /// read the step grows again.
     async fn read(&mut self, offset: u64, len: usize) -> io::Result<Bytes> {
         let sector = SECTOR_BYTES as usize;
         let rest = usize::try_from(self.len - offset).unwrap_or(usize::MAX);

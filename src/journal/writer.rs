@@ -1,14 +1,15 @@
 //! The writer task: collects many appends into one write and one sync.
 //!
 //! # Invariants
-//! Only the last flush may be unsynced. So each flush can record that the one before it is synced. Appends complete in
-//! the order in which they were queued.
+//! At any time, only the last flush may be unsynced. So the header of each flush can record that the previous flush is
+//! synced. Appends complete in the order in which they were queued.
 //!
 //! S4: nothing more is written or acknowledged after a failed write or sync of a file with records, or after a failed
 //! sync of the directory. Any other failure puts no record at risk, so only the affected append is refused.
 //!
 //! # Concurrency
-//! While one flush is written and synced, the queue collects the next one. There is no other delay.
+//! While one flush is written and synced, the appends for the next flush collect in the queue. The writer never waits
+//! for more appends to arrive.
 
 use std::collections::VecDeque;
 use std::io;
@@ -71,7 +72,7 @@ enum Room {
 }
 
 impl Room {
-    /// Translates an error that occurred before any record was written.
+    /// Converts an error from creating or enlarging a file. No record has been written at that point.
     fn after(error: io::Error) -> Self {
         if is_full(&error) { Self::Full } else { Self::Unprepared(error) }
     }
@@ -93,7 +94,7 @@ struct Composed {
     header: FlushHeader,
     pieces: Vec<Bytes>,
     waiters: Vec<(Done, Vec<Place>)>,
-    /// Bytes to subtract from the queue's budget after the write.
+    /// Total size of the appends in this flush. It is passed to `Queue::written` after the write.
     bytes: u64,
 }
 
@@ -180,8 +181,8 @@ impl Writer {
         Ok(())
     }
 
-    /// Returns the error for an append for which a file could not be created or enlarged. Logs only the first of
-    /// several failures.
+    /// Returns the error for an append that is refused because a file could not be created or enlarged. If this happens
+    /// several times in a row, logs only the first failure.
     fn unprepared(&mut self, error: io::Error) -> AppendError {
         if !std::mem::replace(&mut self.is_unprepared, true) {
             let folder = &self.folder.options.folder;
@@ -260,7 +261,8 @@ impl Writer {
         Ok(())
     }
 
-    /// Checks the device's free space: before every flush while space is short, otherwise only now and then.
+    /// Updates `is_below_reserve` from the device's free space. Checks before every flush while the free space is below
+    /// the reserve, and otherwise once in about `SPACE_CHECK_FLUSHES` flushes.
     async fn check_space(&mut self) {
         if self.folder.options.reserve_bytes == 0 {
             return;
@@ -361,7 +363,8 @@ impl Drop for StopQueue {
     }
 }
 
-/// Returns the file size needed to add a flush with `records` and a seal after `end`.
+/// Returns the file size that is needed for `records` and a seal after them. `end` is the end of the previous record or
+/// of the flush header.
 pub(crate) fn file_end(records: &[Record], end: u64) -> u64 {
     records.iter().fold(end, end_after).next_multiple_of(SECTOR_BYTES) + SECTOR_BYTES
 }

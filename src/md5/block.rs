@@ -1,4 +1,5 @@
-//! The compression function of MD5 (RFC 1321), which processes one block of each of `L` bodies at the same time.
+//! The compression function of MD5 (RFC 1321), computed for `L` bodies at the same time. Each body uses one *lane*: one
+//! element of every vector.
 
 /// One word of each body.
 pub(crate) type Words<const L: usize> = [u32; L];
@@ -79,7 +80,8 @@ const SINES: [u32; 64] = [
     0xeb86_d391,
 ];
 
-/// The number of bits by which the steps of each round rotate. The four numbers of a round repeat.
+/// The number of bits by which each step rotates, with one row per round. The sixteen steps of a round go through their
+/// row four times.
 const SHIFTS: [[u32; 4]; 4] = [[7, 12, 17, 22], [5, 9, 14, 20], [4, 11, 16, 23], [6, 10, 15, 21]];
 
 /// Adds the first `blocks` blocks of each body to its state. The loops over lanes have a constant length, so that the
@@ -103,7 +105,7 @@ pub(crate) fn compress<const L: usize>(state: &mut State<L>, bodies: &[&[u8]; L]
 }
 
 /// Unrolls the sixteen steps of a round. The compiler keeps the words in registers only if every index is a constant.
-/// Each round reads the words of the message in its own order, `factor * step + first`.
+/// Each round reads the words of the message in its own order: a step reads word `(factor * step + first) % 16`.
 macro_rules! round {
     ($state:ident, $message:ident, $number:literal, ($factor:literal, $first:literal), $mix:expr) => {
         round!(@four 0, $state, $message, $number, ($factor, $first), $mix);

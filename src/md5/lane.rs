@@ -28,7 +28,7 @@ impl Md5Lane {
         Self::default()
     }
 
-    /// Adds bytes to this MD5 alone.
+    /// Adds bytes to this MD5, without hashing other bodies at the same time.
     pub fn update(&mut self, bytes: &[u8]) {
         let bytes = self.fill_tail(bytes);
         let whole = bytes.len() - bytes.len() % BLOCK_BYTES;

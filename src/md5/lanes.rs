@@ -6,12 +6,12 @@ use crate::lane::Md5Lane;
 /// Number of MD5s that are computed together.
 pub const LANES: usize = 8;
 
-/// Adds bytes to each MD5.
+/// Adds the bytes of each pair in `work` to the MD5 of that pair. May reorder `work` and shorten its slices.
 pub fn update_all(work: &mut [(&mut Md5Lane, &[u8])]) {
     for (lane, bytes) in work.iter_mut() {
         *bytes = lane.fill_tail(bytes);
     }
-    // The longest first, so that bodies of similar length are hashed together.
+    // Sort by length, longest first, so that bodies of similar length are hashed together.
     work.sort_by_key(|(_, bytes)| std::cmp::Reverse(bytes.len()));
     for group in work.chunks_mut(LANES) {
         update_group(group);
@@ -36,7 +36,7 @@ fn update_group(group: &mut [(&mut Md5Lane, &[u8])]) {
 
 /// Hashes the first `blocks` blocks of every body in `group`, which has at most [`LANES`] bodies.
 fn take_blocks(group: &mut [(&mut Md5Lane, &[u8])], blocks: usize) {
-    // Unused lanes hash the first body again.
+    // If there are fewer bodies than lanes, the other lanes hash the first body again, and their results are ignored.
     let mut bodies = [group[0].1; LANES];
     let mut state: State<LANES> = [[0; LANES]; 4];
     for (lane, (md5, bytes)) in group.iter().enumerate() {
@@ -81,7 +81,8 @@ fn compress_all(state: &mut State<LANES>, bodies: &[&[u8]; LANES], blocks: usize
         compress(state, bodies, blocks);
     }
 
-    // The vectors have 256 bits, as with AVX2. The gain comes from rotations and three-way logic in one instruction.
+    // The vectors have 256 bits, as with AVX2. AVX-512 is faster because it needs only one instruction for a rotation,
+    // and only one for a logic operation with three inputs.
     #[target_feature(enable = "avx2,avx512f,avx512vl,avx512bw,avx512dq")]
     fn with_avx512(state: &mut State<LANES>, bodies: &[&[u8]; LANES], blocks: usize) {
         compress(state, bodies, blocks);

@@ -15,11 +15,11 @@ pub enum MetadataError {
     /// The members have too much work; nothing happened.
     #[error("the members of shard {shard} are busy: try again later")]
     Busy { shard: ShardId },
-    /// No answer came before the deadline, or before the session was fenced. The command took effect either once or not
-    /// at all.
+    /// The deadline passed, or the session was fenced, before an answer came. The command took effect either once or
+    /// not at all.
     #[error("shard {shard} did not answer in time: the command may have taken effect")]
     Unknown { shard: ShardId },
-    /// The session was fenced; nothing happened. The caller must start its work again with the next session.
+    /// The session was fenced; nothing happened. The caller must start its work again with a new session.
     #[error("session {session} is fenced")]
     SessionLost { session: SessionId },
     /// Rows contradict each other or cannot be decoded.

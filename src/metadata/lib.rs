@@ -1,17 +1,19 @@
-//! The catalog under Raft: shard server, log store, router client.
+//! Replicates the catalog with Raft. Contains the server for shards, the storage of their logs, and the client that
+//! routes calls to the right shard.
 //!
-//! A [`MetadataNode`] holds members of shards, with one log and one key-value engine for all of them. The root's leader
-//! spreads the members over the nodes and replaces lost ones. Other crates query and change the catalog through a
-//! [`MetadataClient`]. Writers of objects use a [`WriterSession`], which numbers their commands and blobs.
+//! A [`MetadataNode`] holds members of shards, with one log and one key-value engine for all of them. The leader of the
+//! root shard spreads the members over the nodes and replaces lost ones. Other crates query and change the catalog
+//! through a [`MetadataClient`]. Writers of objects use a [`WriterSession`], which numbers their commands and blobs.
 //!
 //! # Invariants
-//! R1–R8 of Raft, E1 (a command takes effect at most once, even if messages are lost), E4 (one shard answers for a
-//! key), E5 (an acknowledged configuration governs every later request), E7 (members that have applied the same log
-//! index have the same state).
+//! The numbers refer to `docs/architecture.md`. R1–R8: the rules of Raft. E1: a command takes effect at most once, even
+//! if messages are lost. E4: each key is served by exactly one shard. E5: an acknowledged change of a bucket's
+//! configuration applies to every later request. E7: members that have applied the same log index have the same state.
 //!
 //! # Crash
-//! Acknowledged commands are synced in the logs of a majority. Rows are derived from the log and may lag behind it, so
-//! entries are purged only after their rows have been flushed. Damage in the synced part of a log quarantines its node.
+//! Acknowledged commands are synced in the logs of a majority. Rows are derived from the log, and their copy on disk
+//! may lag behind it. So a log entry is purged (deleted) only after the rows that it changed are on disk. Damage in the
+//! synced part of a log quarantines its node.
 //!
 //! # Limits
 //! [`limits`].

@@ -17,28 +17,30 @@ pub const APPEND_ENTRIES_MAX: u64 = 1_024;
 /// Bytes of rows in one message of a snapshot.
 pub const SNAPSHOT_CHUNK_BYTES: usize = MIB as usize;
 
-/// Maximum size of a command: the root shard's largest document plus the command's other fields. Fits into one message.
+/// Maximum size of a command. It is enough for the root shard's largest document plus the command's other fields, and
+/// small enough to fit into one message.
 pub const COMMAND_BYTES_MAX: usize = 6 * MIB as usize;
 
 /// Maximum total size of the commands that a node has accepted but not answered. Above this, a call waits for a while
 /// and then fails as busy.
 pub const PROPOSED_BYTES_MAX: u64 = 64 * MIB;
 
-/// Maximum number of commands that wait for one Raft core.
+/// Maximum number of commands that wait in the input queue of one shard's Raft task.
 pub const RAFT_QUEUE_MAX: u64 = 1_024;
 
 /// Maximum number of entries that are applied in one batch of rows.
 pub const APPLY_ENTRIES_MAX: usize = 256;
 
-/// Maximum total size of the commands that are applied in one batch of rows: keeps a batch well below the size of a
-/// memtable.
+/// Maximum total size of the commands that are applied in one batch of rows. It keeps a batch well below the size of
+/// the key-value engine's write buffer (memtable).
 pub const APPLY_BYTES_MAX: usize = 4 * MIB as usize;
 
-/// Number of entries that the log keeps even though their rows are flushed, so that a member can catch up without a
-/// snapshot after a short absence.
+/// Number of entries that the log keeps even though the rows that they changed are on disk. A member can then catch up
+/// without a snapshot after a short absence.
 pub const ENTRIES_KEPT: u64 = 1_000;
 
-/// When the log entries in memory exceed this many bytes, the node flushes its state early.
+/// When the log entries in memory exceed this many bytes, the node flushes its rows to disk before `FLUSH_INTERVAL` is
+/// over, so that entries can be purged.
 pub const LOG_BYTES_BEFORE_FLUSH: u64 = 128 * MIB;
 
 /// The entries that are kept for copies of the rows have a budget of their own, as large as [`LOG_BYTES_BEFORE_FLUSH`].
@@ -49,50 +51,56 @@ pub const COPY_BUDGETS_MAX: u64 = 2;
 /// are needed. The value is small, because a process with little memory must be able to start after a crash.
 pub(crate) const REPLAYED_BYTES_MAX: u64 = 4 * MIB;
 
-/// When the log has more files than this, the node purges all flushed entries of all shards. The shards share the
-/// files, so an idle shard would otherwise keep old files from being deleted.
+/// When the log has more files than this, the node purges, in all shards, every entry whose rows are on disk. The
+/// shards share the files, so an idle shard would otherwise keep old files from being deleted.
 pub const LOG_FILES_MAX: usize = 8;
 
-/// Like [`LOG_FILES_MAX`], but while space is short: the file being written and the one before.
+/// Replaces [`LOG_FILES_MAX`] while disk space is short. It allows only the file being written and the one before.
 pub const LOG_FILES_MIN: usize = 2;
 
 /// When the log's device has fewer free bytes than this, commands that add data are refused. Commands that free space
-/// are still accepted, as are fences and votes.
+/// or fence a session are still accepted, and so are votes.
 pub const LOG_RESERVE_BYTES: u64 = 256 * MIB;
 
-/// Pause between attempts to write rows to an engine that has no space left.
+/// Pause between attempts to write rows while the disk of the key-value engine is full.
 pub const SPACE_PAUSE: Duration = Duration::from_secs(1);
 
-/// Time between two flushes of the state of a node that writes little.
+/// Time between two flushes of a node's rows to disk, if the node writes little.
 pub const FLUSH_INTERVAL: Duration = Duration::from_secs(30);
 
-/// Interval at which a node checks whether a flush is due.
+/// Interval at which a node checks whether its rows must be flushed to disk.
 pub const FLUSH_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Number of log indexes to skip when one member continues alone after the others are lost. The lost members may have
 /// had further entries, and the gap must cover all of them. It is enough for a year at 30,000 commands a second.
 pub const RECOVERY_GAP: u64 = 1 << 40;
 
-/// Like [`RECOVERY_GAP`], for versions of maps and of bucket configurations: one change a minute for two years.
+/// Like [`RECOVERY_GAP`], for versions of maps and of bucket configurations. It is enough for one change a minute for
+/// two years.
 pub const RECOVERY_VERSION_GAP: u64 = 1 << 20;
 
 /// Like [`RECOVERY_GAP`], for ids of nodes and disks. Small, because people type these ids.
 pub const RECOVERY_ID_GAP: u64 = 1_000;
 
-/// Log indexes, epochs and versions that a restore skips for each millisecond. No cluster counts this fast, and the
-/// indexes stay below 2^63 until the year 2248.
+/// A restore from a backup derives its first log index, epoch and version from the clock, with this many numbers per
+/// millisecond. No cluster uses numbers this fast, so no number is used twice. The indexes stay below 2^63 until the
+/// year 2248.
 pub const RESTORE_NUMBERS_PER_MILLI: u64 = 1 << 20;
 
-/// Time after a restore in which no scheduled deletion of a KMS key is due: the shortest wait that a user can choose.
+/// A restore postpones scheduled deletions of KMS keys until at least this long after the restore. This is the shortest
+/// wait that a user can choose for such a deletion.
 pub const RESTORED_KEYS_KEPT: Duration = Duration::from_secs(7 * 24 * 3_600);
 
-/// Views of shards that a node keeps for backups. Beyond this, the view that was unused for longest is dropped.
+/// Maximum number of views (frozen states of a shard's rows) that a node keeps for backups. Beyond this, the view that
+/// was unused for longest is dropped.
 pub const EXPORTS_MAX: usize = 64;
 
-/// Time without a read after which the view for a backup is dropped. A view keeps overwritten rows on the disk.
+/// Time without a read after which the view for a backup is dropped. Views must not stay forever, because they keep the
+/// disk space of overwritten rows in use.
 pub const EXPORT_IDLE: Duration = Duration::from_secs(600);
 
-/// Attempts to take views of all shards while no bucket is emptied and deleted. One attempt takes milliseconds.
+/// Maximum number of attempts to take views of all shards for a backup. An attempt fails if a bucket is emptied and
+/// deleted meanwhile. One attempt takes milliseconds.
 pub const BACKUP_ATTEMPTS_MAX: usize = 20;
 
 /// Time between heartbeats of a leader.
@@ -104,11 +112,12 @@ pub const LOCAL_HEARTBEAT: Duration = Duration::from_secs(1);
 /// A follower starts its election timer when a heartbeat is late by this time.
 pub const HEARTBEAT_DELAY_MAX: Duration = Duration::from_millis(250);
 
-/// Shortest wait before an election. The wait starts when the leader's lease has run out, [`ELECTION_MAX`] after the
-/// last heartbeat.
+/// Shortest wait before an election. The wait starts [`ELECTION_MAX`] after the last heartbeat, when Raft's leader
+/// lease has run out.
 pub const ELECTION_MIN: Duration = Duration::from_millis(900);
 
-/// Longest wait before an election, and the length of a leader's lease.
+/// Longest wait before an election. Also the length of Raft's leader lease: the time after a heartbeat in which a
+/// follower refuses to vote for another member.
 pub const ELECTION_MAX: Duration = Duration::from_millis(1_500);
 
 /// Longest time for the transfer of a whole snapshot.
@@ -127,17 +136,19 @@ pub const SEARCH_TIMEOUT: Duration = Duration::from_secs(1);
 /// seconds.
 pub const LEADERLESS_MAX: Duration = Duration::from_millis(4_500);
 
-/// Minimum time for which a call searches for a leader even if earlier calls have searched without success for
-/// [`LEADERLESS_MAX`]. Enough to ask every member that answers.
+/// Minimum time for which a call searches for a leader, even if earlier calls have already searched without success for
+/// [`LEADERLESS_MAX`]. This is enough to ask every member that answers.
 pub const LEADERLESS_SEARCH: Duration = Duration::from_millis(500);
 
 /// First pause of a caller that found no leader; doubles up to [`RETRY_PAUSE_MAX`].
 pub const RETRY_PAUSE_MIN: Duration = Duration::from_millis(10);
 
-/// Longest pause of a caller that found no leader: half a heartbeat, so that a new leader is found soon.
+/// Longest pause of a caller that found no leader. It is less than half of `HEARTBEAT`, so that a new leader is found
+/// soon.
 pub const RETRY_PAUSE_MAX: Duration = Duration::from_millis(200);
 
-/// Time without a renewal after which a session is fenced. Long enough for an election and its pauses.
+/// Time without a renewal after which a session is fenced. Long enough for a session to survive an election in the root
+/// shard, with the pauses between retries.
 pub const LEASE: Duration = Duration::from_secs(30);
 
 /// Interval at which a session renews its lease.
@@ -149,51 +160,54 @@ pub const RESOLVE_INTERVAL: Duration = Duration::from_secs(10);
 /// Longest time for one background call of a session.
 pub const BACKGROUND_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Interval at which the root's leader looks for expired sessions. Each check costs a round of heartbeats.
+/// Interval at which the leader of the root shard looks for expired sessions. Each check costs a round of heartbeats.
 pub const LEASE_CHECK_INTERVAL: Duration = Duration::from_secs(3);
 
-/// Interval at which the root's leader looks for abandoned bucket deletions and for old seals. A deletion counts as
-/// abandoned if two checks in a row find it.
+/// Interval at which the leader of the root shard looks for abandoned bucket deletions, and for old seals that deleted
+/// buckets left in the shards. A deletion counts as abandoned if two checks in a row find it.
 pub const DELETION_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Maximum number of blob counters that one query returns.
 pub const COUNTS_PER_QUERY: u32 = 10_000;
 
-/// Interval at which a storage node reports to the root's leader.
+/// Interval at which a storage node reports to the leader of the root shard.
 pub const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 
-/// The healer's summary is no longer shown once it is this old. The healer makes a new one every few seconds, or every
-/// 15 s while a shard does not answer.
+/// The healer's summary of the cluster's health is no longer shown once it is this old. The healer makes a new one
+/// every few seconds, or every 15 s while a shard does not answer.
 pub const SUMMARY_AGE_MAX: Duration = Duration::from_secs(30);
 
 /// Time without a report after which the disks of a node count as missing. Longer than two report intervals, but short
 /// enough that the cluster status shows a failure within ten seconds.
 pub const SILENCE_MAX: Duration = Duration::from_secs(5);
 
-/// Maximum size of an encoded report. Enough for 500 disks, with every list full and every key at its maximum length.
+/// Maximum size of a storage node's encoded report. Enough for 500 disks, with every list full and every object key at
+/// its maximum length.
 pub const REPORT_BYTES_MAX: usize = 256 * KIB as usize;
 
-/// Maximum number of places in one list of a report or of its answer. This is enough work for dozens of disks. The next
-/// report continues with the rest.
+/// Maximum number of places (positions in placement groups) in one list of a storage node's report, or of the answer to
+/// it. This is enough work for dozens of disks. The next report continues with the rest.
 pub const REPORT_PLACES_MAX: usize = 1_024;
 
-/// Maximum number of nodes whose reports the root's leader keeps. A cluster of this size has thousands of disks.
+/// Maximum number of nodes whose reports the leader of the root shard keeps. A cluster of this size has thousands of
+/// disks.
 pub const REPORTING_NODES_MAX: usize = 4_096;
 
-/// Maximum number of blobs that a report or the summary lists as impossible to rebuild. Nobody would read a longer
-/// list.
+/// Maximum number of blobs that a storage node's report or the healer's summary lists as impossible to rebuild. Nobody
+/// would read a longer list.
 pub const STUCK_BLOBS_MAX: usize = 100;
 
 /// Maximum length of the message that explains why a blob cannot be rebuilt: about two lines of text.
 pub const STUCK_REASON_BYTES_MAX: usize = 256;
 
-/// Interval at which members compare their running digests.
+/// Interval at which the members of a shard compare their running digests. A running digest is a hash over all writes
+/// that a member has applied.
 pub const DIGEST_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Members compare their running digests at every log index that is a multiple of this number.
 pub const DIGEST_EVERY: u64 = 256;
 
-/// Number of digests that a member remembers.
+/// Number of recent running digests that a member remembers for the comparison.
 pub const DIGESTS_KEPT: usize = 64;
 
 /// Pause between attempts of a starting node to reach a majority.
@@ -208,7 +222,8 @@ pub const HELLO_TIMEOUT: Duration = Duration::from_secs(2);
 /// Longest wait of a stopping node for its tasks.
 pub const STOP_GRACE: Duration = Duration::from_secs(10);
 
-/// Attempts of a stopping node to hand its leaderships over. The second is for a successor that stopped too.
+/// Number of attempts that a stopping node makes to hand the shards that it leads to other members. The second attempt
+/// is needed if the chosen successor has stopped too.
 pub const HAND_OVER_ATTEMPTS_MAX: usize = 2;
 
 /// A member counts as stalled when one batch of entries takes this long to apply. A batch normally takes milliseconds.
@@ -228,8 +243,8 @@ pub const VOTERS_MAX: usize = 3;
 /// A learner may become a voter when it is at most this many entries behind. That many entries fit into one call.
 pub const VOTER_LAG_MAX: u64 = 1_000;
 
-/// Entries that writers may add at full speed while a member catches up after its copy of the rows. A burst of a few
-/// seconds fits in.
+/// Number of entries that writers may add at full speed while a member catches up after receiving a snapshot. After
+/// that, writers are slowed down. The number is enough for a burst of a few seconds.
 pub const CATCH_UP_BURST_ENTRIES: u64 = 10_000;
 
 /// Time without progress after which writers stop waiting for a member that catches up. The member may have failed.
@@ -242,30 +257,32 @@ pub const REPLACE_AFTER: Duration = Duration::from_secs(300);
 /// Time without a sign of life after which a voter no longer counts as live, and a learner is replaced.
 pub const MEMBER_SILENCE_MAX: Duration = Duration::from_secs(10);
 
-/// Interval at which the root's leader looks at the members of all shards.
+/// Interval at which the leader of the root shard checks the members of all shards.
 pub const MEMBERS_CHECK_INTERVAL: Duration = Duration::from_secs(3);
 
 /// Maximum number of shards that are moved at the same time for load balancing. Each move copies all rows of a shard.
 pub const MOVES_MAX: usize = 2;
 
-/// How long the root's leader waits after its election before it rebalances the leaders of other shards. This lets the
-/// elections that follow a failure finish first.
+/// How long the leader of the root shard waits after its election before it rebalances the leaders of other shards.
+/// This lets the elections that follow a failure finish first.
 pub const LEADERS_SETTLE: Duration = Duration::from_secs(30);
 
-/// Largest registration of a node or disk. This and the next two keep a storage node from making the list of nodes
-/// and disks too long for a message. Revocations are sent with the list of nodes.
+/// Maximum encoded size of the command that registers a node or disk. This limit and the next two keep a storage node
+/// from making the list of nodes and disks too long for one message. The list must always fit, because revoked
+/// certificates are sent with it.
 pub(crate) const REGISTRATION_BYTES_MAX: usize = 2 << 10;
 
 /// Disks that a storage node may register under its name. Removed disks do not count.
 pub const DISKS_PER_NAME_MAX: usize = 1_024;
 
-/// Largest id that an unknown disk may ask for. Later disks get higher ids, so enough of those must remain.
+/// Largest id that a disk may ask for when it is not registered yet. Disks that are added later get higher ids, so
+/// enough higher ids must remain.
 pub(crate) const REQUESTED_DISK_ID_MAX: u64 = 1 << 48;
 
 const _: () = assert!(MEMBER_SILENCE_MAX.as_secs() >= 3 * MEMBERS_CHECK_INTERVAL.as_secs());
 const _: () = assert!(LEADERLESS_MAX.as_millis() >= 3 * ELECTION_MAX.as_millis());
 const _: () = assert!(ELECTION_MAX.as_millis() >= 3 * HEARTBEAT.as_millis());
-// The election timer runs before the earliest election is due.
+// A follower must have started its election timer by the time when the earliest election is due.
 const _: () = assert!(
     2 * LOCAL_HEARTBEAT.as_millis() + HEARTBEAT_DELAY_MAX.as_millis()
         < ELECTION_MAX.as_millis() + ELECTION_MIN.as_millis()

@@ -1,5 +1,6 @@
-//! Lets several callers share one run of an expensive operation, such as a round of heartbeats. At most one round runs
-//! at a time. A caller gets the result of a round that began after the call, never of one that was already running.
+//! Lets several callers share one execution of an expensive operation, such as sending heartbeats or flushing rows. One
+//! execution is called a round here. At most one round runs at a time. A caller gets the result of a round that began
+//! after the call, never of one that was already running.
 //!
 //! # Cancel safety
 //! A caller that goes away does not stop its round: rounds run in tasks of their own.

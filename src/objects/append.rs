@@ -1,8 +1,9 @@
 //! Appending to an object. The existing bytes stay where they are; the new bytes become one more run after them.
 //!
 //! # Invariants
-//! C1: the ETag, size and checksums of the grown object are computed from the version that was read. The command names
-//! this version. If the object has another version by then, the shard refuses, and we read again.
+//! The ETag, size and checksums describe the grown object (C1 in docs/architecture.md). They are computed from the
+//! version that was read, and the command names this version. If the object has another version by then, the shard
+//! refuses the command, and we read the object again.
 //! # Cancel safety
 //! Same as for [`Objects::put`].
 
@@ -134,9 +135,9 @@ fn facts_after_append(source: &BodyFacts, part: &BodyFacts, measured: &Measured)
     }
 }
 
-/// Returns the ETag after an append. The MD5 of the whole cannot be computed from the MD5s of its pieces. So the new
-/// ETag is a hash of the old ETag and the MD5 of the new bytes, with a suffix to show that it is not a plain MD5. An
-/// object that was put in one piece gets `…-2` with the first append, then `…-3`, and so on.
+/// Returns the ETag after an append. The MD5 of the whole object cannot be computed from the MD5s of its pieces. So the
+/// new ETag is a hash of the old ETag and the MD5 of the new bytes, with a suffix to show that it is not a plain MD5.
+/// An object that was put in one piece gets `…-2` with the first append, then `…-3`, and so on.
 fn etag_after_append(before: &ETag, measured: &Measured) -> ETag {
     let pieces = before.text.rsplit_once('-').and_then(|(_, count)| count.parse().ok()).unwrap_or(1_u64);
     let hashed = [before.text.as_bytes(), measured.md5.0.as_slice()].concat();

@@ -20,8 +20,8 @@ pub struct BucketView {
 }
 
 impl BucketView {
-    /// Returns the versioning mode for a command that changes `keys`. The command keeps versions unless all of its keys
-    /// are excluded.
+    /// Returns the versioning mode for a command that changes `keys`. This is the bucket's mode, unless the bucket's
+    /// configuration excludes all of these keys from versioning.
     pub(crate) fn versioning_of(&self, keys: &[&ObjectKey]) -> VersioningMode {
         match &self.exclusions {
             Some(excluded) if keys.iter().all(|key| excluded.contains(key.as_str())) => VersioningMode::Excluded,

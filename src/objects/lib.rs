@@ -4,16 +4,16 @@
 //! [`Objects::put_part`]; to read, [`Objects::open`] and then [`ObjectRead::stream`].
 //!
 //! # Invariants
-//! D2: a version is published only when each of its blobs has enough durable fragments (the write floor). D3, L4: a
-//! write goes to a group with all disks up, if such a group exists. D6: returned bytes were verified. E6: all bytes of
-//! one stream belong to one version.
+//! The labels are those of docs/architecture.md. D2: a version is published only when each of its blobs has enough
+//! durable fragments (the write floor). D3, L4: a write goes to a placement group with all disks up, if such a group
+//! exists. D6: returned bytes were verified. E6: all bytes of one stream belong to one version.
 //!
 //! # Crash
 //! Blobs that were staged but never published are not referenced by any row. They are collected once their session has
 //! ended or has reported them as no longer in use ("resolved").
 //!
 //! # Limits
-//! See [`limits`]. Memory comes from two budgets ([`Settings`]).
+//! See [`limits`]. Memory comes from two budgets ([`Settings`]): one for incoming bodies and one for reading ahead.
 //!
 //! # Not here
 //! The effects of a publish (`cairn-catalog`), garbage collection (`cairn-repair`), S3 requests and errors

@@ -9,11 +9,12 @@ use cairn_types::{GIB, KIB, MIB};
 /// Largest body of one PUT or part (S3).
 pub const BODY_BYTES_MAX: u64 = 5 * GIB;
 
-/// Default inline limit. The bytes of a shorter body are part of the publish command, which costs one synced batch
-/// instead of `k + m` fragments.
+/// Default size up to which a body is stored inline, in the metadata. Its bytes are then part of the publish command.
+/// That costs one synced batch instead of `k + m` fragments.
 pub const INLINE_BYTES_DEFAULT: u64 = 16 * KIB;
 
-/// Blob size while memory is scarce. Small enough that many bodies can each have two blobs in flight.
+/// Blob size while memory is scarce, which means that less than half of the memory for incoming bodies is free. Small
+/// enough that many bodies can each have two blobs in flight.
 pub const BLOB_BYTES_SCARCE: u64 = 4 * MIB;
 
 /// Default memory for the stripes of incoming bodies. With it, 256 simultaneous uploads stay well under 1 GiB.
@@ -22,8 +23,9 @@ pub const STAGE_BYTES_DEFAULT: u64 = 384 * MIB;
 /// Minimum memory budget for incoming bodies: enough for two short blobs in the most expensive geometry (three copies).
 pub const STAGE_BYTES_MIN: u64 = 6 * BLOB_BYTES_SCARCE;
 
-/// Length of a blob's *beginning*: the first part, for which memory is reserved before any bytes arrive. It is rounded
-/// to whole stripes. A slow upload therefore holds only 384 KiB in geometry 4+2.
+/// Length of a blob's *beginning*: its first bytes, for which memory is reserved before they arrive. Memory for the
+/// rest is reserved only after the beginning has arrived. The length is rounded to whole stripes. A slow upload
+/// therefore holds only 384 KiB in geometry 4+2, including parity.
 pub const BEGINNING_BYTES: u64 = 256 * KIB;
 
 /// While memory is scarce, a blob is limited to the bytes that the client can send in this time, estimated from how
@@ -48,7 +50,8 @@ pub const BLOBS_IN_FLIGHT: usize = 2;
 /// are hashed directly.
 pub const MD5_TASK_BYTES_MIN: usize = 512 * KIB as usize;
 
-/// Bodies that one task hashes: two full passes of the vector lanes.
+/// Number of bodies whose MD5 one task computes. The vector instructions hash `LANES` bodies at once, so a full task
+/// needs two passes.
 pub const BODIES_PER_HASHER: usize = 2 * cairn_md5::LANES;
 
 /// Largest number of hashing tasks. When all are full, a further body joins the task with the fewest bodies.
@@ -57,21 +60,21 @@ pub const HASHERS_MAX: usize = 16;
 /// Bytes of each body that a hashing task processes in one turn. A turn over all of its bodies takes about 0.2 ms.
 pub const HASHER_TURN_BYTES: usize = 32 * KIB as usize;
 
-/// Longest wait for memory before a body is admitted; then the answer is `Busy`. Long enough for the first blobs of 256
-/// bodies to pass through slow disks, and shorter than the time that clients wait for an answer (60 s in the AWS SDKs).
+/// How long a new body waits for its first memory; then the answer is `Busy`. Long enough to write the first blobs of
+/// 256 bodies to slow disks, and shorter than the time that clients wait for an answer (60 s in the AWS SDKs).
 pub const ADMISSION_WAIT_MAX: Duration = Duration::from_secs(55);
 
 /// How long to wait for memory for the rest of a blob, once its beginning has arrived. If no memory becomes free in
 /// this time, the blob ends after its beginning.
 pub const REST_MEMORY_WAIT_MAX: Duration = Duration::from_secs(10);
 
-/// Blobs that are waiting for more memory may together hold at most the budget for incoming bodies divided by this
-/// number. Beyond that, a blob ends after its beginning instead of waiting. If waiting blobs held all the memory, they
-/// would block each other.
+/// A blob that waits for more memory already holds the memory for its beginning. All such blobs together may hold at
+/// most 1/N of the budget for incoming bodies, where N is this number. Beyond that, a blob ends after its beginning
+/// instead of waiting. If waiting blobs held all the memory, they would block each other.
 pub const WAITING_BEGINNINGS_PART: u64 = 4;
 
-/// How long an upload that is already under way waits for memory for its next blob. Blobs in flight finish without
-/// waiting for other blobs, so memory keeps coming back.
+/// How long an upload that is already under way waits for memory for its next blob. The wait normally succeeds: blobs
+/// that are being written do not wait for other blobs, so they finish and release their memory.
 pub const ADMITTED_WAIT_MAX: Duration = Duration::from_secs(120);
 
 /// Longest wait for all disks of a group to reserve memory ("room") for their fragments. Then another group is tried.
@@ -90,10 +93,11 @@ pub const GROUPS_TRIED_MAX: usize = 4;
 /// puts, multiplied by this factor.
 pub const REST_WAIT_MEDIANS: u32 = 4;
 
-/// Shortest wait for the other fragments. With a shorter one, a pause of the scheduler would leave blobs degraded.
+/// Shortest wait for the remaining fragments, once enough are durable. With a shorter wait, a pause of the scheduler
+/// would leave blobs degraded.
 pub const REST_WAIT_MIN: Duration = Duration::from_millis(20);
 
-/// Longest wait for the other fragments.
+/// Longest wait for the remaining fragments, once enough are durable.
 pub const REST_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// Time limit for one call to the catalog.
@@ -117,7 +121,7 @@ pub const COMPLETE_TRIES_MAX: usize = 4;
 /// Number of times that an append is attempted while the object keeps changing.
 pub const APPEND_TRIES_MAX: usize = 4;
 
-/// Bytes of a body that one window of a read covers.
+/// Size of a *window*: the bytes of a body that a read fetches from the disks in one step.
 pub const WINDOW_BYTES: u64 = MIB;
 
 /// Bytes of a window while the memory for downloads is used up. Every connection may hold one such window.
@@ -140,8 +144,8 @@ pub const HEDGE_MAX: Duration = Duration::from_secs(1);
 /// Latencies remembered for each disk, to decide when a read is late.
 pub const LATENCIES_KEPT: usize = 256;
 
-/// Longest wait for fragments that were missing when their blob was staged. They hold memory meanwhile, and the blob is
-/// durable without them.
+/// How long fragments may still be written after their blob was staged without them. The wait is short, because these
+/// writes hold memory, and the blob is already durable.
 pub const LATE_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// Length of the queue of suspect fragments that wait to be verified. A disk that lost many fragments fills the queue;
@@ -151,8 +155,8 @@ pub const LOST_QUEUED_MAX: usize = 1_024;
 /// Number of suspect fragments remembered as verified.
 pub const LOST_SEEN_MAX: usize = 8_192;
 
-/// Time for which a suspect fragment is remembered as verified. By then every read that began with the old manifest has
-/// ended, and the fragment may have been lost again.
+/// Time for which a suspect fragment is not verified again. After this time, every read that began with the old
+/// manifest has ended. So a new suspicion may mean that the fragment was lost again.
 pub const LOST_SEEN_FOR: Duration = Duration::from_secs(600);
 
 /// Time limit for a disk to read back one whole fragment.

@@ -45,9 +45,9 @@ pub(crate) enum SubmitError {
 }
 
 impl Objects {
-    /// Creates the data path of a process. It writes under `session` and reaches disks through `services`, to which it
-    /// passes every new placement map. Two background tasks run until shutdown: one follows the placement map, the
-    /// other checks fragments that reads suspect to be lost.
+    /// Creates the data path of a process. It writes under `session`. It reaches the disks through `services`, and
+    /// passes every new placement map to `services`. Two background tasks run until shutdown: one keeps the placement
+    /// map up to date, the other checks fragments that reads suspect to be lost.
     pub fn new(
         context: Context,
         session: WriterSession,
@@ -114,8 +114,10 @@ impl Core {
     ///
     /// The command runs in a task of its own, so it completes even if the caller is dropped. `held` is the staged run
     /// that the command publishes. The task keeps the run until the reply arrives: otherwise its blobs could be
-    /// collected while the command is still being committed. A command without a staged run is tried again under the
-    /// next session if its own session ended before the command took effect.
+    /// collected while the command is still being committed.
+    ///
+    /// If the session ends before the command takes effect, a command without `held` is tried again under the next
+    /// session. A command with `held` fails, because its blobs belong to the ended session.
     pub(crate) async fn submit(
         self: &Arc<Self>,
         scope: KeyScope,

@@ -1,7 +1,8 @@
 //! Finds and re-encodes blobs whose geometry or placement no longer suits the size of the cluster.
 //!
-//! An example: a server began with one disk and now has six. New blobs get 4 + 2. The old ones have a single fragment
-//! each, until this task has replaced them. Blobs in 4 + 2 stay as they are when the target becomes 8 + 4.
+//! An example: a server began with one disk and now has six. New blobs get geometry 4+2. The old ones have a single
+//! fragment each, until this task has replaced them. Not every change makes blobs outdated: blobs in 4+2 stay as they
+//! are when the target geometry becomes 8+4.
 //!
 //! Like all moving of data, the task pauses while more than a third of the disks are missing. During an
 //! unfinished restore, it only spreads blobs over both nodes of a two-node cluster.
@@ -51,7 +52,8 @@ impl Objects {
         if outdated.is_empty() || !self.session().is_oldest(deadline).await? {
             return Ok(());
         }
-        // The old blobs would not be deleted, and the restore may need the space.
+        // Do not re-encode while a restore is unfinished. The old blobs are not deleted during that time, so each new
+        // blob would take extra space that the restore may need.
         if self.metadata().has_unfinished_restore(deadline).await? {
             outdated = urgent_groups(map);
         }
@@ -117,7 +119,8 @@ impl Objects {
 
     /// Re-encodes a blob, then pauses for as long as that took, to leave capacity for clients.
     async fn reencode_gently(&self, label: Label, old: BlobPlace) {
-        // A single run may have thousands of blobs, so the check for each page is too rare.
+        // Check again for each blob. `reencode_shard` checks only once per page of runs, and a single run may have
+        // thousands of blobs.
         if !self.may_move_data().await {
             return;
         }

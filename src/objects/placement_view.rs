@@ -1,8 +1,8 @@
 //! This process's copy of the placement map.
 //!
 //! # Concurrency
-//! Readers get the current table under a shared lock. A newer map replaces the whole table. One lookup runs at a time;
-//! all callers that need a newer map meanwhile share the next one.
+//! Readers get the current `PlacementTable` under a shared lock. A newer map replaces the whole table. Only one lookup
+//! of the map runs at a time. All callers that ask for a newer map during a lookup share the next lookup.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -66,7 +66,7 @@ impl PlacementView {
     }
 
     /// Looks up the map because a disk refused `epoch` of a group as outdated. Returns whether a newer epoch is known
-    /// now. If many blobs are refused together, the first one looks up the map for all.
+    /// now. If many blobs are refused together, only the first call looks up the map, and the others use its result.
     pub(crate) async fn renew(&self, context: &Context, group: GroupId, epoch: Epoch) -> bool {
         let is_newer = |table: &PlacementTable| table.map().group(group).is_none_or(|group| group.epoch > epoch);
         match self.refresh_unless(context, is_newer).await {

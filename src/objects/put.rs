@@ -1,7 +1,8 @@
 //! Publishing: the step that makes an object visible.
 //!
 //! # Invariants
-//! D2: every blob of the version has enough durable fragments (the write floor) before the command is sent.
+//! Every blob of the version has enough durable fragments (the write floor) before the command is sent. So the object
+//! survives a power failure right after the acknowledgement (D2 in docs/architecture.md).
 //! # Crash
 //! Before the command commits, the fragments are orphans and will be collected. After the commit, the version is
 //! visible and complete.

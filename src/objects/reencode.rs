@@ -4,9 +4,9 @@
 //! disk would destroy them. Once re-encoded in 4 + 2, they survive the loss of any two disks.
 //!
 //! # Invariants
-//! D6: the new blob has the bytes of the old one, whose digest was checked. D7: the new blob is durable with all of its
-//! fragments before it replaces the old one. Reads in progress continue: they read the old blob, or find the new one in
-//! the manifest.
+//! The new blob has the bytes of the old one, checked against the old digest (D6 in docs/architecture.md). The new blob
+//! is durable with all of its fragments before it replaces the old one (D7). Reads in progress continue: they read the
+//! old blob, or find the new one in the manifest.
 //! # Crash
 //! Until the command commits, the new blob is an orphan and will be collected. After the commit, the old one is
 //! garbage.
@@ -29,7 +29,8 @@ impl Objects {
         self.reencode_from(label, old, None).await
     }
 
-    /// Works like [`Objects::reencode`]. If the caller has the blob's bytes in `known`, the old fragments may be gone.
+    /// Works like [`Objects::reencode`], but takes the blob's bytes from `known` if it is given. The old fragments are
+    /// then not read, so this works even if they are lost.
     pub async fn reencode_from(
         &self,
         label: &Label,
@@ -37,7 +38,8 @@ impl Objects {
         known: Option<&[u8]>,
     ) -> Result<BlobPlace, ReencodeError> {
         let staged = self.0.stage_again(label, old, known).await?;
-        // Only used to find the shard: the command depends on no configuration.
+        // The scope is only used to find the shard. It has no configuration version, because the command does not
+        // depend on the bucket's configuration.
         let scope = KeyScope { bucket: label.bucket, key: label.key.clone(), ..KeyScope::default() };
         let (label, old, new) = (label.clone(), old.blob, staged.place.clone());
         let body = CommandBody::ReplaceBlob(Box::new(ReplaceBlob { label, old, new, ..ReplaceBlob::default() }));

@@ -25,8 +25,8 @@ pub struct RenameObject {
 }
 
 impl Objects {
-    /// Moves the latest version of a key to another key, atomically: at any time exactly one of the two keys has it.
-    /// The shard refuses keys that lie in different shards.
+    /// Moves the latest version of a key to another key, atomically: at any time exactly one of the two keys has the
+    /// version. Fails if the two keys lie in different shards.
     ///
     /// # Cancel safety
     /// Dropping the call loses only its reply.

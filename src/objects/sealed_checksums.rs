@@ -1,8 +1,8 @@
 //! Checksums of encrypted bodies.
 //!
 //! # Invariants
-//! X4: the row of an encrypted body contains no checksum value in clear text. Two CRC-64 values of a 16-byte body are
-//! enough to compute its bytes.
+//! The row of an encrypted body contains no checksum value in clear text, because checksums can reveal the plaintext
+//! (X4 in docs/architecture.md). For example, two CRC-64 values of a 16-byte body are enough to compute its bytes.
 
 use bytes::Bytes;
 use cairn_catalog::rows::{BodyFacts, Checksum, PartRow, SecretChecksums};
@@ -27,7 +27,7 @@ pub(crate) fn opened(facts: BodyFacts, key: &SealingKey) -> Result<BodyFacts, Da
     Ok(BodyFacts { checksums, crc64_xz, sealed_checksums: Bytes::new(), ..facts })
 }
 
-/// Decrypts the checksum values of a part. Without the key, the values of an encrypted part stay empty.
+/// Decrypts the checksum values of a part. Without the encryption key, the values of an encrypted part stay empty.
 pub fn decrypt_part_checksums(part: PartRow, key: Option<&SealingKey>) -> Result<PartRow, Damaged> {
     let Some(key) = key else { return Ok(part) };
     let salt = PartSalt::from_bytes(&part.encryption_salt).ok_or(Damaged)?;

@@ -61,7 +61,7 @@ impl Settings {
         self.inline_bytes
     }
 
-    /// Returns the length of a blob, unless memory is scarce.
+    /// Returns the usual length of a blob in bytes. Blobs are shorter while memory is scarce.
     pub fn blob_bytes(&self) -> u64 {
         self.blob_bytes
     }

@@ -14,8 +14,8 @@ pub struct UpdateRequest {
     pub target: UpdateTarget,
     /// Changes that take effect together.
     pub changes: Vec<VersionChange>,
-    /// If authorization depended on a specific version, this is that version. The shard then refuses to change any
-    /// other version.
+    /// The version that the caller was allowed to change, if the permission depends on the version. The shard then
+    /// refuses to change any other version.
     pub decided: Option<VersionOrder>,
 }
 
@@ -23,7 +23,7 @@ impl Objects {
     /// Changes a version in place and returns its id. Its body, ETag, id and last-modified time stay the same.
     ///
     /// # Cancel safety
-    /// If the future is dropped, only the reply is lost.
+    /// If the future is dropped, the command still runs to its end. Only the reply is lost.
     pub async fn update(&self, bucket: &BucketView, update: UpdateRequest) -> Result<Published, UpdateError> {
         let scope = bucket.key_scope(&update.key);
         let body = CommandBody::UpdateVersion(Box::new(UpdateVersion {

@@ -13,8 +13,8 @@ use crate::limits::RANDOM_TRIES;
 /// most choices need to look at only a few groups.
 pub struct PlacementTable {
     map: Arc<ClusterMap>,
-    /// Best first: the target geometry before smaller ones, and within a geometry, groups with a better spread over
-    /// zones.
+    /// The usable groups, best tier first. The target geometry comes before smaller ones. Within a geometry, groups
+    /// with a better spread over zones come first.
     tiers: Vec<Tier>,
 }
 
@@ -41,9 +41,11 @@ pub struct PlacementChoice<'a> {
 }
 
 impl PlacementTable {
-    /// Sorts the groups of `map` that may take new blobs. A group qualifies if it is not broken, has as many parity
-    /// fragments as the target, has no more data fragments than the target, and is spread over failure domains that are
-    /// at least as safe.
+    /// Sorts the groups of `map` that may take new blobs. A group qualifies if all of these hold:
+    ///
+    /// - it is not broken (see `ClusterMap::is_broken`);
+    /// - it has as many parity fragments as the target geometry, and no more data fragments;
+    /// - its kind of failure domain (disk, node or zone) is at least as large as the target's.
     ///
     /// A cluster of two nodes also has groups on a single node. These groups come last and are used while the other
     /// node is down.
@@ -80,8 +82,8 @@ impl PlacementTable {
     /// Among equally good groups, `random` picks two groups, and the one with more free space wins. `filled` returns
     /// how full a disk is, in percent. A group is as full as its fullest disk.
     ///
-    /// Groups in `exclude` are never chosen: the caller has tried them already. Returns `None` if too few domains are
-    /// up for any group.
+    /// Groups in `exclude` are never chosen: the caller has tried them already. Returns `None` if no group has enough
+    /// disks up.
     pub fn choose(
         &self,
         up: &dyn Fn(DiskId) -> bool,

@@ -57,7 +57,7 @@ record! {
         1 => pub id: DiskId,
         /// The node that the disk is mounted on.
         2 => pub node: NodeId,
-        /// Only used to give larger disks more groups than smaller ones.
+        /// The disk's size. It is only used to give larger disks more groups than smaller ones.
         3 => pub capacity_bytes: u64,
         4 => pub state: DiskState,
     }
@@ -67,7 +67,7 @@ record_enum! {
     /// The unit that fails as a whole. Spreading fragments over larger units is safer.
     pub enum FailureDomain {
         /// The fragments of a blob are on different disks of one node, so a failure of that node makes all of them
-        /// unavailable. Such a group is called "flagged": it is exempt from invariant P1.
+        /// unavailable. Such a group is called "flagged". It is exempt from invariant P1 in `docs/architecture.md`.
         1 => Disk,
         2 => Node,
         3 => Zone,
@@ -98,7 +98,7 @@ record! {
         3 => pub geometry: Geometry,
         /// The disks of fragment 0, 1, and so on.
         4 => pub disks: Vec<DiskId>,
-        /// The disks are in distinct domains of this kind.
+        /// The kind of failure domain. No two disks of the group are in the same domain of this kind.
         5 => pub domain: FailureDomain,
         /// Places that are still being filled, ordered by index.
         6 => pub filling: Vec<Filling>,
@@ -117,7 +117,7 @@ record! {
     #[derive(Copy, Eq)]
     pub struct Target without unknown {
         1 => pub geometry: Geometry,
-        /// The fragments of a blob lie in distinct domains of this kind.
+        /// The kind of failure domain. No two fragments of a blob lie in the same domain of this kind.
         2 => pub domain: FailureDomain,
     }
 }
@@ -132,8 +132,9 @@ record! {
         3 => pub disks: Vec<Disk>,
         4 => pub groups: Vec<PlacementGroup>,
         5 => pub target: Target,
-        /// New groups begin above this epoch. A restore sets it, because disks may remember the epochs of groups that
-        /// were made after the backup, and the ids of those groups are used again.
+        /// New groups start with an epoch above this one. It is set when the metadata is restored from a backup. Groups
+        /// that were made after the backup are then forgotten, and new groups reuse their ids. But disks may still
+        /// remember the epochs of the forgotten groups, and would refuse lower ones.
         6 => pub restored_epoch: Epoch,
     }
 }

@@ -16,7 +16,7 @@ use crate::cluster_map::{ClusterMap, PlacementGroup};
 pub struct Danger {
     /// Blobs that cannot be read now.
     pub unreadable: u64,
-    /// Counts of the readable blobs. The key is the number of fragments that a blob can still afford to lose.
+    /// The number of endangered but readable blobs, by how many more fragments they can afford to lose.
     pub can_lose: BTreeMap<u8, u64>,
     /// Places whose disks are up and lack fragments, or may lack some. The most endangered come first.
     pub places: Vec<PlaceToFill>,
@@ -38,10 +38,11 @@ pub struct PlaceToFill {
     pub blobs: u64,
 }
 
-/// Counts the blobs in danger while some disks are `missing`. `counts` has the counts of all shards.
+/// Counts the blobs in danger while some disks are `missing`. `counts` has the number of blobs per group, from all
+/// shards.
 ///
 /// While a lost place is being filled, all blobs of its group count as endangered, so the result is never too low.
-/// Returns `None` if the map is older than the counts and lacks a group.
+/// Returns `None` if `counts` names a group that is not in the map, which means that the map is too old.
 pub fn danger(map: &ClusterMap, missing: &dyn Fn(DiskId) -> bool, counts: &[GroupCount]) -> Option<Danger> {
     let mut survey = Survey { map, missing, danger: Danger::default(), places: BTreeMap::new() };
     map.groups.iter().for_each(|group| survey.add_filling(group));
@@ -86,7 +87,8 @@ impl Survey<'_> {
         }
     }
 
-    /// Returns the entry of a place, or `None` if its disk cannot be filled.
+    /// Returns the place's entry in `places`, and creates it if needed. Returns `None` if the place's disk is missing
+    /// or gone, because such a disk cannot be filled.
     fn place(&mut self, group: &PlacementGroup, index: FragmentIndex) -> Option<&mut PlaceToFill> {
         let disk = group.disks.get(usize::from(index.get())).copied()?;
         if (self.missing)(disk) || self.map.is_gone(disk) {

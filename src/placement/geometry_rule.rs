@@ -27,7 +27,8 @@ pub fn geometry_of(domains: usize) -> Option<Geometry> {
 /// Lists the fallback geometries that are used while too few domains are up for `target`, best first. They have the
 /// same parity, so their blobs survive as many losses.
 pub fn smaller_geometries(target: Geometry) -> Vec<Geometry> {
-    // For 8+4, skip the widths 7, 5 and 3. Their groups would enlarge the map and save little disk space.
+    // For 8+4, skip the geometries with 7, 5 and 3 data fragments. Their groups would enlarge the map and save little
+    // disk space.
     let widths: Vec<u8> = match target.data() {
         8 => vec![6, 4, 2, 1],
         data => (1..data).rev().collect(),
@@ -36,11 +37,12 @@ pub fn smaller_geometries(target: Geometry) -> Vec<Geometry> {
     widths.into_iter().map(smaller).collect()
 }
 
-/// Returns the best target for the disks of `map` that take writes, or `None` if there are no such disks.
+/// Returns the best target (geometry and kind of failure domain) for the disks of `map` that take writes. Returns
+/// `None` if there are no such disks.
 ///
-/// With a single node, each disk is a failure domain, and the groups are flagged. With more nodes, their number
-/// determines the geometry. The fragments of a blob then lie in distinct zones if there are enough zones. Otherwise
-/// they lie in distinct nodes, spread evenly over the zones.
+/// With a single node, each disk is a failure domain, so the groups do not survive the loss of the node. With more
+/// nodes, the number of nodes determines the geometry. The fragments of a blob then lie in distinct zones if there are
+/// enough zones. Otherwise they lie in distinct nodes, spread evenly over the zones.
 pub fn fitting_target(map: &ClusterMap) -> Option<Target> {
     let disks: Vec<_> = map.disks.iter().filter(|disk| map.takes_writes(disk.id)).collect();
     let nodes: Vec<_> = distinct(disks.iter().map(|disk| disk.node));

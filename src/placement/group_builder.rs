@@ -5,8 +5,8 @@
 //!
 //! 1. its zone has the fewest disks in the group;
 //! 2. it is in the fewest new groups relative to its capacity;
-//! 3. it shares the fewest new groups with the disks already chosen, so that all other disks help to rebuild a dead
-//!    one;
+//! 3. it shares the fewest new groups with the disks already chosen. So each disk shares groups with many others, and
+//!    all of them help to rebuild it when it dies;
 //! 4. a pseudorandom number.
 //!
 //! Spreading over zones has priority over balancing by capacity. As a result, a small zone may fill up early, but an
@@ -36,8 +36,9 @@ pub(crate) struct GroupBuilder<'a> {
     topology: &'a Topology,
     geometry: Geometry,
     role: GeometryRole,
-    /// The best spread over zones that a group can have ([`Topology::crowding`]). `loads`, `data_loads` and `shared`
-    /// count only groups with this spread. The other groups are chosen only while zones are down.
+    /// The number of a group's disks in its most crowded zone, if the group is spread as evenly as possible (see
+    /// [`Topology::crowding`]). `loads`, `data_loads` and `shared` count only groups with this best spread, because the
+    /// other groups get blobs only while zones are down.
     crowding_min: usize,
     /// For each disk, the number of new groups it is in. Existing groups are ignored, because the planner balances them
     /// by moving their places. The new groups must therefore be balanced on their own.
@@ -46,7 +47,7 @@ pub(crate) struct GroupBuilder<'a> {
     data_loads: Vec<u64>,
     /// For each pair of disks, the number of new groups that have both: one row per disk.
     shared: Vec<u32>,
-    /// The sets of domains that have a group.
+    /// The combinations of failure domains for which a group exists.
     covered: BTreeSet<Vec<Index>>,
     /// Number of groups, existing and new.
     count: u64,
@@ -80,7 +81,7 @@ impl<'a> GroupBuilder<'a> {
         }
     }
 
-    /// Returns the disks of each missing group.
+    /// Builds the groups that are still missing, and returns the disks of each.
     pub(crate) fn build(mut self) -> Vec<Vec<DiskId>> {
         let fragments = usize::from(self.geometry.fragments());
         if self.topology.domains.len() < fragments {
@@ -109,9 +110,9 @@ impl<'a> GroupBuilder<'a> {
         (self.role == GeometryRole::Smaller && enough && zone < self.topology.zone_count).then_some(zone)
     }
 
-    /// Gives every combination of domains a group, unless there are too many combinations. Stops when `wanted` groups
-    /// exist. If combinations are still uncovered then, some groups share a combination, and the planner later moves
-    /// their places to cover the rest.
+    /// Builds a group for each combination of domains that has none, unless there are too many combinations. Stops when
+    /// `wanted` groups exist. Some combinations may then still lack a group, because several existing groups share one
+    /// combination. The planner later moves places of those groups to the combinations that lack one.
     fn cover_all_domain_sets(&mut self, fragments: usize, wanted: u64) {
         let domains = self.topology.domains.len();
         if Combinations::count_of(domains, fragments) > SMALLER_GROUPS_MIN {

@@ -3,8 +3,8 @@
 //!
 //! # Invariants
 //! P1: the disks of a group are in distinct failure domains. Each group says whether its domains are disks, nodes or
-//! zones. Groups are never removed, and a given group id and epoch always refer to the same disks. The same map gives
-//! the same groups everywhere.
+//! zones. Groups are never removed, and a given group id and epoch always refer to the same disks. Building groups is
+//! deterministic: from the same map, every machine builds the same groups.
 //!
 //! # Limits
 //! [`limits`]: groups per disk and per geometry, how full the planner makes a disk.

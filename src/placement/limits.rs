@@ -1,17 +1,17 @@
 //! Limits on the number of placement groups, and the planner's thresholds for filling and balancing disks.
 
 /// Approximate number of groups of the target geometry per disk. With 64, up to 64 × (k + m − 1) other disks share the
-/// work of rebuilding a dead disk. Also, each place holds about 1/64 of a disk's data. These units are small enough to
-/// balance all disks to within 5 % of their capacity, even disks of a quarter of the usual size.
+/// work of rebuilding a dead disk. Also, each place holds about 1/64 of a disk's data. Places of that size are small
+/// enough to balance all disks to within 5 % of their capacity, even disks of a quarter of the usual size.
 pub const GROUPS_PER_DISK: u64 = 64;
 
 /// Approximate number of groups per disk for each smaller geometry. A few are enough, because they take writes only
 /// while domains are down.
 pub const SMALLER_GROUPS_PER_DISK: u64 = 4;
 
-/// If the failure domains can be combined in at most this many ways, every combination gets a group of each smaller
-/// geometry. Then there is a group without a dead disk whenever enough domains are up. If there are more combinations,
-/// at least this many groups exist.
+/// Minimum number of groups for each smaller geometry, if the failure domains can be combined in more ways than this.
+/// Otherwise, every combination of domains gets one group of each smaller geometry. Then there is a group without a
+/// dead disk whenever enough domains are up.
 pub const SMALLER_GROUPS_MIN: u64 = 256;
 
 /// Maximum number of groups that are built for one geometry. A group takes about 60 bytes in the map, which every
@@ -25,12 +25,13 @@ pub(crate) const RANDOM_TRIES: u64 = 8;
 /// compaction.
 pub const FILLED_MAX: f64 = 0.95;
 
-/// Two disks are evened out if their levels differ by more than this. 0.01 is one percent of the capacity. Estimates
-/// are less exact than that on a full disk, and moving data for them would never end.
+/// Two disks are evened out if their fill levels differ by more than this. 0.01 is one percent of the capacity. On a
+/// full disk, the planner's estimates are not more exact than that. With a lower threshold, it would move data forever
+/// because of its own estimation errors.
 pub const UNEVEN_MIN: f64 = 0.01;
 
-/// Nearly empty disks are evened out earlier: when they differ by this part of the fuller disk's data. So a new disk
-/// also gets its share of a cluster that is less than one percent full.
+/// The threshold for nearly empty disks: they are evened out when they differ by this fraction of the fuller disk's
+/// data. So a new disk gets its share even in a cluster that is less than one percent full.
 pub const UNEVEN_SHARE_MIN: f64 = 0.1;
 
 /// Nearly empty disks must also differ by this many bytes. Smaller differences arise from a few blobs by chance.

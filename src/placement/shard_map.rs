@@ -63,7 +63,7 @@ record! {
         2 => pub root_members: Vec<NodeId>,
         /// The data shards, ordered by range.
         3 => pub shards: Vec<ShardInfo>,
-        /// The metadata nodes over which the members of all shards are spread.
+        /// The metadata nodes that may hold members of shards. The members are spread over these nodes.
         4 => pub hosts: Vec<NodeId>,
     }
 }

@@ -6,7 +6,7 @@ use cairn_types::{DiskId, FragmentIndex, GroupId};
 
 use crate::cluster_map::{ClusterMap, FailureDomain, Filling, PlacementGroup};
 
-/// Fragments that were found only on disks where the map does not expect them.
+/// Counts the fragments that were found only on disks where the map does not expect them: by group, place and disk.
 #[derive(Default, Debug)]
 pub struct StrayFragments(BTreeMap<GroupId, BTreeMap<FragmentIndex, FragmentsByDisk>>);
 
@@ -17,13 +17,15 @@ impl StrayFragments {
         *self.0.entry(group).or_default().entry(index).or_default().entry(disk).or_default() += 1;
     }
 
-    /// Changes the map so that readers find the fragments. Each place goes to the disk with most of its stray
-    /// fragments, unless the group would then have two disks in one failure domain. All other disks that may have
-    /// fragments become former disks, even if they do not answer now (P3).
+    /// Changes the map so that readers find the stray fragments. Each place goes to the disk that has most of the
+    /// place's stray fragments. If the group would then have two disks in one failure domain, it keeps all its old
+    /// disks instead. All other disks that may have fragments become former disks, even if they do not answer now
+    /// (invariant P3).
     pub fn put_on(&self, map: &mut ClusterMap) {
         for (id, places) in &self.0 {
             let Some(before) = map.group(*id) else { continue };
-            // The epoch rises beyond `since`, so that fillers expect older blobs on the new disks too.
+            // Raise the epoch by two, so that it is above `since`. A filler assumes that a disk which got its place in
+            // the current epoch has no older blobs, but these disks do have some.
             let since = before.epoch.next();
             let mut group = PlacementGroup { epoch: since.next(), ..before.clone() };
             for (index, found) in places {
@@ -83,8 +85,9 @@ mod tests {
     use super::{ClusterMap, DiskId, FailureDomain, GroupId, PlacementGroup, StrayFragments};
     use crate::cluster_map::{Disk, Node};
 
-    /// Returns the holders of a place, the present disk first. The place was on disk 10, and its fragment is `found` on
-    /// another disk. The group's other place is on disk 20. Disks 20 and 21 share a node.
+    /// Returns the disks that may have a place's fragments after the correction, the present disk first. The place was
+    /// on disk 10, and its fragment turns up on the disk `found`. The group's other place is on disk 20. Disks 20 and
+    /// 21 share a node.
     fn holders_after(found: u64) -> Vec<u64> {
         let mut map = ClusterMap::default();
         for disk in [10, 20, 21, 30] {

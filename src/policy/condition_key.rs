@@ -1,8 +1,8 @@
 //! All condition keys that a policy may name.
 //!
 //! # Invariants
-//! Each key in this module has a value whenever AWS would give it one. A policy with any other key is refused, because
-//! a condition that never applies protects less than its author believes.
+//! Each condition key in this module has a value whenever AWS would give it one. A policy with any other condition key
+//! is refused, because a condition that never applies protects less than its author believes.
 
 use std::fmt;
 
@@ -69,12 +69,12 @@ pub enum Fact {
     /// The value of a header. A presigned URL or a form can give the value in a parameter or field instead.
     Header(&'static str),
     /// Information that no request to this server has, such as multi-factor authentication, a VPC or an AWS
-    /// organisation. The key is always absent, as on AWS for a request without that information.
+    /// organisation. The condition key is always absent, as on AWS for a request without that information.
     AlwaysAbsent,
 }
 
-/// The name of each key in lower case. Keys about one tag ([`Fact::has_tag`]) are followed by `/` and the key of the
-/// tag.
+/// The name of each condition key in lower case. In a policy, a name that refers to one tag ([`Fact::has_tag`]) is
+/// followed by `/` and the tag's key.
 const KEYS: &[(&str, Fact)] = &[
     ("aws:username", Fact::UserName),
     ("aws:userid", Fact::UserId),
@@ -191,7 +191,7 @@ impl ConditionKey {
 }
 
 impl Fact {
-    /// Returns whether the key must name one tag.
+    /// Returns whether the condition key must name one tag, as in `s3:ExistingObjectTag/team`.
     fn has_tag(self) -> bool {
         matches!(self, Self::PrincipalTag | Self::ExistingObjectTag | Self::RequestObjectTag)
     }

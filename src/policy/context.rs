@@ -47,11 +47,11 @@ impl From<String> for Value<'_> {
 /// The values of a condition key in one request.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub enum Values<'a> {
-    /// The request does not have the key.
+    /// The request has no value for the condition key.
     #[default]
     Absent,
     One(Value<'a>),
-    /// The key has a set of values, such as the keys of tags. An empty set counts as absent.
+    /// A set of values, for example the names of all tags in the request. An empty set counts as absent.
     Many(Vec<Value<'a>>),
 }
 
@@ -72,8 +72,8 @@ impl<'a> Values<'a> {
 /// Provides the values of condition keys for one request. Only keys that a policy names are asked for, so an
 /// implementation may compute expensive values on demand.
 pub trait RequestContext {
-    /// Returns the values of `key`, or [`Values::Absent`] if the request has none. The keys about the caller's name,
-    /// id, ARN, account and type are never asked for: they are taken from the [`Principal`].
+    /// Returns the values of `key`, or [`Values::Absent`] if the request has none. This method is never called for the
+    /// caller's name, id, ARN, account and type: those values are taken from the [`Principal`].
     fn values(&self, key: &ConditionKey) -> Values<'_>;
 }
 

@@ -15,8 +15,8 @@ pub const JSON_DEPTH_MAX: u8 = 8;
 /// Maximum number of statements in a policy. The shortest statement has about 75 bytes, so a bucket policy cannot hold
 /// more.
 pub const STATEMENTS_MAX: usize = 300;
-/// Maximum number of values in one element of a statement. A value takes at least three bytes. This limit keeps one
-/// list from filling the whole policy.
+/// Maximum number of values in one element of a statement. A value can be as short as three bytes, so the size limit of
+/// a policy alone would allow a much longer list.
 pub const VALUES_MAX: usize = 2_000;
 /// Maximum length of one value, in bytes. Enough for an ARN with a key of 1,024 bytes.
 pub const VALUE_BYTES_MAX: usize = 2_048;

@@ -7,7 +7,7 @@ use cairn_types::{AccountId, CanonicalId};
 pub enum Principal {
     /// The request carries no credentials.
     Anonymous,
-    /// An account itself, with one of its own keys.
+    /// An account itself and not one of its users. The request is signed with one of the account's own access keys.
     Account {
         /// The id that buckets and objects use for the account.
         id: CanonicalId,

@@ -48,7 +48,8 @@ pub(crate) fn is_public(policy: &Policy) -> bool {
     })
 }
 
-/// Condition keys about the caller or the caller's network, whose value the caller cannot choose.
+/// Condition keys that can restrict who the caller is, such as the caller's account or network. A statement that
+/// requires fixed values for one of them is not public.
 const CALLER_KEYS: &[&str] = &[
     "aws:principalaccount",
     "aws:principalarn",
@@ -71,8 +72,8 @@ fn restricts_callers(statement: &Statement) -> bool {
     statement.conditions.iter().any(|condition| CALLER_KEYS.contains(&condition.key.name()) && is_fixed(condition))
 }
 
-/// Returns whether a request must have one of certain fixed values to meet the condition. A condition that is also met
-/// without the key restricts nobody.
+/// Returns whether a request must have one of certain fixed values to meet the condition. Returns `false` if a request
+/// without the condition key also meets the condition, because that restricts nobody.
 fn is_fixed(condition: &Condition) -> bool {
     let Test::Compare { operator, comparison } = &condition.test else { return false };
     if operator.is_negated || operator.holds_without_key() {

@@ -1,4 +1,4 @@
-//! The result of one round of garbage collection.
+//! The result of one round (one pass over shards and disks) of the garbage collector.
 
 use std::collections::BTreeSet;
 
@@ -7,10 +7,10 @@ use cairn_types::DiskId;
 use crate::error::CollectError;
 use crate::limits::FAILURES_NAMED_MAX;
 
-/// The work that a round did, and its failures.
+/// The work that a round of garbage collection did, and its failures.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct CollectionReport {
-    /// Garbage rows of whole uploads or buckets that were split into one row per run ("unrolled").
+    /// Garbage rows that stood for an entire upload or bucket, and were split into one row per run ("unrolled").
     pub rows_unrolled: u64,
     /// Garbage runs that were deleted.
     pub runs: u64,
@@ -18,7 +18,7 @@ pub struct CollectionReport {
     pub run_bytes: u64,
     /// Fragments of garbage runs that disks were told to delete. Some of them never existed.
     pub fragments_deleted: u64,
-    /// Fragments that the sweep checked.
+    /// Fragments that the sweep (the search of the disks for unreferenced fragments) checked.
     pub fragments_swept: u64,
     /// Fragments that the sweep deleted.
     pub orphans_deleted: u64,
@@ -26,9 +26,10 @@ pub struct CollectionReport {
     pub orphan_bytes: u64,
     /// Fragments that were listed as missing, but were found on their disks and are now recorded as present.
     pub cleared: u64,
-    /// Garbage runs that were postponed to a later round, because a disk is busy or their group is unknown.
+    /// Garbage runs that were postponed to a later round, because a disk is busy or their placement group is not in the
+    /// map.
     pub runs_kept: u64,
-    /// Shards in which garbage waits for open reads.
+    /// Number of shards that keep some garbage for now, because reads in progress may still need it.
     pub shards_awaiting_readers: u64,
     /// Disks that were skipped because they are down or fenced. A later sweep finds the garbage that remains on them.
     pub disks_down: BTreeSet<DiskId>,

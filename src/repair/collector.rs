@@ -24,7 +24,7 @@ use crate::sweep;
 #[derive(Clone)]
 pub struct Collector(pub(crate) Arc<Core>);
 
-/// State that all rounds of a process share.
+/// The state of a `Collector` that lasts from one round of garbage collection to the next.
 pub(crate) struct Core {
     pub(crate) context: Context,
     pub(crate) client: MetadataClient,
@@ -34,9 +34,9 @@ pub(crate) struct Core {
 }
 
 impl Collector {
-    /// Creates a collector. It asks shards through `client` and disks through `services`, to which it passes newer
-    /// placement maps. It starts to work with [`Collector::run`], [`Collector::sweep_own_disks`] or
-    /// [`Collector::collect_once`].
+    /// Creates a collector. It calls shards through `client` and disks through `services`. Whenever it fetches the
+    /// placement map, it passes the map on to `services`. The collector does nothing until you call [`Collector::run`],
+    /// [`Collector::sweep_own_disks`] or [`Collector::collect_once`].
     pub fn new(
         context: Context,
         client: MetadataClient,
@@ -46,9 +46,14 @@ impl Collector {
         Self(Arc::new(Core { context, client, services, settings, progress: Mutex::default() }))
     }
 
-    /// Runs one complete round without a speed limit. The round unrolls garbage rows, sweeps every disk that is up,
-    /// corrects the rows of blobs with late fragments, and deletes all garbage that existed when the round began. If
-    /// there is garbage, the round takes at least as long as the grace period for readers.
+    /// Runs one complete round of garbage collection without a speed limit:
+    ///
+    /// 1. splits the garbage rows of uploads and buckets into one row per run;
+    /// 2. sweeps every disk that is up for unreferenced fragments;
+    /// 3. corrects the rows of blobs whose missing fragments have arrived late;
+    /// 4. deletes all garbage that existed when the round began.
+    ///
+    /// If there is garbage, the call takes at least as long as the setting `reader_grace`.
     ///
     /// # Cancel safety
     /// Dropping the future ends the round. The next round does the rest.

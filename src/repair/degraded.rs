@@ -5,7 +5,7 @@
 //! module asks the disks whether they have such fragments.
 //!
 //! # Invariants
-//! E8: a fragment is noted as present only after its disk has read the whole fragment back. Fragments that the disk
+//! E8: a fragment is recorded as present only after its disk has read the entire fragment back. Fragments that the disk
 //! knows to be damaged are not read again.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,8 +23,8 @@ use crate::limits::{DEGRADED_PER_PAGE, FRAGMENTS_PER_CALL, FRAGMENTS_PER_VERIFY}
 use crate::places::BlobGroup;
 use crate::round::{Round, unexpected_answer};
 
-/// Checks the degraded blobs of every shard. If `pages` is set, checks at most that many pages per shard, and the next
-/// call resumes where this one stopped.
+/// Checks the degraded blobs of every shard, and records those of their missing fragments that exist after all. If
+/// `pages` is set, checks at most that many pages per shard, and the next call resumes where this one stopped.
 pub(crate) async fn clear(round: &Round, pages: Option<u32>) -> CollectionReport {
     let mut collected = CollectionReport::default();
     let disks = round.disks();
@@ -79,7 +79,7 @@ struct Suspect {
     note: FragmentNote,
 }
 
-/// Returns the missing fragments of a page, grouped by the disk that should have them.
+/// Returns the fragments that `entries` list as missing, grouped by the disk that should have them.
 async fn suspects(
     round: &Round,
     entries: Vec<DegradedEntry>,

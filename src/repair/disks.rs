@@ -1,5 +1,5 @@
-//! Calls to disks. Each call has a deadline. A disk that does not answer counts as down for the rest of the current
-//! phase of the collection round, for example the sweep.
+//! The garbage collector's calls to disks. Each call has a deadline. A disk that does not answer counts as down until
+//! the current phase of the collector's work ends, for example the sweep.
 //!
 //! While a disk is down, the rows of garbage runs are deleted anyway, so the disk keeps their fragments. These
 //! fragments do not leak: once the disk is back, the sweep finds that no row references them and deletes them.
@@ -19,7 +19,7 @@ use crate::round::Round;
 
 pub(crate) type FragmentName = (BlobId, FragmentIndex);
 
-/// Calls disks during one phase of a round, and remembers which disks are down.
+/// Calls disks during one phase of a garbage collection round, and remembers which disks are down.
 pub(crate) struct Disks<'a> {
     round: &'a Round,
     down: Mutex<BTreeSet<DiskId>>,
@@ -46,7 +46,8 @@ impl<'a> Disks<'a> {
 
     /// Deletes fragments. When the call returns, the deletions are durable.
     pub(crate) async fn delete(&self, disk: DiskId, names: &[FragmentName]) -> Result<(), DiskFailure> {
-        // Every deletion passes here. A check at the start of the round is too early: a round can outlast a restore.
+        // Nothing may be deleted while a restore of the metadata is unfinished. Check that here, before every deletion,
+        // because a restore may have begun since the start of the round.
         self.round.check_may_delete().await.map_err(DiskFailure::Later)?;
         for some in names.chunks(FRAGMENTS_PER_CALL) {
             let call = |service: Arc<dyn FragmentService>, until| {

@@ -70,7 +70,7 @@ impl fmt::Display for DiskStep {
     }
 }
 
-/// Why a part of a round was not done. The next round tries it again.
+/// Why a part of a garbage collection round was not done. The next round tries that part again.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 pub enum CollectError {
     /// The shard map or the placement map could not be looked up.
@@ -100,7 +100,7 @@ pub enum CollectError {
     /// The blob's placement group is missing in the placement map, or the map has only an older epoch of the group.
     #[error("the placement map does not have group {group} at {epoch}")]
     UnknownGroup { group: GroupId, epoch: Epoch },
-    /// According to their labels, these fragments belong to no shard.
+    /// No shard is responsible for the bucket and object key in the labels of these fragments.
     #[error("no shard owns {fragments} fragments of disk {disk}")]
     NoOwner {
         disk: DiskId,
@@ -109,7 +109,7 @@ pub enum CollectError {
     },
     #[error("nothing is deleted after a restore until you run `cairn admin metadata finish-restore`")]
     UnfinishedRestore,
-    /// The round reached its time limit, or unrolling one row took too many steps.
+    /// The round reached its time limit, or splitting one garbage row took more than `UNROLL_STEPS_MAX` steps.
     #[error("the round reached its limit of time or steps; the next round goes on")]
     Deadline,
 }

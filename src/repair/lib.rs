@@ -12,11 +12,12 @@
 //! collector may be restarted at any time, and several may run at once.
 //!
 //! # Invariants
-//! D5: a fragment is deleted only in two cases. Either a garbage row holds its run, or the owning shard has confirmed
-//! that no run references its blob and none ever will. That confirmation must come after the fragment was listed. Age,
-//! clocks and remembered state never decide this. D7: a former disk keeps its fragments until the new disk has them
-//! all. D8: once writes have stopped, one complete round leaves no orphan on the disks that are up. E10: a garbage row
-//! waits for readers for one day at most, and never for a disk that is down.
+//! - D5: the last copy of a fragment is deleted only in two cases. Either a garbage row owns its run, or the blob's
+//!   shard has confirmed that no run references the blob and none ever will. That confirmation must come after the disk
+//!   has listed the fragment. Age, clocks and remembered state never decide this.
+//! - D7: a former disk keeps its fragments until the new disk has them all.
+//! - D8: once writes have stopped, one complete round of garbage collection leaves no orphan on the disks that are up.
+//! - E10: a garbage row waits for readers for one day at most, and never for a disk that is down.
 //!
 //! # Crash
 //! Fragments are deleted before the row that names them. After a crash at any point the row is still there, and the

@@ -24,7 +24,8 @@ pub const READER_GRACE_DEFAULT: Duration = Duration::from_secs(12);
 /// Longest time for which garbage waits for open reads.
 pub const READERS_AWAITED_MAX: Duration = Duration::from_secs(24 * 3_600);
 
-/// Interval at which each shard's log position is sampled. This is the precision of [`READERS_AWAITED_MAX`].
+/// Interval at which the collector notes each shard's log index. It tells the age of garbage from these notes, so this
+/// is the precision of [`READERS_AWAITED_MAX`].
 pub const AWAITED_MARK_SPACING: Duration = Duration::from_secs(3_600);
 
 /// Longest wait for the answer of a disk. A slower disk counts as down.
@@ -39,8 +40,8 @@ pub const OLDEST_READS_MAX: Duration = LEASE.saturating_add(SHARD_CALL_MAX);
 /// Garbage rows per query. Each row comes with the first blobs of its run, so an answer is about half a MiB.
 pub const GARBAGE_ROWS_PER_PAGE: u32 = 128;
 
-/// Maximum number of steps that one round spends on unrolling one row. The next round continues the work. The largest
-/// possible upload takes 157 steps.
+/// Maximum number of steps that one round of garbage collection spends on splitting one garbage row into rows of single
+/// runs. The next round continues the work. The largest possible upload takes 157 steps.
 pub const UNROLL_STEPS_MAX: u32 = 4_096;
 
 /// Fragments of garbage runs that are gathered in memory before they are deleted. The last run of a batch may exceed
@@ -72,19 +73,20 @@ pub const SWEEP_TURN_MAX: Duration = Duration::from_secs(24 * 3_600);
 /// Places that a node fills at the same time. Each reads from other disks of its group.
 pub const FILLS_AT_ONCE: usize = 4;
 
-/// Places that are tried again at the same time while others wait for their first attempt. So places with blobs that
-/// cannot be rebuilt never take all tasks.
+/// Maximum number of places that a node tries again while other places wait for their first attempt. It is below
+/// `FILLS_AT_ONCE`, so places whose blobs cannot be rebuilt never occupy all filling tasks.
 pub const RETRIES_AT_ONCE: usize = FILLS_AT_ONCE / 2;
 
-/// Time for which a node works on a place before it gives way to more endangered places. Each new attempt reads the
-/// lists from their beginning.
+/// Minimum time for which a node works on a place before it switches to more endangered places. Switching is costly,
+/// because each new attempt reads the disks' fragment lists from the beginning.
 pub const FILL_TURN_MIN: Duration = Duration::from_secs(60);
 
-/// Newest versions of a key that are searched for the one with a blob that cannot be rebuilt.
+/// Number of an object's newest versions that are searched to find the version that owns a lost blob. The check after a
+/// restore also uses it as its page size when it lists versions.
 pub const VERSIONS_SEARCHED_MAX: u32 = 100;
 
-/// Fragments that are written again at the same time in one place. Each keeps its whole fragment in memory, and a
-/// window of the others.
+/// Fragments that are rebuilt at the same time in one place. Each rebuild keeps the entire new fragment in memory, and
+/// `RESTORE_STRIPES` stripes of the fragments that it reads.
 pub const RESTORES_AT_ONCE: usize = 2;
 
 /// Stripes that are read from the other disks at once: 1 MiB of each fragment.
@@ -99,8 +101,8 @@ pub const FILL_RETRY: Duration = Duration::from_secs(10);
 /// Longest wait for the answer to a report. A timeout is harmless, because the next report repeats the information.
 pub const REPORT_WAIT_MAX: Duration = Duration::from_secs(5);
 
-/// Time between two plans of the healer. It is short enough that operators see the number of endangered blobs within 10
-/// s of a failure.
+/// Time between two plans of the healer. It is short enough that operators see the number of endangered blobs within
+/// ten seconds of a failure.
 pub const HEAL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Longest time for one plan: longer than an election.
@@ -129,14 +131,16 @@ pub const RATE_WINDOW: Duration = Duration::from_secs(60);
 /// Runs per query when all blobs are compared with the disks.
 pub const RUNS_PER_PAGE: u32 = 256;
 
-/// One step of the check after a restore ends when it has seen this many unreadable blobs. They stay in memory, and
-/// each step that has some lists all disks once.
+/// After a metadata restore, a check compares the metadata with the disks, step by step. A step ends when it has seen
+/// this many unreadable blobs. The limit bounds the memory for these blobs. It is high because every step with
+/// unreadable blobs lists all disks once.
 pub const UNREADABLE_PER_STEP_MAX: usize = 20_000;
 
-/// The same limit in bytes. A step may have to copy them all, which takes a quarter of an hour at 20 MB/s.
+/// Like `UNREADABLE_PER_STEP_MAX`, but in bytes of the unreadable blobs. A step may have to copy all these bytes, which
+/// takes a quarter of an hour at 20 MB/s.
 pub const UNREADABLE_BYTES_PER_STEP_MAX: u64 = 16 << 30;
 
-/// Time after which a step of that check takes no further runs.
+/// Time after which a step of the check after a restore stops looking at further runs.
 pub const CHECK_STEP_TIME: Duration = Duration::from_secs(600);
 
 /// Longest search of whole buckets for renamed objects, in a step of that check. The search also leaves this much time

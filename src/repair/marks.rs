@@ -11,15 +11,15 @@ use crate::limits::SHARD_CALL_MAX;
 /// Notes lost fragments in the catalog, so that the number of blobs below full redundancy is exact.
 ///
 /// # Invariants
-/// E8: a lost fragment counts only if a version or a part holds its blob. The shard decides this.
+/// E8: a lost fragment counts only if its blob belongs to a version or a part. The shard decides this.
 pub struct DegradedMarks {
     context: Context,
     client: MetadataClient,
 }
 
 impl DegradedMarks {
-    /// Creates a reporter that sends its notes through `client`. The notes need no session, because repeating one
-    /// changes nothing.
+    /// Creates a reporter that sends its commands through `client`. It needs no session to recognise retries, because
+    /// marking a fragment as lost twice changes nothing.
     pub fn new(context: Context, client: MetadataClient) -> Self {
         Self { context, client }
     }

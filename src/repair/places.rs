@@ -13,7 +13,7 @@ use parking_lot::RwLock;
 use crate::collector::Core;
 use crate::error::CollectError;
 
-/// The placement map that a round uses.
+/// The placement map that a round of garbage collection uses. It may be replaced by a newer one during the round.
 pub(crate) struct Places {
     map: RwLock<Arc<ClusterMap>>,
 }
@@ -64,8 +64,8 @@ impl Places {
         disks.filter(|(disk, _)| is_not_gone(&map, *disk)).collect()
     }
 
-    /// Returns all disks that may have fragments of a blob. While a place is being filled, these are its present disk and
-    /// the former ones.
+    /// Returns all disks that may have fragments of a blob. For a place that is being filled, that includes the present
+    /// disk and the former ones.
     pub(crate) fn holders(&self, blob_group: BlobGroup) -> Vec<(DiskId, FragmentIndex)> {
         let map = self.map.read();
         let Some(group) = map.group(blob_group.group) else { return Vec::new() };
@@ -102,8 +102,8 @@ impl Places {
         Ok(())
     }
 
-    /// Returns the disk that now holds the fragment's place. Returns `None` if that is still `disk`, if the new disk is
-    /// gone, or if the place is not whole yet.
+    /// Returns the disk that has taken over the place of `found`, a fragment on `disk`. Returns `None` if `disk` still
+    /// has the place, if the new disk is gone, or if the new disk is still filling the place.
     pub(crate) fn successor(&self, disk: DiskId, found: &FoundFragment) -> Option<DiskId> {
         let map = self.map.read();
         let group = map.group(found.group.0)?;

@@ -1,4 +1,4 @@
-//! State that is shared by all phases of one garbage collection round.
+//! State that is shared by all phases of one round of garbage collection. A round is one pass over the shards or disks.
 
 use std::sync::Arc;
 
@@ -48,7 +48,8 @@ impl Round {
         if self.core.context.clock.now() < self.deadline { Ok(()) } else { Err(CollectError::Deadline) }
     }
 
-    /// Fails while a restore is unfinished. Until then, orphans are the only trace of the writes after the backup.
+    /// Fails while a restore of the metadata is unfinished. The restored metadata does not know the blobs that were
+    /// written after the backup. Their fragments look like orphans, but may be the only copy of the data.
     pub(crate) async fn check_may_delete(&self) -> Result<(), CollectError> {
         match self.core.client.has_unfinished_restore(self.call_deadline()).await {
             Ok(false) => Ok(()),

@@ -4,7 +4,7 @@
 //! cluster. The other runs on every storage node and sweeps the disks of that node.
 //!
 //! # Cancel safety
-//! Shutdown cancels a turn at any point.
+//! Shutdown may cancel either loop at any point. That is safe, because every step may be repeated.
 
 use std::time::Duration;
 
@@ -50,8 +50,9 @@ impl Collector {
         }
     }
 
-    /// Collects the garbage that an earlier turn saw. Does so only after `reader_grace` has passed, so that sessions
-    /// have had time to report the open reads that may still need this garbage.
+    /// Runs one pass of the garbage loop. It deletes only the garbage in the snapshot `earlier`, which a previous pass
+    /// took, and only once that snapshot is older than `reader_grace`. So sessions have had time to report the open
+    /// reads that may still need this garbage. The pass then leaves a new snapshot in `earlier`.
     async fn garbage_turn(&self, earlier: &mut Option<GarbageSnapshot>) -> CollectionReport {
         let round = match self.begin(GARBAGE_TURN_MAX).await {
             Ok(round) => round,

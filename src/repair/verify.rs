@@ -28,8 +28,8 @@ pub struct VerifiedRedundancy {
     pub blobs: u64,
     /// Blobs that cannot be read now.
     pub unreadable: u64,
-    /// Counts of the readable blobs below full redundancy. The key is the number of fragments that a blob can still
-    /// afford to lose.
+    /// Counts of the readable blobs below full redundancy. The map's key is the number of fragments that a blob can
+    /// still afford to lose.
     pub can_lose: BTreeMap<u8, u64>,
     /// Disks that did not answer. Their fragments count as lost.
     pub disks_down: BTreeSet<DiskId>,
@@ -72,7 +72,8 @@ impl Collector {
     }
 }
 
-/// Adds the blobs of one page to the result.
+/// Asks the disks which fragments of `blobs` they have, and adds the counts to `verified`. Lost fragments that the
+/// catalog does not know about yet are recorded there.
 async fn count(
     round: &Round,
     disks: &Disks<'_>,

@@ -1,7 +1,8 @@
 //! Bounds the unfinished TLS handshakes of a server, without letting strangers keep other clients out.
 //!
-//! A new handshake always begins. If there are too many, the source with the most loses its oldest one. A real client
-//! finishes within milliseconds, so the handshakes that are dropped are those of clients that stall.
+//! A new handshake always begins. At the limit, the server finds the source address with the most unfinished
+//! handshakes, and ends the oldest of them. A real client finishes within milliseconds, so the handshakes that are
+//! dropped are those of clients that stall.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -46,7 +47,7 @@ impl Handshakes {
 }
 
 impl HandshakePermit<'_> {
-    /// Resolves when the handshake must end, because another one needs its place.
+    /// Resolves when this handshake must end, because a new handshake has displaced it at the limit `HANDSHAKES_MAX`.
     pub(crate) async fn withdrawn(&mut self) {
         let _ = (&mut self.withdrawal).await;
     }

@@ -5,9 +5,8 @@
 //! use their own clocks and randomness. Services are independent of the transport: they implement [`Handler`] to answer
 //! calls and use [`Transport`] to make them.
 //!
-//! # Invariants
-//! L3: no call outlives its deadline. A failure says whether the call may have taken effect: [`CallError`].
-//! X7: a handler only sees calls that the certificate of the caller allows: [`Security`].
+//! No call outlives its deadline (L3 in `docs/architecture.md`). A [`CallError`] says whether the call may have taken
+//! effect. [`Security`] ensures that a handler only sees calls that the caller's certificate allows (X7).
 //!
 //! # Limits
 //! `limits.rs`: message sizes, connections per peer, bytes being received per process.

@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
-/// Largest head: a shard's answer with a complete manifest, or one Raft message.
+/// Largest head of a `Message`. It must fit a shard's answer with a complete manifest, or one Raft message.
 pub const HEAD_BYTES_MAX: usize = 8 << 20;
 
 /// Largest payload: one fragment of the largest blob in the narrowest geometry (64 MiB with a single data fragment),
 /// plus some headroom.
 pub const PAYLOAD_BYTES_MAX: usize = 65 << 20;
 
-/// Largest message over gRPC, envelope included: control calls carry heads and small payloads.
+/// Largest message over gRPC, including the protobuf fields around it. A control call has a head and only a small
+/// payload.
 pub const CONTROL_BYTES_MAX: usize = 2 * HEAD_BYTES_MAX;
 
 /// Longest timeout that a caller may request. Longer timeouts are clamped to this value.
@@ -18,7 +19,7 @@ pub const CALL_WAIT_MAX: Duration = Duration::from_secs(3_600);
 /// Pause after a failed `accept`. If the process has run out of file descriptors, an immediate retry would fail too.
 pub(crate) const ACCEPT_PAUSE: Duration = Duration::from_millis(20);
 
-/// Connections of a process to one peer for control calls; further calls wait in line.
+/// Maximum number of HTTP connections from a process to one peer for control calls. Further calls wait in line.
 pub const CONNECTIONS_FOR_CONTROL_MAX: usize = 32;
 
 /// Connections of a process to one peer for each of its disks; further calls wait in line. Enough to keep a disk busy.
@@ -37,8 +38,8 @@ pub const SMALL_CALL_BYTES_MAX: u64 = 4 << 10;
 /// Shorter payloads would gain nothing, because the journal copies them anyway.
 pub const ALIGNED_PAYLOAD_BYTES_MIN: usize = 64 << 10;
 
-/// Length of one aligned buffer. It is large enough for the cells of one read window, and small enough that a partly
-/// filled last buffer wastes little memory.
+/// Length of one aligned buffer. It is large enough for the cells of one read window (up to 1 MiB of an object), and
+/// small enough that a partly filled last buffer wastes little memory.
 pub const RECEIVE_BUFFER_BYTES: usize = 1 << 20;
 
 /// Bytes of free aligned buffers that a client or a server keeps for later payloads.
@@ -54,17 +55,21 @@ pub const CONNECT_WAIT_MAX: Duration = Duration::from_secs(2);
 /// Longest wait for the TLS handshake of a client. Our own clients give up earlier, after [`CONNECT_WAIT_MAX`].
 pub const HANDSHAKE_WAIT_MAX: Duration = Duration::from_secs(3);
 
-/// Unfinished TLS handshakes of a server. Strangers can begin them, and each takes up to 128 KiB of memory.
+/// Maximum number of unfinished TLS handshakes of a server. Anybody can begin a handshake, and each takes up to 128 KiB
+/// of memory.
 pub const HANDSHAKES_MAX: usize = 1_024;
 
-/// Connections that the holder of a revoked certificate or a removed name may open. They let it learn the reason.
+/// Maximum number of connections from one peer whose certificate was revoked or whose node was removed. A few
+/// connections are allowed, so that the peer can learn why it is refused.
 pub(crate) const REFUSED_CONNECTIONS_MAX: usize = 16;
 
-/// A gRPC server checks its client after each of these steps, and closes the connection when two checks in a row fail.
-/// So a refused client has about 50 small calls to learn the reason.
+/// Each time a gRPC server has received this many bytes on a connection, it checks whether the client is still trusted.
+/// It closes the connection when two checks in a row fail. So a refused client has about 50 small calls to learn why it
+/// is refused.
 pub(crate) const TRUST_CHECK_BYTES: usize = 8 << 10;
 
-/// Peers for which a gRPC client keeps a connection. Restarted pods leave old IP addresses behind.
+/// Maximum number of peers for which a gRPC client keeps a connection. A restarted Kubernetes pod gets a new IP
+/// address, so without a limit the entries for old addresses would pile up.
 pub(crate) const CONTROL_PEERS_MAX: usize = 512;
 
 /// In each interval, at most `WARNINGS_MAX` different warnings about refused peers are logged.

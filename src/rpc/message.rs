@@ -11,7 +11,7 @@ pub type Method = &'static str;
 /// A request or an answer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Message {
-    /// Encoded by the service.
+    /// The arguments or the result of the call, in the service's own encoding.
     pub head: Bytes,
     /// Raw bytes that are sent without encoding. They are kept as separate pieces to avoid copying.
     pub payload: Vec<Bytes>,

@@ -30,7 +30,8 @@ impl Peer {
         Self { address, name: ExpectedName::Exactly(name.into()) }
     }
 
-    /// Describes a first contact, whose name is still unknown.
+    /// Returns a peer whose certificate may have any name. Used for an address from the settings, where the name is not
+    /// known yet.
     pub fn contact(address: Address) -> Self {
         Self { address, name: ExpectedName::Any }
     }
@@ -48,7 +49,7 @@ impl Display for Peer {
     }
 }
 
-/// One row of the table of rights.
+/// States which roles may call one method.
 pub struct MethodRight {
     pub method: Method,
     /// The roles that may call the method.
@@ -66,7 +67,8 @@ struct MutualTls {
     credentials: Credentials,
     rights: &'static [MethodRight],
     handshakes: Handshakes,
-    /// Counts the connections of each holder that was already refused when it connected.
+    /// Limits the connections of each peer whose certificate was already refused when it connected. Each such
+    /// connection holds one permit of the peer's semaphore.
     refused_connections: Mutex<BTreeMap<Identity, Arc<Semaphore>>>,
     warnings: Mutex<RecentWarnings>,
 }
@@ -80,7 +82,7 @@ impl Security {
     /// Plain connections on which every call is allowed. For the simulator, and for measuring the cost of TLS.
     pub const NONE: Self = Self(None);
 
-    /// Returns mutual TLS. A method without a row in `rights` is refused.
+    /// Protects connections with mutual TLS. A method without an entry in `rights` is refused.
     pub fn tls(clock: Clock, credentials: Credentials, rights: &'static [MethodRight]) -> Self {
         let warnings = Mutex::new(RecentWarnings { since: clock.now(), texts: BTreeSet::new() });
         let (handshakes, refused_connections) = (Handshakes::default(), Mutex::default());
@@ -139,7 +141,8 @@ impl Security {
 }
 
 impl MutualTls {
-    /// Counts a connection of a refused holder. Returns `None` if the holder has too many.
+    /// Counts a connection of a peer whose certificate is refused. The connection counts until the returned permit is
+    /// dropped. Returns `None` if the peer already has `REFUSED_CONNECTIONS_MAX` such connections.
     fn count_refused(&self, holder: &Identity) -> Option<OwnedSemaphorePermit> {
         let mut all = self.refused_connections.lock();
         let permits = all.entry(holder.clone()).or_insert_with(|| Arc::new(Semaphore::new(REFUSED_CONNECTIONS_MAX)));
@@ -152,7 +155,8 @@ impl MutualTls {
         Failure::plain(ErrorKind::Denied, text)
     }
 
-    /// Logs a warning, unless it was logged recently. A refused process tries again many times a second.
+    /// Logs a warning, unless it was logged recently. A refused process tries again many times a second, and would
+    /// otherwise flood the log.
     fn warn(&self, text: String) {
         let (now, mut recent) = (self.clock.now(), self.warnings.lock());
         if now >= recent.since + WARNING_INTERVAL {
@@ -169,7 +173,8 @@ fn untrusted(error: &io::Error) -> Option<&Untrusted> {
     error.get_ref()?.downcast_ref()
 }
 
-/// Returns the failure of a call whose connection failed because of the server's certificate.
+/// Converts a connection error into a `Failure`, if the error means that the server's certificate was refused. Returns
+/// `None` for all other errors.
 pub(crate) fn refused_server(error: &io::Error) -> Option<Failure> {
     untrusted(error).map(|reason| Failure::plain(ErrorKind::Denied, format!("the server is refused: {reason}")))
 }
@@ -181,7 +186,7 @@ pub struct Caller(Option<Arc<CertifiedCaller>>);
 struct CertifiedCaller {
     peer: CertifiedPeer,
     tls: Arc<MutualTls>,
-    /// Set if the caller was already refused when it connected.
+    /// The permit from `count_refused`. Set only if the caller was already refused when it connected.
     refused: Option<OwnedSemaphorePermit>,
 }
 

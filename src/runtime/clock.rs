@@ -31,7 +31,8 @@ pub struct Clock(Arc<Shared>);
 
 struct Shared {
     wall: Arc<dyn WallClock>,
-    /// The time of the first call of [`Clock::sleep_about`]. Shared wake-ups are counted from here.
+    /// The time of the first call of [`Clock::sleep_about`]. That method wakes up at multiples of `WAKE_UP_INTERVAL`
+    /// after this time.
     origin: OnceLock<Instant>,
 }
 
@@ -63,8 +64,9 @@ impl Clock {
         tokio::time::sleep(duration).await;
     }
 
-    /// Sleeps between two rounds of a periodic task. The end is rounded to the nearest multiple of
-    /// [`WAKE_UP_INTERVAL`], so that all such tasks wake up together: waking a thread costs more than most of them do.
+    /// Sleeps for about `duration`, between two runs of a periodic task. The end is rounded to the nearest multiple of
+    /// [`WAKE_UP_INTERVAL`], so that all periodic tasks wake up together. This saves CPU time, because waking a thread
+    /// costs more than the work of most of these tasks.
     ///
     /// # Cancel safety
     /// Cancel-safe.

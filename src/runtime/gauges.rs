@@ -5,10 +5,10 @@ use std::sync::{Arc, OnceLock, Weak};
 
 use parking_lot::Mutex;
 
-/// Adds the samples of one owner. Returns `false` once the owner is gone.
+/// Adds the samples of one object that was passed to `register`. Returns `false` once that object has been dropped.
 type Reader = Box<dyn Fn(&mut Samples) -> bool + Send>;
 
-/// Unset in simulations, where nobody reads gauges.
+/// All registered readers. Unset in simulations, where nobody reads gauges.
 static READERS: OnceLock<Mutex<Vec<Reader>>> = OnceLock::new();
 
 /// The present value of a metric for one set of labels.
@@ -41,7 +41,8 @@ pub fn register<T: Send + Sync + 'static>(owner: &Arc<T>, read: impl Fn(&T, &mut
     readers.lock().push(Box::new(move |samples| owner.upgrade().map(|owner| read(&owner, samples)).is_some()));
 }
 
-/// Shows a limit and its use. `docs/metrics.md` lists the names.
+/// Registers two gauges for the limit `name`: its capacity, and how much of it is used. `docs/metrics.md` lists the
+/// names.
 pub fn limit<T: Send + Sync + 'static>(
     name: &'static str,
     capacity: u64,
@@ -59,7 +60,8 @@ pub fn read() -> Samples {
     static SCRAPE: Mutex<()> = Mutex::new(());
     let mut samples = Samples::default();
     let Some(readers) = READERS.get() else { return samples };
-    // Readers take their owners' locks, and an owner may register under such a lock. So the list is unlocked meanwhile.
+    // A reader may take a lock of its owner, and an owner may call `register` while it holds that lock. To avoid a
+    // deadlock, take the readers out of the list, and run them without the list's lock.
     let _one_at_a_time = SCRAPE.lock();
     let mut taken = std::mem::take(&mut *readers.lock());
     taken.retain(|read| read(&mut samples));

@@ -13,7 +13,7 @@ pub const WAKE_UP_INTERVAL: Duration = Duration::from_millis(500);
 /// while a sync runs. More threads would only cost memory.
 pub const DISK_THREADS: usize = 8;
 /// Threads of one disk for writes and syncs. They are separate, so that no acknowledgement waits behind reads. One is
-/// enough, because a journal writes one flush at a time.
+/// enough, because a journal starts its next write only after the last one is synced.
 pub const DISK_WRITE_THREADS: usize = 1;
 /// Capacity of the queue of each of a disk's two thread pools. Further callers wait.
 pub const DISK_QUEUE_MAX: usize = 1_024;
@@ -40,7 +40,8 @@ pub const BUFFER_BYTES_MAX: usize = 8 * 1024 * 1024;
 /// first be copied into aligned memory.
 pub const DISK_POOL_BYTES: usize = 16 * 1024 * 1024;
 
-/// Host names that are being resolved at once. Each takes a thread, and a process has one name for each of its peers.
+/// Maximum number of host names that are being resolved at once. Each lookup takes a thread. The limit is high because
+/// a process has one name for each of its peers.
 pub const NAME_LOOKUPS_MAX: usize = 1_024;
 /// If a host name has several IP addresses, the next one is tried after this time without an answer (RFC 8305).
 pub const NEXT_IP_AFTER: Duration = Duration::from_millis(250);

@@ -30,8 +30,9 @@ pub trait Listener: Send + Sync + 'static {
 
     /// Ignores attempts to connect from now on. Established connections can still be accepted.
     ///
-    /// Closing a listener resets the connections that wait to be accepted, and their clients may have sent a request
-    /// already. An ignored client has sent nothing yet. Its next attempt is refused, so it can safely go elsewhere.
+    /// Call this some time before the listener is closed. Closing resets the connections that wait to be accepted, and
+    /// their clients may have sent a request already. An ignored client has sent nothing yet. Its next attempt to
+    /// connect is refused once the listener is closed, so it can safely go to another server.
     fn ignore_new_clients(&self) -> io::Result<()> {
         Err(io::ErrorKind::Unsupported.into())
     }

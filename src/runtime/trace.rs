@@ -1,11 +1,11 @@
 //! Traces: one tree of timed steps (spans) for a request, across tasks and processes.
 //!
 //! A thread-local names the current span while a traced future is polled. A new task belongs to a trace only if its
-//! future is wrapped by [`inherit`]. So a shared task, such as a pooled connection, never sticks to one request.
+//! future is wrapped by [`inherit`]. So a task that serves many requests, such as a pooled connection, does not become
+//! part of the trace of the request that spawned it.
 //!
-//! # Invariants
-//! Outside of a trace, a [`Span`] allocates nothing and reads neither the clock nor randomness. Ending a span never
-//! waits: if the queue is full, the span is counted as lost.
+//! # Invariants Outside of a trace, a [`Span`] allocates nothing and reads neither the clock nor randomness. Ending a
+//! span never waits: if the queue of ended spans is full, the span is counted as lost.
 
 use std::cell::Cell;
 use std::fmt;
@@ -36,7 +36,8 @@ struct Tracer {
     lost: Counter,
 }
 
-/// Turns tracing on for this process. A request without a `traceparent` is traced with probability `ratio`.
+/// Turns tracing on for this process. A request without a `traceparent` is traced with probability `ratio`. Each span
+/// is sent to `ended` when it ends.
 pub fn enable(context: &Context, ratio: f64, ended: mpsc::Sender<Box<SpanData>>) {
     let lost = metrics::counter!("cairn_trace_lost_spans_total");
     TRACER.get_or_init(|| Tracer {
@@ -85,7 +86,7 @@ impl Parent {
     }
 }
 
-/// The numbers are those of OpenTelemetry.
+/// The kind of a span, with the numbers that OpenTelemetry uses.
 #[derive(Clone, Copy, Debug)]
 pub enum SpanKind {
     Internal = 1,
@@ -116,8 +117,8 @@ pub struct SpanData {
 pub struct Span(Option<Box<SpanData>>);
 
 impl Span {
-    /// Begins the span of a client's request. A valid `traceparent` decides whether the request is traced. Otherwise
-    /// chance decides.
+    /// Begins the span of a client's request. A valid `traceparent` decides whether the request is traced. Without one,
+    /// the request is traced with the probability that was passed to `enable`.
     pub fn request<'a>(name: &str, traceparent: impl FnOnce() -> Option<&'a str>) -> Self {
         let Some(tracer) = TRACER.get() else { return Self(None) };
         match traceparent().and_then(Parent::parse) {

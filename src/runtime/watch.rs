@@ -146,7 +146,8 @@ impl<T> Receiver<T> {
 }
 
 impl<T> Shared<T> {
-    /// Uses a recursive lock: a thread that borrows the value may borrow it again while a sender waits.
+    /// Borrows the value. The lock is taken recursively, so a thread that already borrows the value may borrow it
+    /// again, even while a sender waits.
     fn look(&self) -> Ref<'_, T> {
         Ref(self.value.read_recursive())
     }

@@ -7,14 +7,14 @@ use crate::query::Query;
 
 /// Method, target and headers of one request, as received.
 ///
-/// The path is kept encoded, because signatures cover the encoded path. Keys are decoded from it exactly once.
+/// The path is kept encoded, because signatures cover the encoded path. The object key is decoded from it exactly once.
 #[derive(Clone, Copy, Debug)]
 pub struct RequestHead<'a> {
     pub method: &'a Method,
     /// Host and port from the request line (`GET http://host/b`) or from HTTP/2's `:authority`. Usually only the `Host`
     /// header has them.
     pub authority: Option<&'a str>,
-    /// Percent-encoded as sent.
+    /// The path, still percent-encoded as the client sent it.
     pub path: &'a str,
     /// The text after the first `?`, as sent.
     pub query: Option<&'a str>,

@@ -9,8 +9,8 @@
 //!
 //! # Invariants
 //!
-//! X1: a bad input gets its exact error code. A client is told if we cannot do what it asks for. X2: no input causes a
-//! panic, and every input has a limit ([`limits`]).
+//! A bad input gets its exact error code, and a request for an unsupported feature gets an error too (invariant X1 in
+//! `docs/architecture.md`). No input causes a panic, and every input has a limit in [`limits`] (X2).
 //!
 //! # Not here
 //!

@@ -20,9 +20,10 @@ pub const PUT_BYTES_MAX: u64 = 5 * GIB;
 pub const PART_BYTES_MIN: u64 = 5 * MIB;
 /// Largest source of one `CopyObject` (S3's limit).
 pub const COPY_BYTES_MAX: u64 = 5 * GIB;
-/// User metadata of an object, names and values together (S3's limit).
+/// Total size of the names and values in an object's user metadata (S3's limit).
 pub const USER_METADATA_BYTES_MAX: usize = 2 * KIB as usize;
-/// Headers of a request, names and values together (S3's limit). Larger ones get `RequestHeaderSectionTooLarge`.
+/// Total size of the names and values in a request's headers (S3's limit). A request above this limit gets
+/// `RequestHeaderSectionTooLarge`.
 pub const HEADER_SECTION_BYTES_MAX: usize = 8 * KIB as usize;
 /// Parameters in one query string. No operation of S3 has more than about twelve, and signatures add eight.
 pub const QUERY_PARAMETERS_MAX: usize = 64;
@@ -33,22 +34,22 @@ pub const CONDITION_ETAGS_MAX: usize = 64;
 pub const OBJECT_TAGS_MAX: usize = 10;
 /// Tags of a bucket (S3's limit).
 pub const BUCKET_TAGS_MAX: usize = 50;
-/// Key of a tag, in UTF-16 code units (S3's limit).
+/// Length of a tag's key, in UTF-16 code units (S3's limit).
 pub const TAG_KEY_UNITS_MAX: usize = 128;
-/// Value of a tag, in UTF-16 code units (S3's limit).
+/// Length of a tag's value, in UTF-16 code units (S3's limit).
 pub const TAG_VALUE_UNITS_MAX: usize = 256;
 /// Tags that the parser reads from one document before it gives up with `MalformedXML`. The much lower limits per
 /// bucket and per object are checked afterwards and have their own error.
 pub const TAG_ELEMENTS_MAX: usize = 1_000;
 /// Prefixes that a bucket excludes from versioning (MinIO's limit). Every write is compared with all of them.
 pub const EXCLUDED_PREFIXES_MAX: usize = 10;
-/// An extension header in a tar archive. A key and its metadata need 10 KiB at most.
+/// Size of an extension header in a tar archive. An object key and the object's metadata need 10 KiB at most.
 pub const TAR_EXTENSION_BYTES_MAX: u64 = 64 * KIB;
 /// Grants of one ACL (S3's limit).
 pub const ACL_GRANTS_MAX: usize = 100;
 /// Rules of a CORS configuration (S3's limit).
 pub const CORS_RULES_MAX: usize = 100;
-/// Id of a CORS rule, in characters (S3's limit).
+/// Length of a CORS rule's id, in characters (S3's limit).
 pub const RULE_ID_CHARS_MAX: usize = 255;
 /// Origins, methods or headers of one CORS rule. Without this limit a document could hold thousands, and every request
 /// would be matched against all of them.
@@ -62,30 +63,32 @@ pub const RETENTION_DAYS_MAX: u32 = 36_500;
 pub const RETENTION_YEARS_MAX: u32 = 100;
 /// Length of a website redirect location (S3's limit).
 pub const WEBSITE_REDIRECT_BYTES_MAX: usize = 2_048;
-/// Policy of a bucket (S3's limit).
+/// Size of a bucket's policy (S3's limit).
 pub const POLICY_BYTES_MAX: usize = 20 * KIB as usize;
-/// Fields of a posted form before its file, including the boundaries between them (S3's limit).
+/// Total size of the fields that come before the file in a form upload, including the boundaries between them (S3's
+/// limit).
 pub const FORM_FIELDS_BYTES_MAX: usize = 20 * KIB as usize;
-/// Boundary between the fields of a form (RFC 2046).
+/// Length of the boundary between the fields of a form (RFC 2046).
 pub const FORM_BOUNDARY_BYTES_MAX: usize = 70;
 /// Conditions in the policy of a posted form. `FORM_FIELDS_BYTES_MAX` already limits the policy's size; this constant
 /// limits the time spent checking the conditions.
 pub const POST_CONDITIONS_MAX: usize = 1_000;
-/// Idempotency token of a rename (S3's limit).
+/// Length of the idempotency token of a rename (S3's limit).
 pub const CLIENT_TOKEN_BYTES_MAX: usize = 64;
-/// Name or ARN of an encryption key (limit of AWS's key service).
+/// Length of the name or ARN of an encryption key (limit of AWS's key service).
 pub const KEY_ID_BYTES_MAX: usize = 2_048;
-/// Encryption context after decoding. It comes in a header, so it cannot be long.
+/// Size of a KMS encryption context after base64 decoding. It comes in a header, so it cannot be long.
 pub const KEY_CONTEXT_BYTES_MAX: usize = 4_096;
 
-/// XML body of `DeleteObjects`. The worst case is 6 MiB: 1,000 keys of 1,024 bytes, each six times as long after
-/// escaping. But AWS documents 2 MiB, and real clients stay far below that size.
+/// Size of the XML body of `DeleteObjects`. The worst case is 6 MiB: 1,000 keys of 1,024 bytes, each six times as long
+/// after escaping. But AWS documents 2 MiB, and real clients stay far below that size.
 pub const DELETE_OBJECTS_BODY_BYTES_MAX: usize = 2 * MIB as usize;
-/// XML body of `CompleteMultipartUpload`: 10,000 parts of about 300 bytes each, with checksum and indentation.
+/// Size of the XML body of `CompleteMultipartUpload`: 10,000 parts of about 300 bytes each, with checksum and
+/// indentation.
 pub const COMPLETE_BODY_BYTES_MAX: usize = 4 * MIB as usize;
-/// XML or JSON body of a configuration. The longest is a bucket's policy.
+/// Size of the XML or JSON body of a configuration. The longest is a bucket's policy.
 pub const CONFIGURATION_BODY_BYTES_MAX: usize = 64 * KIB as usize;
-/// Form body of an STS request.
+/// Size of the URL-encoded body of a request to STS (AWS's Security Token Service).
 pub const STS_BODY_BYTES_MAX: usize = 8 * KIB as usize;
 /// Nesting of XML elements. Valid S3 documents have at most eight levels, so this low limit stops only malicious ones.
 pub const XML_DEPTH_MAX: usize = 16;
@@ -94,7 +97,7 @@ pub const XML_ATTRIBUTES_MAX: usize = 16;
 /// Elements in one XML document. The largest valid document lists 10,000 parts with 11 child elements each, so this
 /// leaves some headroom.
 pub const XML_ELEMENTS_MAX: usize = 200_000;
-/// Text of one XML element. The longest is an escaped key.
+/// Length of the text of one XML element. The longest text is an escaped object key.
 pub const XML_TEXT_BYTES_MAX: usize = 8 * KIB as usize;
 
 /// Largest difference between the time in a request and our clock, in either direction (S3's limit).
@@ -107,7 +110,7 @@ pub const SIGNING_KEYS_DEFAULT: usize = 4_096;
 /// Smallest chunk of a signed body, except for the last chunk (S3's limit). Each chunk has a signature, so many small
 /// chunks would be expensive to verify.
 pub const CHUNK_BYTES_MIN: u64 = 8 * KIB;
-/// First line of a chunk. 16 digits for the size and a signature take about 100 bytes.
+/// Length of the first line of a chunk. 16 digits for the size and a signature take about 100 bytes.
 pub const CHUNK_HEADER_BYTES_MAX: usize = 1_024;
 /// Total size of a body's trailers. A checksum and a signature take about 200 bytes.
 pub const TRAILER_BYTES_MAX: usize = 4_096;

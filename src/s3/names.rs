@@ -6,8 +6,9 @@
 //!
 //! # Invariants
 //!
-//! X1: a request for a feature that is known but not implemented gets `501 NotImplemented` before anything is
-//! authorised, read or stored. To switch a feature on, move its names to the `*_SERVED` or `*_READ` lists.
+//! A request for a feature that is known but not implemented gets `501 NotImplemented` before anything is authorised,
+//! read or stored (invariant X1 in `docs/architecture.md`). To switch a feature on, move its names to the `*_SERVED` or
+//! `*_READ` lists.
 //!
 //! All lists must be sorted, because lookups use binary search.
 

@@ -6,7 +6,8 @@ use crate::header::is_hoisted;
 use crate::limits::QUERY_PARAMETERS_MAX;
 use crate::names::{PARAMETERS_READ, SUB_RESOURCES, has};
 
-/// Names and values in the order sent. `?acl` and `?acl=` are equivalent, as in S3.
+/// The decoded names and values of the query parameters, in the order sent. `?acl` and `?acl=` are equivalent, as in
+/// S3.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub(crate) struct Query {
     pairs: Vec<(String, String)>,
@@ -75,7 +76,7 @@ fn is_signature(name: &str) -> bool {
     NAMES.iter().any(|known| known.eq_ignore_ascii_case(name)) || OLD_NAMES.contains(&name)
 }
 
-/// Returns whether a parameter must not be repeated. `UntagResource` repeats `tagKeys` to list several keys.
+/// Returns whether a parameter must not be repeated. `UntagResource` repeats `tagKeys` to list several tag keys.
 fn must_be_single(name: &str) -> bool {
     name != "tagKeys" && (is_hoisted(name) || has(PARAMETERS_READ, name) || has(SUB_RESOURCES, name))
 }
@@ -83,8 +84,8 @@ fn must_be_single(name: &str) -> bool {
 fn decoded(text: &str) -> Result<String, S3Error> {
     let bytes = form_decode(text).map_err(|_| S3ErrorCode::InvalidURI)?;
     let text = String::from_utf8(bytes.into_owned()).map_err(|_| S3ErrorCode::InvalidURI)?;
-    // Keys cannot contain NUL, so no valid prefix or marker does either. Refuse it here, so that later code never sees
-    // it.
+    // Object keys cannot contain NUL, so a prefix or marker with NUL is invalid too. Refuse NUL here, so that later
+    // code never sees it.
     if text.contains('\0') { Err(S3ErrorCode::InvalidURI.into()) } else { Ok(text) }
 }
 

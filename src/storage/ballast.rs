@@ -41,11 +41,11 @@ impl Ballast {
         Self { directory, is_made: false }
     }
 
-    /// Makes and removes the ballast as free space changes, until shutdown. Of several disks on one device, only the
-    /// holder of `keeper` does this.
+    /// Creates and removes the ballast as free space changes, until shutdown. A device needs only one ballast, so all
+    /// disks on one device share the lock `keeper`. Only the disk that holds this lock keeps a ballast.
     pub(crate) async fn keep(mut self, context: Context, keeper: Arc<tokio::sync::Mutex<()>>) {
         if keeper.try_lock().is_err() {
-            // This disk may have been the keeper before a restart.
+            // Another disk keeps the ballast now. Remove any ballast file that this disk created before a restart.
             let _ = remove(self.directory.as_ref()).await;
         }
         let Either::Right(_held) = select(context.tasks.shutdown_requested(), keeper.lock()).await else { return };

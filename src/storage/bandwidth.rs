@@ -4,7 +4,7 @@
 //!
 //! 1. Clients have not used the disk for a while. Then any number of transfers run at once.
 //! 2. The disk has nothing else to do. So rebuilding uses the gaps between clients, one transfer at a time.
-//! 3. Rebuilding has had less than a tenth of the bytes.
+//! 3. Rebuilding has had less than its share of the disk, which is a tenth of all transferred bytes.
 
 use cairn_runtime::{Clock, Instant};
 use parking_lot::Mutex;
@@ -18,19 +18,20 @@ use crate::service::Traffic;
 pub(crate) struct Bandwidth {
     clock: Clock,
     state: Mutex<State>,
-    /// Transfers for rebuilding wait in line for this lock. Only its holder waits for `ended`.
+    /// The queue of waiting transfers for rebuilding. Only the first one holds this lock and waits for `ended`.
     line: tokio::sync::Mutex<()>,
     ended: Notify,
 }
 
 #[derive(Default)]
 struct State {
-    /// Transfers of clients that are under way.
+    /// Number of clients' transfers that are under way.
     clients: usize,
-    /// Transfers for rebuilding that are under way.
+    /// Number of transfers for rebuilding that are under way.
     rebuilds: usize,
     last_client_end: Option<Instant>,
-    /// Bytes that rebuilding may move although the disk is busy. Negative after a long transfer.
+    /// Bytes that rebuilding may transfer although the disk is busy. Each transfer of a client adds to this credit. It
+    /// becomes negative if a transfer for rebuilding is larger than the remaining credit.
     credit: i64,
 }
 
@@ -45,7 +46,8 @@ impl Bandwidth {
         Self { clock, state: Mutex::default(), line: tokio::sync::Mutex::default(), ended: Notify::new() }
     }
 
-    /// Waits until a read or write of `bytes` may begin. Safe to cancel.
+    /// Waits until a read or write of `bytes` may begin. A client never waits. A transfer for rebuilding begins after
+    /// `REBUILD_WAIT_MAX` at the latest, even if the disk is still busy. Safe to cancel.
     pub(crate) async fn begin(&self, traffic: Traffic, bytes: u64) -> Transfer<'_> {
         let bytes = bytes.max(TRANSFER_BYTES_MIN);
         match traffic {

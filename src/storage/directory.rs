@@ -1,7 +1,8 @@
 //! Finds the storage service of each disk, and remembers which disks seem to be down.
 //!
 //! # Concurrency
-//! Calls read the routes under a short shared lock; a new cluster map replaces all routes at once.
+//! Each disk has a `Route`, which holds its storage service and its last known state. Calls read the routes under a
+//! short shared lock. A new cluster map replaces all routes at once.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,7 +24,8 @@ pub struct StorageDirectory {
     transport: Arc<dyn Transport>,
     local: BTreeMap<NodeId, Arc<dyn FragmentService>>,
     routes: RwLock<Routes>,
-    /// When the nodes that seem to be down were last asked out of turn. Locked while they are being asked.
+    /// The time at which `recheck_down_disks` last began to ask the nodes that seem to be down. The lock is held until
+    /// that check ends.
     rechecked: futures::lock::Mutex<Option<Instant>>,
 }
 
@@ -171,7 +173,7 @@ impl FragmentServices for StorageDirectory {
         let clock = &self.context.clock;
         let called = clock.now();
         let mut rechecked = self.rechecked.lock().await;
-        // Callers that have waited for the lock share one check.
+        // Skip the check if another caller began one while we waited for the lock. Its results are recent enough.
         if rechecked.is_some_and(|began| began >= called) {
             return;
         }

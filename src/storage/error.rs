@@ -20,8 +20,8 @@ pub enum StorageError {
     /// The sender's epoch for the placement group is older than the epoch that the disk has recorded.
     #[error("the sender's placement group is outdated: the disk knows a newer epoch")]
     StaleEpoch,
-    /// The blob can never be published: its sequence number is below its session's swept floor, the point up to which
-    /// orphans have already been collected.
+    /// The blob can never be published, because its sequence number is below its session's swept floor. The swept floor
+    /// is the sequence number up to which unreferenced fragments have already been collected.
     #[error("the blob is below the swept floor of its session")]
     BelowSweptFloor,
     /// Length, geometry or digests are inconsistent.

@@ -27,9 +27,9 @@ use crate::wire_error::to_failure;
 /// Answers `storage/…` calls with a node's own service.
 ///
 /// # Limits
-/// Other processes can reserve room (memory for an incoming fragment). At most [`RESERVATIONS_MAX`] such reservations,
-/// called promises, exist at once. Each expires within [`RESERVATION_KEEP_MAX`], so room reserved by a crashed gateway
-/// is released automatically.
+/// Other processes can reserve room (memory for an incoming fragment). The code calls such a reservation a promise. At
+/// most [`RESERVATIONS_MAX`] reservations exist at once. Each expires within [`RESERVATION_KEEP_MAX`], so room reserved
+/// by a crashed gateway is released automatically.
 pub struct StorageHandler {
     service: Arc<dyn FragmentService>,
     clock: Clock,
@@ -38,7 +38,8 @@ pub struct StorageHandler {
 
 #[derive(Default)]
 struct Promises {
-    /// Whether the node is stopping. It then keeps its promises, and refuses everything else.
+    /// Whether the node is stopping. It then still accepts fragments for which room is reserved, and refuses all other
+    /// work.
     is_leaving: bool,
     last: u64,
     kept: BTreeMap<u64, (Instant, Reservation)>,
@@ -59,7 +60,7 @@ impl StorageHandler {
         }
     }
 
-    /// Returns the epochs that a call would raise. Returns `None` for calls of other methods.
+    /// Returns the placement group epochs that a `raise-epochs` call contains. Returns `None` for all other methods.
     pub fn epochs_raised_by(method: &str, message: &Message) -> Result<Option<BTreeMap<GroupId, Epoch>>, Failure> {
         if method != "raise-epochs" {
             return Ok(None);
@@ -89,7 +90,7 @@ impl StorageHandler {
 
     fn promise(&self, until: Instant, room: Reservation) -> Result<u64, Failure> {
         let mut promises = self.promises.lock();
-        // The stop may have begun while the caller waited for room.
+        // Check again, because the node may have begun to stop while the caller waited for room.
         if promises.is_leaving {
             return Err(to_failure(&StorageError::Unreachable));
         }

@@ -32,15 +32,16 @@ pub const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(10);
 /// Minimum number of dead (deleted) bytes at which an idle disk closes its newest segment early, to allow compaction.
 pub const IDLE_SEGMENT_DEAD_BYTES_MIN: u64 = 16 * MIB;
 
-/// Size of the ballast file. The key-value engine of a metadata shard resumes once 256 MiB are free.
+/// Size of the ballast file. It must exceed 256 MiB, because on a full device the key-value engine of a metadata shard
+/// resumes only when that much is free.
 pub const BALLAST_BYTES: u64 = 320 * MIB;
 
 /// A device with more free space than this needs no ballast yet: no program writes that much within
 /// [`BALLAST_INTERVAL`].
 pub const BALLAST_FREE_MAX: u64 = 32 * GIB;
 
-/// The ballast is removed when free space falls below this value. Below 128 MiB a metadata node on the device refuses
-/// deletes.
+/// The ballast is removed when free space falls below this value. The value is above 128 MiB, because with less free
+/// space a metadata node on the device refuses even deletes.
 pub const BALLAST_FREE_MIN: u64 = 160 * MIB;
 
 /// Interval at which the free space of a device is checked.
@@ -52,7 +53,7 @@ pub const COMPACTION_RETRY: Duration = Duration::from_secs(6 * 3_600);
 /// Longest time between two reads of the same byte by the scrub.
 pub const SCRUB_WITHIN: Duration = Duration::from_secs(14 * 24 * 3_600);
 
-/// Time from the start of one scrub round to the start of the next.
+/// Time from the start of one scrub round to the start of the next. A scrub round reads the whole disk once.
 pub const SCRUB_INTERVAL: Duration = Duration::from_secs(7 * 24 * 3_600);
 
 /// Longest duration of a scrub round. The scrub chooses its pace accordingly.
@@ -69,7 +70,8 @@ pub const SCRUB_RETRY: Duration = Duration::from_secs(3_600);
 /// still read in one go.
 pub const SCRUB_BURST_BYTES: u64 = MIB;
 
-/// Longest delay that the scrub makes up for by leaving out pauses. This covers a single slow read.
+/// If the scrub falls behind its schedule, it leaves out pauses to catch up, but by at most this much time. This is
+/// enough to make up for a single slow read.
 pub const SCRUB_CATCH_UP_MAX: Duration = Duration::from_secs(5);
 
 /// Bytes that the scrub reads before it saves its progress. After a restart, the bytes since then are read a second
@@ -98,31 +100,35 @@ pub const PING_WAIT_MAX: Duration = Duration::from_millis(800);
 /// Time for which a device may answer reads with errors before its disk counts as missing.
 pub const READ_ERRORS_MAX: Duration = Duration::from_secs(4);
 
-/// Time for which a device may finish nothing before its disk counts as missing. The status must show this within 10 s,
-/// and the node's reports and the healer's turns take up to 5 s of those.
+/// Time for which a device may finish nothing before its disk counts as missing. The cluster's status must show a
+/// missing disk within 10 s. Up to 5 s of those pass until the node has sent its next report and the healer (in the
+/// root shard's leader) has processed it.
 pub const DEVICE_SILENCE_MAX: Duration = Duration::from_secs(4);
 
 /// Time for which a device may leave a read unanswered before gateways stop reading from it. The limit is generous: if
 /// all disks of a controller pause together, slow answers serve clients better than errors.
 pub const READ_STALL_MAX: Duration = Duration::from_secs(30);
 
-/// A disk counts as stalled when writes have waited for this long and none has ended. Gateways give up a late fragment
-/// after the same time.
+/// A disk counts as stalled when writes have waited for this long and none has ended. After the same time, a gateway
+/// gives up writing a fragment whose blob is already durable without it (`LATE_WAIT_MAX` in `cairn-objects`).
 pub const WRITE_STALL_MAX: Duration = Duration::from_secs(5);
 
-/// Bytes that clients move on a busy disk for each byte of rebuilding. So rebuilding keeps a tenth.
+/// Bytes that clients transfer on a busy disk for each byte of rebuilding. So rebuilding gets a tenth of the bandwidth.
 pub const CLIENT_BYTES_PER_REBUILD_BYTE: u64 = 9;
 
-/// Shorter reads and writes count as this many bytes, because their cost hardly depends on their length.
+/// When a disk's bandwidth is divided, shorter reads and writes count as this many bytes, because their cost hardly
+/// depends on their length.
 pub const TRANSFER_BYTES_MIN: u64 = 64 * KIB;
 
-/// Bytes of its share that rebuilding can save up for later: one fragment of a default blob in 4 + 2.
+/// Maximum number of bytes that rebuilding can save up for later when it does not use its tenth of the bandwidth. This
+/// is the size of one fragment of a 16 MiB blob with the geometry 4+2.
 pub const REBUILD_CREDIT_BYTES_MAX: u64 = 4 * MIB;
 
 /// Rebuilding has a disk for itself when clients have not used the disk for this long.
 pub const CLIENTS_QUIET_AFTER: Duration = Duration::from_millis(200);
 
-/// Longest wait of a rebuilding read or write for its turn. The rest of its deadline is left for the device.
+/// Longest time that a read or write for rebuilding waits for a busy disk. It then begins anyway, so that the device
+/// has time to finish it before its deadline.
 pub const REBUILD_WAIT_MAX: Duration = Duration::from_secs(4);
 
 /// Longest wait for the device in a status call. After it, the last known free space is reported.

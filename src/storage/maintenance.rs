@@ -1,8 +1,9 @@
 //! Background work on a disk: compaction frees the space of deleted fragments, and the scrub looks for bit rot.
 //!
 //! # Invariants
-//! D7: a segment is freed only after all its live records were verified, copied to another segment and synced. A
-//! segment that cannot be compacted is skipped for a while, so that it does not block the others.
+//! A segment is freed only after all its live records were verified, copied to another segment and synced (D7 in
+//! `docs/architecture.md`). A segment that cannot be compacted is skipped for a while, so that it does not block the
+//! others.
 //!
 //! # Concurrency
 //! Disks on one device compact one after the other: they share a reserve of free space that is only large enough to
@@ -38,7 +39,7 @@ pub struct Maintenance {
 #[derive(Clone, Default)]
 struct DeviceLocks {
     compaction: Turn,
-    /// Held by the disk that keeps the ballast of the device.
+    /// Held by the disk that keeps the device's ballast file, which is removed to free space when the device is full.
     ballast: Arc<tokio::sync::Mutex<()>>,
 }
 
@@ -93,8 +94,9 @@ impl DiskCompaction {
         }
     }
 
-    /// Ends the newest segment if it is worth compacting and the disk is idle. Only an ended segment can be compacted:
-    /// otherwise an emptied disk would keep the space until somebody writes more.
+    /// Closes the newest segment if it is worth compacting and the disk is idle. Only a closed segment can be
+    /// compacted. Without this step, the space of fragments deleted from the newest segment would stay in use until new
+    /// writes fill that segment.
     async fn end_idle_segment(&mut self) {
         let newest = self.store.segments().last().copied();
         let is_idle = newest == std::mem::replace(&mut self.newest, newest);

@@ -29,7 +29,7 @@ record! {
         1 => pub disk: DiskId,
         /// Length of the fragment that will be sent.
         2 => pub bytes: u64,
-        /// Time for which the promised room is kept, in milliseconds.
+        /// Time for which the room stays reserved, in milliseconds.
         3 => pub keep_ms: u64,
     }
 }
@@ -37,15 +37,15 @@ record! {
 record! {
     /// Confirms a reservation.
     pub struct ReserveAnswer {
-        /// Number of the promise, which the [`PutCall`] must name.
+        /// Number of the reservation, which the [`PutCall`] must name.
         1 => pub number: u64,
     }
 }
 
 record! {
-    /// Gives promised room back unused.
+    /// Cancels a reservation that was not used.
     pub struct ReleaseCall {
-        /// Number of the promise.
+        /// Number of the reservation.
         1 => pub number: u64,
     }
 }
@@ -54,7 +54,8 @@ record! {
     /// Stores a fragment; its cells are the payload of the message.
     pub struct PutCall {
         1 => pub disk: DiskId,
-        /// Number of the promise, or [`NO_PROMISE`] to ask for room that is free now.
+        /// Number of the reservation, or [`NO_PROMISE`]. Without a reservation, the put fails with `Busy` unless the
+        /// disk has free room at once.
         2 => pub number: u64,
         3 => pub label: Label,
         4 => pub blob: BlobId,
@@ -84,9 +85,9 @@ record! {
 }
 
 record! {
-    /// Digests of the cells in the payload.
+    /// The answer to a `ReadCall`. The cells are the payload of the message.
     pub struct ReadAnswer {
-        /// 16 bytes each.
+        /// Digests of the cells, 16 bytes each.
         1 => pub digests: Bytes,
     }
 }
@@ -203,8 +204,9 @@ record! {
 record! {
     /// A storage error on the wire.
     pub struct ErrorRecord {
-        /// 1 no such disk, 2 no such fragment, 3 busy, 4 full, 5 fenced, 6 stale epoch, 7 below the swept floor, 8
-        /// invalid, 9 corrupt, 10 unreachable, 11 lost, 12 input/output.
+        /// The variant of `StorageError`: 1 = no such disk, 2 = no such fragment, 3 = busy, 4 = full, 5 = fenced,
+        /// 6 = stale epoch, 7 = below the swept floor, 8 = invalid, 9 = corrupt, 10 = unreachable, 11 = answer lost,
+        /// 12 = input/output.
         1 => pub number: u32,
         /// The disk, if the error names one.
         2 => pub disk: DiskId,

@@ -5,7 +5,7 @@
 //! the fragments that a disk holds in memory never exceed its budget.
 //!
 //! # Limits
-//! The caller chooses each disk's memory budget (the key `disk-queue-size`).
+//! The caller chooses each disk's memory budget (the setting `disk-queue-size`).
 
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -54,7 +54,7 @@ struct Mounted {
     store: Arc<FragmentStore>,
     directory: Arc<dyn Disk>,
     room: ByteBudget,
-    /// Shared by all disks on one device.
+    /// Divides the device's bandwidth between clients and rebuilding. All disks on one device share it.
     bandwidth: Arc<Bandwidth>,
     stall: Mutex<StallWatch>,
     /// Last known space of the device.
@@ -65,8 +65,9 @@ struct Mounted {
 }
 
 impl Mounted {
-    /// Runs a read or write of the store. If it succeeds after a long wait, the device is busy but working. A quick
-    /// success proves nothing, because the page cache also answers for a dead device.
+    /// Runs a read or write of the store. If the call succeeds after a long wait, the device is busy but working. This
+    /// is noted in `probe`, so that the device does not count as hanging. A quick success is not noted, because the
+    /// page cache also answers for a dead device.
     async fn watch_progress<T, E>(&self, clock: &Clock, call: impl Future<Output = Result<T, E>>) -> Result<T, E> {
         let began = clock.now();
         let done = call.await?;
@@ -132,7 +133,8 @@ impl StorageNode {
     /// Starts serving an additional disk.
     pub fn add(&self, disk: MountedDisk) {
         let MountedDisk { id, store, directory } = disk;
-        // Prometheus misses the first increase of a counter unless it has seen the counter at 0.
+        // Create the counter now. Prometheus misses the first increase of a counter unless it has seen the counter at
+        // 0.
         metrics::counter!("cairn_rebuilt_bytes_total", "disk" => id.0.to_string()).increment(0);
         let room = ByteBudget::new(self.room_bytes).shown_as("disk_room_bytes");
         let mut disks = self.disks.write();
@@ -257,7 +259,7 @@ impl FragmentService for StorageNode {
             mounted.watch_progress(&self.clock, mounted.store.put(fragment_of(fragment))).await
         };
         let put = Span::step("write fragment").with_number("cairn.disk", room.disk.0).run(put);
-        // After the deadline the fragment may still become durable, just as after a lost answer.
+        // A timeout is reported as `Lost` (outcome unknown), because the fragment may still become durable later.
         let put = self.clock.until(deadline, put).await.map_err(|_| StorageError::Lost)?;
         drop(room);
         put.map_err(|error| put_error(&error))
@@ -294,7 +296,8 @@ impl FragmentService for StorageNode {
     ) -> Result<Vec<bool>, StorageError> {
         let mounted = self.disk(disk)?;
         let verify = async {
-            // The lengths are unknown here, so the read takes a turn but counts as a short one.
+            // Wait for bandwidth like any read for rebuilding. The lengths of the fragments are unknown here, so the
+            // read is counted with the minimum size, `TRANSFER_BYTES_MIN`.
             let _transfer = mounted.bandwidth.begin(Traffic::Rebuild, 0).await;
             mounted.store.verify(&fragments).await
         };

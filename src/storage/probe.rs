@@ -1,7 +1,7 @@
 //! Finds out whether a device still answers, by reading one sector in each status call.
 //!
-//! The read waits in the same queue as the reads of clients, so a busy device may take many seconds. The device counts
-//! as hanging only if it finishes nothing else during that time.
+//! This probe read waits in the same queue as the reads of clients, so on a busy device it may take many seconds.
+//! Therefore the device counts as hanging only if it also finishes no other read or write while the probe read waits.
 
 use std::io;
 use std::sync::{Arc, OnceLock};

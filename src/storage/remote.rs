@@ -154,7 +154,8 @@ impl RoomGuard for RemoteGuard {
     }
 }
 
-/// Room that the other process keeps for us. Dropping an unused promise tells the process to release the room.
+/// A reservation of room (memory for one fragment) in the other process. Dropping an unused `Promise` tells the process
+/// to release the room.
 struct Promise {
     number: u64,
     used: bool,
@@ -180,7 +181,7 @@ impl Drop for Promise {
         let deadline = self.context.clock.now() + RELEASE_WAIT_MAX;
         self.context.tasks.spawn("release room", OnExit::Ignore, async move {
             let head = ReleaseCall { number, ..ReleaseCall::default() }.encode();
-            // If this call is lost, the promise expires by itself.
+            // If this call is lost, the reservation expires by itself.
             let _ = transport.call(&peer, RELEASE, Message::of(head), deadline).await;
         });
     }

@@ -1,16 +1,18 @@
 //! Scrubs a disk: reads every byte again and again, slowly, so that bit rot is found while enough good fragments are
-//! left to rebuild from.
+//! left to rebuild from. One pass over all segments of the disk is called a round.
 //!
 //! # Invariants
-//! D4: every byte on a running disk is read and checked against its digest at least once within
-//! [`SCRUB_WITHIN`](crate::limits::SCRUB_WITHIN): a round begins every [`SCRUB_INTERVAL`] and is paced to take
-//! [`SCRUB_ROUND`] at most. Data written after a round began is read by the next round. Data moved by compaction was
-//! verified when it was moved. A lost fragment is recorded before the scrub goes on.
+//! Every byte on a running disk is read and checked against its digest at least once within
+//! [`SCRUB_WITHIN`](crate::limits::SCRUB_WITHIN) (D4 in `docs/architecture.md`). To achieve this, a round begins every
+//! [`SCRUB_INTERVAL`] and is paced to take [`SCRUB_ROUND`] at most. Data written after a round began is read by the
+//! next round. Data moved by compaction was verified when it was moved. A lost fragment is recorded before the scrub
+//! goes on.
 //!
 //! # Crash
 //! After a restart, the scrub resumes from the last saved position, which is always the start of a flush (one journal
-//! write). The saved position never lies beyond a segment or fragment that must be read again. Only an overdue
-//! round saves a position beyond a failed segment, which is then left to the next round.
+//! write). The saved position does not lie beyond a segment or fragment that must be read again, with one exception. If
+//! the next round is already due, the position may move past a segment that could not be read. The next round then
+//! reads that segment.
 //!
 //! # Limits
 //! The scrub uses direct I/O. Between pauses it reads at most [`SCRUB_BURST_BYTES`] plus one record. Its target rate is
@@ -39,11 +41,12 @@ pub(crate) struct DiskScrub {
     lost: Arc<dyn LostFragments>,
     bytes_since_pause: u64,
     bytes_since_save: u64,
-    /// The time by which the bytes before the last pause should have been read.
+    /// The time at which the scrub, at its target rate, would have read all bytes up to the latest pause. Each pause
+    /// lasts until this time.
     schedule: Instant,
-    /// Where the scrub of each failed segment must begin again.
+    /// For each segment that could not be read completely, the position at which the next attempt begins.
     failed: BTreeSet<Position>,
-    /// The oldest first.
+    /// The unreadable fragments that wait for a second read, oldest first.
     suspects: VecDeque<Suspect>,
 }
 
@@ -52,9 +55,9 @@ pub(crate) struct DiskScrub {
 struct Suspect {
     blob: BlobId,
     index: FragmentIndex,
-    /// A scrub that begins here finds the fragment again.
+    /// A position before the fragment. A scrub that resumes here after a restart finds the fragment again.
     position: Position,
-    /// The time of the second read. Temporary failures of the device are over by then.
+    /// The time of the second read. A temporary failure of the device should be over by then.
     due: Instant,
 }
 
@@ -226,7 +229,7 @@ impl DiskScrub {
         self.recheck_due_suspects().await
     }
 
-    /// Reads the suspect fragments whose time has come. Reports the fragments that turn out to be lost.
+    /// Reads again each suspect fragment whose `due` time has passed. Reports the fragments that turn out to be lost.
     async fn recheck_due_suspects(&mut self) -> Result<(), Stopped> {
         while let Some(Suspect { blob, index, due, .. }) = self.suspects.front().copied()
             && due <= self.context.clock.now()
@@ -264,7 +267,8 @@ impl DiskScrub {
             self.schedule += time_for(self.bytes_since_pause, usage.live_bytes + usage.dead_bytes);
             self.bytes_since_pause = 0;
             let now = self.context.clock.now();
-            // After a long delay, catching up without pauses would take the disk away from clients.
+            // Move the schedule forward if it is more than `SCRUB_CATCH_UP_MAX` behind. Otherwise, after a long delay,
+            // the scrub would read without pauses for a long time and slow down clients.
             self.schedule += now.saturating_duration_since(self.schedule).saturating_sub(SCRUB_CATCH_UP_MAX);
             self.pause(self.schedule.saturating_duration_since(now)).await?;
         }
@@ -282,7 +286,9 @@ impl DiskScrub {
 
     async fn save(&mut self, progress: ScrubProgress) {
         self.bytes_since_save = 0;
-        // If every restart went back to a failing segment, a process that restarts often would never end the round.
+        // Save the earliest position that still needs reading, so that a restart skips no suspect and no failed
+        // segment. Once the round is overdue, failed segments are left out and `has_skipped` is set. Otherwise every
+        // restart would go back to a failing segment, and a process that restarts often would never end the round.
         let failed = self.failed.first().copied().filter(|_| !self.is_overdue(&progress));
         let unfinished = self.suspects.iter().map(|suspect| suspect.position).chain(failed);
         let has_skipped = progress.has_skipped || (failed.is_none() && !self.failed.is_empty());

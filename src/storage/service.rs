@@ -3,8 +3,9 @@
 //! network.
 //!
 //! # Invariants
-//! D2: `put` returns after the fragment is durable on its disk. D6: a cell travels with its digest, and the reader
-//! verifies it. P2: a put with an outdated placement group epoch is refused.
+//! The ids refer to `docs/architecture.md`. D2: `put` returns after the fragment is durable on its disk. D6: a cell is
+//! sent together with its digest, and the reader verifies it. P2: a put with an outdated placement group epoch is
+//! refused.
 //!
 //! # Cancel safety
 //! Dropping a call loses only the answer: the fragment may still be stored. It stays invisible until a version
@@ -25,7 +26,7 @@ record_enum! {
     /// The purpose of a read or write. On a busy disk, clients come first.
     pub enum Traffic {
         1 => Client,
-        /// Filling a place.
+        /// Copying or rebuilding fragments for the disk that should hold them, for example after another disk was lost.
         2 => Rebuild,
     }
 }
@@ -82,8 +83,8 @@ pub struct Reservation {
 
 /// Keeps room reserved. Holds a memory permit for a local disk, or a reservation number for a remote disk.
 pub trait RoomGuard: std::any::Any + Send + Sync {
-    /// Returns whether the disk has promised the room. Otherwise the put call asks for room, and the caller learns only
-    /// then that the disk is full, fenced or gone.
+    /// Returns whether the disk has already reserved the room. Otherwise the put call asks for room, and the caller
+    /// learns only then that the disk is full, fenced or gone.
     fn is_promised(&self) -> bool {
         true
     }
@@ -232,7 +233,7 @@ pub trait FragmentService: Send + Sync + 'static {
     async fn status(&self, deadline: Instant) -> Result<Vec<DiskStatus>, StorageError>;
 }
 
-/// Finds the service that has a disk: the local node, or a client of another node.
+/// Finds the `FragmentService` for a disk. That service is either the local node or a client of another node.
 #[async_trait]
 pub trait FragmentServices: Send + Sync + 'static {
     /// Returns the service that has the disk; `None` if the disk is not on the map.

@@ -5,7 +5,8 @@ use cairn_runtime::Instant;
 
 use crate::limits::WRITE_STALL_MAX;
 
-/// Compares the appends of a disk from one status call to the next.
+/// Detects a stalled disk by comparing its counts of begun and ended appends (journal writes) from one status call to
+/// the next.
 #[derive(Default)]
 pub(crate) struct StallWatch {
     /// Number of appends that had ended by the last call.
@@ -15,7 +16,8 @@ pub(crate) struct StallWatch {
 }
 
 impl StallWatch {
-    /// Takes note of the appends, and returns whether the disk is stalled.
+    /// Records the current counts, and returns whether the disk is stalled: appends have been waiting for
+    /// `WRITE_STALL_MAX`, and none has ended in that time.
     pub(crate) fn note(&mut self, appends: Appends, now: Instant) -> bool {
         let since = self.waiting_since.filter(|_| appends.ended == self.ended).unwrap_or(now);
         *self = Self { ended: appends.ended, waiting_since: (appends.begun > appends.ended).then_some(since) };

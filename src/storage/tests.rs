@@ -476,7 +476,8 @@ fn a_read_for_rebuilding_from_another_node_waits_for_a_client() {
         let clock = Context::current().clock;
         let slow = Duration::from_secs(1);
         host.disk("fragments").set_latency(slow..2 * slow);
-        // The disk lacks this fragment, so a read needs no time of the device.
+        // The disk lacks this fragment, so reading it does not touch the slow device. Any delay of the read comes from
+        // waiting for bandwidth.
         let absent = fragment(2, 0, 1);
         let time_of = async |traffic| {
             let began = clock.now();

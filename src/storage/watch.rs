@@ -1,7 +1,7 @@
 //! Pings all storage nodes, to detect early when a node goes down or comes back.
 //!
 //! # Concurrency
-//! All nodes are asked at once. The results are noted when every node has answered or is late.
+//! All nodes are asked at once. The results are noted when every node has answered or timed out.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

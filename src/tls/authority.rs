@@ -50,7 +50,8 @@ pub struct Issued {
 impl Authority {
     pub fn generate() -> Result<Self, IssueError> {
         let mut parameters = parameters(Vec::new(), AUTHORITY_LIFETIME)?;
-        // During a rotation two authorities are trusted. Some tools tell them apart only by name.
+        // Give each authority a unique name. While one authority replaces another, both are trusted, and some tools
+        // tell them apart only by name.
         let name = format!("Cairn authority {:016x}", u64::from_be_bytes(random()));
         parameters.distinguished_name.push(DnType::CommonName, name);
         parameters.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));

@@ -141,7 +141,7 @@ impl CertificateFacts {
     }
 }
 
-/// Returns when a certificate in DER expires. It may come from any issuer.
+/// Returns the expiry time of a DER-encoded certificate. The certificate may come from any issuer.
 pub(crate) fn expiry_of(der: &[u8]) -> Option<UnixMillis> {
     let (_, certificate) = x509_parser::parse_x509_certificate(der).ok()?;
     Some(millis(certificate.validity().not_after))

@@ -47,7 +47,7 @@ struct Shared {
     next_server_expiry: AtomicU64,
 }
 
-/// The root shard's knowledge about the holders of certificates.
+/// The root shard's list of registered nodes, revoked certificates and removed names (the roster).
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct KnownPeers {
     pub nodes: BTreeMap<NodeId, Identity>,
@@ -58,9 +58,10 @@ pub struct KnownPeers {
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum ExpectedName {
     Exactly(Arc<str>),
-    /// Any name except that of a removed node. For first contacts.
+    /// Any name except that of a removed node. Used for the addresses in the setting `metadata` (first contacts),
+    /// because the names behind these addresses are not known yet.
     Any,
-    /// For a node that an administrator is adding to the cluster.
+    /// Any name, even that of a removed node. Used for a node that an administrator is adding to the cluster.
     AnyEvenRemoved,
     /// Like `Any`, but ignores the revocations that other nodes report. For the calls that check these reports.
     AnyEvenReported,
@@ -87,8 +88,8 @@ impl Credentials {
         })))
     }
 
-    /// Starts tasks that read the files again when they change, and that notice expired servers. Name and role in the
-    /// files must stay the same.
+    /// Starts two tasks. One reads the files again when they change; a new certificate must have the same name and
+    /// role. The other notices when the certificate of a connected server expires.
     pub fn follow(&self, context: &Context) {
         self.0.files.follow(context);
         let (credentials, Context { clock, tasks, .. }) = (self.clone(), context.clone());
@@ -103,7 +104,8 @@ impl Credentials {
         });
     }
 
-    /// Raises the version if a server's certificate has expired. The next handshakes note their expiries again.
+    /// Raises `version` if the certificate of a connected server has expired, so that clients open new connections.
+    /// Also resets `next_server_expiry`, which the handshakes of the new connections set again.
     pub(crate) fn notice_expired_servers(&self, now: UnixMillis) {
         if now.seconds() > self.0.next_server_expiry.load(Ordering::Acquire) {
             self.0.next_server_expiry.store(u64::MAX, Ordering::Release);
@@ -147,7 +149,7 @@ impl Credentials {
         self.0.files.changes() + self.0.refusal_changes.load(Ordering::Acquire)
     }
 
-    /// Replaces the knowledge about other processes. A revoked certificate stays revoked.
+    /// Replaces the known nodes and refusals with `peers`. A revoked certificate stays revoked.
     pub fn learn(&self, mut peers: KnownPeers) {
         self.change_peers(|known| {
             peers.refusals.revoked.append(&mut known.refusals.revoked);
@@ -155,13 +157,15 @@ impl Credentials {
         });
     }
 
-    /// Adds refusals that may be out of date, from a file or from a single node.
+    /// Adds revoked certificates and removed names from a source that may be out of date, such as a file or a single
+    /// node. The removed names are used only if they are newer than the known ones.
     pub fn add_refusals(&self, refusals: Refusals) {
         self.change_peers(|known| known.refusals.merge(refusals));
     }
 
-    /// Replaces the revocations that other nodes report. They apply like the others, but [`Self::refusals`] leaves them
-    /// out. So a revocation that a thief has invented is neither stored nor passed on.
+    /// Replaces the revocations that other nodes report. These certificates are refused like all revoked ones, but
+    /// [`Self::refusals`] leaves them out. So if an attacker with a stolen node key reports a false revocation, this
+    /// process neither stores it nor passes it on.
     pub fn set_reported_revocations(&self, serials: BTreeSet<Serial>) {
         let mut reported = self.0.reported_revocations.write();
         if !serials.is_subset(&reported) {
@@ -259,7 +263,8 @@ pub struct CertifiedPeer {
     credentials: Credentials,
     facts: CertificateFacts,
     chain: Vec<CertificateDer<'static>>,
-    /// The number of file changes at the time when the chain was last verified.
+    /// The value of `Followed::changes` when `chain` was last verified. It counts how often this process has loaded
+    /// changed certificate files.
     verified_at: AtomicU64,
 }
 
@@ -286,7 +291,7 @@ impl CertifiedPeer {
 
 /// The content of the three files.
 struct Loaded {
-    /// When the first of the authorities expires.
+    /// The earliest expiry time among the trusted authorities.
     authority_expires: UnixMillis,
     facts: CertificateFacts,
     key: Arc<CertifiedKey>,
@@ -313,7 +318,7 @@ impl Loaded {
             .expect("the provider supports TLS 1.3")
             .with_client_cert_verifier(Arc::clone(&authorities.client_verifier))
             .with_cert_resolver(own);
-        // A resumed session would skip the verification of certificates.
+        // Turn off session resumption, because a resumed TLS session would skip the verification of certificates.
         client.resumption = Resumption::disabled();
         server.send_tls13_tickets = 0;
         let first_expiry = files[2].certificates()?.iter().filter_map(|der| expiry_of(der)).min();
@@ -336,7 +341,7 @@ fn denied(reason: Untrusted) -> io::Error {
     io::Error::new(io::ErrorKind::PermissionDenied, reason)
 }
 
-/// Tells a failure of TLS apart from a failure of the network.
+/// Turns a TLS failure into a `PermissionDenied` error that contains an `Untrusted`. Network errors stay unchanged.
 fn explain(error: io::Error) -> io::Error {
     error.downcast::<rustls::Error>().map_or_else(|other| other, |error| denied(error.into()))
 }

@@ -1,7 +1,8 @@
 //! Reads certificates and keys from PEM files, and reads them again when they change.
 //!
-//! Digests of the contents are compared instead of modification times. Kubernetes replaces files by switching a
-//! symbolic link, and `cp -p` keeps the old time. The contents include private keys, so they are wiped after use.
+//! A change is detected by comparing digests of the contents. Modification times are not reliable: Kubernetes replaces
+//! files by switching a symbolic link, and `cp -p` keeps the old time. The contents include private keys, so they are
+//! wiped after use.
 
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
@@ -53,7 +54,8 @@ impl PemFile {
 
     /// Combines the certificates in this file with the private key in `key_file`. Fails unless they belong together.
     pub fn with_key(&self, key_file: &Self) -> Result<CertifiedKey, TlsError> {
-        // rustls wipes the decoded key, so nothing may fail between decoding the key and handing it over.
+        // Parse the certificates before the key. Only rustls wipes the decoded key from memory, so nothing may fail
+        // between decoding the key and passing it to rustls.
         let certificates = self.certificates()?;
         let key = PrivateKeyDer::from_pem_slice(&key_file.content)
             .map_err(|_| key_file.invalid("expected a private key in PEM format, without a password"))?;
@@ -67,7 +69,7 @@ impl PemFile {
     }
 }
 
-/// A value that is made from files. Cheap to clone.
+/// A value that is parsed from files. After `follow`, it is replaced whenever the files change. Cheap to clone.
 pub struct Followed<T>(Arc<Shared<T>>);
 
 type Parse<T> = Box<dyn Fn(&[PemFile]) -> Result<T, TlsError> + Send + Sync>;
@@ -132,7 +134,8 @@ impl<T: Send + Sync + 'static> Followed<T> {
                 continue;
             };
             failures += 1;
-            // A single failure is normal: somebody has replaced the key, and is about to replace the certificate.
+            // Do not log the first failure. It is normal when somebody has replaced the key and is about to replace the
+            // certificate.
             if failures > 1 && failures.is_power_of_two() {
                 tracing::error!("{error}. The earlier certificates stay in use; repair the file before a restart");
             }

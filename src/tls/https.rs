@@ -19,7 +19,8 @@ use tokio_rustls::TlsAcceptor;
 use crate::certificate::expiry_of;
 use crate::{Credentials, Followed, Identity, PemFile, TlsError, Untrusted, provider};
 
-/// The host name with which an operator asks an admin port for the certificate that the cluster's CA has issued.
+/// A special TLS server name (SNI) that operators send. For this name, an admin port shows the certificate of its
+/// process, which the cluster's CA has issued, instead of a configured HTTPS certificate.
 pub const ADMIN_HOST_NAME: &str = "admin.cairn.internal";
 
 /// The PEM files of one certificate.
@@ -104,7 +105,7 @@ impl HttpsAcceptor {
         self
     }
 
-    /// Makes the handshake. The caller limits its time.
+    /// Performs the TLS handshake. There is no timeout here; the caller must set one.
     pub async fn accept(&self, stream: BoxStream) -> io::Result<HttpsConnection> {
         let stream = TlsAcceptor::from(Arc::clone(&self.config)).accept(stream).await?;
         let (_, session) = stream.get_ref();
@@ -163,8 +164,9 @@ fn is_valid_for(certificate: &CertifiedKey, host: &ServerName<'_>) -> bool {
     parsed.and_then(|parsed| verify_server_name(&parsed, host)).is_ok()
 }
 
-/// Checks only that a client with a certificate holds its key. [`ClientCertificate::verify_operator`] checks the rest
-/// when the request arrives, so a revocation also applies to open connections and to resumed TLS sessions.
+/// Checks only that a client that shows a certificate has the matching private key.
+/// [`ClientCertificate::verify_operator`] checks the rest when the request arrives, so a revocation also applies to
+/// open connections and to resumed TLS sessions.
 #[derive(Debug)]
 struct ProofOfKey(WebPkiSupportedAlgorithms);
 

@@ -1,11 +1,11 @@
 //! TLS for the ports of clients and between processes (docs/security.md).
 //!
 //! An [`Authority`] issues certificates. Each certificate states an [`Identity`]: a name and a role. A process reads
-//! its certificate, its key and the trusted authorities into [`Credentials`], and makes handshakes with them.
+//! its certificate, its private key and the trusted authorities into [`Credentials`], and makes handshakes with them.
 //!
 //! # Invariants
-//! X7: both ends of a connection between processes have proved their name and role. An invalid file never replaces a
-//! valid one in a running process.
+//! Both ends of a connection between processes have proved their name and role (X7 in `docs/architecture.md`). An
+//! invalid file never replaces a valid one in a running process.
 //!
 //! # Limits
 //! [`limits`].

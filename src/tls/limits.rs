@@ -11,8 +11,8 @@ pub const EXPIRY_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Bytes that one system call reads from a socket. Every connection keeps a buffer of this size.
 pub const RECEIVE_BUFFER_BYTES: usize = 64 << 10;
 
-/// Bytes that are encrypted for one system call. A fragment of a 1 MiB object (256 KiB) fits together with its head.
-/// The memory is only taken while the bytes wait to be sent.
+/// Bytes that are encrypted for one system call. This is enough for one 256 KiB fragment of a 1 MiB object, together
+/// with the head of its message. The memory is only taken while the bytes wait to be sent.
 pub const SEND_BUFFER_BYTES: usize = 272 << 10;
 
 /// Longest name of a process. The name becomes one label of a DNS name.

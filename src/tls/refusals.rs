@@ -9,8 +9,9 @@ use crate::verify::Untrusted;
 pub struct Refusals {
     pub revoked: BTreeSet<Serial>,
     pub removed: BTreeSet<Identity>,
-    /// Rises with each registration and removal of a node. A removed name can be admitted again, so two lists of
-    /// removed names cannot be merged. This number tells which list is newer.
+    /// The version of `removed`. It rises with each registration and removal of a node. Two lists of removed names
+    /// cannot be merged, because a removed name can be admitted again. So `merge` uses this number to pick the newer
+    /// list.
     pub node_changes: u64,
 }
 

@@ -69,10 +69,11 @@ fn parse_with_name(text: &str) -> Option<Address> {
 
 fn is_host_name(name: &str) -> bool {
     let name = name.strip_suffix('.').unwrap_or(name);
-    // Underscores occur in the names of containers.
+    // Underscores are allowed, because they occur in the names of containers.
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
     let is_label = |label: &str| (1..=LABEL_BYTES_MAX).contains(&label.len()) && label.bytes().all(is_allowed);
-    // The system's resolver would read the typing error `10.0.1` as 10.0.0.1.
+    // Refuse a name that has only digits and dots. The system's resolver would read the typing error `10.0.1` as
+    // 10.0.0.1.
     let is_numeric = name.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
     name.len() <= NAME_BYTES_MAX && name.split('.').all(is_label) && !is_numeric
 }

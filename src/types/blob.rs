@@ -29,7 +29,7 @@ record! {
     /// sequence numbers only grow within a session, and session ids are never reused.
     #[derive(Copy, Eq, PartialOrd, Ord, Hash)]
     pub struct BlobId without unknown {
-        /// Session that introduced the blob.
+        /// Session that wrote the blob and added it to the metadata.
         1 => pub session: SessionId,
         2 => pub sequence: BlobSequence,
     }

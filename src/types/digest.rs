@@ -1,5 +1,5 @@
-//! Our integrity hash: XXH3-128. Its seed depends on where the bytes belong, so bytes read from a wrong place never
-//! verify.
+//! Our integrity hash: XXH3-128. Its seed depends on where the bytes belong, for example on the id of their blob. So
+//! bytes that were read from a wrong location fail verification.
 
 use std::fmt;
 

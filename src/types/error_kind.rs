@@ -45,7 +45,7 @@ impl ErrorKind {
         }
     }
 
-    /// Inverse of [`ErrorKind::to_wire`]. A number that only a newer version knows becomes `Unknown`.
+    /// Inverse of [`ErrorKind::to_wire`]. A number that only a newer release knows becomes `Unknown`.
     pub fn from_wire(number: u8) -> Self {
         match number {
             1 => Self::Invalid,

@@ -100,7 +100,7 @@ number_id!(
     LogIndex(u64), "{}"
 );
 number_id!(
-    /// Number of a region, given at `cluster init`. Breaks ties between versions with the same timestamp.
+    /// Number of a region, given at `cluster init`. It decides the order of two versions that have the same timestamp.
     RegionNumber(u16), "r{}"
 );
 
@@ -112,7 +112,7 @@ impl From<u64> for NodeId {
 }
 
 impl ShardId {
-    /// The shard that holds nodes, disks, placement groups, the shard map, buckets and identities.
+    /// The shard that holds nodes, disks, placement groups, the shard map, buckets and accounts.
     pub const ROOT: Self = Self(0);
 }
 
@@ -167,7 +167,7 @@ macro_rules! wide_id {
 }
 
 wide_id!(
-    /// 128 random bits, stored in the identity file of every directory.
+    /// Identifies a cluster. The id is 128 random bits, and is stored in the identity file of every data directory.
     ClusterId
 );
 wide_id!(

@@ -4,13 +4,13 @@ use crate::record::record;
 use crate::{BucketId, ObjectKey, RunId};
 
 record! {
-    /// Location of a run's row in the catalog. Every fragment carries the label of its run, so one point read in one
-    /// shard tells whether the fragment is still referenced.
+    /// Location of a run's row in the catalog. A run is the list of blobs of one body or part. Every fragment carries
+    /// the label of its run, so one point read in one shard tells whether the fragment is still referenced.
     #[derive(Eq, PartialOrd, Ord, Hash)]
     pub struct Label without unknown {
         1 => pub bucket: BucketId,
-        /// Key that the row is stored under. The key stays the same when the run gets another holder, for example by a
-        /// rename.
+        /// Object key that the row is stored under. This key stays the same when the run passes to another owner, for
+        /// example when the object is renamed.
         2 => pub key: ObjectKey,
         3 => pub run: RunId,
     }

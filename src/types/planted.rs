@@ -43,11 +43,13 @@ pub enum Bug {
     MovedCopiesKept,
     /// The count of blobs in danger ignores that fragments on missing disks are unavailable.
     MissingDisksNotCounted,
-    /// A re-encoded blob replaces the original in its run, although the run has meanwhile become garbage.
+    /// A re-encoded blob replaces the original in its run (the list of blobs of one body), although the run has
+    /// meanwhile become garbage.
     SwappedIntoGarbage,
     /// A change of a shard's voters stays unfinished if the leader that began the change fails.
     JointConfigurationKept,
-    /// The leader of a shard cuts entries from its log that a member needs after its copy of the rows.
+    /// While a member is receiving a snapshot of the shard, the leader removes log entries that the member needs
+    /// afterwards.
     LogCutDuringCopy,
 }
 

@@ -14,7 +14,7 @@ record! {
     /// Names an account in ARNs: 12 decimal digits.
     #[derive(Copy, Eq, PartialOrd, Ord, Hash)]
     pub struct AccountId without unknown {
-        /// Below 10^12.
+        /// The id as a number, which is below 10^12.
         1 => pub number: u64,
     }
 }

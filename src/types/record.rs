@@ -4,12 +4,12 @@
 //! length-delimited values only; <https://protobuf.dev/programming-guides/encoding/>). Any tool that reads that format
 //! reads our records. A missing field has its default value, and a tag is never reused.
 //!
-//! During an upgrade an old member may rewrite a row that a newer member wrote. To avoid losing data, a reader keeps
-//! the fields that it does not know and writes them back ([`Unknown`]).
+//! During an upgrade, a node of the old release may rewrite a row that a node of the new release wrote. To avoid losing
+//! data, a reader keeps the fields that it does not know and writes them back ([`Unknown`]).
 //!
 //! # Limits
-//! The types themselves bound the nesting. Every length is checked against the bytes at hand before anything is
-//! allocated.
+//! The nesting depth needs no limit of its own, because the declared record types bound it. Every length is checked
+//! against the remaining input before anything is allocated.
 
 use std::collections::BTreeMap;
 
@@ -182,7 +182,7 @@ impl Reader {
     }
 }
 
-/// Fields that only a newer version knows, in their encoded form.
+/// Fields that only a newer release of Cairn knows, in their encoded form.
 #[derive(Clone, PartialEq, Eq, Default, Debug, PartialOrd, Ord, Hash)]
 pub struct Unknown(Vec<u8>);
 
@@ -409,7 +409,7 @@ impl<K: Field + Ord, V: Field> Field for BTreeMap<K, V> {
 /// Declares a struct whose fields have tags, and implements [`Record`] and [`Field`] for it.
 ///
 /// `pub struct Name { 1 => pub field: Type, … }` gets one more field, `unknown`, which keeps the fields that a newer
-/// version wrote. `pub struct Name without unknown { … }` has no such field and refuses unknown tags. Use it for small
+/// release wrote. `pub struct Name without unknown { … }` has no such field and refuses unknown tags. Use it for small
 /// values that will never gain a field, such as ids.
 #[macro_export]
 #[doc(hidden)]
@@ -451,7 +451,7 @@ macro_rules! __record {
         #[derive(Clone, PartialEq, Default, Debug)]
         pub struct $name {
             $($(#[$field_meta])* pub $field: $type,)*
-            /// Fields that only a newer version knows.
+            /// Fields that only a newer release of Cairn knows.
             pub unknown: $crate::record::Unknown,
         }
 
@@ -503,7 +503,7 @@ macro_rules! __record_as_field {
 }
 
 /// Declares an enum without data. Each variant has a number, which is never reused. The first variant is the default. A
-/// number that this version does not know is refused.
+/// number that this release does not know is refused.
 #[macro_export]
 #[doc(hidden)]
 macro_rules! __record_enum {
@@ -540,7 +540,7 @@ macro_rules! __record_enum {
 /// Declares an enum in which every variant holds one value. It is encoded as a record with exactly one field, whose tag
 /// is the variant's number. The default is the first variant with its default value.
 ///
-/// A variant that this version does not know is refused. Shard members never receive such a variant: a leader proposes
+/// A variant that this release does not know is refused. Shard members never receive such a variant: a leader proposes
 /// a command only if the format number of the shard allows it.
 #[macro_export]
 #[doc(hidden)]

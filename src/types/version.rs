@@ -10,8 +10,8 @@ record! {
     /// log alone decides which write is last. The time is needed only to order versions that arrive from other regions.
     #[derive(Copy, Eq, PartialOrd, Ord, Hash)]
     pub struct VersionOrder without unknown {
-        /// Milliseconds. Greater than the time of the key's latest version, and never below the clock of the leader
-        /// that proposed the write.
+        /// The hybrid logical time, in milliseconds since 1970. It is greater than the time of the key's latest
+        /// version, and never below the clock of the leader that proposed the write.
         1 => pub time: u64,
         /// Region that wrote the version.
         2 => pub region: RegionNumber,
@@ -20,11 +20,13 @@ record! {
     }
 }
 
-/// Set in the index of a version id that was reserved by a multipart upload. No Raft log grows this long.
+/// This bit of `VersionOrder::index` marks a version id that a multipart upload reserved when it began. A real Raft
+/// index never has this bit, because no log grows that long.
 const RESERVED_ID_BIT: u64 = 1 << 63;
 
 impl VersionOrder {
-    /// Returns the version id for a multipart upload that begins at this order. The id differs from every real order.
+    /// Returns the version id to reserve for a multipart upload. `self` is the order at which the upload begins. The
+    /// result differs from the `VersionOrder` of every version.
     pub fn to_reserved_id(self) -> Self {
         Self { index: self.index | RESERVED_ID_BIT, ..self }
     }

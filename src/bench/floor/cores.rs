@@ -11,7 +11,8 @@ use sha2::Sha256;
 
 use crate::random::Random;
 
-/// Large enough to make the cost of a call negligible, small enough for the caches.
+/// Bytes to hash or encrypt in one step. This is large enough to make the cost of a call negligible, and small enough
+/// for the CPU caches.
 const BUFFER_BYTES: usize = 1 << 20;
 const CELL_BYTES: usize = 64 << 10;
 const TLS_RECORD_BYTES: usize = 16 << 10;

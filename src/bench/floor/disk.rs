@@ -17,7 +17,7 @@ const SEQUENTIAL_WRITE: usize = 1 << 20;
 const SEQUENTIAL_FILE: u64 = 256 << 20;
 const SYNCED_FILE: u64 = 4 << 20;
 
-/// The directory to measure in.
+/// The disk to measure, given by a directory on it.
 pub(super) struct Disk {
     directory: PathBuf,
     direct: bool,

@@ -24,7 +24,7 @@ pub struct Floor {
     pub write_gb_per_second: f64,
     /// Writes of 4 KiB by one writer, each followed by a sync.
     pub synced_writes_per_second_1: f64,
-    /// Writes of 4 KiB by 16 writers with a file each, each write followed by a sync.
+    /// Writes of 4 KiB by 16 writers together. Each writer has its own file and syncs after every write.
     pub synced_writes_per_second_16: f64,
     /// Whether the file system supports direct I/O. If not, the writes went through the page cache.
     pub is_direct: bool,

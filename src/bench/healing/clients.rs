@@ -20,10 +20,10 @@ use crate::target::Target;
 
 /// Number of objects that the clients read.
 const OBJECTS_READ: u64 = 500;
-/// Clients check at this interval whether they should stop.
+/// The clients run in slices of this length. After each slice they check whether they should stop.
 const SLICE: Duration = Duration::from_secs(2);
 
-/// GETs and PUTs of 256 KiB in an open loop.
+/// Two loads that GET and PUT objects of 256 KiB at a fixed rate (open loop).
 pub(super) struct Clients {
     get: Load,
     put: Load,
@@ -36,8 +36,9 @@ pub(super) struct Served {
 }
 
 impl Clients {
-    /// Stores `objects` objects of 4 MiB as fast as possible. The clients later send GETs and PUTs at the request rate
-    /// measured here, so their load fits the machine.
+    /// Stores `objects` objects of 4 MiB as fast as possible. Also stores the small objects that the clients will read.
+    /// The request rate that the large PUTs reach becomes the rate of each of the two loads, so a slower machine gets a
+    /// lighter load.
     pub(super) fn fill(target: &Target, objects: u64) -> Result<Self> {
         let large = puts("large", ByteSize(4 * MIB), objects);
         make_bucket(&large, target)?;

@@ -1,4 +1,5 @@
-//! Watches a server while it fills places. Progress comes from the metrics, predictions from the healer's summary.
+//! Watches a server while it rebuilds or moves fragments. The progress is read from the server's metrics. The predicted
+//! time left is read from the "summary", which is the output of `cairn admin heal status`.
 
 use std::collections::BTreeMap;
 use std::thread;
@@ -10,11 +11,12 @@ use serde::Deserialize;
 use crate::limits::{HEAL_TIMEOUT, START_TIMEOUT};
 use crate::server_process::ServerProcess;
 
-/// Pause between two looks at the server.
+/// Pause between two polls of the server.
 const LOOK_INTERVAL: Duration = Duration::from_millis(250);
 /// Time for which the clients are measured without a rebuild.
 const HEALTHY_TIME: Duration = Duration::from_secs(15);
-/// Predictions this close to the end are ignored: the summary counts whole seconds and is up to 2 s old.
+/// Predictions that are made less than this many seconds before the end are ignored. They cannot be exact, because the
+/// summary counts whole seconds and is up to 2 s old.
 const JUDGED_SECONDS_MIN: f64 = 5.0;
 
 /// The output of `cairn admin heal status --json`, without removed disks.
@@ -64,8 +66,8 @@ pub(super) fn wait_for_page(server: &ServerProcess, is_wanted: impl Fn(&Page) ->
     }
 }
 
-/// Polls a healthy server as [`Course::watch`] polls a rebuilding one. Polling starts processes and so slows the
-/// clients down: it must be part of both measurements.
+/// Polls a healthy server as [`Course::watch`] polls a rebuilding one. Each poll starts a `cairn admin` process, which
+/// slows the clients down. For a fair comparison, the clients must be slowed down both with and without a rebuild.
 pub(super) fn watch_healthy(server: &ServerProcess) -> Result<()> {
     let start = Instant::now();
     while start.elapsed() < HEALTHY_TIME {
@@ -76,26 +78,30 @@ pub(super) fn watch_healthy(server: &ServerProcess) -> Result<()> {
     Ok(())
 }
 
-/// The course of one rebuild or move.
+/// The progress of one rebuild or move of fragments over time.
 #[derive(Default)]
 pub(super) struct Course {
     looks: Vec<Look>,
-    /// Bytes that each disk has received.
+    /// Bytes that were rebuilt on each disk or moved to it, by disk id.
     pub(super) received: BTreeMap<u64, u64>,
     /// Bytes on all disks at the beginning.
     used_before: u64,
 }
 
+/// The result of one poll of the server.
 struct Look {
     seconds: f64,
     /// Bytes that all disks have received so far.
     bytes: u64,
-    /// Seconds left, if the summary is new and has them.
+    /// The seconds left, as predicted by the server. `None` if the summary has no prediction, or shows no progress
+    /// since the previous poll.
     predicted: Option<u64>,
 }
 
 impl Course {
-    /// Waits until places move, and watches until all are whole. The server must have rebuilt nothing since its start.
+    /// Waits until a rebuild or move begins. Then polls until every place of every placement group has all its
+    /// fragments (is "whole"). The server must have rebuilt nothing else since it started, because its byte counters
+    /// are taken to begin at 0.
     pub(super) fn watch(server: &ServerProcess) -> Result<Self> {
         let mut last = wait_for_page(server, |page| page.places_not_whole > 0)?;
         let (mut course, start) = (Self { used_before: last.used_bytes(), ..Self::default() }, Instant::now());
@@ -113,7 +119,8 @@ impl Course {
         Ok(course)
     }
 
-    /// Waits until the former disks have deleted their moved copies. Returns the disks.
+    /// Waits until the old copies of the moved fragments are deleted, so that the used space is about the same as
+    /// before the move. Returns all disks.
     pub(super) fn wait_for_sweep(&self, server: &ServerProcess) -> Result<Vec<Disk>> {
         let page = wait_for_page(server, |page| page.used_bytes() <= self.used_before + self.bytes() / 100);
         Ok(page.context("the moved copies were not deleted")?.disks)
@@ -123,7 +130,7 @@ impl Course {
         self.looks.last().map_or(0, |look| look.bytes)
     }
 
-    /// Returns the time from the first byte to the last.
+    /// Returns the seconds between the first and the last byte that the disks received.
     pub(super) fn seconds(&self) -> f64 {
         self.end() - self.looks.iter().rfind(|look| look.bytes == 0).map_or(0.0, |look| look.seconds)
     }
@@ -133,7 +140,8 @@ impl Course {
     }
 
     /// Returns the largest relative error of the predicted time left: 0.25 if 12 s were predicted and 16 s remained.
-    /// Ignores predictions during the first tenth of the bytes. `None` if the course was too short.
+    /// Ignores predictions that were made before a tenth of the bytes had arrived. Returns `None` if the rebuild was
+    /// too short to judge any prediction.
     pub(super) fn prediction_error(&self) -> Option<f64> {
         let end = self.end();
         let judged = self

@@ -14,14 +14,17 @@ const DEVICE_BYTES_PER_STORED_BYTE: f64 = 1.5;
 pub(super) struct Figures {
     /// Rate of sequential writes. All disks of the server share one device.
     pub(super) device_bytes_per_second: f64,
+    /// The rebuild without clients.
     pub(super) idle: Course,
+    /// The rebuild while clients read and write.
     pub(super) loaded: Course,
-    /// The clients on the healthy server.
+    /// The results of the clients on the healthy server.
     pub(super) before: Served,
-    /// The clients during the rebuild.
+    /// The results of the clients during the rebuild.
     pub(super) during: Served,
+    /// The move of fragments after a disk was added.
     pub(super) growth: Course,
-    /// The disks after the growth. The new one is the last.
+    /// All disks after that move. The added disk is the last in the list.
     pub(super) disks: Vec<Disk>,
 }
 

@@ -1,7 +1,7 @@
 //! Measures how a server heals (docs/performance.md).
 //!
-//! A server with eight disks is filled. It loses one disk while it is idle, and another one under load. Then it gets a
-//! new disk. Blobs have 4 + 2 fragments all the time.
+//! The benchmark stores objects in a server with eight disks. The server loses one disk while it is idle, and another
+//! one under load. Then it gets a new disk. Blobs have 4 + 2 fragments all the time.
 
 mod clients;
 mod course;
@@ -65,7 +65,8 @@ impl Machine<'_> {
         ServerProcess::start(&self.binary, self.directory, disks)
     }
 
-    /// Starts the server again without its last disk, and gives that disk up. Rebuilding then begins at once.
+    /// Starts the server again without its last disk, and removes that disk with `cairn admin disk remove`. Rebuilding
+    /// then begins at once.
     fn lose_last_disk(&self, server: ServerProcess) -> Result<ServerProcess> {
         let count = wait_for_page(&server, |page| page.places_not_whole == 0)?.disks.len();
         drop(server);

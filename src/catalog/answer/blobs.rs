@@ -1,9 +1,9 @@
-//! Answers queries about runs, and whether fragments can be deleted.
+//! Answers queries about runs (the blobs of one body or part). Also tells the caller whether fragments can be deleted.
 //!
 //! # Invariants
 //! D5: a fragment may be collected only if its blob is unreferenced and will stay so. This is certain when no run row
-//! lists the blob and the blob can no longer be added: its session is fenced, or has declared the blob finished
-//! ("resolved"). The fragment's label says which run row to check.
+//! lists the blob and no command can add it any more. A blob can no longer be added once the session that wrote it is
+//! fenced, or has declared the blob finished ("resolved"). The fragment's label says which run row to check.
 
 use bytes::Bytes;
 use cairn_types::{Label, ObjectKey};
@@ -41,7 +41,7 @@ pub(super) fn run_blobs<S: CatalogRead>(state: &S, shard: &ShardContext, query: 
     Ok(Answer::RunPage(Box::new(RunPage { run, blobs, more, ..RunPage::default() })))
 }
 
-/// Returns for each blob whether its fragments can be deleted, and which of them are missing.
+/// Returns for each blob whether its fragments can be deleted, and which of its fragments are recorded as missing.
 pub(super) fn check<S: CatalogRead>(state: &S, shard: &ShardContext, query: &CheckBlobs) -> Result<Answer, Halt> {
     if query.blobs.len() > BLOBS_PER_CHECK_MAX {
         return refuse(Refusal::OutOfBounds);

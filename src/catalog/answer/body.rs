@@ -9,8 +9,9 @@ use crate::query::{BodyRange, BodyStretch};
 use crate::rows::{BodyPlace, PartIndex, PartRow, RunPageRow, RunRow, UploadPlace, VersionRow};
 use crate::state::{CatalogRead, ReadError, contradiction, required_row};
 
-/// Returns the stretches (contiguous byte ranges) of the body that `range` asks for, up to the limit for one answer.
-/// Also returns the stored length of the whole body.
+/// Returns where the bytes that `range` asks for are stored, as at most `STRETCHES_PER_ANSWER_MAX` stretches. A stretch
+/// is a contiguous piece of the body: either inline bytes, or the blobs that one row of a run lists. Also returns the
+/// stored length of the whole body.
 pub(super) fn stretches<S: CatalogRead>(
     state: &S,
     scope: &KeyScope,
@@ -133,7 +134,8 @@ impl<S: CatalogRead> Gather<'_, S> {
         Ok(())
     }
 
-    /// Adds one stretch for each page of the run.
+    /// Adds one stretch for each page of the run's blob list. Page 0 is in the run's own row, and each further page has
+    /// a row of its own. `label` is the object key under which these rows are stored.
     fn run(&mut self, (run, label): (RunId, &ObjectKey), length: u64, part: &Part) -> Result<(), ReadError> {
         if !self.wants(part.offset + length) {
             return Ok(());

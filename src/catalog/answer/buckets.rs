@@ -18,7 +18,8 @@ use crate::reply::Refusal;
 use crate::rows::{BucketDocumentRow, BucketNameRow, BucketRow, DeletedBucketRow};
 use crate::state::{CatalogRead, ReadError, read_row, required_row};
 
-/// Returns a bucket with its sub-resources.
+/// Returns a bucket with the documents of its sub-resources, such as its policy. Looks the bucket up by its id, or by
+/// its name if the id in the query is 0.
 pub(super) fn find<S: CatalogRead>(state: &S, query: &FindBucket) -> Result<Answer, Halt> {
     let bucket = match (query.bucket, BucketName::parse(&query.name)) {
         (BucketId(0), Err(_)) => return refuse(Refusal::NoSuchBucket),
@@ -69,7 +70,7 @@ pub(super) fn list<S: CatalogRead>(state: &S, query: &ListBuckets) -> Result<Ans
     Ok(Answer::Buckets(BucketPage { entries, next, ..BucketPage::default() }))
 }
 
-/// Returns the prefix of all bucket names of a namespace.
+/// Returns the prefix of the row keys of all bucket names in a namespace.
 fn names_prefix(namespace: &str) -> Vec<u8> {
     let mut prefix = root_prefix(Table::BucketName);
     prefix.extend_from_slice(namespace.as_bytes());
@@ -78,7 +79,7 @@ fn names_prefix(namespace: &str) -> Vec<u8> {
 }
 
 /// Lists buckets whose deletion has begun. Returns at most as many as one
-/// [`ForgetBuckets`](crate::command::ForgetBuckets) can carry.
+/// [`ForgetBuckets`](crate::command::ForgetBuckets) command can list.
 pub(super) fn deleted<S: CatalogRead>(state: &S, query: ListDeletedBuckets) -> Result<Answer, Halt> {
     let all = prefix_range(root_prefix(Table::DeletedBucket));
     let range = just_after(&deleted_bucket_key(query.after))..all.end;

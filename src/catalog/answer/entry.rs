@@ -11,8 +11,7 @@ use crate::reply::Refusal;
 use crate::rows::{Row, ShareRow};
 use crate::state::{CatalogRead, ReadError, contradiction, decode_row, read_row};
 
-/// Returns this shard's row for the key's bucket (its "share"). Refuses if the key lies in another shard, the bucket is
-/// sealed for deletion, or the query was authorised under an outdated configuration.
+/// Does the same as `enter_bucket`, for a query about one object key. Also refuses if the key lies in another shard.
 pub(super) fn enter_key<S: CatalogRead>(state: &S, shard: &ShardContext, scope: &KeyScope) -> Result<ShareRow, Halt> {
     if !shard.range.contains(scope.bucket, scope.key.as_bytes()) {
         return refuse(Refusal::WrongShard);
@@ -20,8 +19,8 @@ pub(super) fn enter_key<S: CatalogRead>(state: &S, shard: &ShardContext, scope: 
     enter_bucket(state, shard, BucketScope { bucket: scope.bucket, config_version: scope.config_version })
 }
 
-/// Returns the shard's share of a bucket. Refuses if the bucket is sealed, or the query was authorised under an
-/// outdated configuration.
+/// Returns this shard's row for a bucket (the "share"). Refuses if the shard does not know the bucket, or the bucket is
+/// sealed for deletion. Also refuses if the query was authorised under an outdated configuration of the bucket.
 pub(super) fn enter_bucket<S: CatalogRead>(
     state: &S,
     shard: &ShardContext,
@@ -55,13 +54,13 @@ pub(super) fn page<R: Row, S: CatalogRead>(
     Ok((found, more))
 }
 
-/// Returns the part of `range` that follows the key `after`. If `after` is empty, returns the whole range.
+/// Returns the part of `range` that follows the row key `after`. If `after` is empty, returns the whole range.
 pub(super) fn rest_of(range: Range<Bytes>, after: &[u8]) -> Range<Bytes> {
     let start = just_after(after).clamp(range.start, range.end.clone());
     start..range.end
 }
 
-/// Returns the lowest key above `key`.
+/// Returns the lowest row key above `key`.
 pub(super) fn just_after(key: &[u8]) -> Bytes {
     let mut after = Vec::with_capacity(key.len() + 1);
     after.extend_from_slice(key);
@@ -69,13 +68,13 @@ pub(super) fn just_after(key: &[u8]) -> Bytes {
     after.into()
 }
 
-/// Reads the id at the end of a key that consists of table, shard and id.
+/// Reads the id at the end of a row key that consists of table, shard and id.
 pub(super) fn trailing_id(key: &Bytes) -> Result<u64, ReadError> {
     let raw = key.get(5..).and_then(|raw| raw.try_into().ok());
     raw.map(u64::from_be_bytes).ok_or_else(|| contradiction(key, "the key does not end with an id"))
 }
 
-/// Returns the key without its first `skip` bytes, as text.
+/// Returns the row key without its first `skip` bytes, as text.
 pub(super) fn trailing_text(key: &Bytes, skip: usize) -> Result<String, ReadError> {
     let raw = key.get(skip..).map(<[u8]>::to_vec).and_then(|raw| String::from_utf8(raw).ok());
     raw.ok_or_else(|| contradiction(key, "the key does not end with a name"))

@@ -14,7 +14,8 @@ use crate::query::{
 use crate::rows::{DegradedRow, GarbageId, GarbageRow, GroupCountsRow, RunRow};
 use crate::state::{CatalogRead, ReadError, contradiction, required_row};
 
-/// Lists garbage rows. The entry for a run includes the run's first page of blobs.
+/// Lists garbage rows. The entry for a run includes the blobs in the run's own row, but not those in its overflow
+/// pages.
 pub(super) fn list<S: CatalogRead>(state: &S, shard: &ShardContext, query: &ListGarbage) -> Result<Answer, Halt> {
     let all = prefix_range(shard_prefix(Table::Garbage, shard.shard));
     let end = match query.before {
@@ -47,8 +48,9 @@ fn garbage_id(key: &[u8]) -> Option<GarbageId> {
     Some(GarbageId { index: LogIndex(index), ordinal })
 }
 
-/// Returns the number of blobs in each placement group. A row of counts is never split across pages. So each blob is
-/// counted exactly once, even if it loses a fragment between two page requests.
+/// Returns the number of blobs in each placement group. A blob that loses a fragment moves from one count to another
+/// count in the same row. A row is never split across two pages of the answer. So each blob is counted exactly once,
+/// even if it loses a fragment between two requests.
 pub(super) fn group_counts<S: CatalogRead>(
     state: &S,
     shard: &ShardContext,

@@ -1,4 +1,4 @@
-//! Answers queries about accounts, users, access keys and other identity documents, in the root shard.
+//! Answers queries about accounts, users, access keys and identity documents (such as policies), in the root shard.
 
 use bytes::Bytes;
 use cairn_types::CanonicalId;
@@ -31,8 +31,9 @@ pub(super) fn access_key<S: CatalogRead>(state: &S, query: &FindAccessKey) -> Re
     Ok(Answer::AccessKey(Box::new(AccessKeyFound { key, account, user, policies, ..AccessKeyFound::default() })))
 }
 
-/// Returns a policy that is attached to a user. If the policy is missing, returns an empty document, which every reader
-/// rejects as invalid. Simply omitting the policy could allow actions that it denied.
+/// Returns a policy that is attached to a user. If the policy is missing, returns an empty document. The callers reject
+/// that document as an invalid policy. Leaving the policy out would be unsafe: the user might then be allowed actions
+/// that the policy denied.
 fn policy<S: CatalogRead>(state: &S, account: &CanonicalId, name: &str) -> Result<Bytes, ReadError> {
     let row: Option<IdentityDocumentRow> = read_row(state, &identity_document_key(account, POLICY_KIND, name))?;
     Ok(row.map(|row| row.document).unwrap_or_default())
@@ -112,6 +113,7 @@ fn find<S: CatalogRead, R: Row>(state: &S, key: &Bytes) -> Result<R, Halt> {
 /// Rows with their names, and whether more follow.
 type Named<R> = (Vec<(String, R)>, bool);
 
+/// Reads a page of the rows whose row key is `prefix` followed by a name. The page begins after the name `after`.
 fn named<S: CatalogRead, R: Row>(state: &S, prefix: &Bytes, (after, max): (&str, u32)) -> Result<Named<R>, ReadError> {
     let range = prefix_range(prefix.to_vec());
     let after = just_after(&[prefix, after.as_bytes()].concat());

@@ -39,8 +39,10 @@ pub(super) fn objects<S: CatalogRead>(state: &S, shard: &ShardContext, list: &Pa
 pub(super) fn versions<S: CatalogRead>(state: &S, shard: &ShardContext, list: &PagedList) -> Result<Answer, Halt> {
     enter_bucket(state, shard, list.scope)?;
     let (list, start) = resolve_version_position(state, list)?;
-    // The first row of a key is its latest version, unless the page begins in the middle of the key's versions. In that
-    // case, consult the head row: the newer versions may have been deleted since the previous page was read.
+    // The first row of a key is its latest version, unless the page begins in the middle of that key's versions.
+    // `within` is the key in which the page begins. For that key, the head row says which version is the latest. The
+    // first row on this page can still be the latest, if the newer versions were deleted after the previous page was
+    // read.
     let within = match (&list.after, &start) {
         (ListPosition::AfterVersion(position), Some(_)) => position.key.clone(),
         _ => Bytes::new(),
@@ -113,9 +115,10 @@ fn listed_version(key: ObjectKey, version: VersionRow, latest: bool) -> ListedVe
 /// Works out where a version listing resumes. Returns the adjusted query and, if it resumes after a known version, the
 /// row key to start at.
 ///
-/// The id `null` and the reserved id of a multipart upload contain no order. If such a version has since been deleted,
-/// its place among the key's versions is unknown, so the listing restarts at the key's newest version. Skipping the key
-/// instead would hide its older versions from a client that lists and deletes page by page.
+/// The id `null` and the reserved id of a multipart upload do not contain the version's `VersionOrder`, so the order
+/// must be looked up. If the version has been deleted since the previous page, the lookup finds nothing. The listing
+/// then restarts at the key's newest version. Skipping the key instead would hide its older versions from a client that
+/// lists and deletes page by page.
 fn resolve_version_position<S: CatalogRead>(
     state: &S,
     list: &PagedList,
@@ -148,8 +151,8 @@ struct Page<E> {
 
 /// Fills a page with the rows of `table` that `list` asks for, beginning at the row key `start` if there is one.
 ///
-/// `take` returns the position of a row, and an entry if the row is to be listed. The function reads one row past the
-/// end of a full page, so that `ended` is exact.
+/// `take` returns the position of a row, and an entry if the row is to be listed. When the page is full, `read_page`
+/// still looks for one more entry. So it can set `ended` if nothing follows the full page.
 fn read_page<E, S: CatalogRead>(
     state: &S,
     shard: &ShardContext,
@@ -201,7 +204,7 @@ fn read_page<E, S: CatalogRead>(
     Ok(page)
 }
 
-/// Returns `position`, or the beginning of the next shard at `end` if that comes later.
+/// Returns the later of two positions: `position`, and the object key `end` at which the next shard begins.
 fn at_least(list: &PagedList, position: ListPosition, end: Bytes) -> ListPosition {
     let asked = PagedList { after: position, ..list.clone() };
     if asked.first_key() < end { ListPosition::FromKey(end) } else { asked.after }

@@ -10,7 +10,7 @@ use crate::rows::{HeadRow, VersionRow};
 use crate::state::{CatalogRead, read_row, required_row};
 use cairn_types::VersionOrder;
 
-/// Returns a version and the requested stretches of its body.
+/// Returns a version, and where the requested bytes of its body are stored.
 pub(super) fn lookup<S: CatalogRead>(state: &S, shard: &ShardContext, query: &LookupVersion) -> Result<Answer, Halt> {
     enter_key(state, shard, &query.scope)?;
     let (version, latest) = find(state, query)?;

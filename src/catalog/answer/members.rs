@@ -46,7 +46,7 @@ pub(super) fn sessions<S: CatalogRead>(state: &S, shard: &ShardContext) -> Resul
     Ok(Answer::OpenSessions(OpenSessions { horizon, sessions, ..OpenSessions::default() }))
 }
 
-/// Reads all rows of a table whose keys end with an id.
+/// Reads all rows of a table whose row keys end with an id.
 fn all<S: CatalogRead, R: Row, T>(state: &S, table: Table, with_id: impl Fn(u64, R) -> T) -> Result<Vec<T>, ReadError> {
     rows(state, &prefix_range(root_prefix(table)))
         .map(|found: Result<(Bytes, R), ReadError>| {

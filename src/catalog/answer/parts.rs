@@ -25,7 +25,7 @@ pub(super) fn list_parts<S: CatalogRead>(state: &S, shard: &ShardContext, query:
     Ok(Answer::UploadParts(PartPage { upload: Some(upload), ..page }))
 }
 
-/// Returns a page of the parts of an upload, open or not.
+/// Returns a page of the parts of an upload. Unlike `list_parts`, this also works after the upload was completed.
 pub(super) fn part_rows<S: CatalogRead>(state: &S, shard: &ShardContext, query: &PartRows) -> Result<Answer, Halt> {
     enter_key(state, shard, &query.scope)?;
     let home = query.home.as_ref().unwrap_or(&query.scope.key);

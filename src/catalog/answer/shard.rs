@@ -1,4 +1,4 @@
-//! Answers queries about sessions, shares of buckets and change feeds.
+//! Answers queries about sessions, the usage of buckets, and change feeds.
 
 use bytes::Bytes;
 use cairn_types::LogIndex;
@@ -21,7 +21,7 @@ pub(super) fn session<S: CatalogRead>(state: &S, shard: &ShardContext, query: &S
     Ok(Answer::Session(SessionStanding { horizon, row, fenced, ..SessionStanding::default() }))
 }
 
-/// Returns the shard's share of a bucket.
+/// Returns this shard's row for a bucket (the "share"), which has the usage counters.
 pub(super) fn usage<S: CatalogRead>(state: &S, shard: &ShardContext, query: &BucketUsage) -> Result<Answer, Halt> {
     let share = read_row(state, &share_key(shard.shard, query.bucket))?;
     Ok(Answer::Share(ShareFound { share, ..ShareFound::default() }))
@@ -29,8 +29,8 @@ pub(super) fn usage<S: CatalogRead>(state: &S, shard: &ShardContext, query: &Buc
 
 /// Returns changes from a bucket's change feed.
 ///
-/// If a follower's position is before the start of the feed, the follower has missed changes. The answer does not flag
-/// this case. To detect it, the follower must compare its position with the start returned by
+/// A follower is a reader of the feed. If its position is before the start of the feed, it has missed changes. The
+/// answer does not flag this case. To detect it, the follower must compare its position with the start returned by
 /// [`SetFeed`](crate::command::SetFeed).
 pub(super) fn feed<S: CatalogRead>(state: &S, shard: &ShardContext, query: &FollowFeed) -> Result<Answer, Halt> {
     let share: Option<ShareRow> = read_row(state, &share_key(shard.shard, query.bucket))?;

@@ -57,7 +57,8 @@ impl<'a> Walk<'a> {
         }
     }
 
-    /// Returns the object key up to its first delimiter after the prefix.
+    /// Returns the object key up to and including its first delimiter after the prefix; `None` if there is no such
+    /// delimiter.
     fn common_prefix(&self, raw: &Bytes) -> Result<Option<Bytes>, ReadError> {
         if self.delimiter.is_empty() {
             return Ok(None);

@@ -1,7 +1,7 @@
 //! Access keys, in the root shard.
 //!
 //! # Invariants
-//! Each permanent (non-expiring) key has an index entry under its account and user. A user can have only a few
+//! Each permanent (non-expiring) access key has an index entry under its account and user. A user can have only a few
 //! permanent keys, so one command can read them all. Temporary keys are neither indexed nor limited.
 
 use cairn_types::CanonicalId;
@@ -64,7 +64,7 @@ pub(super) fn insert<S: CatalogRead>(draft: &mut Draft<'_, S>, id: &str, row: &A
     draft.put(access_key_key(id), row);
 }
 
-/// Removes all permanent keys of a user.
+/// Removes all permanent access keys of a user.
 pub(super) fn remove_all<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     account: &CanonicalId,
@@ -77,7 +77,7 @@ pub(super) fn remove_all<S: CatalogRead>(
     Ok(())
 }
 
-/// Returns the ids of a user's permanent keys.
+/// Returns the ids of a user's permanent access keys. An empty `user` stands for the account itself.
 pub(super) fn keys_of<S: CatalogRead>(
     draft: &Draft<'_, S>,
     account: &CanonicalId,
@@ -94,7 +94,7 @@ pub(super) fn keys_of<S: CatalogRead>(
     .collect()
 }
 
-/// Refuses if the user would have too many keys, or too many active ones.
+/// Refuses if the user would have too many permanent access keys, or too many active ones.
 fn check_count<S: CatalogRead>(draft: &Draft<'_, S>, command: &PutAccessKey, is_new: bool) -> Result<(), Halt> {
     let row = &command.row;
     let keys = keys_of(draft, &row.account, &row.user)?;

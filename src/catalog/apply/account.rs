@@ -57,8 +57,8 @@ pub(super) fn delete<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &DeleteA
     Ok(Reply::done())
 }
 
-/// Writes the alias rows of an account and removes those of its former names. Refuses if another account has one of the
-/// names.
+/// Writes the alias rows of an account and removes those of its former aliases. Refuses if another account has one of
+/// the new aliases.
 pub(super) fn claim_names<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     id: &CanonicalId,

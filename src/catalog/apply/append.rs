@@ -5,9 +5,9 @@
 //!
 //! # Invariants
 //! E2: the new version has the parts of the old one and one more. When the old body becomes part 1, that part becomes
-//! the holder of the body's run. Later appends leave existing runs untouched. Nothing becomes garbage. The number of
-//! rows that an append writes does not depend on earlier appends. Only the part index in the version's row grows: by a
-//! few bytes for each append, or not at all while all appends have the same length.
+//! the holder (owner) of the body's run of blobs. Later appends leave existing runs untouched. Nothing becomes garbage.
+//! The number of rows that an append writes does not depend on earlier appends. Only the `PartIndex` in the version's
+//! row grows, by a few bytes for each append. It does not grow while all appends have the same length.
 
 use cairn_types::{ObjectKey, UploadId};
 
@@ -93,7 +93,8 @@ fn with_appended_part<S: CatalogRead>(
     Ok(VersionRow {
         facts: command.whole.clone(),
         body: BodyPlace::Upload(place),
-        // A repeated CompleteMultipartUpload must not find this version, because the append has changed the body.
+        // Clear the upload id. A repeated CompleteMultipartUpload must not find this version, because the append has
+        // changed the body.
         upload: None,
         appends: source.appends + 1,
         config_version: command.scope.config_version,
@@ -185,7 +186,8 @@ fn first_part<S: CatalogRead>(
     }
 }
 
-/// Refuses an upload id that is already used for this key: its parts would be mistaken for parts of the object.
+/// Refuses an upload id that is already used for this object key. The parts of that other upload would be mistaken for
+/// parts of the object.
 fn check_unused<S: CatalogRead>(draft: &Draft<'_, S>, command: &AppendObject) -> Result<(), Halt> {
     let (bucket, key) = (command.scope.bucket, &command.scope.key);
     let open = draft.get::<UploadRow>(&upload_key(bucket, key, command.upload))?.is_some();

@@ -2,8 +2,8 @@
 //!
 //! # Invariants
 //! E8: the rows of a run say where its blobs are and which fragments are missing. For blobs with missing fragments, the
-//! run's `DegradedRow` holds a copy of this information. The blob counts per placement group always match the run rows.
-//! Runs that are garbage are not counted.
+//! run's `DegradedRow` holds a copy of this information. The shard also counts the blobs of each placement group, and
+//! these counts always match the run rows. Runs that are garbage are not counted.
 
 use cairn_types::planted::Bug;
 use cairn_types::{BlobId, Label};
@@ -61,7 +61,8 @@ impl<'a> BlobEdit<'a> {
         }
     }
 
-    /// Replaces the blob's entry with `after`, and updates the counts and the degraded row.
+    /// Replaces the blob's entry with `after`, and updates the blob counts of the placement groups and the run's
+    /// `DegradedRow`.
     pub(super) fn store<S: CatalogRead>(
         mut self,
         draft: &mut Draft<'_, S>,

@@ -1,8 +1,9 @@
 //! Writes the bodies of versions, and moves a body from one version to another.
 //!
 //! # Invariants
-//! E2: when a body moves, its runs and parts keep their rows, and only the holder of each run is changed. Parts belong
-//! to their upload id and need no change. No run becomes garbage here.
+//! E2: when a body moves, the rows of its runs and parts stay under their old object key. A run that the old version
+//! owned gets the new version as its holder (owner). Parts need no change, because they belong to an upload id and not
+//! to a version. No run becomes garbage here.
 
 use bytes::Bytes;
 use cairn_types::{BucketId, ObjectKey, VersionOrder};
@@ -38,7 +39,7 @@ pub(super) fn place_body<S: CatalogRead>(
     }
 }
 
-/// Moves a body from version `source` (under key `from`) to the version identified by `order` (under key `to`).
+/// Moves a body from version `source` of the object key `from` to the version `order` of the object key `to`.
 pub(super) fn move_body<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     bucket: BucketId,

@@ -56,8 +56,8 @@ pub(super) fn set_maps<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SetMa
     Ok(Reply::done())
 }
 
-/// Adds a certificate to the revoked ones. Expired certificates leave the list only when it is full, so that a wrong
-/// clock can rarely undo a revocation.
+/// Adds a certificate to the list of revoked ones. Expired certificates are removed from the list only when it is full.
+/// This is rare on purpose: with a wrong clock, a valid certificate could look expired and lose its revocation.
 pub(super) fn revoke_certificate<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     command: &RevokeCertificate,
@@ -74,7 +74,8 @@ pub(super) fn revoke_certificate<S: CatalogRead>(
     Ok(Reply::done())
 }
 
-/// Allows fragments to be deleted again. Changes nothing in a cluster that was never restored.
+/// Ends the restore from a backup, so that fragments may be deleted again. Changes nothing in a cluster that was never
+/// restored.
 pub(super) fn finish_restore<S: CatalogRead>(draft: &mut Draft<'_, S>) -> Result<Reply, Halt> {
     let Some(mut row) = draft.get::<ClusterRow>(&cluster_key())? else { return refuse(Refusal::ForeignCluster) };
     if let Some(restore) = &mut row.restore {

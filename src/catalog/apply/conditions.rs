@@ -49,7 +49,7 @@ pub(super) fn check_precondition(precondition: &Precondition, current: Option<Cu
 }
 
 /// Checks the conditions of a delete. If there is no version, a condition on the ETag fails, and conditions on time and
-/// size hold.
+/// size are met.
 pub(super) fn check_delete(conditions: &DeleteConditions, current: Option<CurrentVersion<'_>>) -> Result<(), Halt> {
     let Some(current) = current else {
         return match conditions.etag {
@@ -58,13 +58,13 @@ pub(super) fn check_delete(conditions: &DeleteConditions, current: Option<Curren
         };
     };
     let etag = conditions.etag.as_ref().is_none_or(|etag| current.has(etag));
-    // Times in HTTP headers have whole seconds.
+    // Compare whole seconds, because times in HTTP headers have no milliseconds.
     let time = conditions.last_modified.is_none_or(|time| time.seconds() == current.time / 1_000);
     let size = conditions.size.is_none_or(|size| size == current.size);
     if etag && time && size { Ok(()) } else { refuse(Refusal::PreconditionFailed) }
 }
 
-/// Checks the HTTP conditional headers. If there is no version, `If-Match` fails and the other conditions hold. A
+/// Checks the HTTP conditional headers. If there is no version, `If-Match` fails and the other conditions are met. A
 /// condition on the time is ignored if the request also has the corresponding condition on the ETag (RFC 9110, 13.2.2).
 pub(super) fn check_http(conditions: &HttpConditions, current: Option<CurrentVersion<'_>>) -> Result<(), Halt> {
     let Some(current) = current else {

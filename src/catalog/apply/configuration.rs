@@ -4,9 +4,9 @@
 //! # Invariants
 //! E5: once a configuration version is recorded, commands authorised under an older version are refused.
 //! C6: a sealed share has no versions or delete markers, and none are added.
-//! E10: seals of deleted buckets are removed after a while. Even then, a late command cannot bring such a bucket back:
-//! the shard accepts an unknown bucket only if the sender's lookup of the bucket is newer than all deletions whose
-//! seals were removed.
+//! E10: seals of deleted buckets are removed after a while. Even then, a late command cannot bring a deleted bucket
+//! back. The shard remembers the most recent deletion whose seal it has removed. It accepts an unknown bucket only if
+//! the sender found the bucket in the root shard after that deletion.
 
 use cairn_types::LogIndex;
 
@@ -32,8 +32,9 @@ pub(super) fn record<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RecordC
     Ok(Reply::done())
 }
 
-/// Seals or unseals a share. A late command for an earlier state of the bucket has an older configuration version and
-/// is refused.
+/// Seals or unseals a share. Sealing is refused if the bucket still has versions or delete markers in this shard. Open
+/// uploads do not prevent it: they become garbage. A delayed command cannot undo a newer one: it has an older
+/// configuration version, and is refused.
 pub(super) fn seal<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SealBucket) -> Result<Reply, Halt> {
     let scope = command.scope;
     let mut row = match read_share(draft, scope)? {

@@ -57,7 +57,7 @@ fn remove_null<S: CatalogRead>(
     }
 }
 
-/// Removes a version, unless a lock protects it.
+/// Removes a version, unless object lock (retention or a legal hold) protects it.
 fn remove<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     command: &DeleteObject,
@@ -87,7 +87,7 @@ fn mark<S: CatalogRead>(
     Ok(Deleted { version: Some(version_name(&marker)), marker: true, written: true, ..Deleted::default() })
 }
 
-/// Returns a delete marker that becomes the latest version.
+/// Builds the row of a delete marker that is newer than all versions of the key. Writes nothing.
 pub(super) fn marker<S: CatalogRead>(
     draft: &Draft<'_, S>,
     edit: &KeyEdit,

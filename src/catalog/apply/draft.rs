@@ -22,7 +22,8 @@ pub(super) struct Draft<'a, S> {
     pub(super) now: UnixMillis,
     pub(super) session: SessionId,
     pub(super) number: RequestNumber,
-    /// Row of the sender's session. Internal commands (session 0) get a default row, because they never add blobs.
+    /// Row of the sender's session. Internal commands (session 0) have no row and get a default one. This is safe,
+    /// because they never add blobs.
     pub(super) session_row: SessionRow,
     writes: Vec<Write>,
     garbage_rows: u32,

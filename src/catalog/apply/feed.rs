@@ -1,4 +1,5 @@
-//! Change feeds of buckets.
+//! Switches change feeds on and off, and trims them. A feed is the list of a bucket's changes in one shard, and its
+//! readers are called followers.
 
 use super::draft::Draft;
 use super::halt::{Halt, refuse};
@@ -9,7 +10,8 @@ use crate::reply::{FeedSet, Refusal, Reply, Stepped};
 use crate::rows::{FeedPosition, FeedState, ShareRow};
 use crate::state::{CatalogRead, contradiction};
 
-/// Switches a feed on or off. Rows of the old feed stay until they are trimmed, and count against the limit.
+/// Switches a feed on or off. Changes that were recorded earlier stay until they are trimmed, and count against
+/// `FEED_ROWS_MAX`.
 pub(super) fn set<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SetFeed) -> Result<Reply, Halt> {
     let key = share_key(draft.shard.shard, command.bucket);
     let Some(mut row) = draft.get::<ShareRow>(&key)? else {
@@ -22,7 +24,8 @@ pub(super) fn set<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SetFeed) -
     Ok(Reply::FeedSet(FeedSet { at: draft.index, ..FeedSet::default() }))
 }
 
-/// Removes the changes that every follower has read, a bounded number at a time.
+/// Removes the changes before `command.below`, which every follower has read. One command removes at most
+/// `FEED_TRIM_STEP` changes.
 pub(super) fn trim<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &TrimFeed) -> Result<Reply, Halt> {
     let shard = draft.shard.shard;
     let key = share_key(shard, command.bucket);

@@ -1,5 +1,6 @@
-//! Fences sessions (permanently refuses their commands) and resolves blobs (declares that they can no longer be added)
-//! in data shards. In the root shard, sessions are fenced by the module `registry`.
+//! Fences sessions and resolves blobs. A fenced session has all its commands refused, for good. A resolved blob can no
+//! longer be added to the metadata. This module fences only in data shards. In the root shard, sessions are fenced by
+//! the module `registry`.
 
 use bytes::Bytes;
 use cairn_types::{BlobSequence, SessionId};
@@ -13,10 +14,10 @@ use crate::reply::{Refusal, Reply};
 use crate::rows::{HorizonRow, SessionRow};
 use crate::state::{CatalogRead, ReadError, contradiction, decode_row};
 
-/// Fences every session whose id is below the new horizon, unless the root shard lists the session as live.
+/// Fences every session whose id is below `command.horizon`, unless the root shard lists the session as live.
 ///
-/// A live session may not have sent a command to this shard yet. It gets a row now, because from now on a session
-/// without a row is fenced.
+/// A live session may not have sent a command to this shard yet. It gets a row now, because a session that is below the
+/// horizon and has no row counts as fenced.
 pub(super) fn fence<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Fence) -> Result<Reply, Halt> {
     if command.live.len() > SESSIONS_MAX {
         return refuse(Refusal::OutOfBounds);
@@ -75,8 +76,9 @@ fn session_of(key: &Bytes) -> Result<SessionId, ReadError> {
         .ok_or_else(|| contradiction(key, "the key is not that of a session"))
 }
 
-/// Raises the session's blob floor. A blob stays unresolved only if it is unresolved according to both the stored row
-/// and the command. Therefore these commands may arrive in any order, and a resolved blob stays resolved.
+/// Raises the session's blob floor. All blobs with a number below the floor are resolved, except those that are listed
+/// as exceptions. A blob stays unresolved only if it is unresolved according to both the stored row and the command.
+/// Therefore these commands may arrive in any order, and a resolved blob stays resolved.
 pub(super) fn resolve_blobs<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ResolveBlobs) -> Result<Reply, Halt> {
     if command.exceptions.len() > FLOOR_EXCEPTIONS_MAX {
         return refuse(Refusal::OutOfBounds);

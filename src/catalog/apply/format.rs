@@ -1,9 +1,11 @@
-//! Raises the format of a shard, and keeps processes of older releases out of the cluster.
+//! Raises the format number of a shard, and keeps processes of older releases out of the cluster.
 //!
 //! # Invariants
-//! Storage nodes register before they open a disk, and gateways open a session before they serve. The root shard orders
-//! these commands and `RequireRelease`. So an old process either prevents the end of an upgrade, or is refused.
-//! Metadata nodes must run before they can register, so the sender of `RaiseFormat` asks them directly.
+//! Storage nodes register before they open a disk, and gateways open a session before they serve. The root shard
+//! applies these commands and `RequireRelease` one after the other. If an old process comes first, `RequireRelease` is
+//! refused and the upgrade cannot be finished. If `RequireRelease` comes first, the old process is refused. This check
+//! does not cover metadata nodes, because they must already run before they can register. So the sender of
+//! `RaiseFormat` asks each metadata node for its release.
 
 use cairn_types::{FormatNumber, NodeId};
 
@@ -16,7 +18,8 @@ use crate::reply::{Refusal, Reply};
 use crate::rows::{FormatRow, LeaseRow, NodeRow, NodeState, ReleaseInfo};
 use crate::state::{CatalogRead, ReadError, decode_row};
 
-/// Raises the format number. The number never falls. A member that does not know the format stops here.
+/// Raises the format number. The number never falls. If this member's release does not know the new format, returns an
+/// error that stops the process.
 pub(super) fn raise<S: CatalogRead>(draft: &mut Draft<'_, S>, to: FormatNumber) -> Result<Reply, Halt> {
     draft.shard.release.check_knows(to)?;
     let row = format_of(draft.state, draft.shard.shard)?;

@@ -1,4 +1,4 @@
-//! Removes the rows of collected runs.
+//! Removes the rows of runs after the garbage collector has deleted their fragments.
 
 use cairn_types::Label;
 
@@ -12,7 +12,7 @@ use crate::rows::{GarbageId, GarbageRow, Holder, RunRow};
 use crate::state::{CatalogRead, contradiction};
 
 /// Removes runs whose fragments have been deleted. Garbage rows of uploads and buckets are refused: they must first be
-/// split into runs ("unrolled").
+/// split into one garbage row for each run ("unrolled").
 pub(super) fn done<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &GarbageDone) -> Result<Reply, Halt> {
     if command.rows.len() > GARBAGE_DONE_MAX {
         return refuse(Refusal::OutOfBounds);

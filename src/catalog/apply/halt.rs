@@ -1,4 +1,4 @@
-//! The error type of handlers.
+//! The error type of the functions that handle commands and queries.
 
 use crate::reply::Refusal;
 use crate::rows::Nothing;
@@ -25,7 +25,7 @@ impl From<Refusal> for Halt {
     }
 }
 
-/// Returns a refusal that carries no data.
+/// Returns `Err` with a refusal that has no data, as in `refuse(Refusal::NoSuchKey)`.
 pub(crate) fn refuse<T>(refusal: fn(Nothing) -> Refusal) -> Result<T, Halt> {
     Err(Halt::Refused(refusal(Nothing::default())))
 }

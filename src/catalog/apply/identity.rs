@@ -1,4 +1,4 @@
-//! Users and identity documents, in the root shard.
+//! Users and identity documents (such as policies), in the root shard.
 
 use cairn_types::CanonicalId;
 
@@ -75,7 +75,8 @@ pub(super) fn check_account<S: CatalogRead>(draft: &Draft<'_, S>, account: &Cano
     }
 }
 
-/// Checks the condition on the existing row, whose version is `present`. Returns the version of the new row.
+/// Checks the command's condition on the version number of the existing row. `present` is that number, or `None` if
+/// there is no row. Returns the version number for the new row.
 pub(super) fn next_version(check: &VersionCheck, present: Option<u64>) -> Result<u64, Halt> {
     let holds = match check {
         VersionCheck::Any(_) => true,

@@ -34,7 +34,7 @@ pub(super) enum OldBody {
     Moved,
 }
 
-/// The head of an object key. It is read at the start of a command and written at its end.
+/// Edits the head row of an object key. The row is read at the start of a command and written at its end.
 pub(super) struct KeyEdit {
     bucket: BucketId,
     key: ObjectKey,
@@ -45,8 +45,8 @@ pub(super) struct KeyEdit {
 }
 
 impl KeyEdit {
-    /// Reads the head. If versioning was never on, there are no delete markers, and the table `MarkedHead` need not be
-    /// read.
+    /// Reads the head row. Skips the table `MarkedHead` if versioning was never on, because the key then has no delete
+    /// markers.
     pub(super) fn read<S: CatalogRead>(
         draft: &Draft<'_, S>,
         scope: &KeyScope,
@@ -71,7 +71,8 @@ impl KeyEdit {
         match versioning {
             VersioningMode::Off => false,
             VersioningMode::Enabled | VersioningMode::Suspended => true,
-            // Without a marker, a version from before the exclusion would become visible again.
+            // The bucket excludes this key from versioning, but the key may have versions from before the exclusion.
+            // Only a delete marker can hide those.
             VersioningMode::Excluded => self.head.as_ref().is_some_and(|head| head.versions > 1 || head.null.is_none()),
         }
     }
@@ -84,8 +85,8 @@ impl KeyEdit {
         VersionOrder { time: draft.now.0.max(after), region: draft.shard.region, index: draft.index.0 }
     }
 
-    /// Writes a version as the latest. A null version replaces the old null version. Refuses if a lock protects the old
-    /// null version.
+    /// Writes a version as the latest. A null version replaces the old null version. Refuses if object lock protects
+    /// the old null version.
     pub(super) fn publish<S: CatalogRead>(
         &mut self,
         draft: &mut Draft<'_, S>,
@@ -121,7 +122,7 @@ impl KeyEdit {
         head.map(|head| draft.required(&version_key(self.bucket, &self.key, head.latest))).transpose()
     }
 
-    /// Writes the changed head, and updates the number of objects in the share.
+    /// Writes the changed head, and updates the bucket's object count in `share`.
     pub(super) fn store<S: CatalogRead>(self, draft: &mut Draft<'_, S>, share: &mut Share) -> Result<(), ReadError> {
         let is_object = |head: &Option<HeadRow>| head.as_ref().is_some_and(|head| !head.is_marked());
         share.count_object(is_object(&self.before), is_object(&self.head))?;
@@ -230,7 +231,7 @@ pub(crate) fn find_head(
     }
 }
 
-/// Returns the version with an id other than `null`.
+/// Looks up a version by its id. The null version cannot be found this way.
 pub(crate) fn find_by_id(
     state: &impl CatalogRead,
     scope: &KeyScope,
@@ -241,7 +242,8 @@ pub(crate) fn find_by_id(
     Ok(version.filter(|version| version.id() == VersionId::Ordered(id)))
 }
 
-/// Returns the order that a version id stands for; `None` for a reserved id whose version does not exist.
+/// Returns the `VersionOrder` of the version with this id. An ordinary id is the order itself. A reserved id (given to
+/// a multipart upload when it began) must be looked up; returns `None` if no version has that id.
 pub(crate) fn order_of_id(
     state: &impl CatalogRead,
     bucket: BucketId,
@@ -254,8 +256,8 @@ pub(crate) fn order_of_id(
     Ok(read_row::<ReservedIdRow>(state, &reserved_id_key(bucket, key, id))?.map(|row| row.order))
 }
 
-/// Returns the version that is next in age after the version at `row_key`. According to the head's version count, such
-/// an older version must exist.
+/// Returns the newest version that is older than the version at `row_key`. Call this only if the head's version count
+/// shows that an older version exists.
 fn older_version(
     state: &impl CatalogRead,
     row_key: &Bytes,

@@ -12,7 +12,7 @@ use crate::command::RetentionChange;
 use crate::reply::Refusal;
 use crate::rows::{ObjectLock, Retention, RetentionMode, VersionRow};
 
-/// Retention that the caller may ignore.
+/// The kind of retention that the caller may ignore.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Bypass {
     /// The caller must respect every retention.

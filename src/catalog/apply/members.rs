@@ -1,8 +1,8 @@
-//! Registers nodes and disks in the root shard. Also records, in any shard, each time one of its members starts.
+//! Registers nodes and disks in the root shard. In addition, every shard records here each start of one of its members.
 //!
 //! # Invariants
-//! Ids are never reused, so the rows of removed nodes and disks stay. A node or disk is recognised by its "claim", a
-//! byte string that it presents when it registers.
+//! Ids are never reused, so the rows of removed nodes and disks stay. A node or disk is recognised by its "claim", the
+//! random bytes from its identity file, which it sends when it registers.
 
 use bytes::Bytes;
 use cairn_types::planted::Bug;
@@ -49,8 +49,10 @@ pub(super) fn register_node<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &
     Ok(Reply::NodeRegistered(node))
 }
 
-/// Returns whether a storage node or gateway with this name exists. A second one would outlive the removal of the
-/// first. A metadata node may share the name of the node that it replaces, because only an administrator can add it.
+/// Returns whether a storage node or gateway with the same name and role exists. The cluster refuses a name only when
+/// all nodes with that name are removed. So if a name could register twice, removing one node would not shut the name
+/// out. A metadata node may have the name of the node that it replaces, because only an administrator can add a
+/// metadata node.
 fn is_name_taken<S: CatalogRead>(draft: &Draft<'_, S>, new: &NodeProfile) -> Result<bool, ReadError> {
     if new.name.is_empty() || (new.roles != ["storage"] && new.roles != ["gateway"]) {
         return Ok(false);
@@ -109,7 +111,7 @@ pub(super) fn set_disk_state<S: CatalogRead>(draft: &mut Draft<'_, S>, command: 
     let Some(mut row) = draft.get::<DiskRow>(&disk_key(command.disk))? else {
         return refuse(Refusal::NoSuchMember);
     };
-    // A removed disk comes back only by being admitted.
+    // A removed disk can only return to the state `Active`, which `cairn admin disk admit` sets.
     if row.state == DiskState::Removed && !matches!(command.state, DiskState::Removed | DiskState::Active) {
         return refuse(Refusal::IdTaken);
     }
@@ -170,13 +172,13 @@ pub(super) fn record_generation<S: CatalogRead>(
     Ok(Reply::done())
 }
 
-/// Returns whether the id that a member reports matches its recorded id. A reported id of 0 means "no id yet" and
+/// Returns whether the id that a node or disk reports matches its recorded id. A reported id of 0 means "no id yet" and
 /// always matches.
 fn id_matches(reported: u64, known: u64) -> bool {
     reported == 0 || reported == known
 }
 
-/// Returns the cluster's row. Refuses if the member belongs to another cluster or has no claim.
+/// Returns the cluster's row. Refuses if the node or disk belongs to another cluster or has no claim.
 fn cluster_of<S: CatalogRead>(draft: &Draft<'_, S>, cluster: ClusterId, claim: &Bytes) -> Result<ClusterRow, Halt> {
     let row = draft.get::<ClusterRow>(&cluster_key())?.filter(|row| row.cluster == cluster);
     match row {
@@ -186,8 +188,8 @@ fn cluster_of<S: CatalogRead>(draft: &Draft<'_, S>, cluster: ClusterId, claim: &
     }
 }
 
-/// Returns the first row of a table that `wanted` accepts. There are few members and they rarely register, so a scan is
-/// good enough.
+/// Returns the first row of a table that `wanted` accepts. There are few nodes and disks and they rarely register, so a
+/// scan is good enough.
 pub(super) fn find<S: CatalogRead, R: Row>(
     draft: &Draft<'_, S>,
     table: Table,

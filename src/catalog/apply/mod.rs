@@ -58,7 +58,8 @@ use crate::limits::WRITES_PER_COMMAND_MAX;
 use crate::reply::Reply;
 use crate::state::{Applied, CatalogRead, ReadError};
 
-/// Applies one committed command. Returns the reply and the changes, which the caller writes in one batch with `index`.
+/// Applies one committed command. Returns the reply and the changes, which the caller writes in one atomic batch
+/// together with the command's log index, `index`.
 ///
 /// An error means that the command was not applied. After [`ReadError::NotCached`], the caller repeats the call on a
 /// thread that may block on disk reads. Any other error must stop the process: skipping the command would make this

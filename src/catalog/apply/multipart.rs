@@ -21,7 +21,8 @@ use crate::rows::{
 use crate::state::{CatalogRead, ReadError, read_row};
 use cairn_types::{ObjectKey, RunId, UploadId, VersionOrder};
 
-/// Returns an open upload. Uploads that began before the bucket was last sealed count as aborted.
+/// Returns an open upload. An attempt to delete the bucket seals it. Uploads that began before the last seal count as
+/// aborted, even if the bucket was reopened.
 pub(crate) fn open_upload(
     state: &impl CatalogRead,
     share: &ShareRow,

@@ -1,8 +1,9 @@
 //! Publishes versions. This is the one point at which an object becomes visible.
 //!
 //! # Invariants
-//! One command checks the preconditions, writes the new version, puts the body of the old null version on the garbage
-//! table, and updates counters, degraded rows and the change feed. All of this happens atomically, and at most once.
+//! One command checks the preconditions and writes the new version. If it replaces the null version, it puts the old
+//! body on the garbage table. It also updates the usage counters, the rows about missing fragments, and the change
+//! feed. All of this happens atomically, and at most once.
 
 use super::body::{move_body, place_body};
 use super::conditions::check_precondition;

@@ -32,7 +32,7 @@ pub fn range_of(state: &impl CatalogRead, shard: ShardId) -> Result<RangeRow, Re
     Ok(read_row(state, &range_key(shard))?.unwrap_or_else(RangeRow::none))
 }
 
-/// Returns the properties of a shard, as of `state`.
+/// Builds the `ShardContext` of a shard. The key range in it is read from `state`.
 pub fn context_of(
     state: &impl CatalogRead,
     shard: ShardId,

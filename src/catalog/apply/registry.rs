@@ -1,9 +1,9 @@
 //! The registry of sessions, in the root shard.
 //!
 //! # Invariants
-//! The id of a session is the log index of the command that opened it, so ids grow and are never reused. Each command
-//! that ends a session stores its log index as the "horizon". A session with an id below the horizon is either in the
-//! registry or fenced (permanently refused).
+//! The id of a session is the log index of the command that opened it, so ids grow and are never reused. When a command
+//! ends a session, the command's log index is stored as the "horizon". A session with an id below the horizon is either
+//! in the registry or fenced (permanently refused).
 
 use cairn_types::SessionId;
 

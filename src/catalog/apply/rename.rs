@@ -1,10 +1,10 @@
 //! Renames an object.
 //!
 //! # Invariants
-//! One command removes the version from the old key and adds it to the new one, so a reader always finds it under
-//! exactly one of the keys.
-//! E2: the body has exactly one holder throughout. A version that is replaced under the new key becomes garbage, as
-//! with a PUT. Both keys must lie in one shard.
+//! One command removes the version from the old key and adds it to the new one, so a reader always finds the version
+//! under exactly one of the keys.
+//! E2: each run of the body has exactly one holder, before and after the rename. A version that is replaced under the
+//! new key becomes garbage, as with a PUT. Both keys must lie in one shard.
 
 use cairn_types::planted::Bug;
 
@@ -43,7 +43,8 @@ pub(super) fn rename_object<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &
         order,
         null: command.versioning != VersioningMode::Enabled,
         body: move_body(draft, scope.bucket, (&from.key, &before), (&scope.key, order))?,
-        // A repeated CompleteMultipartUpload names the old key, so it must not find this version.
+        // Clear the link to the multipart upload. That upload belongs to the old key, so a repeated
+        // CompleteMultipartUpload must not find this version.
         upload: None,
         reserved_id: None,
         config_version: scope.config_version,
@@ -63,7 +64,7 @@ pub(super) fn rename_object<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &
     Ok(published(&version))
 }
 
-/// Returns the old key. Refuses if it is empty, equal to the new key, or in another shard.
+/// Returns the `KeyScope` of the old key. Refuses if the old key is empty, equal to the new key, or in another shard.
 fn source_scope<S: CatalogRead>(draft: &Draft<'_, S>, command: &RenameObject) -> Result<KeyScope, Halt> {
     let (bucket, key) = (command.scope.bucket, &command.source);
     if key.as_bytes().is_empty() || *key == command.scope.key {

@@ -2,9 +2,10 @@
 //!
 //! # Invariants
 //! E3: the new blob must pass the same checks as a blob in a new run.
-//! E2: the old blob moves into its own garbage run, so it stays readable until the collector deletes that run.
-//! D5: if the collector misses some old fragments, the disk sweep deletes them as orphans, because their original run
-//! no longer lists their blob.
+//! E2: the old blob moves into a new run that is held by a garbage row. So the old blob stays readable until the
+//! garbage collector deletes that run.
+//! D5: if the garbage collector misses some fragments of the old blob, the disk sweep deletes them as orphans. Their
+//! label still names the original run, which no longer lists the old blob.
 
 use cairn_types::{BlobId, Label, RunId};
 
@@ -34,8 +35,8 @@ pub(super) fn replace_blob<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &R
     Ok(Reply::done())
 }
 
-/// Returns whether this blob id has been used before: in this run, as the id of a run under the same key, or by a blob
-/// that was replaced.
+/// Returns whether the id `blob` is already in use under the label's object key. The id is in use if the label's run
+/// lists it, if a run has this id, or if a replaced blob with this id still waits to be deleted.
 fn is_known<S: CatalogRead>(draft: &Draft<'_, S>, label: &Label, blob: BlobId) -> Result<bool, Halt> {
     let is_run = |run| Ok::<_, ReadError>(draft.get::<RunRow>(&run_key(label.bucket, &label.key, run))?.is_some());
     Ok(BlobEdit::find(draft, label, blob)?.is_some() || is_run(RunId(blob))? || is_run(run_of_replaced(blob))?)

@@ -1,9 +1,10 @@
 //! Runs of blobs: each is added to the metadata ("introduced") once and has one holder.
 //!
 //! # Invariants
-//! E2: the row of a run names its holder. Giving the run to another holder changes that row and nothing else. E3: a
-//! blob is introduced once, and only by a command of the live session that wrote it. The blob's number must be at or
-//! above the session's blob floor, or on its list of exceptions. Any other blob is called "resolved" and is refused.
+//! E2: the row of a run names its holder. Giving the run to another holder changes that row and nothing else.
+//! E3: a blob is introduced once, and only by a command of the live session that wrote it. The blob's sequence number
+//! must be at or above `SessionRow::blob_floor`, or be listed in `SessionRow::blob_exceptions`. Any other blob of the
+//! session is called "resolved" and is refused.
 
 use std::collections::BTreeSet;
 
@@ -20,6 +21,9 @@ use crate::rows::{BlobPlace, DegradedBlob, DegradedRow, GarbageRow, Holder, RunP
 use crate::state::{CatalogRead, ReadError, contradiction, required_row};
 
 /// Writes the rows of a staged run and makes `holder` its holder.
+///
+/// The run's own row lists the first `BLOBS_PER_PAGE` blobs, and overflow pages list the rest. Every blob is added to
+/// the counts of its placement group. Blobs with missing fragments are also listed in a `DegradedRow`.
 pub(super) fn introduce<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     scope: &KeyScope,
@@ -59,7 +63,7 @@ pub(super) fn introduce<S: CatalogRead>(
     Ok(())
 }
 
-/// Refuses a run with a blob that may not be introduced.
+/// Refuses a run that is empty or too large, lists a blob twice, or has a blob that may not be introduced.
 fn check_introducible<S: CatalogRead>(draft: &Draft<'_, S>, staged: &StagedRun) -> Result<(), Halt> {
     let total = staged.blobs.iter().try_fold(0u64, |sum, blob| sum.checked_add(blob.length));
     if !(1..=BLOBS_PER_RUN_MAX).contains(&staged.blobs.len()) || total.is_none() {
@@ -96,7 +100,7 @@ fn degraded_blobs(blobs: &[BlobPlace]) -> Vec<DegradedBlob> {
     missing.map(|(ordinal, blob)| degraded_blob(ordinal, blob)).collect()
 }
 
-/// Describes a blob with missing fragments for the degraded row.
+/// Builds the `DegradedRow` entry for a blob with missing fragments. `ordinal` is the blob's position in its run.
 pub(super) fn degraded_blob(ordinal: u32, blob: &BlobPlace) -> DegradedBlob {
     DegradedBlob {
         blob: blob.blob,
@@ -109,7 +113,7 @@ pub(super) fn degraded_blob(ordinal: u32, blob: &BlobPlace) -> DegradedBlob {
     }
 }
 
-/// Transfers a run to a new holder. `from` must be the current holder.
+/// Transfers a run to a new holder. `key` is the row key of the run. `from` must be the current holder.
 pub(super) fn change_holder<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     key: &Bytes,

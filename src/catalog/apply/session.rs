@@ -5,8 +5,9 @@
 //!
 //! # Invariants
 //! E1: the reply is written in the same batch as the changes. The reply is kept until the session raises its "request
-//! floor" above the request's number; any later retry is refused. A handler's refusal is stored like any other reply,
-//! so a retry gets the same answer. Refusals from the session checks in this module are not stored.
+//! floor" (the lowest request number that it may still retry) above the request's number. Any later retry is refused.
+//! If a command runs and is refused, the refusal is stored like any other reply, so a retry gets the same answer.
+//! Refusals from the session checks in this module are not stored.
 
 use cairn_types::{RequestNumber, SessionId};
 
@@ -27,6 +28,9 @@ pub(super) enum Admission {
 }
 
 /// Decides whether a command runs.
+///
+/// A command of a session is refused if the session is fenced or has declared the request finished. A retry gets the
+/// stored reply. A new request runs, unless the shard already keeps too many replies for the session.
 pub(super) fn admit(state: &impl CatalogRead, shard: &ShardContext, command: &Command) -> Result<Admission, ReadError> {
     let refused =
         |refusal: fn(Nothing) -> Refusal| Ok(Admission::Answer(Box::new(Reply::Refused(refusal(Nothing::default())))));
@@ -54,6 +58,7 @@ pub(super) fn admit(state: &impl CatalogRead, shard: &ShardContext, command: &Co
         let reply = required_row(state, &reply_key(shard.shard, command.session, command.number))?;
         return Ok(Admission::Answer(Box::new(reply)));
     }
+    // Count only the replies that remain after this command has raised the request floor.
     let floor = command.request_floor.0.min(command.number.0);
     let kept = row.replies.len() - row.replies.iter().take_while(|number| *number < floor).count();
     if kept >= REPLIES_PER_SESSION_MAX {
@@ -64,8 +69,8 @@ pub(super) fn admit(state: &impl CatalogRead, shard: &ShardContext, command: &Co
     Ok(Admission::Run(Some(row)))
 }
 
-/// Returns the row of a session, or `None` if the session is fenced. A session without a row is new if its id is at or
-/// above the shard's horizon, and gets a default row.
+/// Returns the row of a session, or `None` if the session is fenced. If the session has no row, its id decides: below
+/// the shard's `HorizonRow::horizon` the session is fenced; otherwise it is new and gets a default row.
 pub(crate) fn live_session(
     state: &impl CatalogRead,
     shard: &ShardContext,
@@ -78,8 +83,9 @@ pub(crate) fn live_session(
     Ok((session >= horizon.horizon).then(SessionRow::default))
 }
 
-/// Stores the reply of a command that ran, and deletes the replies below the request floor. The floor is never raised
-/// above the number of this command: its own reply may still be needed.
+/// Stores the reply of a command that ran. Also raises the session's request floor to `floor`, and deletes the replies
+/// of requests with lower numbers. The floor never rises above this command's number, because a retry may still need
+/// this command's reply.
 pub(super) fn record<S: CatalogRead>(draft: &mut Draft<'_, S>, floor: RequestNumber, reply: &Reply) {
     let (shard, session, number) = (draft.shard.shard, draft.session, draft.number);
     let mut row = std::mem::take(&mut draft.session_row);
@@ -101,7 +107,7 @@ enum SessionRule {
     /// The command is idempotent, so a session is optional.
     Optional,
     /// The command is idempotent, and it removes sessions. It must be sent without a session, because it could remove
-    /// its own.
+    /// the session that sent it.
     Forbidden,
 }
 

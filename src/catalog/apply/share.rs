@@ -1,8 +1,8 @@
 //! Edits a "share": the row in which a shard keeps a bucket's configuration version, usage counters and feed state.
 //!
 //! # Invariants
-//! E5: each command carries the configuration version under which it was authorised. If that version is older than the
-//! recorded version, the command is refused. If it is newer, it becomes the recorded version.
+//! E5: each command states the configuration version under which it was authorised. If that version is older than the
+//! version in the share, the command is refused. A newer version replaces the version in the share.
 //! E8: the usage counters match the stored rows exactly.
 
 use bytes::Bytes;
@@ -71,8 +71,8 @@ impl Share {
         Ok(())
     }
 
-    /// Updates the number of keys whose latest version is an object. `was` and `is` say whether this key counts as such
-    /// before and after the command.
+    /// Updates the number of keys whose latest version is an object. `was` says whether the changed key's latest
+    /// version was an object before the command, and `is` says the same for after the command.
     pub(super) fn count_object(&mut self, was: bool, is: bool) -> Result<(), ReadError> {
         match (was, is) {
             (false, true) => self.row.usage.objects += 1,
@@ -117,8 +117,8 @@ impl Share {
     }
 }
 
-/// Returns the share's row. Refuses if the shard does not know the bucket, the bucket is sealed, or `decided_under` is
-/// older than the recorded configuration.
+/// Returns the share's row. Refuses if the shard does not know the bucket, the bucket is sealed, or the share has a
+/// newer configuration version than `decided_under`, the version under which the request was authorised.
 pub(crate) fn check_share(
     row: Option<ShareRow>,
     bucket: BucketId,

@@ -1,8 +1,9 @@
-//! The field, row and command that the stand-in for the next release adds (`docs/decisions/931-stand-in-release.md`).
+//! Upgrade tests use a "stand-in": a build that acts as the next release. This file has the one field, one row and one
+//! command that the stand-in adds (`docs/decisions/931-stand-in-release.md`).
 //!
 //! # Invariants
-//! [`Release::Current`] behaves as if this file did not exist. It never writes the field, and it stops at the command
-//! as it stops at a command that it cannot decode.
+//! [`Release::Current`] behaves as if this file did not exist. That release never writes the field. A member that runs
+//! it stops at the new command, as at any command that the member cannot decode.
 
 use cairn_types::record::{Reader, Record, Writer};
 

@@ -26,7 +26,8 @@ pub(super) fn step<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &UnrollGar
     Ok(Reply::Stepped(Stepped { more, ..Stepped::default() }))
 }
 
-/// Removes the next batch of unused parts, and puts their runs on the garbage table.
+/// Removes the next batch of unused parts, and puts their runs on the garbage table. The parts in `row.named` belong to
+/// a version and are kept. Returns whether another step is needed.
 fn unroll_upload<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     id: GarbageId,
@@ -56,7 +57,7 @@ fn unroll_upload<S: CatalogRead>(
 }
 
 /// Removes the next batch of uploads that were open when the bucket was sealed, and puts their parts on the garbage
-/// table.
+/// table. Returns whether another step is needed.
 fn unroll_bucket<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     id: GarbageId,
@@ -107,6 +108,7 @@ fn uploads_of<S: CatalogRead>(draft: &Draft<'_, S>, row: &BucketGarbage) -> KeyR
     draft.shard.range.clone().within(row.bucket)
 }
 
+/// Returns the lowest row key that sorts after `key`.
 fn after(key: &Bytes) -> Bytes {
     let mut after = key.to_vec();
     after.push(0);

@@ -1,8 +1,8 @@
 //! Changes tags, ACL, lock or encryption key of a version.
 //!
 //! # Invariants
-//! The version keeps its order, body and ETag. So its id and last-modified time stay the same. A locked version may be
-//! changed too: the lock protects only its body.
+//! The version keeps its `VersionOrder`, body and ETag. So its id and last-modified time stay the same. A locked
+//! version may be changed too: the lock protects only its body.
 
 use super::conditions::{CurrentVersion, check_precondition};
 use super::draft::Draft;
@@ -81,7 +81,7 @@ fn apply<S: CatalogRead>(
             set_retention(lock(&mut meta.lock), change, draft.now)?;
             meta.lock = meta.lock.take().filter(|lock| *lock != ObjectLock::default());
         }
-        // Keep the lock record when the hold is lifted, so that a GET can report the hold as off.
+        // Keep the `ObjectLock` when the legal hold is lifted, so that a GET can report the hold as off.
         VersionChange::LegalHold(on) => lock(&mut meta.lock).legal_hold = *on,
     }
     Ok(())
@@ -91,8 +91,8 @@ fn lock(lock: &mut Option<ObjectLock>) -> &mut ObjectLock {
     lock.get_or_insert_with(ObjectLock::default)
 }
 
-/// Replaces the encrypted data key. The encryption id must stay the same, because the stored body was encrypted with it
-/// and is not rewritten.
+/// Replaces the encrypted data key. The encryption id must stay the same, because the body's encryption depends on that
+/// id, and the body is not rewritten.
 fn rewrap(before: &mut Option<Encryption>, after: &Encryption) -> Result<(), Halt> {
     match before {
         Some(before) if before.encryption_id == after.encryption_id => {

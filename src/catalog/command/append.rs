@@ -20,8 +20,8 @@ record! {
         3 => pub precondition: Precondition,
         /// Offset of the new bytes in the object as clients see it. Must equal the object's current size.
         4 => pub offset: u64,
-        /// The version from which the gateway computed the ETag and checksums in `whole`; absent if there was none. The
-        /// append is refused if another version is the latest now.
+        /// The version from which the gateway computed the ETag and checksums in the field `whole`; absent if the key
+        /// had no version. The append is refused if another version is the latest now.
         5 => pub source: Option<VersionOrder>,
         /// Size, ETag and checksums of the object including the new bytes.
         6 => pub whole: BodyFacts,
@@ -33,7 +33,7 @@ record! {
         9 => pub body: Body,
         /// Random salt for the nonces used to encrypt the new bytes.
         10 => pub encryption_salt: Bytes,
-        /// Random upload id for the parts of the object, used if it has no parts yet.
+        /// A random upload id. If the existing object has no parts yet, its new part rows are stored under this id.
         11 => pub upload: UploadId,
     }
 }

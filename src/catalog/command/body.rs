@@ -33,13 +33,13 @@ record_choice! {
         /// Does nothing. The reply shows whether the session is fenced.
         1 => Noop(Nothing),
         2 => Fence(Fence),
-        /// Records that a member started.
+        /// Records that a member of the shard has started.
         3 => RecordGeneration(RecordGeneration),
         /// Declares that the session will no longer add certain blobs to the metadata.
         4 => ResolveBlobs(ResolveBlobs),
         /// Raises the shard's format number. Every member must run a release that knows the new format.
         5 => RaiseFormat(FormatNumber),
-        /// The command that the stand-in for the next release adds. Only tests send it.
+        /// Only upgrade tests send this command. It belongs to the "stand-in", a build that acts as the next release.
         19 => StandIn(Nothing),
         20 => PublishVersion(Box<PublishVersion>),
         /// Replaces the metadata of an object and keeps its body.
@@ -62,7 +62,7 @@ record_choice! {
         /// Records a bucket's configuration version.
         40 => RecordConfiguration(RecordConfiguration),
         41 => SealBucket(SealBucket),
-        /// Removes the seals of deleted buckets.
+        /// Removes the rows that are left of deleted buckets.
         42 => ForgetBuckets(ForgetBuckets),
         /// Gives a new shard the range of its object keys.
         45 => SetRange(RangeRow),
@@ -86,7 +86,7 @@ record_choice! {
         62 => SetNodeState(SetNodeState),
         63 => RegisterDisk(Box<RegisterDisk>),
         64 => SetDiskState(SetDiskState),
-        /// Replaces placement maps.
+        /// Replaces the map of placement groups, the map of shards, or both.
         65 => SetMaps(SetMaps),
         /// Records which disks are missing.
         66 => NoteDisks(NoteDisks),
@@ -101,13 +101,14 @@ record_choice! {
         72 => CloseSession(CloseSession),
         /// Ends sessions whose leases ran out.
         73 => FenceSessions(FenceSessions),
-        /// Ends the way back to older releases. Refused while a storage node or a running gateway has an older one.
+        /// From now on, refuses storage nodes and gateways that do not know this release's format. The command is
+        /// refused while a storage node or a running gateway still has an older format.
         79 => RequireRelease(ReleaseInfo),
         /// Creates a bucket.
         80 => CreateBucket(Box<CreateBucket>),
         /// Sets or removes a sub-resource of a bucket.
         81 => SetBucketDocument(Box<SetBucketDocument>),
-        /// Begins the deletion of a bucket, or reopens it.
+        /// Begins or cancels the deletion of a bucket.
         82 => SetBucketState(SetBucketState),
         /// Removes a bucket. The sender must first have sealed it (closed it to writes) in every shard.
         83 => FinishDeleteBucket(FinishDeleteBucket),

@@ -34,8 +34,8 @@ record! {
 }
 
 record! {
-    /// For the root shard: sets or removes one sub-resource of a bucket, together with the settings that follow from
-    /// it. Raises the bucket's configuration version.
+    /// For the root shard: sets or removes one sub-resource of a bucket, and can replace the bucket's settings in the
+    /// same step. Raises the bucket's configuration version.
     #[derive(Eq)]
     pub struct SetBucketDocument {
         1 => pub bucket: BucketId,
@@ -52,8 +52,8 @@ record! {
 }
 
 record! {
-    /// For the root shard: begins the deletion of a bucket, or reopens it because a shard was not empty. Raises the
-    /// bucket's configuration version, unless the bucket is already in that state.
+    /// For the root shard: begins the deletion of a bucket, or cancels the deletion because a shard still has objects
+    /// of the bucket. Raises the bucket's configuration version, unless the bucket is already in that state.
     #[derive(Copy, Eq)]
     pub struct SetBucketState without unknown {
         1 => pub bucket: BucketId,
@@ -75,7 +75,7 @@ record! {
     /// root shard removes the `DeletedBucketRow` of each.
     ///
     /// Without a seal, a late command could bring the deleted bucket back. So from now on a data shard accepts an
-    /// unknown bucket only if the bucket was looked up after these deletions.
+    /// unknown bucket only if the sender found the bucket in the root shard after these deletions.
     #[derive(Eq)]
     pub struct ForgetBuckets {
         1 => pub buckets: Vec<BucketId>,
@@ -86,7 +86,7 @@ record! {
 
 record! {
     /// For a data shard: records a bucket's configuration version. From then on the shard refuses commands authorised
-    /// under an older one. If the shard does not know the bucket yet, this command creates the shard's row for the
+    /// under an older version. If the shard does not know the bucket yet, this command creates the shard's row for the
     /// bucket (its "share").
     #[derive(Copy, Eq)]
     pub struct RecordConfiguration without unknown {
@@ -98,8 +98,9 @@ record! {
 }
 
 record! {
-    /// For a data shard: seals or unseals its share of a bucket. A sealed share accepts no writes. Sealing is refused
-    /// while the share has a version or a delete marker. Open uploads become garbage.
+    /// For a data shard: seals or unseals a bucket in this shard. The shard accepts no writes to a sealed bucket.
+    /// Sealing is refused while the shard has a version or a delete marker of the bucket. Sealing turns open uploads
+    /// into garbage.
     #[derive(Copy, Eq)]
     pub struct SealBucket without unknown {
         /// The bucket, and the configuration version returned by the preceding `SetBucketState`.

@@ -11,7 +11,7 @@ record_choice! {
         /// The key as a whole, with no version id. With versioning, a delete marker is written.
         1 => Latest(Nothing),
         2 => Null(Nothing),
-        /// The version with this id. It is never the null version.
+        /// The version with this id. This variant never matches the null version.
         3 => Ordered(VersionOrder),
     }
 }
@@ -27,7 +27,7 @@ record_choice! {
 }
 
 record! {
-    /// Conditions on the addressed version. All of them must hold.
+    /// Conditions on the version that the `DeleteTarget` selects. All of them must hold.
     pub struct DeleteConditions {
         /// Condition on the ETag. If the key is missing or its version is a delete marker, the command is refused with
         /// `NoSuchKey`.

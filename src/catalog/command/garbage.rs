@@ -42,7 +42,7 @@ record! {
     /// more.
     #[derive(Eq)]
     pub struct ReplaceBlob {
-        /// Label of the run that the old blob belongs to. The fragments of the new blob carry it too.
+        /// Label of the run that the old blob belongs to. The fragments of the new blob have the same label.
         1 => pub label: Label,
         2 => pub old: BlobId,
         /// The replacement. It must belong to the sender's session and be as long as the old blob.

@@ -61,17 +61,17 @@ record! {
 }
 
 record! {
-    /// Creates or replaces an access key. An existing key cannot move to another account or user. A user can have at
-    /// most [`ACTIVE_KEYS_PER_USER_MAX`](crate::limits::ACTIVE_KEYS_PER_USER_MAX) active keys, not counting temporary
-    /// keys.
+    /// Creates or replaces an access key. An existing access key cannot move to another account or user. A user can
+    /// have at most [`ACTIVE_KEYS_PER_USER_MAX`](crate::limits::ACTIVE_KEYS_PER_USER_MAX) active keys, not counting
+    /// temporary keys.
     pub struct PutAccessKey {
         1 => pub id: String,
         /// If true, the command is refused when the key already exists.
         2 => pub only_new: bool,
-        /// The key. Its `version` is ignored; the shard assigns the next version.
+        /// The access key. Its `version` is ignored; the shard assigns the next version.
         3 => pub row: AccessKeyRow,
-        /// Condition on the existing key. A gateway that records the last use of a key needs this condition. Otherwise
-        /// it could re-enable a key that was disabled in the meantime.
+        /// Condition on the existing access key. A gateway records the last use of an access key by rewriting the whole
+        /// row. Without this condition, that write could re-enable an access key that was disabled in the meantime.
         4 => pub check: VersionCheck,
     }
 }

@@ -20,7 +20,7 @@ record! {
         /// Id of the root account's access key.
         6 => pub access_key_id: String,
         7 => pub access_key: AccessKeyRow,
-        /// Identifies the cluster key that encrypts the stored secrets.
+        /// Id of the cluster key, which encrypts the stored secrets.
         8 => pub cluster_key_id: Bytes,
     }
 }
@@ -81,7 +81,7 @@ record! {
     #[derive(Eq)]
     pub struct SetDiskState {
         1 => pub disk: DiskId,
-        /// The new state. `Removed` is final.
+        /// The new state. From `Removed`, the only allowed change is back to `Active`.
         2 => pub state: DiskState,
         /// Human-readable reason for the change.
         3 => pub reason: String,
@@ -108,8 +108,8 @@ record! {
 }
 
 record! {
-    /// For the root shard: announces planned maintenance on a node. Until it ends, the node's missing disks are not
-    /// rebuilt elsewhere.
+    /// For the root shard: announces planned maintenance on a node. Until the maintenance ends, the data of the node's
+    /// missing disks is not rebuilt on other disks.
     #[derive(Copy, Eq)]
     pub struct HoldNode without unknown {
         1 => pub node: NodeId,
@@ -140,8 +140,9 @@ record! {
 }
 
 record! {
-    /// For any shard: records that a member started. The generation must be higher than the recorded one. Otherwise the
-    /// member is running on an old copy of its directory, and is refused. A retry for the same start is accepted.
+    /// For any shard: records that a member of the shard has started. The generation (the number of this start) must be
+    /// higher than the recorded one. Otherwise the member is running on an old copy of its directory, and is refused. A
+    /// retry for the same start is accepted.
     #[derive(Eq)]
     pub struct RecordGeneration {
         1 => pub node: NodeId,

@@ -2,8 +2,8 @@
 //!
 //! # Invariants
 //! E1: a command of a session takes effect at most once; a retry keeps its request number. The numeric tags of commands
-//! and fields are never reused. A leader proposes a command only if the shard has reached the format of the command
-//! ([`CommandBody::format`]).
+//! and fields are never reused. A leader proposes a command only if the shard's format number is at least that of the
+//! command ([`CommandBody::format`]).
 
 mod append;
 mod body;
@@ -51,7 +51,8 @@ pub use update::{AclChange, RetentionChange, TagSet, UpdateTarget, UpdateVersion
 record! {
     /// A command and its sender.
     pub struct Command {
-        /// Session that sends the command; 0 for internal commands, which may be applied any number of times.
+        /// Session that sends the command. 0 marks an internal command, whose retries are not detected and are applied
+        /// again.
         1 => pub session: SessionId,
         /// Request number within the session and shard, starting at 1. Internal commands use 0.
         2 => pub number: RequestNumber,

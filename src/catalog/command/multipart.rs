@@ -17,7 +17,7 @@ record! {
         3 => pub initiator: CanonicalId,
         /// Metadata of the future object.
         4 => pub meta: ObjectMeta,
-        /// Checksum that the client chose.
+        /// Algorithm and kind of the checksum that the client chose.
         5 => pub checksum: Option<ChecksumForm>,
     }
 }
@@ -41,8 +41,8 @@ record! {
     #[derive(Copy, Eq)]
     pub struct ListedPart without unknown {
         1 => pub number: u16,
-        /// Identifies the part that the gateway read. Absent if there was no part with this number, or if its ETag or
-        /// checksum differs from the client's list.
+        /// Says which upload of this part number the gateway has read. Absent if there was no part with this number, or
+        /// if its ETag or checksum differs from the client's list.
         2 => pub attempt: Option<AttemptId>,
     }
 }

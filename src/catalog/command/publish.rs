@@ -28,7 +28,7 @@ record_choice! {
     pub enum Body {
         /// The bytes themselves.
         1 => Inline(Bytes),
-        /// A run whose fragments are durable. This command adds it to the shard's metadata.
+        /// A run whose fragments are durable. The command that contains this body adds the run to the shard's metadata.
         2 => Run(StagedRun),
     }
 }
@@ -51,16 +51,16 @@ record! {
     /// Replaces the null version with a version that has new metadata and the same body. Used when CopyObject copies an
     /// object onto itself.
     ///
-    /// The new version takes over the run or the parts, and nothing becomes garbage. This works only if the old version
-    /// is removed. If the bucket has versioning enabled, or the source is not the null version, the body must be copied
-    /// and published instead.
+    /// The new version takes over the old version's run or parts, and nothing becomes garbage. Two versions cannot
+    /// share a body, so the old version must be removed. It would stay if the bucket has versioning enabled, or if the
+    /// source is not the null version. In these cases the sender must copy the body and use `PublishVersion` instead.
     pub struct ReplaceMetadata {
         1 => pub scope: KeyScope,
         /// The bucket's versioning mode, as of the configuration version in `scope`.
         2 => pub versioning: VersioningMode,
         3 => pub precondition: Precondition,
-        /// The version that was read. The command is refused unless it is still both the key's latest version and its
-        /// null version.
+        /// The version that the sender read. The command is refused unless it is still both the key's latest version
+        /// and its null version.
         4 => pub source: VersionOrder,
         5 => pub meta: ObjectMeta,
     }

@@ -22,11 +22,12 @@ record! {
 }
 
 record! {
-    /// Renews the lease of a session and reports its oldest open reads.
+    /// Renews the lease of a session, and reports the session's oldest unfinished read in each shard.
     #[derive(Eq)]
     pub struct RenewSession {
         1 => pub session: SessionId,
-        /// For each shard, the log index of the session's oldest open read.
+        /// For each shard, the log index at which the session's oldest unfinished read began. Data that became garbage
+        /// after this index is kept.
         2 => pub oldest_reads: BTreeMap<ShardId, LogIndex>,
     }
 }
@@ -40,7 +41,7 @@ record! {
 }
 
 record! {
-    /// Ends sessions whose leases ran out, and moves the horizon to the log index of this command.
+    /// Ends sessions whose leases ran out, and sets the root shard's `HorizonRow` to the log index of this command.
     ///
     /// The root shard's leader decides which sessions to end. A new leader first restarts the timer of every lease. An
     /// ended session can still write to a data shard until that shard has applied a [`Fence`](super::Fence).

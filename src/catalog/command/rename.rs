@@ -26,7 +26,7 @@ record! {
     /// Moves the latest version of a key to another key of the same shard, where it becomes the latest version. Body
     /// and metadata stay the same.
     ///
-    /// Runs and parts keep their rows under the old key, because every fragment carries that key in its label. A
+    /// The rows of runs and parts stay under the old key, because the label of every fragment on disk names that key. A
     /// version that is replaced under the new key becomes garbage, as with a PUT. If versioning is or was on, the old
     /// key gets a delete marker and keeps its older versions.
     pub struct RenameObject {

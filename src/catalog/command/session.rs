@@ -12,7 +12,7 @@ record! {
     #[derive(Eq)]
     pub struct ResolveBlobs {
         1 => pub floor: BlobSequence,
-        /// Blobs below the floor that are still in use.
+        /// Numbers below `floor` of blobs that the session may still add.
         2 => pub exceptions: NumberSet,
     }
 }
@@ -25,7 +25,7 @@ record! {
     /// `horizon` is higher than the shard's current horizon.
     #[derive(Eq)]
     pub struct Fence {
-        /// The horizon of the root shard.
+        /// The root shard's horizon: the log index of the last command that ended a session.
         1 => pub horizon: SessionId,
         /// Live sessions. Includes every live session whose id is below the horizon.
         2 => pub live: NumberSet,

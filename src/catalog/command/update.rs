@@ -12,7 +12,7 @@ record_choice! {
     pub enum UpdateTarget {
         1 => Latest(Nothing),
         2 => Null(Nothing),
-        /// The version with this id. It is never the null version.
+        /// The version with this id. This variant never matches the null version.
         3 => Ordered(VersionOrder),
     }
 }
@@ -28,7 +28,7 @@ record! {
 record! {
     #[derive(Eq)]
     pub struct AclChange {
-        /// The ACL,, encoded by the policy layer; absent means private to the owner.
+        /// The ACL, encoded by the policy layer; absent means private to the owner.
         1 => pub acl: Option<Bytes>,
     }
 }
@@ -52,8 +52,8 @@ record_choice! {
         /// weakened, and only by a caller with the bypass permission.
         3 => Retention(RetentionChange),
         4 => LegalHold(bool),
-        /// Encrypts the body's data key with another key. The body itself stays as it is, so the new value must have
-        /// the same encryption id.
+        /// Replaces the stored data key with the same data key, encrypted under another key. The body itself stays as
+        /// it is, so the new value must have the same encryption id.
         5 => Encryption(Encryption),
     }
 }
@@ -63,7 +63,7 @@ record! {
     pub struct UpdateVersion {
         1 => pub scope: KeyScope,
         2 => pub target: UpdateTarget,
-        /// Condition on the addressed version.
+        /// Condition on the version that `target` selects.
         3 => pub precondition: Precondition,
         /// Whether the bucket has object lock. Without it, changes of retention and legal hold are refused.
         4 => pub object_lock: bool,

@@ -2,9 +2,9 @@
 //!
 //! # Invariants
 //! Row keys sort by bucket id, then by the bytes of the object key, then by version (newest first). The first byte of a
-//! row key is its table number. In the object tables, it is followed by the bucket id, the object key and a NUL (object
-//! keys never contain NUL). In all other tables, it is followed by a shard id. So a shard's rows form one contiguous
-//! range in each table.
+//! row key is its table number. In the object tables, this byte is followed by the bucket id, the object key and a NUL
+//! (object keys never contain NUL). In all other tables, the byte is followed by a shard id. So a shard's rows form one
+//! contiguous range in each table.
 
 mod object;
 mod position;
@@ -32,7 +32,7 @@ pub use table::Table;
 
 use bytes::Bytes;
 
-/// Returns the range of all keys that begin with `prefix`.
+/// Returns the range of all row keys that begin with `prefix`.
 ///
 /// # Panics
 /// If `prefix` consists of 0xff bytes only. This cannot happen for a row key, which begins with a table number below

@@ -1,4 +1,5 @@
-//! Keys of rows that belong to an object key.
+//! Builds and parses the row keys of the object tables. Each of these row keys contains a bucket id and an S3 object
+//! key.
 
 use bytes::Bytes;
 use cairn_types::{BlobId, BucketId, ObjectKey, RunId, UploadId, VersionOrder};
@@ -30,12 +31,12 @@ pub fn order_suffix(order: VersionOrder) -> [u8; 18] {
     order.to_be_bytes().map(|byte| !byte)
 }
 
-/// Key of the head row of an object key whose latest version is an object.
+/// Returns the row key of an object key's `HeadRow`, for the case that the latest version is an object.
 pub fn head_key(bucket: BucketId, key: &ObjectKey) -> Bytes {
     with_suffix(Table::Head, bucket, key, &[])
 }
 
-/// Key of the head row of an object key whose latest version is a delete marker.
+/// Returns the row key of an object key's `HeadRow`, for the case that the latest version is a delete marker.
 pub fn marked_head_key(bucket: BucketId, key: &ObjectKey) -> Bytes {
     with_suffix(Table::MarkedHead, bucket, key, &[])
 }
@@ -56,7 +57,7 @@ pub fn run_key(bucket: BucketId, key: &ObjectKey, run: RunId) -> Bytes {
     with_suffix(Table::Run, bucket, key, &[&run.0.to_be_bytes()])
 }
 
-/// Key of an overflow page of a run's blob list. Pages are numbered from 1.
+/// Returns the row key of an overflow page of a run's blob list. Pages are numbered from 1.
 pub fn run_page_key(bucket: BucketId, key: &ObjectKey, run: RunId, page: u32) -> Bytes {
     with_suffix(Table::RunPage, bucket, key, &[&run.0.to_be_bytes(), &page.to_be_bytes()])
 }
@@ -79,14 +80,14 @@ pub fn parts_prefix(bucket: BucketId, key: &ObjectKey, upload: UploadId) -> Vec<
     raw
 }
 
-/// A parsed key of one of the object tables.
+/// A parsed row key of one of the object tables.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ObjectRowKey<'a> {
     pub table: Table,
     pub bucket: BucketId,
     /// Bytes of the object key.
     pub key: &'a [u8],
-    /// The bytes after the NUL.
+    /// The bytes after the NUL that ends the object key.
     pub suffix: &'a [u8],
 }
 
@@ -100,7 +101,7 @@ impl<'a> ObjectRowKey<'a> {
         Some(Self { table, bucket, key: &rest[..end], suffix: &rest[end + 1..] })
     }
 
-    /// Reads the suffix as a version's order.
+    /// Reads the suffix as a `VersionOrder` that `order_suffix` has encoded.
     pub fn order(&self) -> Option<VersionOrder> {
         let raw: [u8; 18] = self.suffix.try_into().ok()?;
         Some(VersionOrder::from_be_bytes(raw.map(|byte| !byte)))

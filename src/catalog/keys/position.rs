@@ -23,8 +23,8 @@ impl KeyPosition {
         Self { bucket, key: key.into() }
     }
 
-    /// Encodes the position as a boundary in `table`. A row sorts before the boundary exactly if its object key comes
-    /// before this position.
+    /// Encodes the position as bytes that can be compared with the row keys of `table`. A row key sorts before these
+    /// bytes if and only if the row's object key comes before this position.
     pub(crate) fn in_table(&self, table: Table) -> Vec<u8> {
         let mut raw = Vec::with_capacity(9 + self.key.len());
         raw.push(table.byte());
@@ -110,7 +110,7 @@ impl ShardContext {
     }
 }
 
-/// Returns the ranges of all rows of a shard, one for each of its tables.
+/// Returns the ranges of row keys that cover all rows of a shard, one range for each of its tables.
 pub fn shard_ranges(context: &ShardContext) -> Vec<Range<Bytes>> {
     let mut ranges = Vec::new();
     if !context.is_root() {

@@ -1,4 +1,4 @@
-//! Keys of rows of the root shard.
+//! Builds the row keys of the root shard's tables. A function `x_key` returns the row key under which `x` is stored.
 
 use bytes::Bytes;
 use cairn_types::{BucketId, BucketName, CanonicalId, DiskId, NodeId, SessionId, ShardId};
@@ -82,7 +82,7 @@ pub fn identity_documents_prefix(account: &CanonicalId) -> Vec<u8> {
     root_key(Table::IdentityDocument, &[account.digits.as_bytes(), &[0]]).to_vec()
 }
 
-/// Key of an account's alias: its unique name, e-mail address, 12-digit id or namespace.
+/// Key of an account's alias. An alias is the account's name, e-mail address, 12-digit id or namespace.
 pub fn account_alias_key(kind: AliasKind, name: &str) -> Bytes {
     let kind = match kind {
         AliasKind::Name => 1,
@@ -93,13 +93,13 @@ pub fn account_alias_key(kind: AliasKind, name: &str) -> Bytes {
     root_key(Table::AccountAlias, &[&[kind], name.as_bytes()])
 }
 
-/// Key of the entry that lists an access key under its user. `user` is empty for a key of the account itself, and never
-/// contains a NUL.
+/// Row key of the index entry that lists an access key under its user. `user` is empty for an access key of the account
+/// itself, and never contains a NUL.
 pub fn user_key_key(account: &CanonicalId, user: &str, id: &str) -> Bytes {
     root_key(Table::UserKey, &[account.digits.as_bytes(), &[0], user.as_bytes(), &[0], id.as_bytes()])
 }
 
-/// Key of the entry that lists a bucket under its owner.
+/// Row key of the index entry that lists a bucket under its owner.
 pub fn owned_bucket_key(owner: &CanonicalId, namespace: &str, name: &BucketName) -> Bytes {
     let mut key = owned_buckets_prefix(owner, namespace);
     key.extend_from_slice(name.as_str().as_bytes());

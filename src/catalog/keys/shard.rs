@@ -70,7 +70,7 @@ pub fn share_key(shard: ShardId, bucket: BucketId) -> Bytes {
     with_suffix(Table::Share, shard, &[&bucket.to_be_bytes()])
 }
 
-/// Key of the row that records up to which point this shard has forgotten deleted buckets.
+/// Key of the `ForgottenBucketsRow`, which says which deleted buckets this shard no longer has rows for.
 pub fn forgotten_key(shard: ShardId) -> Bytes {
     with_suffix(Table::ForgottenBuckets, shard, &[])
 }
@@ -80,7 +80,7 @@ pub fn range_key(shard: ShardId) -> Bytes {
     with_suffix(Table::Range, shard, &[])
 }
 
-/// Returns the prefix of all changes of a bucket.
+/// Returns the prefix of all rows of a bucket's change feed.
 pub fn feed_prefix(shard: ShardId, bucket: BucketId) -> Vec<u8> {
     let mut raw = shard_prefix(Table::Feed, shard);
     raw.extend_from_slice(&bucket.to_be_bytes());

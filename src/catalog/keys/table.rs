@@ -1,7 +1,7 @@
 //! The tables of the catalog.
 
-/// A table; its number is the first byte of a key. Numbers are never reused. Tables 128 and up are reserved for the
-/// `metadata` crate's own bookkeeping, such as applied log ids.
+/// A table; its number is the first byte of each of its row keys. Numbers are never reused. Tables 128 and up are
+/// reserved for the `metadata` crate's own bookkeeping, such as applied log ids.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 #[repr(u8)]
 pub enum Table {
@@ -20,7 +20,7 @@ pub enum Table {
     /// Parts of open uploads, and of versions created by a multipart upload or an append.
     Part = 8,
     PartInline = 9,
-    /// Versions by the id that their multipart upload reserved.
+    /// Maps the version id that a multipart upload reserved to the version that the upload became.
     ReservedId = 10,
     Horizon = 32,
     /// Live sessions.
@@ -32,7 +32,7 @@ pub enum Table {
     Degraded = 36,
     /// Number of blobs for each combination of placement group and set of missing fragments.
     GroupCounts = 37,
-    /// The shard's part of each bucket: configuration version, counters, seal.
+    /// One row for each bucket: its configuration version, its usage counters in this shard, and whether it is sealed.
     Share = 38,
     /// Changes of buckets that have a change feed.
     Feed = 39,
@@ -40,18 +40,19 @@ pub enum Table {
     Generation = 40,
     /// Running digest of all writes.
     Digest = 41,
-    /// The index in the root shard's log up to which this shard has forgotten deleted buckets.
+    /// One index in the root shard's log. This shard has removed the rows of buckets that were deleted up to that
+    /// index.
     ForgottenBuckets = 42,
     /// The range of the shard's object keys.
     Range = 48,
     /// The shard's format number.
     Format = 49,
-    /// Written only by the stand-in for the next release, in tests.
+    /// Written only in upgrade tests, by a build that acts as the next release.
     StandIn = 63,
     Cluster = 64,
     Node = 65,
     Disk = 66,
-    /// Placement maps.
+    /// The map of placement groups and the map of shards.
     Map = 67,
     /// Bucket ids by name.
     BucketName = 68,
@@ -74,7 +75,7 @@ pub enum Table {
 }
 
 impl Table {
-    /// Tables about objects. The key of each row begins with the bucket id and the object key.
+    /// Tables about objects. In their row keys, the bucket id and the object key follow the table number.
     pub const OF_OBJECTS: [Self; 10] = [
         Self::Head,
         Self::MarkedHead,
@@ -88,7 +89,7 @@ impl Table {
         Self::ReservedId,
     ];
 
-    /// Tables of every shard: keys begin with a shard id.
+    /// Tables that every shard has. In their row keys, a shard id follows the table number.
     pub const OF_SHARDS: [Self; 14] = [
         Self::Horizon,
         Self::Session,
@@ -106,7 +107,7 @@ impl Table {
         Self::StandIn,
     ];
 
-    /// Further tables of the root shard: keys begin with its shard id.
+    /// Tables that only the root shard has. In their row keys, the root shard's id follows the table number.
     pub const OF_ROOT: [Self; 16] = [
         Self::Cluster,
         Self::Node,

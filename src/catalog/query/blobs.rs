@@ -32,7 +32,7 @@ record! {
     /// Identifies the blob of a fragment on a disk.
     #[derive(Eq)]
     pub struct BlobCheck {
-        /// Label that the fragment carries.
+        /// The label stored with the fragment. It says where the row of the blob's run is.
         1 => pub label: Label,
         /// Blob that the fragment belongs to.
         2 => pub blob: BlobId,
@@ -55,7 +55,8 @@ record_enum! {
         1 => Undecided,
         /// Keep them: a version or part uses the blob.
         2 => Referenced,
-        /// Keep them for now: the blob's run is garbage, and the worker that processes its garbage row deletes them.
+        /// Keep them for now: the blob's run is garbage. The garbage collector deletes them when it processes the run's
+        /// garbage row.
         3 => Garbage,
         /// Delete them: no run references the blob, and none ever will.
         4 => Collectable,
@@ -77,7 +78,7 @@ record! {
 }
 
 record! {
-    /// Asks for the runs that belong to a version or part.
+    /// Asks for all runs in the shard that are not garbage, page by page.
     #[derive(Eq)]
     pub struct ListRuns {
         /// [`RunsPage::next`] of the previous page; empty for the first page.
@@ -93,7 +94,7 @@ record! {
         1 => pub label: Label,
         /// The blobs in the run's row.
         2 => pub blobs: Vec<BlobPlace>,
-        /// Number of overflow pages of blobs, for [`RunBlobs`].
+        /// Number of overflow pages, which list the remaining blobs. Read them with [`RunBlobs`].
         3 => pub pages: u32,
     }
 }
@@ -101,7 +102,7 @@ record! {
 record! {
     #[derive(Eq)]
     pub struct RunsPage {
-        /// Runs, sorted by key.
+        /// Runs, sorted by bucket id and object key.
         1 => pub runs: Vec<ListedRun>,
         /// Position for the next query; empty after the last page. Even an empty page can be followed by more pages.
         2 => pub next: Bytes,

@@ -64,7 +64,7 @@ record! {
 }
 
 record! {
-    /// Asks for buckets whose deletion has begun, and that some shards may still have to forget.
+    /// Asks for buckets whose deletion has begun, and for which some data shards may still have a row.
     #[derive(Copy, Eq)]
     pub struct ListDeletedBuckets without unknown {
         /// Returns buckets with higher ids.

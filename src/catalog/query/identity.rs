@@ -19,7 +19,7 @@ record! {
     pub struct AccessKeyFound {
         1 => pub key: AccessKeyRow,
         2 => pub account: AccountRow,
-        /// User of the key; absent for a key of the account itself.
+        /// The user who owns the access key; absent if the account itself owns it.
         3 => pub user: Option<UserRow>,
         /// Policies attached to the user, in the order of their names in `user`. A missing policy appears as an empty
         /// document.
@@ -33,7 +33,7 @@ record! {
     pub struct FindAccount {
         /// Canonical id of the account.
         1 => pub id: CanonicalId,
-        /// Kind of the name.
+        /// The kind of alias that `name` is.
         2 => pub kind: AliasKind,
         /// The alias. E-mail addresses are case-insensitive. A 12-digit id must include any leading zeros.
         3 => pub name: String,

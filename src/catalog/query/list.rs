@@ -2,8 +2,8 @@
 //!
 //! A bucket may be spread over several shards. The caller begins in the shard that holds
 //! [`first_key`](PagedList::first_key) and reads one page. For the next page, it sets `after` to the answer's
-//! `covered_to`, and picks the shard in the same way. The listing is complete when a page has `ended` and no
-//! `shard_end`.
+//! `covered_to`, and picks the shard in the same way. The listing is complete when a page's `ended` is true and its
+//! `shard_end` is absent.
 //!
 //! # Invariants
 //! C2: entries and prefixes are sorted bytewise. Between the start of a query and `covered_to`, nothing is left out.
@@ -20,7 +20,8 @@ record! {
     #[derive(Eq)]
     pub struct VersionPosition {
         1 => pub key: Bytes,
-        /// Order or reserved id of the version; absent means the null version.
+        /// The version's `VersionOrder`, or the version id that its multipart upload reserved; absent means the null
+        /// version.
         2 => pub order: Option<VersionOrder>,
     }
 }
@@ -35,7 +36,8 @@ record! {
 }
 
 record_choice! {
-    /// Where a listing starts or resumes. The keys may be any bytes, because clients choose them.
+    /// Where a listing starts or resumes. Clients choose these positions, so the bytes in them need not be valid object
+    /// keys.
     pub enum ListPosition {
         /// Before the first key.
         1 => Start(Nothing),
@@ -92,7 +94,7 @@ record! {
 record! {
     pub struct ListedObject {
         1 => pub key: ObjectKey,
-        /// Order of the latest version. Its time is the last-modified time.
+        /// Identifies the latest version. `order.time` is the last-modified time.
         2 => pub order: VersionOrder,
         /// Properties of the latest version.
         3 => pub summary: HeadSummary,
@@ -116,7 +118,7 @@ record! {
 record! {
     pub struct ListedVersion {
         1 => pub key: ObjectKey,
-        /// Order of the version. Its time is the last-modified time.
+        /// Position among the versions of the key. `order.time` is the last-modified time.
         2 => pub order: VersionOrder,
         /// Whether this is the null version.
         3 => pub null: bool,
@@ -156,7 +158,7 @@ record! {
         /// Owner of the future object.
         5 => pub owner: CanonicalId,
         6 => pub class: StorageClass,
-        /// Checksum that the client chose.
+        /// Algorithm and kind of the checksum that the client chose.
         7 => pub checksum: Option<ChecksumForm>,
     }
 }
@@ -180,7 +182,8 @@ impl PagedList {
         self.scope.bucket
     }
 
-    /// Returns the lowest key that the listing can return. The shard that holds it must be asked.
+    /// Returns the lowest key that the listing can return. The caller must send the query to the shard that holds this
+    /// key.
     pub fn first_key(&self) -> Bytes {
         let after = match &self.after {
             ListPosition::Start(_) => Bytes::new(),

@@ -11,10 +11,10 @@ record_choice! {
     pub enum VersionTarget {
         1 => Latest(Nothing),
         2 => Null(Nothing),
-        /// The version with this id. It is never the null version.
+        /// The version with this id. This variant never matches the null version.
         3 => Ordered(VersionOrder),
-        /// The version with this order, even if it is the null version. A reader uses this to fetch more of the same
-        /// body.
+        /// The version with this `VersionOrder`, even if it is the null version. A reader uses this to fetch more of
+        /// the same body.
         4 => Exact(VersionOrder),
     }
 }
@@ -22,7 +22,7 @@ record_choice! {
 record_choice! {
     /// Selects the bytes of the body that the lookup should locate.
     pub enum BodyRange {
-        /// None, as for HEAD.
+        /// No bytes, as for a HEAD request.
         1 => Nothing(Nothing),
         /// Everything from this offset in the stored body to the end.
         2 => From(u64),
@@ -44,7 +44,8 @@ record! {
 }
 
 record! {
-    /// Consecutive bytes of a body, and where they are.
+    /// A "stretch": consecutive bytes of a body, and where they are stored. A stretch is one inline body or part, or
+    /// the blobs that one row of a run lists.
     pub struct BodyStretch {
         /// Offset of the first byte in the stored body.
         1 => pub offset: u64,

@@ -14,7 +14,7 @@ record! {
 }
 
 record! {
-    /// Both placement maps.
+    /// The map of placement groups and the map of shards.
     #[derive(Eq)]
     pub struct MapsFound {
         /// Maps placement groups to disks.

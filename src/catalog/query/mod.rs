@@ -1,9 +1,9 @@
 //! Queries about a shard's state, and their answers.
 //!
 //! # Invariants
-//! Queries and answers are records, so that they can cross the network. A query that depends on a bucket's
-//! configuration carries the configuration version under which it was authorised. The shard refuses the query if that
-//! version is outdated.
+//! Queries and answers are encoded as records, so that they can be sent over the network. A query that depends on a
+//! bucket's configuration states the configuration version under which it was authorised. The shard refuses the query
+//! if that version is outdated.
 
 mod blobs;
 mod buckets;
@@ -49,7 +49,7 @@ record_choice! {
         /// A version, and where the bytes of its body are.
         2 => LookupVersion(LookupVersion),
         3 => RunBlobs(RunBlobs),
-        /// Parts of an upload, open or finished.
+        /// Parts of an upload that is still open or has become a version.
         4 => PartRows(PartRows),
         5 => GetUpload(GetUpload),
         6 => ListParts(ListParts),
@@ -67,21 +67,21 @@ record_choice! {
         22 => GroupCounts(GroupCounts),
         /// Blobs that have missing fragments.
         23 => ListDegraded(ListDegraded),
-        /// Counters and state of the shard's share of a bucket.
+        /// Usage counters and state of a bucket in this shard.
         24 => BucketUsage(BucketUsage),
         /// Changes from the change feed of a bucket.
         25 => FollowFeed(FollowFeed),
-        /// Runs that belong to a version or part, with their blobs.
+        /// All runs that are not garbage, with their blobs.
         26 => ListRuns(ListRuns),
         /// A bucket, by name or id.
         40 => FindBucket(FindBucket),
         /// The buckets of a namespace, optionally filtered by owner.
         41 => ListBuckets(ListBuckets),
-        /// Buckets whose deletion has begun, and that some shards may still have to forget.
+        /// Buckets whose deletion has begun, and for which some data shards may still have a row.
         42 => DeletedBuckets(ListDeletedBuckets),
         /// The row of the cluster.
         50 => Cluster(Nothing),
-        /// Both placement maps.
+        /// The map of placement groups and the map of shards.
         51 => Maps(Nothing),
         /// All nodes and disks.
         52 => Members(Nothing),

@@ -26,8 +26,8 @@ record! {
 }
 
 record! {
-    /// Asks for the parts of an upload that is open or became a version. Some of the parts may be garbage: the
-    /// version's part index says which ones belong to it.
+    /// Asks for the parts of an upload that is open or became a version. The answer may include parts that are garbage.
+    /// The version's `PartIndex` says which parts belong to the version.
     pub struct PartRows {
         1 => pub scope: KeyScope,
         2 => pub upload: UploadId,
@@ -35,8 +35,8 @@ record! {
         3 => pub after: u16,
         /// Maximum number of parts.
         4 => pub max: u32,
-        /// Object key under which the part rows are stored, if it differs from the key in `scope`. Taken from the
-        /// version's `home` field.
+        /// Object key under which the part rows are stored, if it differs from the key in `scope`. The keys differ
+        /// after a rename. The caller takes the value from the version's `UploadPlace::home`.
         5 => pub home: Option<ObjectKey>,
     }
 }
@@ -50,7 +50,7 @@ record! {
 
 record! {
     pub struct PartPage {
-        /// The open upload, for [`ListParts`].
+        /// The row of the open upload. Set only in the answer to [`ListParts`].
         1 => pub upload: Option<UploadRow>,
         /// Parts, sorted by number.
         2 => pub parts: Vec<PartWithNumber>,

@@ -17,6 +17,7 @@ record! {
     /// State of a session in a shard.
     #[derive(Eq)]
     pub struct SessionStanding {
+        /// A session whose id is below this value is fenced (permanently refused), unless it has a row in the shard.
         1 => pub horizon: SessionId,
         /// The session's row. Absent before the session's first command, and after the session is fenced.
         2 => pub row: Option<SessionRow>,
@@ -25,7 +26,7 @@ record! {
 }
 
 record! {
-    /// Asks for the shard's share of a bucket: its counters and state.
+    /// Asks for the shard's row about a bucket (its "share"), which has the usage counters and the state.
     #[derive(Copy, Eq)]
     pub struct BucketUsage without unknown {
         1 => pub bucket: BucketId,
@@ -68,7 +69,7 @@ record! {
         /// Changes in order.
         1 => pub changes: Vec<FollowedChange>,
         2 => pub more: bool,
-        /// The feed has overflowed or is switched off. The follower must read the whole bucket again.
+        /// Whether the feed has overflowed or is switched off. If so, the caller must read the whole bucket again.
         3 => pub broken: bool,
     }
 }

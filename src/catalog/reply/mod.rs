@@ -13,7 +13,7 @@ record! {
     /// Identifies a version.
     #[derive(Eq)]
     pub struct Published {
-        /// Order of the version. Its time is the last-modified time.
+        /// Position among the versions of the key. `order.time` is the last-modified time.
         1 => pub order: VersionOrder,
         /// Whether the version is the null version.
         2 => pub null: bool,
@@ -45,7 +45,7 @@ record! {
 record! {
     #[derive(Eq)]
     pub struct PartPublished {
-        /// Identifies this upload of the part.
+        /// Tells this upload of the part apart from other uploads of the same part number.
         1 => pub attempt: AttemptId,
         2 => pub modified: cairn_types::UnixMillis,
     }
@@ -73,7 +73,7 @@ record! {
     /// A change feed was switched on or off.
     #[derive(Eq)]
     pub struct FeedSet {
-        /// Log index of the switch: the feed begins or ends there.
+        /// Log index of the `SetFeed` command. The feed begins or ends at this index.
         1 => pub at: LogIndex,
     }
 }

@@ -19,7 +19,7 @@ record! {
 }
 
 record! {
-    /// Identifies the seal of a bucket.
+    /// Details of `Refusal::BucketSealed`.
     #[derive(Copy, Eq)]
     pub struct SealedBy without unknown {
         /// The bucket, and the configuration version that the shard has recorded for it.
@@ -34,7 +34,8 @@ record_choice! {
         1 => Fenced(Nothing),
         /// The sender has already declared this request finished, so its stored reply was deleted.
         2 => BelowRequestFloor(Nothing),
-        /// The session has too many outstanding requests. The sender must raise the request floor first.
+        /// The session has too many outstanding requests. The sender must first declare older requests finished, by
+        /// raising `Command::request_floor`.
         3 => TooManyReplies(Nothing),
         /// The command needs a session and a request number, because a retry would take effect again.
         4 => SessionRequired(Nothing),
@@ -53,9 +54,9 @@ record_choice! {
         10 => OutOfBounds(Nothing),
         /// No version or part uses the blob any more: its run is garbage or gone, or another blob has replaced it.
         11 => BlobNotUsed(BlobId),
-        /// The command belongs to this format, which the shard has not reached yet.
+        /// The command needs a higher format number than the shard has. Holds the needed number.
         12 => FormatNotReached(FormatNumber),
-        /// This node runs a release that is too old for the cluster, or for the requested format.
+        /// A node runs a release that is too old for the cluster, or for the requested format. Holds the node's id.
         13 => ReleaseTooOld(NodeId),
 
         20 => PreconditionFailed(Nothing),
@@ -105,7 +106,7 @@ record_choice! {
         /// The bucket's configuration has changed since the sender read it. Holds the current version.
         45 => ConfigurationChanged(ConfigVersion),
         /// The shard does not know the bucket, which may have been deleted since the sender looked it up. The sender
-        /// must look it up again once the root shard has applied the given log index.
+        /// must look the bucket up again once the root shard has applied the given log index.
         47 => LookupTooOld(LogIndex),
 
         /// Another cluster exists already.
@@ -118,7 +119,8 @@ record_choice! {
         63 => NoSuchMember(Nothing),
         /// The map has changed since the sender read it. Holds the current epoch.
         64 => EpochChanged(Epoch),
-        /// The member's generation is not above the recorded one: the member runs on an old copy of its directory.
+        /// The member's generation (the number of its start) is not above the recorded one: the member runs on an old
+        /// copy of its directory.
         65 => GenerationSeen(Nothing),
         /// The maximum number of open sessions is reached.
         66 => TooManySessions(Nothing),

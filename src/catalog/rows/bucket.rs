@@ -30,7 +30,7 @@ record_enum! {
 }
 
 record_enum! {
-    /// The owner of objects that other accounts write into the bucket.
+    /// Says who owns the objects that other accounts write into the bucket.
     pub enum Ownership {
         1 => ObjectWriter,
         /// The bucket's owner, if the writer asks for it with an ACL.
@@ -94,7 +94,8 @@ record! {
 }
 
 record! {
-    /// Marks a bucket from the start of its deletion until every shard has removed the bucket's seal.
+    /// Marks a bucket that is deleted or being deleted. The row exists from the start of the deletion until every shard
+    /// has removed the bucket's seal (the mark that blocks writes).
     #[derive(Copy, Eq)]
     pub struct DeletedBucketRow without unknown {
         /// Index of the deletion in the root shard's log; absent while the bucket still exists.
@@ -106,9 +107,9 @@ record! {
     /// Says which deleted buckets a shard no longer remembers.
     #[derive(Copy, Eq)]
     pub struct ForgottenBucketsRow without unknown {
-        /// The shard has forgotten buckets that were deleted up to this index in the root shard's log, and cannot tell
-        /// them from new buckets. So it refuses a command for a bucket that it does not know if the command's
-        /// `known_at` is below this index.
+        /// An index in the root shard's log. The shard has removed the rows of buckets that were deleted up to this
+        /// index, and cannot tell those buckets from new ones. So the shard accepts an unknown bucket only if the
+        /// command's `known_at` is at or above this index.
         1 => pub deleted: LogIndex,
     }
 }

@@ -44,7 +44,8 @@ record! {
     pub struct Checksum {
         1 => pub algorithm: ChecksumAlgorithm,
         2 => pub kind: ChecksumKind,
-        /// The raw bytes, big-endian. Empty in the row of an encrypted body, whose values are in [`SecretChecksums`].
+        /// The raw bytes, big-endian. For an encrypted body, this field is empty in the row, and the value is stored in
+        /// [`SecretChecksums`] instead.
         3 => pub value: Bytes,
         4 => pub origin: ChecksumOrigin,
     }

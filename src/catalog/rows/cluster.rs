@@ -12,7 +12,7 @@ record! {
     #[derive(Eq)]
     pub struct ClusterRow {
         1 => pub cluster: ClusterId,
-        /// Number of the region. It is part of every version's order.
+        /// Number of the region. It is part of every `VersionOrder`.
         2 => pub region: RegionNumber,
         3 => pub region_name: String,
         4 => pub created: UnixMillis,
@@ -22,8 +22,8 @@ record! {
         6 => pub next_node: NodeId,
         /// Id for the next disk that registers without one.
         7 => pub next_disk: DiskId,
-        /// Identifies the cluster key that encrypts the stored secrets. A process that was started with another key
-        /// must not serve requests.
+        /// Id of the cluster key, which encrypts the stored secrets. A process that was started with another cluster
+        /// key must not serve requests.
         8 => pub cluster_key_id: Bytes,
         /// Serial numbers of revoked certificates, each with the certificate's expiry; 0 if the expiry is unknown.
         9 => pub revoked: BTreeMap<String, UnixMillis>,
@@ -37,7 +37,8 @@ record! {
     #[derive(Eq)]
     pub struct ClusterRestore {
         1 => pub backup_taken: UnixMillis,
-        /// The metadata node that the backup was restored into. All metadata nodes with lower ids are given up.
+        /// The metadata node that the backup was restored into. All metadata nodes with lower ids are permanently
+        /// excluded from their shards.
         2 => pub node: NodeId,
         /// Whether an administrator has allowed fragments to be deleted again.
         3 => pub is_finished: bool,
@@ -45,7 +46,8 @@ record! {
 }
 
 impl ClusterRow {
-    /// Returns the restore that keeps all fragments from being deleted, if there is one.
+    /// Returns the last restore, if an administrator has not finished it yet. Until it is finished, no fragment may be
+    /// deleted.
     pub fn unfinished_restore(&self) -> Option<&ClusterRestore> {
         self.restore.as_ref().filter(|restore| !restore.is_finished)
     }
@@ -91,12 +93,12 @@ record! {
         1 => pub claim: Bytes,
         2 => pub profile: NodeProfile,
         3 => pub state: NodeState,
-        /// Generation of the node's last known start.
+        /// Number of the node's last known start.
         4 => pub generation: Generation,
         /// When the node first registered.
         5 => pub registered: UnixMillis,
-        /// When the planned maintenance ends; 0 if none is planned. Until then, the node's missing disks are not
-        /// rebuilt elsewhere.
+        /// When the planned maintenance ends; 0 if none is planned. Until then, the data of the node's missing disks is
+        /// not rebuilt on other disks.
         6 => pub held_until: UnixMillis,
         /// When the node last changed to a release with another format.
         10 => pub release_since: UnixMillis,
@@ -106,11 +108,12 @@ record! {
 record_enum! {
     pub enum DiskState {
         1 => Active,
-        /// A sync failed. The disk serves verified reads only, until an administrator admits it again.
+        /// A sync failed. The disk takes no writes and serves only reads that match their digests, until an
+        /// administrator admits it again.
         2 => Fenced,
         /// The disk gets nothing new, and its fragments move elsewhere.
         3 => Draining,
-        /// An administrator gave the disk up, and may admit it again. No other disk gets its id.
+        /// An administrator removed the disk from the cluster, and may admit it again. No other disk gets its id.
         4 => Removed,
     }
 }
@@ -136,8 +139,8 @@ record! {
         8 => pub directory: String,
         /// The time at which the disk went missing; 0 if it is present.
         9 => pub missing_since: UnixMillis,
-        /// Whether the directory was a mount point. If so, and the disk is removed, the directory stays unused until a
-        /// device is mounted there again.
+        /// Whether the directory was a mount point. After a disk at a mount point is removed, its directory stays
+        /// unused until a device is mounted there again.
         10 => pub is_mount_point: bool,
     }
 }
@@ -152,7 +155,7 @@ record_enum! {
 }
 
 record! {
-    /// A map. The crate `placement` defines the document.
+    /// The map of placement groups or the map of shards. The crate `placement` defines the encoding of `document`.
     #[derive(Eq)]
     pub struct MapRow {
         1 => pub epoch: Epoch,

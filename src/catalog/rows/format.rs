@@ -24,9 +24,10 @@ record! {
     /// The format of a shard. A shard without this row has format 1.
     #[derive(Eq)]
     pub struct FormatRow {
-        /// The format that the shard writes. The root shard is raised last, so its number holds for the whole cluster.
+        /// The format that the shard writes. An upgrade raises the root shard's number last, so every shard has at
+        /// least the root shard's number.
         1 => pub format: FormatNumber,
-        /// Only in the root shard: every process must know the format of this release.
+        /// The release whose format every process must know. Set only in the root shard.
         2 => pub required: Option<ReleaseInfo>,
     }
 }

@@ -8,8 +8,8 @@ use super::number_set::NumberSet;
 use crate::limits::{PART_NUMBER_MAX, PART_ROW_NUMBER_MAX};
 
 record! {
-    /// Id of a garbage row in its shard. A read that began at or before `index` may still need the data, so the data is
-    /// kept until all such reads have finished.
+    /// Id of a garbage row in its shard. A read that began at or before `index` may still need the data that the row
+    /// names, so that data is kept until all such reads have finished.
     #[derive(Copy, Eq, PartialOrd, Ord, Hash)]
     pub struct GarbageId without unknown {
         /// Log index of the command that made the row.
@@ -35,11 +35,12 @@ record! {
 }
 
 record! {
-    /// Uploads that were open when their bucket was sealed.
+    /// Uploads that were open when their bucket was sealed (closed to writes, in order to delete it).
     #[derive(Eq)]
     pub struct BucketGarbage {
         1 => pub bucket: BucketId,
-        /// Log index of the seal. Uploads that began later belong to a reopened bucket and stay.
+        /// Log index of the command that sealed the bucket. Uploads that began later are kept: they began after the
+        /// deletion of the bucket was cancelled.
         2 => pub before: LogIndex,
         /// Uploads up to this row key have already been processed.
         3 => pub done: Bytes,

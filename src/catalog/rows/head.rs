@@ -29,7 +29,7 @@ record! {
     /// The head of an object key. It exists as long as the key has any version. Object listings read only these rows.
     #[derive(Eq)]
     pub struct HeadRow {
-        /// The latest version. Its time is the last-modified time in listings.
+        /// The latest version. Listings show `latest.time` as the last-modified time.
         1 => pub latest: VersionOrder,
         /// The null version, if the key has one.
         2 => pub null: Option<VersionOrder>,

@@ -43,7 +43,7 @@ record_enum! {
 }
 
 record! {
-    /// Points from a name to its account.
+    /// Points from an alias to its account.
     #[derive(Eq)]
     pub struct AccountAliasRow without unknown {
         1 => pub account: CanonicalId,
@@ -98,7 +98,7 @@ record! {
 pub const POLICY_KIND: &str = "policy";
 
 record! {
-    /// Any other identity document: a group, role, policy or provider.
+    /// An identity document: a group, role, policy or provider. Accounts, users and access keys have their own rows.
     #[derive(Eq)]
     pub struct IdentityDocumentRow {
         /// The document, as the policy layer encodes it.

@@ -19,10 +19,11 @@ record! {
         3 => pub opened: UnixMillis,
         /// When the lease was last renewed.
         4 => pub renewed: UnixMillis,
-        /// For each shard, the log index of the session's oldest open read. Data that became garbage after this index
-        /// is kept until the read ends.
+        /// For each shard, the log index at which the session's oldest unfinished read began. Data that became garbage
+        /// after this index is kept until the read ends.
         5 => pub oldest_reads: BTreeMap<ShardId, LogIndex>,
-        /// Release of the process. Gateways that share a name are one node, but may run different releases.
+        /// Release of the process that opened the session. The release in the node's row is not enough: gateways that
+        /// share a name count as one node, but may run different releases.
         6 => pub release: ReleaseInfo,
     }
 }

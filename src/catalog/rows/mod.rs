@@ -1,8 +1,8 @@
 //! The records that rows hold. `docs/formats/catalog.md` describes every field.
 //!
 //! # Invariants
-//! The value of a row is a format byte (currently 1) followed by a record. Tags and numbers are never reused. When an
-//! older build rewrites a row, it preserves the fields that only newer builds know.
+//! The value of a row is a format byte (currently 1) followed by a record. The numeric tags of fields and variants are
+//! never reused. When an older build rewrites a row, it preserves the fields that only newer builds know.
 
 mod bucket;
 mod checksum;

@@ -8,9 +8,9 @@ use crate::limits::PART_ROW_NUMBER_MAX;
 /// Numbers and stored lengths of a version's parts, ascending by number. The numbering may have gaps.
 ///
 /// The index is run-length encoded in a single byte string. A "stretch" is a sequence of parts with consecutive numbers
-/// and equal lengths. Each stretch takes three varints: its first part number minus the previous stretch's last, the
-/// number of parts, and the length of each part. A typical upload, in which only the last part is shorter, has two
-/// stretches.
+/// and equal lengths. Each stretch takes three varints: the gap, the number of parts, and the length of each part. The
+/// gap is the stretch's first part number minus the last part number of the previous stretch. A typical upload, in
+/// which only the last part is shorter, has two stretches.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct PartIndex(Vec<Stretch>);
 

@@ -7,8 +7,8 @@ use cairn_types::record::record;
 use crate::keys::{KeyPosition, KeyRange};
 
 record! {
-    /// The range of a shard's object keys. A position is a bucket id (8 bytes) and the bytes of a key, or empty for the
-    /// start of the key space.
+    /// The range of a shard's object keys. A position is a bucket id (8 bytes) followed by the bytes of an object key.
+    /// An empty position means the start of the key space.
     #[derive(Eq)]
     pub struct RangeRow without unknown {
         /// First position in the range.

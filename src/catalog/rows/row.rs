@@ -18,7 +18,7 @@ pub enum RowError {
     Record(#[source] FieldError),
 }
 
-/// A record that is stored under a key.
+/// A record that is stored under a row key in the key-value engine.
 pub trait Row: Record {
     /// Encodes the row.
     fn to_value(&self) -> Bytes {

@@ -38,8 +38,8 @@ record! {
 record_choice! {
     /// The single owner of a run. While a version or part holds a run, its blobs are kept.
     pub enum Holder {
-        /// The version with this order. It normally has the same object key as the run. After a rename the keys differ,
-        /// and the version stores the run's key in its `home` field.
+        /// The version with this `VersionOrder`. It normally has the same object key as the run. After a rename the
+        /// object keys differ, and the version stores the run's object key in `RunPlaces::home`.
         1 => Version(VersionOrder),
         2 => Part(PartHolder),
         /// A garbage row: the run waits to be deleted.
@@ -49,7 +49,7 @@ record_choice! {
 
 record! {
     /// A run. This row is the only reference that protects its blobs from deletion. If no run row lists a blob, the
-    /// blob's fragments are orphans.
+    /// blob's fragments are orphans, unless the session that wrote the blob can still add it.
     pub struct RunRow {
         1 => pub holder: Holder,
         /// Total stored length of the blobs in bytes.
@@ -71,9 +71,9 @@ record! {
     }
 }
 
-/// Returns the id of the garbage run that holds a replaced blob until it is deleted. This is the blob's id with the
-/// highest bit of the sequence number set. It cannot collide with a normal run, because sequence numbers count up from
-/// 1 and never reach that bit.
+/// Returns the id of the garbage run that holds a replaced blob until it is deleted. The run id is the blob's id with
+/// the highest bit of the sequence number set. It cannot collide with the id of a normal run, because sequence numbers
+/// count up from 1 and never reach that bit.
 pub(crate) fn run_of_replaced(blob: BlobId) -> RunId {
     RunId(BlobId::new(blob.session, BlobSequence(blob.sequence.0 | 1 << 63)))
 }

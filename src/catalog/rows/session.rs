@@ -15,7 +15,7 @@ record! {
         /// Blobs with sequence numbers below this value are "resolved": they can no longer be added to the metadata.
         /// The blobs in `blob_exceptions` are exempt.
         2 => pub blob_floor: BlobSequence,
-        /// Blobs below the blob floor that are still in use.
+        /// Sequence numbers below `blob_floor` of blobs that the session may still add.
         3 => pub blob_exceptions: NumberSet,
         /// Numbers of the requests whose replies are stored.
         4 => pub replies: NumberSet,

@@ -1,4 +1,4 @@
-//! A shard's share of a bucket: the keys of the bucket that lie in the shard.
+//! A "share" is one shard's row about a bucket. It covers those object keys of the bucket that lie in the shard.
 
 use std::collections::BTreeMap;
 
@@ -42,8 +42,8 @@ record! {
         1 => pub from: LogIndex,
         /// Number of stored changes.
         2 => pub rows: u64,
-        /// The feed has stopped recording, because it reached its limit or was switched off. Its followers must read
-        /// the whole bucket again.
+        /// Whether the feed has stopped recording, because it reached `FEED_ROWS_MAX` or was switched off. If so, the
+        /// feed's readers must read the whole bucket again.
         3 => pub broken: bool,
     }
 }
@@ -57,7 +57,8 @@ record! {
         1 => pub config_version: ConfigVersion,
         2 => pub state: ShareState,
         3 => pub usage: Usage,
-        /// Log index of the last seal. Uploads that began before it are closed and wait to be deleted.
+        /// Log index of the last command that sealed this share. Uploads that began before this index are closed and
+        /// wait to be deleted.
         4 => pub uploads_cut: LogIndex,
         /// State of the change feed, if the bucket has one.
         5 => pub feed: Option<FeedState>,

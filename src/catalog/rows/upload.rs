@@ -36,7 +36,7 @@ record! {
         3 => pub initiator: CanonicalId,
         /// Metadata of the future object, from CreateMultipartUpload.
         4 => pub meta: ObjectMeta,
-        /// Checksum that the client chose.
+        /// Algorithm and kind of the checksum that the client chose.
         5 => pub checksum: Option<ChecksumForm>,
         6 => pub state: UploadState,
         /// Number of parts.
@@ -119,11 +119,11 @@ record! {
         /// CRC-64/XZ of the bytes, where known and not encrypted.
         6 => pub crc64_xz: Option<u64>,
         7 => pub body: PartBody,
-        /// Stored length in bytes.
+        /// Stored length in bytes. It differs from `size` if the part is encrypted.
         8 => pub length: u64,
         /// Random salt for the nonces used to encrypt the part.
         9 => pub encryption_salt: Bytes,
-        /// Encrypted `SecretChecksums` of an encrypted part.
+        /// If the part is encrypted: its checksums, as an encrypted `SecretChecksums` record.
         10 => pub sealed_checksums: Bytes,
     }
 }

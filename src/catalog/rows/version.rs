@@ -78,7 +78,7 @@ record! {
         6 => pub encryption: Option<Encryption>,
         7 => pub lock: Option<ObjectLock>,
         8 => pub tags: Vec<(String, String)>,
-        /// ACL,, encoded by the policy layer; absent means private to the owner.
+        /// ACL, encoded by the policy layer; absent means private to the owner.
         9 => pub acl: Option<Bytes>,
         /// Replication status by destination.
         10 => pub replication: Vec<(String, ReplicationStatus)>,
@@ -98,7 +98,7 @@ record! {
         3 => pub checksums: Vec<Checksum>,
         /// CRC-64/XZ of the bytes, where known and not encrypted.
         4 => pub crc64_xz: Option<u64>,
-        /// Encrypted `SecretChecksums` of an encrypted body.
+        /// If the body is encrypted: its checksums, as an encrypted `SecretChecksums` record.
         5 => pub sealed_checksums: Bytes,
     }
 }
@@ -117,7 +117,8 @@ record! {
     /// A body whose bytes are in a run.
     #[derive(Eq)]
     pub struct RunPlaces {
-        /// Always contains exactly one run. A body with several runs is stored as parts instead.
+        /// The run of the body. The list always has exactly one entry. A body with several runs is stored as parts
+        /// instead.
         1 => pub runs: Vec<RunPlace>,
         /// The object key in the run's label. Set only if a rename has made it differ from the version's key.
         2 => pub home: Option<ObjectKey>,
@@ -196,7 +197,7 @@ record! {
 }
 
 record! {
-    /// Leads from the version id that a multipart upload reserved to the version that the upload became.
+    /// Points from the version id that a multipart upload reserved to the version that the upload became.
     #[derive(Eq)]
     pub struct ReservedIdRow {
         1 => pub order: VersionOrder,

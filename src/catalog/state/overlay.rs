@@ -79,7 +79,8 @@ impl<S: CatalogRead> CatalogRead for Overlay<S> {
     }
 }
 
-/// Merges two scans whose keys are ordered by `precedes`. If both have a row for a key, the pending row wins.
+/// Merges a scan of the stored rows (`below`) with a scan of the pending changes. `precedes` gives the order of both
+/// scans. If both have a row for a key, the pending row wins.
 fn merge<'a, P>(
     below: impl Iterator<Item = <dyn RowScan as Iterator>::Item> + 'a,
     mut pending: Peekable<P>,

@@ -49,8 +49,8 @@ impl HasKind for ReadError {
 type ScannedRow = Result<(Bytes, Bytes), ReadError>;
 
 pub trait RowScan: Iterator<Item = ScannedRow> {
-    /// Advances the scan while the next row's key begins with `prefix`. A real engine does this with a few steps and
-    /// one seek, however many rows it skips.
+    /// Advances the scan while the next row's key begins with `prefix`. The implementation on the key-value engine
+    /// reads a few rows and then seeks once, however many rows it skips.
     fn skip_prefix(&mut self, prefix: &[u8]);
 }
 

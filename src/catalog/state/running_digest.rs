@@ -9,8 +9,8 @@ use crate::rows::DigestRow;
 /// (E7).
 ///
 /// The digest covers the previous digest, the log index, and every change (including the lengths of keys and values).
-/// So it does not depend on how commands were batched. Write the returned row in the batch of the last command, and
-/// compare members only at equal indexes.
+/// It is computed once per command, so it does not depend on how commands were batched. The caller writes the digest of
+/// a batch's last command together with that batch. Two members' digests can be compared only at equal log indexes.
 pub fn running_digest(before: DigestRow, index: LogIndex, writes: &[Write]) -> DigestRow {
     let mut builder = DigestBuilder::new(index.0);
     builder.update(&before.digest.to_be_bytes());

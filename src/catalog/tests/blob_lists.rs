@@ -11,7 +11,8 @@ use cairn_types::GroupId;
 
 use crate::support::*;
 
-/// Returns a shard with `count` objects. Each object has one full page of blobs and uses its own placement group.
+/// Returns a shard with `count` objects. Each object has `BLOBS_PER_PAGE` blobs and uses its own placement group. The
+/// first blob of each object has one missing fragment.
 fn with_objects(count: u64) -> Shard {
     let mut shard = Shard::with_bucket();
     for number in 0..count {
@@ -53,7 +54,7 @@ fn every_run_that_an_object_holds_is_listed_once() {
     }
     let run = &listed(&shard, 1)[0][0];
     assert_eq!((run.blobs.len(), run.pages), (BLOBS_PER_PAGE, 0));
-    // After a split, a shard lists only the runs in its range.
+    // Narrow the shard's key range, as a split would. The shard must list only the runs in that range.
     let at = |key: &'static str| KeyPosition::new(BUCKET, Bytes::from_static(key.as_bytes()));
     shard.context.range = KeyRange { start: at("002"), end: Some(at("006")) };
     assert_eq!(names(&listed(&shard, 2)), ["002", "004", "005"]);

@@ -77,8 +77,8 @@ fn bodies_and_runs_over_their_bounds_are_refused() {
     let reply = shard.send(1, 7, publish(put("k", VersioningMode::Off, "e", body)));
     assert!(matches!(reply, Reply::Published(_)));
     recount::everything(&shard);
-    // A lookup of the last byte reads one page. Repeated lookups, each starting where the previous one ended, cover the
-    // whole body.
+    // A lookup of the last byte returns only the last page of the run's blobs. Repeated lookups, each starting where
+    // the previous one ended, cover the whole body.
     let length = (BLOBS_PER_RUN_MAX as u64) * (4 << 20);
     let Answer::Version(found) = shard.ask(lookup("k", VersionTarget::default(), BodyRange::Tail(1))) else {
         panic!("refused")
@@ -116,7 +116,8 @@ fn one_command_can_replace_the_widest_run() {
     for number in 3..=full {
         shard.send(1, number, noop());
     }
-    // The command also deletes all stored replies. An assertion in `apply` checks the limit on written rows.
+    // The next command replaces the run. It also raises the request floor, and so deletes all stored replies. An
+    // assertion in `apply` checks the limit on written rows.
     assert!(matches!(shard.send_with_floor(1, full + 1, full + 1, widest(10_000)), Reply::Published(_)));
     recount::everything(&shard);
 }
@@ -154,7 +155,7 @@ fn too_many_exceptions_rows_or_blobs_in_one_message_are_refused() {
 fn a_full_feed_stops_recording_and_is_reported_as_broken() {
     let mut shard = Shard::with_bucket();
     shard.send(1, 2, CommandBody::SetFeed(SetFeed { bucket: BUCKET, on: true }));
-    // Sets the counter to the limit, instead of writing that many rows.
+    // Sets the feed's row counter to the limit, instead of writing that many rows.
     let raw = cairn_catalog::keys::share_key(shard.context.shard, BUCKET);
     let mut share = shard.usage();
     share.feed = share.feed.map(|feed| FeedState { rows: FEED_ROWS_MAX, ..feed });

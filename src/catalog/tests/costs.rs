@@ -38,12 +38,12 @@ fn command_cost(shard: &mut Shard, number: u64, body: CommandBody) -> (usize, us
 fn commands_of_the_hot_path_make_a_few_point_reads_and_never_scan() {
     let mut shard = Shard::with_bucket();
     let off = VersioningMode::Off;
-    // Reads the rows of the session, the share and the head.
+    // Reads three rows: the `SessionRow`, the bucket's `ShareRow` and the key's `HeadRow`.
     assert_eq!(command_cost(&mut shard, 2, publish(put("k", off, "e", inline("x")))), (3, 0));
     // Also reads the version that is replaced.
     assert_eq!(command_cost(&mut shard, 3, publish(put("k", off, "e", inline("y")))), (4, 0));
-    // Also checks that the run is new, and reads the counts of its placement group. The next command also reads the run
-    // that it replaces.
+    // The first PUT of a run also checks that the run is new, and reads the counts of its placement group. The second
+    // one also reads the run that it replaces.
     let staged = |first| Body::Run(run(1, first, 3, 10));
     assert_eq!(command_cost(&mut shard, 4, publish(put("k", off, "e", staged(1)))), (6, 0));
     assert_eq!(command_cost(&mut shard, 5, publish(put("k", off, "e", staged(4)))), (7, 0));

@@ -1,8 +1,8 @@
 //! Checks E11: under a given format, every release writes the same bytes.
 //!
 //! `tests/golden/format-N` holds encoded commands. After each command comes a digest of its reply and of all writes so
-//! far. The commands are taken from the scripts, but are stored as bytes, so that the file outlives changes of the
-//! scripts. `CAIRN_REWRITE_GOLDEN=1` writes only the files of formats that were never released.
+//! far. The commands are taken from the scripts in `testscripts`, but are stored as bytes, so that the file stays valid
+//! when the scripts change. `CAIRN_REWRITE_GOLDEN=1` writes only the files of formats that were never released.
 #![allow(clippy::disallowed_methods, reason = "reads files of the repository; nothing is simulated here")]
 #![cfg(debug_assertions)]
 
@@ -20,7 +20,8 @@ use crate::golden_rows::hex;
 use crate::scripts::{play, scripts};
 use crate::support::Shard;
 
-/// The newest format that a tagged release has. The golden files up to this format never change.
+/// The newest format that was published in a release; 0 if there is none yet. The golden files up to this format never
+/// change.
 const RELEASED_FORMAT: FormatNumber = FormatNumber(0);
 
 fn internal(body: CommandBody) -> Command {

@@ -218,8 +218,9 @@ fn a_version_listing_goes_on_after_the_null_version() {
         page.entries.iter().map(|entry| (entry.facts.etag.text.clone(), entry.latest)).collect::<Vec<_>>()
     };
     assert_eq!(after("k"), [("e1".to_owned(), false), ("e4".to_owned(), true)]);
-    // The key has no null version, as if it had been deleted. The listing restarts at the key's newest version, so that
-    // a client that deletes page by page sees every version.
+    // The listing resumes after the null version of `l`. But `l` has no null version, as if a client had just deleted
+    // that version. The listing restarts at the key's newest version, so that a client that deletes page by page sees
+    // every version.
     assert_eq!(after("l"), [("e4".to_owned(), true)]);
     assert_eq!(after("j"), after("").as_slice());
     assert_eq!(after("").len(), 4);
@@ -230,7 +231,8 @@ fn a_lookup_reads_few_rows() {
     let mut shard = Shard::with_bucket();
     shard.send(1, 2, publish(put("k", VersioningMode::Off, "e", inline("body"))));
     let latest = || VersionTarget::Latest(Nothing::default());
-    // Reads the share, the head and the version. If the body is requested, also reads the inline bytes.
+    // Reads the bucket's `ShareRow`, the key's `HeadRow` and the `VersionRow`. If the body is requested, also reads the
+    // inline bytes.
     assert_eq!(cost(&shard, &lookup("k", latest(), BodyRange::Nothing(Nothing::default()))), (3, 0, 0));
     assert_eq!(cost(&shard, &lookup("k", latest(), BodyRange::From(0))), (4, 0, 0));
     let unknown = VersionTarget::Ordered(VersionOrder::default());

@@ -1,5 +1,5 @@
-//! Random commands are applied to a shard and to a simple model: a map of keys to lists of versions. Both must agree,
-//! and after each command all counters must match the stored rows.
+//! Random commands are applied to a shard and to a simple model, which maps each key to a list of versions. Shard and
+//! model must agree, and after each command all counters must match the stored rows.
 
 use cairn_types::planted::{Bug, Planted};
 use proptest::prelude::*;

@@ -1,4 +1,4 @@
-//! Reading a view with pending changes gives the same rows as reading after writing them.
+//! Tests that an `Overlay` with pending writes returns the same rows as a state to which those writes were applied.
 
 use bytes::Bytes;
 use cairn_catalog::rows::DigestRow;

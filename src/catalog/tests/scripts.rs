@@ -18,7 +18,8 @@ use crate::script::parse::{Words, command, envelope, query};
 use crate::script::tidy::{describe, tidy};
 use crate::support::{BUCKET, Shard};
 
-/// Runs the commands and queries of a script and returns the results as text. Shows each command to `observe`.
+/// Runs the commands and queries of a script and returns the results as text. Calls `observe` with each command before
+/// the command is applied.
 pub(crate) fn play(script: &str, mut observe: impl FnMut(&Shard, &Command)) -> String {
     let mut shard = Shard::data();
     let mut out = String::new();
@@ -66,8 +67,8 @@ pub(crate) fn play(script: &str, mut observe: impl FnMut(&Shard, &Command)) -> S
 }
 
 pub(crate) fn scripts() -> Vec<PathBuf> {
-    // The path is relative to the package, where cargo runs tests. An absolute path from compile time could belong to
-    // another checkout.
+    // Use a relative path: cargo runs tests in the package's directory. An absolute path that is fixed at compile time
+    // could point into another checkout.
     let root = Path::new("testscripts");
     let entries = |path: &Path| -> Vec<PathBuf> {
         let listed = std::fs::read_dir(path).expect("a directory");

@@ -18,7 +18,7 @@ fn stripe(geometry: Geometry) -> Vec<Vec<u8>> {
     data.into_iter().chain(parity).collect()
 }
 
-/// Rebuilds all cells but those in the bit mask `kept`, and compares them with the originals.
+/// Rebuilds the lost cells from the cells in the bit mask `kept`, and compares the results with the original cells.
 fn rebuild(geometry: Geometry, stripe: &[Vec<u8>], kept: u32) {
     let is_kept = |index: &FragmentIndex| kept & 1 << index.get() != 0;
     let cell = |index: FragmentIndex| (index, stripe[usize::from(index.get())].as_slice());

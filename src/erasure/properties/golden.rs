@@ -1,4 +1,4 @@
-//! Fragments and digests that must never change, because disks hold them.
+//! Fragments and digests that must never change, because existing disks store data in this format.
 
 use super::{bytes, encode, geometry};
 

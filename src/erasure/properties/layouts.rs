@@ -1,4 +1,4 @@
-//! Checks the offsets that `BlobLayout` computes by adding up cell lengths.
+//! Tests `BlobLayout`: adds up the lengths of cells, and compares the sums with the offsets that the layout computes.
 
 use proptest::prelude::{prop_assert, prop_assert_eq, proptest};
 

@@ -47,8 +47,8 @@ pub(super) fn encode(geometry: Geometry, body: &[u8], len_max: u64, piece: usize
     encoder.finish().expect("not empty")
 }
 
-/// Configures proptest to run `cases` cases. Failing inputs are only printed, to keep regression files out of the
-/// source tree.
+/// Configures proptest to run `cases` cases. Failing inputs are printed but not saved, so that proptest writes no
+/// regression files into the source tree.
 pub(super) fn cases(cases: u32) -> proptest::test_runner::Config {
     proptest::test_runner::Config { cases, failure_persistence: None, ..Default::default() }
 }

@@ -1,4 +1,5 @@
-//! Applies the segments of random histories in any order. The resulting rows must always be the same.
+//! Turns random puts, deletes and moves into segments, and indexes these segments in random order. The resulting rows
+//! must be the same for every order.
 
 use std::collections::BTreeMap;
 

@@ -328,8 +328,8 @@ fn a_disk_with_unreadable_sectors_opens_without_the_fragments_in_them() {
         }
         drop(store);
         disk.crash(CrashPolicy::LoseUnsynced);
-        // Wipe the index, so that opening must read the segments. Then make one segment's header and the last
-        // fragment's lead unreadable.
+        // Wipe the index, so that opening must read the segments. Then make two sectors unreadable: the header of the
+        // first segment, and the record header of the last fragment.
         kv.wipe();
         disk.break_sector(&segment_name(1), 0).expect("the file is there");
         disk.break_sector(&segment_name(3), 4_096 + 77_824).expect("the file is there");

@@ -1,4 +1,5 @@
-//! Compaction while the index lags behind or fails, and on a device with unreadable sectors.
+//! Tests compaction while the index lags behind, and on a device with unreadable sectors. Also tests writes after the
+//! index task has panicked.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -65,7 +66,7 @@ fn a_segment_is_not_freed_before_the_index_has_all_of_it() {
 
 #[test]
 fn callers_get_an_error_when_the_index_task_panics() {
-    // A panic ends a simulation, so this runs on real threads.
+    // A panic ends a simulation, so this test runs on real threads.
     let runtime = ProductionRuntime::new(2).expect("threads");
     runtime.block_on(async {
         let (disk, kv) = (SimDisk::new("disk", 7), SimKv::new());
@@ -87,7 +88,7 @@ fn compaction_moves_the_readable_records_of_a_segment_with_a_broken_sector() {
     sim(1, || async {
         let (disk, kv) = (SimDisk::new("disk", 7), SimKv::new());
         let store = open(&disk, &kv).await;
-        // The first segment holds two fragments and a tombstone that is still needed.
+        // The first segment begins with the fragment of blob 1. The sector that is broken below lies in that fragment.
         store.put(fragment(blob(1, 1), 60_000)).await.expect("stored");
         store.put(fragment(blob(1, 2), 60_000)).await.expect("stored");
         store.put(fragment(blob(1, 3), 40_000)).await.expect("stored");

@@ -1,5 +1,5 @@
-//! Crashes a store at every disk operation. Each crash is repeated with different subsets of the unsynced disk writes
-//! surviving, along with a random prefix of the unflushed index writes.
+//! Crashes a store at every disk operation. Each crash is repeated several times. Each time, another subset of the
+//! unsynced disk writes survives, and so does a random prefix of the unflushed index writes.
 //!
 //! S1: acknowledged fragments exist, and all others are either absent or complete. S2: the index after a crash equals
 //! an index rebuilt from the segments. S3: recovery can be repeated after a crash interrupts it.
@@ -15,11 +15,14 @@ use cairn_types::{BlobId, GroupId, SessionId};
 
 use crate::support::{assert_reads, blob, clock, fragment, index, open, sim, try_open};
 
+/// Up to this number of unsynced writes, every subset of them is tried.
 const SUBSETS_EXACT_MAX: usize = 10;
+/// Number of random subsets that are tried if there are more unsynced writes.
 const SUBSETS_SAMPLED: u64 = 64;
 
 #[derive(Clone, Debug)]
 enum Op {
+    /// Stores one fragment, given by its blob number and its payload length.
     Put(u64, u64),
     /// Several puts at once, which share one flush.
     PutAll(Vec<(u64, u64)>),
@@ -28,6 +31,7 @@ enum Op {
     Compact,
     /// Compacts the oldest sealed segment while these blobs are deleted.
     CompactAndDelete(Vec<u64>),
+    /// Raises the swept floor: the disk then refuses new fragments of blobs with lower numbers.
     Floor(u64),
     FlushIndex,
 }
@@ -38,6 +42,7 @@ struct Model {
     /// Payload length and expected presence of each blob.
     blobs: BTreeMap<u64, (u64, Presence)>,
     floor: u64,
+    /// The highest swept floor that was asked for. It exceeds `floor` if the call was not acknowledged.
     floor_requested: u64,
 }
 
@@ -65,6 +70,7 @@ async fn play(disk: &SimDisk, kv: &SimKv, script: &[Op]) -> Model {
     model
 }
 
+/// Performs one operation and notes it in `model`. Returns whether the operation succeeded.
 async fn step(store: &FragmentStore, kv: &SimKv, op: &Op, model: &mut Model) -> bool {
     match op {
         Op::Put(sequence, bytes) => put_all(store, &[(*sequence, *bytes)], model).await,
@@ -245,6 +251,8 @@ async fn check_after_compaction(store: &FragmentStore, before: &StoreContent) {
     }
 }
 
+/// Runs the script once without a crash, to count its disk operations. Then runs the script again for each of these
+/// operations, cuts the power there, and checks the recovery. Returns the number of crashes that were tested.
 async fn crash_everywhere(script: &[Op], seed: u64) -> u64 {
     let mut random = Random::new(seed);
     let (whole, kv) = (SimDisk::new("disk", seed), SimKv::new());

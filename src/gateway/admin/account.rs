@@ -20,8 +20,8 @@ use super::operation::{Nothing, Operation, State};
 /// attempt in a million collides.
 const NUMBER_DRAWS_MAX: usize = 8;
 
-/// Creates an account and its first access key. If only the second step fails, the account has no key, and
-/// [`CreateKey`](super::CreateKey) can create one.
+/// Creates an account and its first access key. If the account is created but the access key is not, the account stays
+/// without a key. Then [`CreateKey`](super::CreateKey) can create one.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CreateAccount {
@@ -43,7 +43,7 @@ pub struct AccountCreated {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub namespace: Option<String>,
     pub access_key: String,
-    /// The secret of the access key. It is shown only here, once.
+    /// The secret of the access key. No later answer shows it again.
     pub secret_key: ShownSecret,
 }
 
@@ -90,7 +90,7 @@ pub struct AccountInfo {
     pub state: State,
     /// Whether the account may administer the cluster.
     pub administrator: bool,
-    /// In ISO 8601.
+    /// The time of creation, in ISO 8601.
     pub created: String,
 }
 

@@ -19,11 +19,12 @@ use super::operator::ShownCertificate;
 use crate::gateway::Gateway;
 use crate::kms::ROOT_ACCOUNT;
 
-/// An authenticated administrator. All operations need this value, so nobody else can perform them.
+/// An authenticated administrator. Every operation takes this value as an argument, so no operation can run without
+/// authentication.
 pub(super) struct Administrator {
     pub(super) gateway: Gateway,
     pub(super) disks: Arc<dyn DiskControl>,
-    /// The account that operations are about, unless they name another.
+    /// The administrator's own account. An operation applies to this account unless the request names another.
     pub(super) own_account: AccountReference,
     /// Names the access key or the certificate that came with the request, for the log.
     pub(super) credential: String,
@@ -43,7 +44,8 @@ impl Administrator {
         }
     }
 
-    /// Verifies that a request, including its body, is signed with a key of an account that may administer the cluster.
+    /// Verifies that a request, including its body, is signed with an access key of an account that may administer the
+    /// cluster.
     async fn verify_signature(api: &AdminApi, parts: &Parts, body: &[u8]) -> Result<Self, AdminError> {
         let gateway = &api.gateway;
         let head = RequestHead::new(&parts.method, &parts.uri, &parts.headers);
@@ -63,7 +65,7 @@ impl Administrator {
         identity.admit(claim.session_token(), now).map_err(refused)?;
         let verified = claim.verify(identity.secret(), gateway.signing_keys()).map_err(refused)?;
         let access_key = verified.access_key().to_owned();
-        // If the signature left out the body, a man in the middle could replace the body.
+        // The signature must cover the body. Otherwise a man in the middle could replace the body.
         if !matches!(verified.into_body(), BodyProof::Sha256(signed) if signed == body_sha256) {
             return Err(denied("the signature does not cover the body"));
         }

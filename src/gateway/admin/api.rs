@@ -65,7 +65,8 @@ impl AdminApi {
         Self { gateway, disks }
     }
 
-    /// Checks that an administrator sent a request that only reads, such as a request for the status.
+    /// Checks that an administrator sent the request. Used for requests that only read, such as a request for the
+    /// status.
     ///
     /// # Errors
     /// Returns the answer to send if the request is refused.
@@ -83,7 +84,7 @@ impl AdminApi {
     }
 
     /// Runs `job` on the request's body if an administrator sent the request. Used for operations that are performed
-    /// outside this module. The body is logged with the outcome, so it must not hold a secret.
+    /// outside this module. The request's body is written to the log, so it must not contain a secret.
     ///
     /// # Errors
     /// Returns the error response to send if the request is refused.

@@ -16,7 +16,7 @@ use crate::limits::CATALOG_WAIT_MAX;
 /// The error for a catalog answer whose type does not match the query.
 pub(super) const UNEXPECTED: MetadataError = MetadataError::UnexpectedAnswer { shard: ShardId::ROOT };
 
-/// Returns the check for a new entry: no entry with the same name may exist.
+/// Returns the condition for a command that creates an entry: the command is refused if the entry exists already.
 pub(super) fn absent() -> VersionCheck {
     VersionCheck::Absent(Nothing::default())
 }

@@ -24,30 +24,30 @@ use super::redundancy::Loss;
 pub struct AddDisk {
     pub node: u64,
     pub directory: String,
-    /// Whether a plain directory is accepted although all other disks of the node are mounted devices.
+    /// Whether to accept a directory that is not a mount point, even if all other disks of the node are mount points.
     #[serde(default)]
     pub unmounted: bool,
 }
 
-/// Gives up a disk, and creates a new disk in the same directory. The directory must be empty.
+/// Removes a disk from the cluster, and creates a new disk in the same directory. The directory must be empty.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ReplaceDisk {
     pub disk: u64,
-    /// Whether a plain directory may replace a disk that was a mounted device.
+    /// Whether to accept a directory that is not a mount point, even if the old disk was one.
     #[serde(default)]
     pub unmounted: bool,
-    /// Number of blobs that may be lost with the old disk.
+    /// Maximum number of blobs that the administrator accepts losing with the old disk.
     #[serde(default)]
     pub lose: u64,
 }
 
-/// Gives up a disk. Its directory may then be used for a new disk.
+/// Removes a disk from the cluster. Its directory may then be used for a new disk.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RemoveDisk {
     pub disk: u64,
-    /// Number of blobs that may be lost with the disk.
+    /// Maximum number of blobs that the administrator accepts losing with the disk.
     #[serde(default)]
     pub lose: u64,
 }
@@ -62,7 +62,7 @@ pub struct DrainDisk {
     pub narrower: bool,
 }
 
-/// Tests a disk that is fenced, removed or being drained, and uses it again.
+/// Tests a disk that is fenced, removed or being drained, and puts it back into service.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AdmitDisk {
@@ -184,7 +184,7 @@ impl Perform for RemoveDisk {
         accept_loss(by, &BTreeSet::from([disk.disk]), self.lose).await?;
         set_state(by, disk.disk, DiskState::Removed, "removed").await?;
         if is_there && let Ok(site) = Site::of(by, &members, disk) {
-            // If the order fails, the node closes the disk when the disk is unmounted.
+            // A failure can be ignored: the node also closes the disk when the disk is unmounted.
             let _ = site.order(DiskAction::Close(self.disk)).await;
         }
         Ok(Nothing {})
@@ -251,12 +251,12 @@ impl<'a> Site<'a> {
         Ok(Self { by, node, directory })
     }
 
-    /// Returns the site where a disk was mounted last.
+    /// Returns the node and the directory where a disk was mounted last.
     fn of(by: &'a Administrator, members: &'a Members, disk: &'a MemberDisk) -> Result<Self, AdminError> {
         Self::new(by, members, disk.row.node.0, &disk.row.directory)
     }
 
-    /// Returns the disk that belongs here, even if it is missing.
+    /// Returns the disk that the catalog lists for this directory, even if the disk is missing. Ignores removed disks.
     fn disk_in(&self, members: &Members) -> Option<DiskId> {
         let is_here = |disk: &&MemberDisk| {
             disk.row.node == self.node.node && Path::new(&disk.row.directory) == Path::new(self.directory)
@@ -279,7 +279,7 @@ impl<'a> Site<'a> {
     }
 }
 
-/// Returns whether the disk is still in a placement group, or holds fragments that its replacements still need.
+/// Returns whether the disk is still in a placement group, or holds fragments that other disks are still taking over.
 pub(super) fn is_in_use(disk: &DiskHealth) -> bool {
     disk.places > 0 || disk.successors > 0
 }
@@ -303,7 +303,7 @@ fn find(members: &Members, id: u64) -> Result<&MemberDisk, AdminError> {
     members.disks.iter().find(|disk| disk.disk.0 == id).ok_or_else(|| AdminError::NotFound(entity(id)))
 }
 
-/// Returns the healer's summary, and its line about a disk.
+/// Returns the cluster's health summary, and the summary's entry for `disk`.
 async fn health_of(by: &Administrator, disk: &MemberDisk) -> Result<(Health, DiskHealth), AdminError> {
     let health = by.health(&BTreeSet::from([disk.row.node])).await?;
     let line = health.disks.iter().find(|line| line.disk == disk.disk).cloned();

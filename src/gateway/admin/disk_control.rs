@@ -9,7 +9,8 @@ use cairn_runtime::Instant;
 use cairn_types::DiskId;
 use serde::{Deserialize, Serialize};
 
-/// Reaches the data directories of storage nodes, and the placement map. The binary implements this trait.
+/// Gives access to the data directories of storage nodes and to the placement map. The `cairn` binary implements this
+/// trait.
 #[async_trait]
 pub trait DiskControl: Send + Sync + 'static {
     /// Tells a node to perform an order. Returns the disk that is open in the directory afterwards.
@@ -43,7 +44,7 @@ pub enum DiskAction {
     CheckPresent(u64),
     /// Checks everything that `Admit` needs: as `CheckPresent`, and the node can store the name of the directory.
     Test(u64),
-    /// Opens this disk, and lifts its fence.
+    /// Opens this disk. If the disk was fenced after a failed write, it takes writes again.
     Admit(u64),
     /// Closes the files of this disk, so that it can be unmounted.
     Close(u64),

@@ -96,7 +96,7 @@ impl Entity {
         }
     }
 
-    /// Adds the account that the entity belongs to, if the request names one.
+    /// Describes the entity together with its account, if the request names one: "user 'ann' of account 'shop'".
     pub(super) fn of(&self, account: Option<&AccountReference>) -> String {
         match account {
             Some(account) => format!("{self} of {}", Self::Account(account.to_string())),
@@ -130,7 +130,7 @@ fn alias(kind: AliasKind) -> &'static str {
 }
 
 impl AdminError {
-    /// Translates the error of a call about `entity`.
+    /// Converts the error of a query or command about `entity`.
     pub(super) fn of(error: MetadataError, entity: Entity) -> Self {
         match error {
             MetadataError::Refused(Refusal::NoSuchEntity(_) | Refusal::NoSuchMember(_)) => Self::NotFound(entity),

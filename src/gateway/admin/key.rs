@@ -21,18 +21,18 @@ use crate::cluster_key::SecretOwner;
 #[serde(deny_unknown_fields)]
 pub struct CreateKey {
     pub account: Option<AccountReference>,
-    /// `None` creates a key of the account itself.
+    /// The user who will own the access key. `None` creates a key of the account itself.
     pub user: Option<UserName>,
 }
 
 #[derive(Serialize, Deserialize)]
 pub struct KeyCreated {
-    /// The 12-digit id.
+    /// The 12-digit id of the account.
     pub account_id: String,
-    /// `None` for a key of the account itself.
+    /// The user who owns the access key; `None` for a key of the account itself.
     pub user_name: Option<String>,
     pub access_key: String,
-    /// Shown only here, once.
+    /// The secret of the access key. No later answer shows it again.
     pub secret_key: ShownSecret,
 }
 
@@ -41,7 +41,7 @@ pub struct KeyCreated {
 #[serde(deny_unknown_fields)]
 pub struct ListKeys {
     pub account: Option<AccountReference>,
-    /// `None` lists the keys of the account itself.
+    /// The user whose access keys are listed. `None` lists the keys of the account itself.
     pub user: Option<UserName>,
 }
 
@@ -67,10 +67,10 @@ pub struct DeleteKey {
 #[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Debug)]
 pub struct KeyInfo {
     pub access_key: String,
-    /// `None` for a key of the account itself.
+    /// The user who owns the access key; `None` for a key of the account itself.
     pub user_name: Option<String>,
     pub state: State,
-    /// In ISO 8601.
+    /// The time of creation, in ISO 8601.
     pub created: String,
 }
 
@@ -122,7 +122,7 @@ fn some_name(user: &str) -> Option<String> {
     (!user.is_empty()).then(|| user.to_owned())
 }
 
-/// Creates a key for a user, or for the account itself if `user` is empty.
+/// Creates an access key for a user, or for the account itself if `user` is empty.
 pub(super) async fn add_key(by: &Administrator, account: &CanonicalId, user: &str) -> Result<KeyPair, AdminError> {
     let context = by.gateway.context();
     let pair = KeyPair::generate(&context.entropy);
@@ -229,8 +229,9 @@ impl Perform for DeleteKey {
     }
 }
 
-/// Refuses to disable or delete the last active key that can administer the cluster, since nobody could create another.
-/// The check is not atomic: two administrators could still remove the last two keys at the same moment.
+/// Refuses to disable or delete the last active access key of an account that may administer the cluster. No key would
+/// be left to sign the request for a new one. The check is not atomic: two administrators could still remove the last
+/// two keys at the same moment.
 async fn refuse_last_active_key(by: &Administrator, id: &str, found: &AccessKeyFound) -> Result<(), AdminError> {
     if !found.account.administrator || found.user.is_some() {
         return Ok(());

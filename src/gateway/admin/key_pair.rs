@@ -9,9 +9,9 @@ const PREFIX: &str = "CAIRN";
 
 /// An access key and its secret. Has no `Debug`, so that the secret is never logged.
 pub struct KeyPair {
-    /// 20 upper-case letters and digits.
+    /// The id of the access key: 20 upper-case letters and digits.
     pub access_key: String,
-    /// 40 letters and digits.
+    /// The secret: 40 letters and digits.
     pub secret: SecretKey,
 }
 

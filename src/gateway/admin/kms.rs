@@ -47,7 +47,7 @@ pub struct SetKmsKeyState {
     pub state: State,
 }
 
-/// Gives a key new material. Data that was encrypted with older material stays readable.
+/// Adds a version with new key material to a KMS key. Data that was encrypted with older versions stays readable.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RotateKmsKey {

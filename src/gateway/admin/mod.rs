@@ -1,21 +1,21 @@
 //! The admin API: accounts, users, keys, policies, disks and nodes, changed over HTTP by an administrator.
 //!
-//! An operation is `POST /admin/v1/NOUN/VERB` with its parameters as a JSON document. `cairn admin NOUN VERB` uses the
-//! same words, and the same types for requests and answers. The binary takes requests from [`AdminPort`] and hands them to
-//! [`AdminApi::answer`].
+//! An operation is `POST /admin/v1/NOUN/VERB` with its parameters as a JSON document. The command `cairn admin NOUN
+//! VERB` uses the same nouns and verbs, and the same types for requests and answers. The binary takes requests from
+//! [`AdminPort`] and hands them to [`AdminApi::answer`].
 //!
 //! Many requests have an optional `account`; `None` means the administrator's own. Lists come in pages ordered by name:
 //! to get the next page, send the last name as `after`.
 //!
 //! # Invariants
-//! Every request must prove that an administrator sent it, before anything is read or changed. It needs a SigV4
+//! Every request must prove that an administrator sent it, before anything is read or changed. The proof is a SigV4
 //! signature in the `Authorization` header. The signature must be for the service [`SERVICE`] and must cover the body.
-//! An operator's certificate replaces the signature, and acts for the root account. All other requests get 403, even if
-//! the operation does not exist. X5: a secret is sent only once, in the answer to its creation. It is stored encrypted
-//! with the cluster key.
+//! A request with an operator's certificate needs no signature, and acts as the root account. All other requests get
+//! 403, even if the operation does not exist. X5: a secret is sent only once, in the answer to its creation. It is
+//! stored encrypted with the cluster key.
 //!
 //! # Cancel safety
-//! A command that was sent takes effect even if the client disconnects.
+//! A command that was sent to the root shard takes effect even if the client disconnects.
 //!
 //! # Limits
 //! [`REQUEST_BYTES_MAX`] for a request body, [`LISTED_MAX`] entries in an answer.

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::kms::KeyName;
 
-/// Longest name of an account. A canonical id is longer, so the two cannot be confused.
+/// Longest name of an account. A canonical id has 64 characters, so a name cannot be mistaken for one.
 const ACCOUNT_NAME_MAX: usize = 63;
 /// Longest name of a user (IAM).
 const USER_NAME_MAX: usize = 64;

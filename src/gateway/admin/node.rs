@@ -169,11 +169,13 @@ fn disks_of(health: &Health, node: NodeId) -> Vec<&DiskHealth> {
     health.disks.iter().filter(|disk| disk.node == node && disk.state != DiskState::Removed).collect()
 }
 
+/// Returns the cluster's health summary and the node's row. If the node has disks, first waits for the summary to know
+/// whether they are up.
 async fn find(by: &Administrator, node: u64) -> Result<(Health, MemberNode), AdminError> {
     let health = by.health(&BTreeSet::new()).await?;
     let has_disks = !disks_of(&health, NodeId(node)).is_empty();
     let health = if has_disks { by.health(&BTreeSet::from([NodeId(node)])).await? } else { health };
-    // The summary may be older than the last command, so the state comes from the row.
+    // The health summary may be older than the last command, so read the node's state from its row in the catalog.
     let row = by.members().await?.nodes.into_iter().find(|row| row.node == NodeId(node));
     Ok((health, row.ok_or_else(|| AdminError::NotFound(entity(node)))?))
 }

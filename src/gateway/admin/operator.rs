@@ -8,7 +8,7 @@ use http::{HeaderMap, Request};
 use super::api::{AdminAnswer, failed};
 use super::error::AdminError;
 
-/// The result of checking a client's certificate. The port attaches it to the request.
+/// The result of checking a client's certificate. `AdminPort` stores it in the request's extensions.
 #[derive(Clone)]
 pub(super) enum ShownCertificate {
     Operator { name: String },
@@ -17,7 +17,8 @@ pub(super) enum ShownCertificate {
 
 impl ShownCertificate {
     pub(super) fn check(certificate: &ClientCertificate, headers: &HeaderMap) -> Self {
-        // A browser that holds the certificate would show it on behalf of any web page.
+        // Refuse requests of web pages, which have an `Origin` header. A browser that holds the certificate would
+        // present it for any page, even a malicious one.
         if headers.contains_key(ORIGIN) {
             return Self::Refused { reason: "a certificate does not count for requests of web pages".to_owned() };
         }
@@ -29,7 +30,7 @@ impl ShownCertificate {
 }
 
 /// Checks that a request came with an operator's certificate. Metadata and storage nodes accept no other proof, because
-/// checking a signature needs the cluster key.
+/// checking a signature needs the cluster key, which they do not have.
 ///
 /// # Errors
 /// Returns the answer to send if the request is refused.

@@ -1,4 +1,5 @@
-//! Operations on identity policies: named documents of an account that are attached to its users.
+//! Operations on identity policies. An identity policy is a named document that belongs to an account and can be
+//! attached to the account's users.
 
 use bytes::Bytes;
 use cairn_catalog::command::{CommandBody, PutIdentityDocument, PutUser, VersionCheck};
@@ -17,7 +18,7 @@ use super::names::{AccountReference, PolicyName, UserName};
 use super::operation::{Nothing, Operation};
 use crate::limits::POLICIES_PER_USER_MAX;
 
-/// The kind under which the catalog stores policies.
+/// The value of `kind` that marks an identity document in the catalog as a policy.
 const KIND: &str = "policy";
 
 /// Creates or replaces a policy. A change reaches the policy's users within 5 seconds.
@@ -49,9 +50,9 @@ pub struct PolicyList {
 #[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Debug)]
 pub struct PolicyLine {
     pub policy_name: String,
-    /// 1 for a new policy; grows with each replacement.
+    /// The policy's version: 1 for a new policy, and higher after each replacement.
     pub version: u64,
-    /// In ISO 8601.
+    /// The time of creation, in ISO 8601.
     pub created: String,
 }
 
@@ -65,9 +66,9 @@ pub struct ShowPolicy {
 #[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Debug)]
 pub struct PolicyInfo {
     pub policy_name: String,
-    /// 1 for a new policy; grows with each replacement.
+    /// The policy's version: 1 for a new policy, and higher after each replacement.
     pub version: u64,
-    /// In ISO 8601.
+    /// The time of creation, in ISO 8601.
     pub created: String,
     /// The policy as JSON text, exactly as it was submitted.
     pub document: String,
@@ -225,7 +226,8 @@ impl Perform for DeletePolicy {
     async fn perform(self, by: &Administrator) -> Result<Nothing, AdminError> {
         let account = by.account(self.account.as_ref()).await?.id;
         let row = find(by, account.clone(), &self.name).await?;
-        // This check can race with an attach. The user then refers to a missing policy, which grants nothing.
+        // An `AttachPolicy` can run between this check and the deletion. The user then refers to a missing policy,
+        // which grants nothing.
         if is_attached(by, &account, self.name.as_str()).await? {
             return Err(AdminError::InUse { entity: entity(&self.name), rest: "users: detach it from them first" });
         }
@@ -243,7 +245,7 @@ impl Perform for DeletePolicy {
     }
 }
 
-/// Returns whether any user of the account has the policy.
+/// Returns whether the policy is attached to any user of the account.
 async fn is_attached(by: &Administrator, account: &CanonicalId, name: &str) -> Result<bool, AdminError> {
     let mut after = String::new();
     loop {

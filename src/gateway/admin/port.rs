@@ -1,9 +1,9 @@
-//! The connections of the admin port, which every process has. Each connection carries one request.
+//! Serves the connections of the admin port. Every process has this port. Each connection is used for one request.
 //!
 //! # Invariants
-//! An admin port serves plain HTTP only on a loopback address. L2: at most [`ADMIN_CONNECTIONS_MAX`]
-//! connections are open. A connection that waits for its client is closed when another client needs its place, so
-//! stalled clients cannot block health checks.
+//! An admin port serves plain HTTP only on a loopback address, unless it was made with `for_public_page`. L2: at most
+//! [`ADMIN_CONNECTIONS_MAX`] connections are open. At the limit, a new connection closes the one that has been idle
+//! longest. So stalled clients cannot block health checks.
 
 use std::convert::Infallible;
 use std::io;
@@ -106,7 +106,8 @@ impl AdminPort {
             answered.notify_one();
             Ok(response.map(Full::new))
         });
-        // The handler has no time limit, because some jobs take an hour.
+        // The client has a time limit for sending the request, and another for reading the answer. The handler has no
+        // time limit, because some jobs take an hour.
         let client_is_too_slow = async {
             if self.clock.within(REQUEST_WAIT_MAX, arrived.notified()).await.is_ok() {
                 answered.notified().await;

@@ -36,8 +36,8 @@ pub(super) struct Loss {
 }
 
 impl Administrator {
-    /// Returns the cluster's health summary. First waits until each of `nodes` has either reported or has a disk marked
-    /// as missing, for at most `REPORT_WAIT_MAX`.
+    /// Returns the cluster's health summary. First waits until each of `nodes` has sent a report or has a disk that is
+    /// marked as missing. The wait ends after `REPORT_WAIT_MAX` at the latest.
     pub(super) async fn health(&self, nodes: &BTreeSet<NodeId>) -> Result<Health, AdminError> {
         let clock = &self.gateway.context().clock;
         let deadline = clock.now() + REPORT_WAIT_MAX;
@@ -60,8 +60,8 @@ impl Administrator {
         }
     }
 
-    /// Waits until other disks have taken over the places of a removed disk. Returns how many bytes the cluster then
-    /// has to rebuild, or `None` if that is not known in time.
+    /// Waits until other disks have been assigned the places that a removed disk had in placement groups. Returns how
+    /// many bytes the cluster then has to rebuild, or `None` if that is not known in time.
     pub(super) async fn left_to_rebuild(&self, removed: DiskId) -> Option<u64> {
         let clock = &self.gateway.context().clock;
         let deadline = clock.now() + PLAN_WAIT_MAX;
@@ -79,8 +79,9 @@ impl Administrator {
     /// Counts the blobs that would be lost if `disks` were removed. Other missing disks may never come back, so their
     /// fragments count as lost too.
     ///
-    /// The nodes are asked directly, because the healer's summary is some seconds old. This also covers commands that
-    /// run in parallel: each removes only disks that are empty or away, so the last command to ask sees all losses.
+    /// The nodes are asked directly which disks work, because the health summary is some seconds old. Asking directly
+    /// also makes parallel removals safe. Each command removes only disks that are empty or missing. So the command
+    /// that asks last sees the disks of the other commands as missing, and counts all losses.
     pub(super) async fn lost_without(&self, disks: &BTreeSet<DiskId>) -> Result<Loss, AdminError> {
         let mut missing = missing_disks(&self.health(&BTreeSet::new()).await?);
         let map = self.present_map().await?;
@@ -91,8 +92,9 @@ impl Administrator {
         loss(&map, disks, &counts, &missing).ok_or(outdated_map)
     }
 
-    /// Refuses to empty the disks of `owner` if the rest of the cluster has no room for their data, or too few failure
-    /// domains. With `narrower`, any geometry that the rest allows is accepted.
+    /// Refuses to drain the disks in `leaving` if the other disks have too little free space or too few failure
+    /// domains. With `narrower`, the failure domains only need to be enough for some geometry, not for the present one.
+    /// `owner` is the disk or node that the error message names.
     pub(super) async fn check_drain(
         &self,
         owner: &Entity,
@@ -124,7 +126,8 @@ impl Administrator {
     }
 
     /// Returns the metadata node that `cairn server` runs on `disk`, if any. Nodes and disks register with a unique
-    /// token, their `claim`. The claim of such a node starts with the claim of its disk.
+    /// token, their `claim`. The claim of a metadata node of `cairn server` starts with the claim of the disk that it
+    /// runs on.
     pub(super) async fn metadata_member_on(&self, disk: DiskId) -> Result<Option<NodeId>, AdminError> {
         let members = self.members().await?;
         let hosts = self.metadata_nodes().await?;
@@ -176,7 +179,8 @@ fn missing_disks(health: &Health) -> BTreeSet<DiskId> {
     health.disks.iter().filter(|disk| disk.missing_since.is_some()).map(|disk| disk.disk).collect()
 }
 
-/// Counts the blobs that are lost with the disks in `leaving`. Returns `None` if the map lacks a group of `counts`.
+/// Counts the blobs that are lost with the disks in `leaving`. Returns `None` if `counts` names a placement group that
+/// is not in `map`.
 fn loss(
     map: &ClusterMap,
     leaving: &BTreeSet<DiskId>,
@@ -208,7 +212,8 @@ fn needs_failed_disk(map: &ClusterMap, all: &[DiskHealth]) -> Option<String> {
     let first = failed.iter().find(|disk| map.takes_writes(disk.disk))?;
     let mut working = map.clone();
     if missing_domains(map).is_some() {
-        // The operator has accepted a narrower geometry.
+        // The present target no longer fits. `check_drain` gets this far only if the operator has accepted a narrower
+        // geometry, so check against that geometry.
         working.target = fitting_target(map)?;
     }
     working.disks.retain(|disk| failed.iter().all(|line| line.disk != disk.id));

@@ -57,7 +57,7 @@ pub struct DeleteUser {
 
 #[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Debug)]
 pub struct UserInfo {
-    /// The 12-digit id.
+    /// The 12-digit id of the user's account.
     pub account_id: String,
     pub user_name: String,
     pub user_id: String,
@@ -66,7 +66,7 @@ pub struct UserInfo {
     pub arn: String,
     /// The names of the attached policies.
     pub policies: Vec<String>,
-    /// In ISO 8601.
+    /// The time of creation, in ISO 8601.
     pub created: String,
 }
 

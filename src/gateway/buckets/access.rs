@@ -29,7 +29,7 @@ pub(super) struct Compiled {
     pub(super) access: BucketAccess,
     pub(super) payer: Payer,
     /// The first part that could not be read. Access is then denied until the owner replaces that part, because
-    /// ignoring it could grant more access than intended.
+    /// ignoring the part could grant more access than intended.
     pub(super) fault: Option<Unreadable>,
 }
 

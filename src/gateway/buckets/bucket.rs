@@ -32,9 +32,11 @@ pub(crate) struct Bucket {
     pub(crate) encryption: Result<BucketEncryption, Unreadable>,
     /// The default retention of new objects. If it cannot be read, all writes are refused.
     pub(crate) retention: Result<Option<DefaultRetention>, Unreadable>,
-    /// The keys that get no versions. If the stored list cannot be read, all keys get versions.
+    /// The object keys that are excluded from versioning. If the stored list cannot be read, no key is excluded.
     exclusions: Option<Arc<VersioningExclusions>>,
+    /// The stored configuration documents, each with the name of its sub-resource, such as `cors`.
     pub(crate) documents: Vec<(String, Bytes)>,
+    /// Whether the bucket is being deleted.
     pub(crate) is_closing: bool,
     /// The CORS rules, parsed on first use.
     cors: OnceLock<Option<CorsConfiguration>>,

@@ -20,7 +20,7 @@ use crate::limits::BUCKETS_KEPT_MAX;
 pub(crate) enum Freshness {
     /// A cached configuration is enough: the request goes to a shard, which rejects an outdated configuration version.
     Cached,
-    /// The configuration must be looked up after the request began, since no shard will check it.
+    /// The configuration must be looked up after the request began, because no shard will check its version.
     Current,
 }
 
@@ -30,7 +30,7 @@ pub(crate) enum Freshness {
 pub(crate) struct Moment(u64);
 
 impl Moment {
-    /// Earlier than every lookup: any cached bucket is recent enough.
+    /// The moment before all lookups. With this moment, `Buckets::find` accepts any cached bucket.
     pub(crate) const FIRST: Self = Self(0);
 }
 

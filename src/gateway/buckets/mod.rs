@@ -1,9 +1,9 @@
 //! A cache of buckets and their configuration.
 //!
 //! # Invariants
-//! C7, E5: a cached configuration is used only if a shard checks it. The shard refuses a configuration older than the
-//! current one, and a bucket that is being deleted. A missing bucket is not cached. Policies are compiled once for each
-//! version of a bucket's configuration.
+//! C7, E5: a cached configuration is used only if a shard checks its version. The shard refuses the request if the
+//! version is outdated, or if the bucket is being deleted. A missing bucket is not cached. Policies are compiled once
+//! for each version of a bucket's configuration.
 
 mod access;
 mod bucket;

@@ -13,7 +13,7 @@ use crate::settings::EncryptAll;
 /// The encryption of a new object.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum ChosenEncryption {
-    /// SSE-S3: with the cluster's key.
+    /// SSE-S3: with the cluster key.
     Managed,
     /// SSE-KMS or DSSE-KMS: with a key of the key service.
     Kms {
@@ -27,7 +27,7 @@ pub(crate) enum ChosenEncryption {
     Customer(CustomerKey),
 }
 
-/// The accounts used to resolve a KMS key that is given by a bare name, such as `photos`, instead of an ARN.
+/// The accounts in which a KMS key is looked up if it is given by a bare name, such as `photos`, and not by an ARN.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct KeyOwners {
     /// The writer's account, used if the key name comes from the request. `None` for anonymous callers.
@@ -80,7 +80,8 @@ pub(crate) fn choose(
     }
 }
 
-/// Resolves the key name or ARN in `text` for `account`. If `text` is `None`, returns the account's default key.
+/// Returns the KMS key that `text` names. `text` is an ARN, or the bare name of a key of `account`. If `text` is
+/// `None`, returns the account's default key.
 fn key_of(text: Option<&str>, account: Option<AccountId>) -> Result<KeyId, S3Error> {
     let account = account.ok_or(S3ErrorCode::AccessDenied)?;
     let Some(text) = text else { return Ok(KeyId { account, name: KeyName::default_key() }) };

@@ -9,7 +9,7 @@ use cairn_s3::{S3Error, S3ErrorCode};
 use crate::entrance::Client;
 use crate::settings::InsecureSseC;
 
-/// Refuses a customer's key that came over an insecure connection.
+/// Refuses a request that sends an SSE-C key without TLS, unless `setting` allows that.
 pub(crate) fn refuse_insecure(operation: &Operation, client: Client, setting: InsecureSseC) -> Result<(), S3Error> {
     let allows_plain_http = match setting {
         InsecureSseC::Always => true,
@@ -44,7 +44,7 @@ pub(crate) fn check_customer_key(row: Option<&Encryption>, key: Option<&Customer
     }
 }
 
-/// Checks that a part comes with the key that its upload was created with.
+/// Checks that a part comes with the SSE-C key that its upload was created with.
 ///
 /// # Errors
 /// `InvalidRequest` for a missing, superfluous or wrong key.

@@ -1,8 +1,8 @@
 //! Encryption at rest: which encryption a new object gets, and the data keys.
 //!
 //! # Invariants
-//! X4: the encryption is chosen and the key obtained before a byte of a body is read. X5: a customer's key is never
-//! stored. If the cluster encrypts everything, no request and no bucket can turn that off.
+//! X4: the gateway chooses the encryption and obtains the data key before it reads a byte of the body. X5: an SSE-C key
+//! is never stored. If the cluster encrypts everything, no request and no bucket can turn that off.
 //!
 //! # Not here
 //! Ciphers and formats (`cairn-encryption`), the encryption of the bytes (`cairn-objects`), the key service

@@ -7,8 +7,8 @@ use cairn_s3::{S3Error, S3ErrorCode};
 use super::customer::check_part_key;
 use crate::kms::KeyId;
 
-/// Refuses a request for a part if its encryption headers contradict those of the upload. The only thing that a client
-/// has to repeat is an SSE-C key; all other headers are optional here.
+/// Refuses a request for a part if its encryption headers contradict those of the upload. A client must repeat an SSE-C
+/// key with each part. All other encryption headers are optional.
 ///
 /// # Errors
 /// `InvalidRequest` if the encryption differs or the SSE-C key is missing. For malformed headers, their parse error.

@@ -32,7 +32,7 @@ pub(crate) struct Vault {
     /// Wraps the data keys of SSE-S3.
     managed: WrappingKey,
     keys: Arc<dyn KeyService>,
-    /// The region in the ARNs of keys.
+    /// The region that appears in the ARNs of KMS keys.
     region: String,
 }
 
@@ -54,7 +54,7 @@ impl Vault {
     /// Creates a data key and wraps it as `chosen` says. `by` is the account that writes, `None` if anonymous.
     ///
     /// # Errors
-    /// `AccessDenied` for a key that the account may not use; `KMS.NotFoundException`, `KMS.DisabledException`,
+    /// `AccessDenied` for a KMS key that the account may not use; `KMS.NotFoundException`, `KMS.DisabledException`,
     /// `KMS.KMSInvalidStateException`.
     pub(crate) async fn encrypt(
         &self,
@@ -133,8 +133,8 @@ fn require_account(by: Option<AccountId>) -> Result<AccountId, S3Error> {
     by.ok_or_else(|| S3ErrorCode::AccessDenied.into())
 }
 
-/// Returns the encryption details for the response headers. For SSE-C this is the key's MD5, and only if the request
-/// included the key.
+/// Returns the encryption details for the response headers. For SSE-C, returns the MD5 of the client's key, or `None`
+/// if the request did not include the key.
 pub(crate) fn shown(row: Option<&Encryption>, customer: Option<&CustomerKey>) -> Option<ShownEncryption> {
     let row = row?;
     let kms = |layers| ShownEncryption::Kms { layers, key_id: row.key_id.clone(), bucket_key: row.bucket_key };
@@ -155,7 +155,8 @@ fn mode_of(chosen: &ChosenEncryption) -> EncryptionMode {
     }
 }
 
-/// Returns the context that a wrapped data key is bound to. This prevents moving the data key to another object.
+/// Returns the values that are authenticated together with a wrapped data key. They include the object's encryption id,
+/// so the wrapped key cannot be unwrapped for another object.
 fn about(row: &Encryption) -> [&[u8]; 4] {
     let mode: &[u8] = match row.mode {
         EncryptionMode::Managed => &[1],
@@ -166,7 +167,7 @@ fn about(row: &Encryption) -> [&[u8]; 4] {
     [b"cairn data key", mode, &row.encryption_id, &row.context]
 }
 
-/// Returns the S3 error for a key that cannot be used.
+/// Returns the S3 error for a KMS key that cannot be used.
 fn key_failed(error: &KeyError, arn: &str) -> S3Error {
     let (code, message) = match error {
         KeyError::NotFound(_) => (S3ErrorCode::KmsNotFoundException, format!("Key '{arn}' does not exist")),

@@ -1,10 +1,10 @@
-//! The address and the encryption of a client, as policies and logs see them.
+//! A client's address and its use of TLS, as policies and logs see them.
 
 use std::net::IpAddr;
 
 use http::uri::Scheme;
 
-/// The sender of a request. Behind a trusted proxy, this describes the connection from the client to the proxy.
+/// The sender of a request. Behind a trusted proxy, this value describes the connection from the client to the proxy.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Client {
     pub(crate) address: IpAddr,
@@ -51,7 +51,7 @@ impl Client {
 }
 
 impl TlsVersion {
-    /// Converts the number that a handshake with Cairn has agreed on (RFC 8446, section 4.2.1).
+    /// Converts the version number from one of Cairn's own TLS handshakes (RFC 8446, section 4.2.1).
     pub(super) fn from_number(number: u16) -> Option<Self> {
         match number {
             0x0303 => Some(Self::V1_2),
@@ -60,7 +60,7 @@ impl TlsVersion {
         }
     }
 
-    /// Converts the name that a proxy reports.
+    /// Converts the version name that a proxy reports.
     pub(super) fn from_name(name: &[u8]) -> Option<Self> {
         match name {
             b"TLSv1" | b"TLSv1.0" => Some(Self::V1_0),

@@ -1,8 +1,9 @@
 //! The steps between accepting a connection and reading its first request: the PROXY header, then the TLS handshake.
 //!
 //! # Invariants
-//! Only a trusted proxy can change the address or the encryption that policies and logs see. X2: the steps end within
-//! [`HANDSHAKE_MAX`]. Meanwhile the connection counts as idle, so it is closed if another client needs its place.
+//! Only a trusted proxy can change what policies and logs see of a client's address and its use of TLS. X2: the steps
+//! end within [`HANDSHAKE_MAX`]. Meanwhile the connection counts as idle, so a new connection may close it when the
+//! limit on connections is reached.
 
 mod client;
 mod proxies;
@@ -28,7 +29,7 @@ const TLS_HANDSHAKE: u8 = 22;
 /// The way in which clients reach the S3 port. The default is plain HTTP without proxies.
 #[derive(Clone, Default, Debug)]
 pub struct Entrance {
-    /// If this is set, the port refuses plain HTTP.
+    /// Makes the TLS handshakes. If it is set, the port refuses plain HTTP.
     pub tls: Option<HttpsAcceptor>,
     pub proxies: TrustedProxies,
 }
@@ -59,7 +60,8 @@ impl Entrance {
             return refuse_plain_http(stream).await;
         }
         let accepted = acceptor.accept(Box::new(stream)).await?;
-        // If the PROXY header has described the client's TLS, this handshake was the proxy's own.
+        // If the PROXY header has reported the client's TLS, keep that report. The handshake above was then made with
+        // the proxy, not with the client.
         if !client.uses_tls() {
             client.transport = Transport::Tls(TlsVersion::from_number(accepted.version));
         }
@@ -88,7 +90,8 @@ pub(crate) async fn refuse_plain_http<T>(mut stream: BufReader<BoxStream>) -> io
     let head = "HTTP/1.1 400 Bad Request\r\nconnection: close\r\ncontent-type: application/xml";
     stream.write_all(format!("{head}\r\ncontent-length: {}\r\n\r\n{body}", body.len()).as_bytes()).await?;
     stream.shutdown().await?;
-    // Closing with unread input would reset the connection, and the client could lose the answer.
+    // Read and discard the rest of the input. Closing with unread input would reset the connection, and the client
+    // could lose the answer.
     tokio::io::copy_buf(&mut stream, &mut tokio::io::sink()).await?;
     Err(io::Error::new(io::ErrorKind::InvalidData, "the port needs TLS, but the client sent something else"))
 }

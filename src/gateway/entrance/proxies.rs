@@ -1,4 +1,4 @@
-//! Decides which peers may speak for a client, and reads their `X-Forwarded-*` headers.
+//! Decides which peers are trusted proxies, and reads their `X-Forwarded-*` headers.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
@@ -18,8 +18,9 @@ pub struct TrustedProxies {
     pub report: ProxyReport,
 }
 
-/// The way in which proxies describe their clients. Only one way counts, because a proxy that uses one way may pass on
-/// a client's forgery of the other (`docs/decisions/920-trusted-proxies.md`).
+/// The way in which proxies describe their clients. The gateway believes only the configured way. For example, a proxy
+/// that sends PROXY headers may pass on an `X-Forwarded-For` header that the client has forged
+/// (`docs/decisions/920-trusted-proxies.md`).
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub enum ProxyReport {
     /// `X-Forwarded-For` and `X-Forwarded-Proto` in each request.
@@ -42,7 +43,7 @@ impl TrustedProxies {
         let address = self.forwarded_address(headers);
         let transport = match items_from_last(headers, "x-forwarded-proto").next() {
             Some(scheme) if scheme.eq_ignore_ascii_case(b"https") => Transport::Tls(None),
-            // The request is the proxy's own.
+            // Both headers are absent, so the proxy itself is the client.
             None if address.is_none() => peer.transport,
             // TLS between the proxy and the gateway says nothing about the client's connection.
             Some(_) | None => Transport::Plain,
@@ -50,8 +51,9 @@ impl TrustedProxies {
         Client { address: address.unwrap_or(peer.address), transport }
     }
 
-    /// Returns the last address in `X-Forwarded-For` that is not a trusted proxy, or else the first address. Each proxy
-    /// appends the address of its peer, so the client can only have forged earlier addresses.
+    /// Returns the last address in `X-Forwarded-For` that is not a trusted proxy. If all are trusted proxies, returns
+    /// the first. Each proxy appends the address of its peer, so a client can forge only the addresses before the
+    /// returned one.
     fn forwarded_address(&self, headers: &HeaderMap) -> Option<IpAddr> {
         let mut earliest = None;
         for item in items_from_last(headers, "x-forwarded-for") {

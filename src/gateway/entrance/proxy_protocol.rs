@@ -12,7 +12,8 @@ use crate::limits::PROXY_HEADER_BYTES_MAX;
 /// Longest header of version 1, according to the specification.
 const LINE_BYTES_MAX: usize = 107;
 
-/// The beginning of a header of version 2. Every header of version 1 is longer than this.
+/// The beginning of a header of version 2. Every header of version 1 is longer than these 12 bytes, so reading 12 bytes
+/// never goes past the end of a header.
 const SIGNATURE: [u8; 12] = *b"\r\n\r\n\0\r\nQUIT\n";
 const COMMAND_LOCAL: u8 = 0x20;
 const COMMAND_PROXY: u8 = 0x21;

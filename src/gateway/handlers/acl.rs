@@ -16,7 +16,7 @@ use cairn_types::record::Record;
 
 use crate::pipeline::{AccountIdentifier, Exchange, Owners, find_account};
 
-/// The ACL in a request. Its grantees were looked up, so they are canonical ids.
+/// The ACL of a request, after the accounts in its grants were looked up and replaced with their canonical ids.
 pub(super) enum ResolvedAcl {
     Nothing,
     Canned(CannedAcl),
@@ -125,8 +125,8 @@ impl ResolvedAcl {
     }
 }
 
-/// Returns the headers with which an upload would ask for the ACL of this object: `x-amz-acl` if a canned ACL fits,
-/// otherwise `x-amz-grant-*`. A private object needs no header.
+/// Returns the headers that an upload would have to send to get the same ACL as this object: `x-amz-acl` if a canned
+/// ACL fits, otherwise `x-amz-grant-*`. A private object needs no header.
 pub(super) fn acl_headers(bucket: &BucketAccess, meta: &ObjectMeta) -> Result<Vec<(&'static str, String)>, S3Error> {
     let acl = meta.acl.clone().map(Acl::decode).transpose().map_err(|_| S3Error::new(S3ErrorCode::AccessDenied))?;
     let Some(acl) = acl.filter(|acl| acl.grants_others(&meta.owner)) else { return Ok(Vec::new()) };

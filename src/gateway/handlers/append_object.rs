@@ -41,7 +41,7 @@ pub(crate) async fn append_object(
     let mut meta = with_settings(meta(&writer, put.headers, put.user_metadata), put.tags, &put.settings);
     given.stamp(&bucket.bucket().access, &writer, &mut meta)?;
     check_stored_attributes(bucket, &meta, existing.as_ref()).await?;
-    // The appended bytes must be measured with the object's checksum algorithm.
+    // The checksum of the appended bytes must be computed with the algorithm of the existing object.
     let required_algorithm =
         existing.as_ref().and_then(|found| wire_algorithm(found.version().facts.checksums.first()?.algorithm));
     let checks = BodyChecks { content_md5: put.content_md5, checksum: put.checksum, required_algorithm };
@@ -62,7 +62,8 @@ pub(crate) async fn append_object(
         given.stamp(&bucket.bucket().access, &writer, &mut append.meta)?;
         check_stored_attributes(bucket, &append.meta, existing.as_ref()).await?;
     };
-    // The checksum also covers the earlier bytes, and a CRC reveals a short body.
+    // The checksum also covers the earlier bytes, and a few bytes can be recovered from their CRC. So show the checksum
+    // only if there are no earlier bytes, or if the caller may read the object.
     let shows_checksum = offset == 0 || bucket.may_read_written(&append.key).await;
     let output = PutObjectOutput {
         etag: etag(&appended.facts.etag),
@@ -74,7 +75,8 @@ pub(crate) async fn append_object(
     Ok(response.into())
 }
 
-/// Checks that policies also allow the append with the tags and the ACL that the existing object keeps.
+/// Authorises the append a second time, because an append leaves the object's tags and ACL unchanged. This time, policy
+/// conditions see the stored tags, and do not see the headers that the append ignores.
 async fn check_stored_attributes(
     bucket: &AuthorisedBucket,
     requested: &ObjectMeta,
@@ -82,17 +84,19 @@ async fn check_stored_attributes(
 ) -> Result<(), S3Error> {
     let Some(existing) = existing else { return Ok(()) };
     let stored = &existing.version().meta;
-    // A copy of `bucket` takes the stored values, because the next attempt may find another object.
+    // `require_with_stored` keeps the stored values for later decisions. Call it on a clone of `bucket`, because the
+    // next attempt may find another object.
     bucket.clone().require_with_stored(&stored.tags, ignored_headers(requested, stored)).await
 }
 
-/// Returns the error for an append to an encrypted object. Each body has its own key, so the appended bytes would need
-/// another key.
+/// Returns the error for an append to an encrypted object. Each body is encrypted with its own derived key, so the
+/// appended bytes would need a second one.
 fn encrypted() -> S3Error {
     S3Error::with_message(S3ErrorCode::NotImplemented, "Appends to encrypted objects are not implemented.")
 }
 
-/// Returns the prefixes of the headers that ask for other attributes than the object has. An append changes none.
+/// Returns the name prefixes of the request headers that the append ignores. These headers ask for an ACL, storage
+/// class or redirect that differs from the object's, and an append never changes those attributes.
 fn ignored_headers(requested: &ObjectMeta, stored: &ObjectMeta) -> Vec<&'static str> {
     let acl = |meta: &ObjectMeta| meta.acl.clone().unwrap_or_else(|| Acl::private(&meta.owner).encode());
     let acl_differs = acl(requested) != acl(stored);

@@ -56,7 +56,7 @@ async fn complete_upload(
     Ok(output.into_response(&complete).encrypted(shown.as_ref()))
 }
 
-/// Adds the client's mismatched value (part ETag, checksum or precondition) to the error.
+/// Adds to the error the value of the request that did not match: a part's ETag, the checksum or the precondition.
 fn explained(error: S3Error, complete: &CompleteMultipartUpload, parts: &[ListedUploadPart]) -> S3Error {
     match error.code {
         S3ErrorCode::InvalidPart | S3ErrorCode::InvalidPartOrder | S3ErrorCode::EntityTooSmall => {
@@ -75,7 +75,7 @@ fn explained(error: S3Error, complete: &CompleteMultipartUpload, parts: &[Listed
 }
 
 /// Completes the upload with its current parts. If a part is replaced meanwhile, tries again with the new one. The
-/// returned encryption is `None` if the upload was already complete, because its row no longer exists.
+/// returned encryption is `None` if the upload was already complete, because the upload's row no longer exists.
 async fn complete_parts(
     exchange: &Exchange,
     view: BucketView,
@@ -87,8 +87,8 @@ async fn complete_parts(
     loop {
         let found = match objects.upload_parts(&view, &wanted.key, wanted.upload).await {
             Ok(found) => Some(unlocked(exchange, found, complete, wanted).await.map_err(Refused::Answer)?),
-            // This may be a retry of an upload that is already complete. In that case the shard returns its original
-            // reply.
+            // The request may repeat an earlier one that has completed the upload. So submit the command anyway: in
+            // that case the shard returns its original reply.
             Err(UploadError::NoSuchUpload) => None,
             Err(error) => return Err(error.into()),
         };
@@ -107,7 +107,7 @@ async fn complete_parts(
 ///
 /// # Errors
 /// `BadDigest` if the checksum type differs from the upload's; `InvalidRequest` if the encryption differs, or if the
-/// customer's key is missing and checksums must be compared or combined.
+/// SSE-C key is missing and checksums must be compared or combined.
 async fn unlocked(
     exchange: &Exchange,
     found: UploadParts,

@@ -132,7 +132,7 @@ struct Copied {
     checksum: Option<ObjectChecksum>,
 }
 
-/// The owner and the ACL for the copy.
+/// The account that writes the copy, and the ACL that the request asks for.
 struct Target {
     writer: CanonicalId,
     given: ResolvedAcl,
@@ -147,7 +147,7 @@ impl Target {
     }
 }
 
-/// Requires the rights to read the source's tags and to set them on the copy, if the tags are copied.
+/// If tags are copied, checks that the caller may read the source's tags and may set them on the copy.
 async fn require_tags(
     bucket: &mut AuthorisedBucket,
     source: &mut AuthorisedBucket,
@@ -182,8 +182,8 @@ fn meta_of_copy(owner: &CanonicalId, copy: &CopyObject, found: &ObjectRead) -> O
     with_settings(base, tags, &copy.settings)
 }
 
-/// Returns whether the copy overwrites its own source, an unversioned ("null") version, and changes only its metadata.
-/// The bytes can then stay in place.
+/// Returns whether the copy overwrites its own source and changes only the metadata. The source must be the latest
+/// version and have the version id "null". The bytes can then stay in place.
 fn replaces_metadata(
     bucket: &AuthorisedBucket,
     source: &AuthorisedBucket,
@@ -206,7 +206,7 @@ fn replaces_metadata(
 }
 
 /// Returns whether the stored bytes already have the requested encryption: source and copy are both unencrypted, or
-/// both use the cluster's key.
+/// both use SSE-S3.
 fn keeps_encryption(found: &ObjectRead, new: Option<&NewEncryption>) -> bool {
     match (&found.version().meta.encryption, new) {
         (None, None) => true,

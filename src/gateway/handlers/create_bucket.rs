@@ -40,8 +40,8 @@ pub(crate) async fn create_bucket(
     let new = new_bucket(exchange, &request, &given, (region, &configuration.tags))?;
     match create(session, new, exchange.deadline).await {
         Ok(_) => {}
-        // An earlier `CreateBucket` may have failed before every shard knew the bucket. Announcing it to the shards
-        // again is harmless.
+        // An earlier `CreateBucket` may have failed before every shard knew the bucket. So announce the bucket to all
+        // shards again; a repeat is harmless.
         Err(MetadataError::Refused(Refusal::BucketOwnedByYou(scope))) if region == FIRST_REGION => {
             let recorded = record_configuration(session, scope.bucket, exchange.deadline).await;
             recorded.map_err(|error| catalog_failed(&error))?;
@@ -90,7 +90,8 @@ fn new_bucket(
     if !given.is_accepted_by(&access) {
         return Err(S3ErrorCode::InvalidBucketAclWithObjectOwnership.into());
     }
-    // Store the ownership rule only if the client set one: `GetBucketOwnershipControls` then shows it.
+    // `GetBucketOwnershipControls` must show an ownership rule only if the client set one. So the rule is stored as a
+    // document only in that case.
     let ownership_document = request.object_ownership.map(|rule| {
         let document = Bytes::from_static(rule.as_str().as_bytes());
         (BucketConfiguration::OwnershipControls.parameter().to_owned(), document)

@@ -61,7 +61,8 @@ fn verify(delete: &DeleteObjects, document: &[u8]) -> Result<(), S3Error> {
     }
 }
 
-/// An authorised request to delete one key. `bucket` holds the authorisation for that key.
+/// An authorised request to delete one key. `bucket` is a copy of the request's `AuthorisedBucket` that can repeat the
+/// access check for that one key.
 struct Permitted {
     bucket: AuthorisedBucket,
     request: DeleteRequest,
@@ -88,8 +89,8 @@ fn request(target: DeleteTarget, bypass_governance: bool, owner: &CanonicalId) -
     })
 }
 
-/// Deletes all keys in one call. Keys that a shard refused because the bucket has changed are authorised again and
-/// deleted one by one.
+/// Deletes all keys in one call. A shard refuses a key if the bucket has changed meanwhile. Each refused key is then
+/// authorised again and deleted with a call of its own.
 async fn delete_all(
     exchange: &Exchange,
     bucket: &AuthorisedBucket,

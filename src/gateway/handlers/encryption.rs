@@ -1,4 +1,4 @@
-//! Finds the encryption and the keys for the bodies that requests write and read.
+//! Chooses how a new body is encrypted, and gets the encryption keys for writing and reading bodies.
 
 use cairn_catalog::rows::{Encryption, EncryptionMode};
 use cairn_encryption::{PartSalt, SealingKey};
@@ -10,8 +10,9 @@ use cairn_types::AccountId;
 use crate::encryption::{KeyOwners, NewEncryption, check_part_key, choose};
 use crate::pipeline::{AuthorisedBucket, Exchange, Refused, account_number, unreadable};
 
-/// Chooses the encryption of a new object and creates its data key. The request's headers take precedence, followed by
-/// the bucket's default, then the cluster's setting. Returns `None` if the object is stored unencrypted.
+/// Chooses the encryption of a new object and creates its data key. The first of these that asks for encryption
+/// decides: the request's headers, the bucket's default, the cluster's setting. Returns `None` if the object is stored
+/// unencrypted.
 pub(super) async fn new_encryption(
     exchange: &Exchange,
     bucket: &AuthorisedBucket,
@@ -41,13 +42,13 @@ async fn owner_of(exchange: &Exchange, bucket: &AuthorisedBucket) -> Result<Opti
     }
 }
 
-/// Returns the keys for the body of an object that is written in a single request.
+/// Returns the encryption keys for the body of an object that is written in a single request.
 pub(super) fn whole_seal(new: Option<&NewEncryption>) -> Option<BodySeal> {
     new.map(|new| seal(&new.key, new.row.mode, PartSalt::Whole))
 }
 
-/// Returns the keys for one attempt to upload a part. Every attempt has its own keys, so that no key encrypts two
-/// different bodies.
+/// Returns the encryption keys for one attempt to upload a part. Every attempt derives its own keys from a new random
+/// salt, so that no key encrypts two different bodies.
 pub(super) async fn part_seal(
     exchange: &Exchange,
     upload: Option<&Encryption>,
@@ -68,7 +69,8 @@ pub(super) async fn part_key(
     exchange.gateway.vault().unlock(upload, customer, account(exchange)).await
 }
 
-/// Attaches the data key to a version, so that its bytes and checksums can be read.
+/// Decrypts the data key of an encrypted version and adds it to `found`, so that the version's bytes and checksums can
+/// be read.
 pub(super) async fn unlocked(
     exchange: &Exchange,
     found: ObjectRead,

@@ -1,4 +1,4 @@
-//! `HeadBucket` and `GetBucketLocation`, answered from the bucket's row, which was just looked up.
+//! `HeadBucket` and `GetBucketLocation`. Both need only the bucket's row, which was looked up for the access check.
 
 use cairn_s3::response::{GetBucketLocationOutput, HeadBucketOutput};
 

@@ -32,7 +32,7 @@ pub(crate) async fn get_object(
     Ok(Answer { head: answer.head, body })
 }
 
-/// Tells the catalog which part of the body will be read first.
+/// Returns where in the body the read begins, so that the lookup of the version can also locate these bytes.
 fn body_to_open(selection: &Selection) -> BodyRange {
     match selection {
         Selection::Whole => BodyRange::From(0),
@@ -42,8 +42,8 @@ fn body_to_open(selection: &Selection) -> BodyRange {
     }
 }
 
-/// Returns the position of the part that a request names; `None` if it has no `partNumber`. The part's checksum is
-/// looked up only if the request asks for checksums.
+/// Returns the byte range of the part that `partNumber` names. Returns `None` if the request has no `partNumber`, or
+/// the object has no such part. The part's checksum is looked up only if the request asks for checksums.
 pub(super) async fn part_facts(
     exchange: &Exchange,
     bucket: &mut AuthorisedBucket,
@@ -65,8 +65,8 @@ pub(super) async fn part_facts(
     Ok(Some(PartFacts { bytes, checksum }))
 }
 
-/// Returns the bytes of a range. Waits for the first bytes: if they cannot be read, the request can still fail with a
-/// proper status.
+/// Returns a response body with the bytes of `range`. The first bytes are read here, before the status is sent. So if
+/// they cannot be read, the client still gets an error status.
 async fn bytes_of(found: &Found, range: ByteRange) -> Result<ResponseBody, S3Error> {
     let ends = range.offset..range.offset.saturating_add(range.len);
     if range.len == 0 {

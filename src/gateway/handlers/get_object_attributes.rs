@@ -35,8 +35,8 @@ pub(crate) async fn get_object_attributes(
     Ok(GetObjectAttributesOutput { object, parts, is_truncated }.into_response(&get).into())
 }
 
-/// Returns the requested parts, and whether there are more. Skips rows of parts that the completed object does not
-/// contain.
+/// Returns the requested parts, and whether there are more. Skips parts that were uploaded but not listed in
+/// `CompleteMultipartUpload`.
 async fn parts(
     exchange: &Exchange,
     bucket: &mut AuthorisedBucket,

@@ -43,8 +43,9 @@ pub(crate) async fn list_parts(
     Ok(output.into_response(&list).into())
 }
 
-/// Returns the key that decrypts the part checksums of an encrypted upload. Returns `None` if the caller cannot read
-/// the object, because the SSE-C key or the `GetObject` right is missing.
+/// Returns the data key of an encrypted upload, which is needed to decrypt the checksums of its parts. Returns `None`
+/// if the upload has no encrypted checksums to show. Also returns `None` if the caller could not read the object,
+/// because the SSE-C key or the `GetObject` right is missing.
 async fn checksum_key(
     exchange: &Exchange,
     bucket: &AuthorisedBucket,

@@ -70,7 +70,8 @@ fn object_entry(listed: ListedObject, owners: Option<&Owners>) -> ObjectEntry {
     }
 }
 
-/// Converts a common prefix to text. The prefix is valid UTF-8, since it ends with a whole delimiter.
+/// Converts a common prefix to text. The prefix is valid UTF-8: it is an object key cut off after a delimiter, so the
+/// cut never splits a character.
 fn text(bytes: &Bytes) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }

@@ -17,9 +17,9 @@ use crate::pipeline::{AuthorisedBucket, Exchange, retry_on_bucket_change, versio
 /// Finds a version that is not a delete marker, and decides whether the caller may read it.
 ///
 /// # Errors
-/// `NoSuchKey` or `NoSuchVersion`. For a delete marker: `NoSuchKey` if it is the latest version, `MethodNotAllowed` if
-/// the request names it, both with the header `x-amz-delete-marker`. `AccessDenied` if the caller may not read the
-/// version, or if the version is missing and the caller may not list the bucket.
+/// `NoSuchKey` or `NoSuchVersion`. A delete marker gives `MethodNotAllowed` if the request names its version id, and
+/// `NoSuchKey` otherwise. Both errors have the header `x-amz-delete-marker`. `AccessDenied` if the caller may not read
+/// the version, or if the version is missing and the caller may not list the bucket.
 pub(super) async fn find_object(
     exchange: &Exchange,
     bucket: &mut AuthorisedBucket,
@@ -58,7 +58,7 @@ pub(super) async fn find_version(
     find_object(exchange, bucket, (&object.key, object.version_id), body).await
 }
 
-/// Changes one attribute of a version in place, such as its tags. Returns the version.
+/// Changes one attribute of a version, such as its tags, without creating a new version. Returns the changed version.
 ///
 /// # Errors
 /// `NoSuchKey`, `NoSuchVersion`; `MethodNotAllowed` for a delete marker; `AccessDenied` if an object lock forbids the

@@ -13,7 +13,8 @@ use super::rows::row_class;
 use crate::buckets::Bucket;
 use crate::pipeline::{AuthorisedBucket, object_lock_off, unreadable};
 
-/// Adds the request's settings to the metadata, except the lock, which also depends on the bucket ([`with_lock`]).
+/// Adds the request's storage class, redirect and tags to the metadata. [`with_lock`] adds the object lock separately,
+/// because the lock also depends on the bucket.
 pub(super) fn with_settings(meta: ObjectMeta, tags: TagSet, settings: &ObjectSettings) -> ObjectMeta {
     let redirect = settings.website_redirect.as_ref();
     ObjectMeta {
@@ -108,8 +109,9 @@ pub(super) fn wire_retention(retention: RowRetention) -> Retention {
     Retention { mode, until: retention.until }
 }
 
-/// Returns the legal hold of a version; `None` if none was set. A stored lock without retention means that a hold was
-/// set and lifted. If the lock has a retention, a lifted hold cannot be distinguished from one that was never set.
+/// Returns the legal hold of a version; `None` if none was set. The row stores only a boolean, so "off" and "never set"
+/// must be guessed. A lock without a retention exists because a hold was set, so the result is `Off`. A lock with a
+/// retention may never have had a hold, so the result is `None`.
 pub(super) fn wire_hold(lock: &ObjectLock) -> Option<LegalHold> {
     match (lock.legal_hold, lock.retention) {
         (true, _) => Some(LegalHold::On),

@@ -31,7 +31,7 @@ pub(crate) async fn get_object_acl(
     let meta = &found.version().meta;
     let access = &bucket.bucket().access;
     let response = if access.ownership.has_acls() {
-        // If the access check needed this ACL, an undecodable ACL has already been rejected there.
+        // An ACL that cannot be decoded gets this far only if the access check did not need it.
         let acl =
             meta.acl.clone().map(Acl::decode).transpose().map_err(|_| S3Error::new(S3ErrorCode::InternalError))?;
         shown(exchange, &meta.owner, acl.as_ref()).await.into_response()
@@ -60,7 +60,7 @@ pub(crate) async fn put_object_acl(
     }
 }
 
-/// Makes one attempt: finds the object's current version and changes its ACL.
+/// Makes one attempt: finds the version that the request is about, and changes its ACL.
 async fn change_acl(
     exchange: &Exchange,
     bucket: &mut AuthorisedBucket,

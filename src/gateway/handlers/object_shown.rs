@@ -1,5 +1,5 @@
-//! Settings of an object that `GET` and `HEAD` show as headers. Some are shown only to callers with the right to read
-//! them.
+//! Settings of an object that `GET` and `HEAD` show as headers. Some settings need a right of their own, in addition to
+//! the right to read the object.
 
 use cairn_catalog::rows::VersionRow;
 use cairn_policy::Action;

@@ -10,8 +10,9 @@ use crate::buckets::QualifiedName;
 use crate::gateway::Gateway;
 use crate::pipeline::{Answer, catalog_failed};
 
-/// `OPTIONS /b`, `OPTIONS /b/k`: answers a browser's preflight. Bypasses the bucket cache, because a preflight makes no
-/// other shard call that would detect outdated CORS rules.
+/// `OPTIONS /b`, `OPTIONS /b/k`: answers a browser's preflight. Always reads the bucket from the root shard. Other
+/// requests can use the bucket cache, because the shard that they call refuses an outdated configuration. A preflight
+/// makes no such call, so outdated CORS rules would go unnoticed.
 pub(crate) async fn preflight(
     gateway: &Gateway,
     (namespace, request): (Namespace, &PreflightRequest),

@@ -42,9 +42,9 @@ pub(super) struct Stored {
     pub(super) encryption: Option<ShownEncryption>,
 }
 
-/// Stores a new object from a PUT or a posted form: stages the bytes, then publishes the version. If the bucket's
-/// configuration changes in between, repeats the checks and rebuilds the metadata. Appends are handled by
-/// `append_object`.
+/// Stores a new object from a PUT or a posted form: first stores the bytes invisibly (stages them), then publishes the
+/// version. If the bucket's configuration changes in between, repeats the checks and rebuilds the metadata. Appends are
+/// handled by `append_object`.
 pub(super) async fn stored(
     exchange: &Exchange,
     bucket: &mut AuthorisedBucket,

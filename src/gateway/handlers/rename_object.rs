@@ -19,7 +19,8 @@ use crate::pipeline::{Answer, AuthorisedBucket, Exchange, Refused, Right, RightT
 use crate::renames::RenameKeys;
 
 /// `PUT /b/k?renameObject`: moves an object to another key in one step, so every reader finds it under exactly one of
-/// the two. A repeated request with the same client token gets the first answer again.
+/// the two keys. If a client repeats the request at this gateway with the same client token, it gets the first answer
+/// again.
 pub(crate) async fn rename_object(
     exchange: &Exchange,
     bucket: &mut AuthorisedBucket,

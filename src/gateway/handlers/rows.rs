@@ -46,7 +46,7 @@ pub(super) fn meta(owner: &CanonicalId, headers: StandardHeaders, user: UserMeta
     }
 }
 
-/// Returns the facts about a version that every reader may know.
+/// Returns the attributes of a version that need no right other than the right to read the version.
 pub(super) fn facts(bucket: &Bucket, version: &VersionRow) -> ObjectFacts {
     let headers = &version.meta.headers;
     ObjectFacts {
@@ -69,7 +69,8 @@ pub(super) fn facts(bucket: &Bucket, version: &VersionRow) -> ObjectFacts {
     }
 }
 
-/// Like [`facts`], but includes the encryption details. SSE-C details appear only if the request included the key.
+/// Like [`facts`], but includes the encryption details. SSE-C details appear only if the request included the SSE-C
+/// key.
 pub(super) fn facts_for(bucket: &Bucket, version: &VersionRow, customer: Option<&CustomerKey>) -> ObjectFacts {
     let facts = facts(bucket, version);
     let encryption = shown(version.meta.encryption.as_ref(), customer);
@@ -84,7 +85,7 @@ pub(super) fn parts_count(version: &VersionRow) -> Option<u32> {
     }
 }
 
-/// Returns the version id to show: none in a bucket that never had versioning.
+/// Returns the version id for an answer; `None` if the bucket never had versioning.
 pub(super) fn shown_id(bucket: &Bucket, id: VersionId) -> Option<VersionId> {
     match bucket.settings.versioning {
         VersioningMode::Off => None,
@@ -92,7 +93,8 @@ pub(super) fn shown_id(bucket: &Bucket, id: VersionId) -> Option<VersionId> {
     }
 }
 
-/// Returns the version id to show after an upload: none while versioning is off or suspended, or excludes the key.
+/// Returns the version id for the answer to an upload. Returns `None` if versioning is off or suspended, or if the
+/// bucket excludes the object's key from versioning.
 pub(super) fn new_id(bucket: &Bucket, id: VersionId) -> Option<VersionId> {
     match bucket.settings.versioning {
         VersioningMode::Off | VersioningMode::Suspended | VersioningMode::Excluded => None,
@@ -122,7 +124,8 @@ pub(super) fn listed_checksum(form: Option<&ChecksumForm>) -> Option<(ChecksumAl
     form.and_then(|form| Some((wire_algorithm(form.algorithm)?, wire_kind(form.kind))))
 }
 
-/// Returns the checksum that the parts of an upload must have.
+/// Returns the checksum algorithm and type that were chosen when the upload was created. Its parts must use that
+/// algorithm.
 pub(super) fn upload_checksum(form: Option<&ChecksumForm>) -> Option<UploadChecksum> {
     let (algorithm, kind) = listed_checksum(form)?;
     UploadChecksum::new(algorithm, kind).ok()
@@ -142,7 +145,7 @@ pub(super) fn precondition(wanted: &WritePrecondition) -> Precondition {
     }
 }
 
-/// Adds the failed condition to the error.
+/// Replaces a `PreconditionFailed` error with one that names the failed condition. Other errors stay as they are.
 pub(super) fn with_condition(error: S3Error, wanted: &WritePrecondition) -> S3Error {
     if error.code == S3ErrorCode::PreconditionFailed { wanted.failed() } else { error }
 }
@@ -176,7 +179,8 @@ pub(super) fn row_class(class: StorageClass) -> RowClass {
     }
 }
 
-/// Converts a stored storage class. Cairn never stores `ExpressOneZone`, `Outposts` or `Snow`.
+/// Converts a stored storage class. Cairn never stores `ExpressOneZone`, `Outposts` or `Snow`, so mapping them to
+/// `Standard` loses nothing.
 pub(super) fn wire_class(class: RowClass) -> StorageClass {
     match class {
         RowClass::Standard | RowClass::ExpressOneZone | RowClass::Outposts | RowClass::Snow => StorageClass::Standard,
@@ -195,7 +199,8 @@ pub(super) fn delete_conditions(wanted: DeleteConditions) -> Result<RowCondition
     Ok(RowConditions { etag, last_modified: wanted.last_modified, size: wanted.size, ..RowConditions::default() })
 }
 
-/// Converts an ETag condition. Commands can compare only one ETag, and S3 clients do not send more.
+/// Converts an ETag condition. A list of several ETags gets `NotImplemented`: a catalog command can compare only one
+/// ETag, and S3 clients do not send more.
 pub(super) fn etag_condition(wanted: ETagMatch, header: &'static str) -> Result<ETagCondition, S3Error> {
     match wanted {
         ETagMatch::Any => Ok(ETagCondition::Any(Nothing::default())),

@@ -6,7 +6,7 @@ use cairn_s3::{S3Error, S3ErrorCode};
 
 use crate::pipeline::{Answer, Exchange};
 
-/// `POST /` with a form.
+/// `POST /`. The body `form` is URL-encoded and names the STS action.
 pub(crate) fn sts(exchange: &Exchange, form: &[u8]) -> Result<Answer, S3Error> {
     let StsAction::GetCallerIdentity = StsAction::parse(form)?;
     let principal = exchange.caller.principal();

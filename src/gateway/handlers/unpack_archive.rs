@@ -1,7 +1,8 @@
 //! `PutObject` of an archive whose files become objects.
 //!
 //! # Invariants
-//! X1: all files are authorised and staged, and the whole body is verified, before the first object is published.
+//! X1: the first object is published only after the whole body is verified and every file is authorised and staged
+//! (stored, but not visible yet).
 //!
 //! # Crash
 //! The objects are published one by one. After a failure or a disconnect in that phase, only some of them exist.
@@ -45,7 +46,8 @@ pub(super) async fn unpack_archive(
         let message = "A presigned URL is valid for one key, so it cannot unpack an archive.";
         return Err(S3Error::with_message(S3ErrorCode::AccessDenied, message));
     }
-    // With an outdated policy, a forbidden key would be noticed only after other keys have been published.
+    // Get the current bucket policy. With an outdated one from the cache, a forbidden object key would be noticed only
+    // after other objects have been published.
     bucket.reload().await?;
     let now = exchange.gateway.context().clock.wall();
     let integrity = if put.has_body_checksum() { BodyIntegrity::Proved } else { BodyIntegrity::Unproved };
@@ -92,7 +94,7 @@ impl Upload<'_> {
     ) -> Result<BTreeMap<ObjectKey, Box<StagedFile>>, S3Error> {
         let (unpacking, mut files) = (Unpacking::of(self.put), BTreeMap::new());
         while let Some(entry) = archive.next_entry().await? {
-            // With a large policy, one access check can take milliseconds.
+            // With a large policy, one access check can take milliseconds. Let other tasks run between two files.
             tokio::task::yield_now().await;
             let Some(object) = unpacking.object_of(&entry)? else { continue };
             let key = object.key.clone();
@@ -103,6 +105,8 @@ impl Upload<'_> {
         Ok(files)
     }
 
+    /// Checks the rights for one file, reserves memory for it, and stores its bytes without making them visible. A
+    /// small file stays in memory, to be stored inline, if enough memory is free. Any other file goes to the disks.
     async fn stage(
         &self,
         object: UnpackedObject,

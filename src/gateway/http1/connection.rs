@@ -1,4 +1,5 @@
-//! Serves one connection with hyper, behind the [`Gate`].
+//! Serves one connection with hyper. All bytes pass through the [`Gate`], which checks request heads before hyper sees
+//! them.
 
 use std::convert::Infallible;
 use std::future::Future;
@@ -22,7 +23,7 @@ use super::response_body::BodyCut;
 use crate::limits::HEADERS_MAX;
 use crate::settings::ClientLimits;
 
-/// Answers the requests of a connection with `handler`, one after the other, until the client or the gateway closes it.
+/// Answers the requests of a connection with `handler`, one after the other, until either side closes the connection.
 /// When `stopped` becomes ready, finishes the current request and closes the connection.
 pub(crate) async fn serve_connection<F, B>(
     clock: Clock,
@@ -40,7 +41,8 @@ pub(crate) async fn serve_connection<F, B>(
         let answer = handler(Arc::clone(&link), request);
         async move { Ok::<_, Infallible>(answer.await) }
     });
-    // The gate enforces all timeouts. Clients that close only their sending side still get their answers.
+    // hyper's own timeout is off, because the gate enforces all timeouts. With `half_close`, a client that closes only
+    // its sending side still gets its answer.
     let mut connection = pin!(
         http1::Builder::new()
             .auto_date_header(false)

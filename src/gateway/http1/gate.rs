@@ -2,9 +2,9 @@
 //! timeouts.
 //!
 //! # Invariants
-//! X1, X2: hyper sees only heads that it accepts and whose end and body length are unambiguous. hyper never sees a
-//! refused head or anything after it. Instead, hyper gets a harmless substitute, and the error is stored for the
-//! handler in the [`Link`].
+//! X1, X2: a head reaches hyper only if hyper can parse it, and if the lengths of head and body are unambiguous. hyper
+//! never sees a refused head or anything after it. Instead, hyper gets a harmless substitute request. The handler of
+//! that request finds the error in the [`Link`] and sends it to the client.
 //!
 //! Bodies are not copied: they are read directly into hyper's buffer.
 
@@ -133,8 +133,8 @@ impl<S> Gate<S> {
         self.passed.extend_from_slice(if bad.is_head { SUBSTITUTE_HEAD } else { SUBSTITUTE_GET });
     }
 
-    /// Records that `bytes` bytes arrived, and restarts the read timeout if that is enough progress. If a head is still
-    /// incomplete, `is_first` says whether these were its first bytes.
+    /// Records that `bytes` bytes arrived, and restarts the read timeout if that is enough progress. `is_first` matters
+    /// only while a head is incomplete: it says whether these were the first bytes of that head.
     fn progress(&mut self, bytes: usize, is_first: bool) {
         self.since_progress += bytes as u64;
         let is_enough = match self.phase {
@@ -168,7 +168,8 @@ impl<S> Gate<S> {
                 self.refuse(bad);
                 Poll::Ready(Ok(()))
             }
-            // An empty read looks like end of stream to hyper, so it closes the idle connection silently.
+            // Report a read of zero bytes. hyper takes that as the end of the stream, and closes the idle connection
+            // without an answer.
             Phase::Head | Phase::Refused => Poll::Ready(Ok(())),
             Phase::Body(_) | Phase::Chunked => {
                 self.link.linger();
@@ -222,7 +223,8 @@ impl<S: AsyncRead + Unpin> Gate<S> {
         bytes.extend_from_slice(buffer.filled());
         let admitted = self.admit(&bytes);
         if matches!(self.phase, Phase::Refused) {
-            // `passed` holds the substitute already. Put the good bytes before it.
+            // `refuse` has already put the substitute request into `passed`. The bytes that came before the refused
+            // head must reach hyper first.
             self.passed.splice(0..0, bytes.drain(..admitted));
         } else {
             self.passed.extend(bytes.drain(..admitted));
@@ -288,6 +290,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Gate<S> {
 }
 
 impl<S: AsyncWrite + Unpin> Gate<S> {
+    /// Applies the write timeout to the `result` of a write: fails if the client has read nothing for too long.
     fn poll_written<T>(&mut self, context: &mut PollContext<'_>, result: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
         match result {
             Poll::Ready(result) => {
@@ -327,7 +330,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Gate<S> {
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut PollContext<'_>) -> Poll<io::Result<()>> {
-        // TLS writes a closing message, so this step can wait for the client too.
+        // TLS writes a closing message, which blocks if the client does not read. So the write timeout applies here
+        // too.
         let closed = Pin::new(&mut self.stream).poll_shutdown(context);
         ready!(self.poll_written(context, closed))?;
         if self.link.lingers() {

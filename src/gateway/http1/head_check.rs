@@ -1,8 +1,9 @@
-//! Checks a request head before hyper parses it.
+//! Checks a request head (request line and headers) before hyper parses it.
 //!
 //! # Invariants
-//! The parser is the same as hyper's, so both agree on where a head ends, and hyper accepts every head that passes. A
-//! head is refused if two HTTP parsers could disagree on the length of its body (request smuggling).
+//! This check uses the same parser as hyper. So both agree on where a head ends, and hyper accepts every head that
+//! passes the check. A head is refused if two HTTP parsers could disagree on the length of its body (request
+//! smuggling).
 
 use std::mem::MaybeUninit;
 
@@ -108,7 +109,8 @@ impl Framing {
                 }
             }
             17 if header.name.eq_ignore_ascii_case("transfer-encoding") => {
-                // A body with any other coding, such as `gzip`, would be stored undecoded.
+                // Accept only `chunked`. A body with any other coding, such as `gzip`, would be stored without being
+                // decoded.
                 if !header.value.trim_ascii().eq_ignore_ascii_case(b"chunked") {
                     return Err(S3Error::not_implemented_header("Transfer-Encoding"));
                 }

@@ -1,5 +1,5 @@
-//! Per-connection state shared between the request handler and the gate, which checks request heads before hyper sees
-//! them.
+//! The state of one connection that the request handler shares with the `Gate`. The gate checks request heads before
+//! hyper sees them. Both count the requests of the connection from 1, and identify a request by that number.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
@@ -16,8 +16,8 @@ pub(crate) struct Link {
     refused: Mutex<Option<(u64, S3Error)>>,
     /// The number of the connection's final request, or 0 if that is not known yet.
     last: AtomicU64,
-    /// Whether the client may still be sending when the connection ends. Its input is then read and discarded for a
-    /// while.
+    /// Whether the client may still be sending when the connection ends. If so, the gate reads and discards the input
+    /// for a while. Closing at once would reset the connection, and the client could lose the answer.
     lingers: AtomicBool,
 }
 
@@ -45,12 +45,12 @@ impl Link {
         self.lingers.store(true, Ordering::Release);
     }
 
-    /// Returns the number of the next request.
+    /// Counts a request that has reached the handler, and returns its number.
     pub(crate) fn next(&self) -> u64 {
         self.handled.fetch_add(1, Ordering::Relaxed) + 1
     }
 
-    /// Returns the error of request `head`, if its head was refused.
+    /// Takes out the error for request number `head`, if the gate refused that request's head.
     pub(crate) fn refusal(&self, head: u64) -> Option<S3Error> {
         if !self.is_refused.load(Ordering::Acquire) {
             return None;
@@ -58,7 +58,7 @@ impl Link {
         self.refused.lock().take_if(|(number, _)| *number == head).map(|(_, error)| error)
     }
 
-    /// Returns whether request `head` is the last of the connection.
+    /// Returns whether request number `head` is the last of the connection.
     pub(crate) fn is_last(&self, head: u64) -> bool {
         self.last.load(Ordering::Acquire) == head
     }

@@ -1,12 +1,13 @@
 //! HTTP/1.1 over any stream, with exact S3 errors for malformed requests.
 //!
-//! hyper implements the protocol, but two of its behaviours do not fit S3. It answers an unreadable head with an empty
-//! 400, and it hides a `Content-Length` that comes with `Transfer-Encoding`. So the [`Gate`](gate::Gate) checks every
-//! head before hyper sees it. For a bad head, hyper gets a harmless substitute, and the request is answered with the S3
-//! error document.
+//! hyper implements the protocol, but two of its behaviours do not fit S3. If hyper cannot parse a request head
+//! (request line and headers), it sends a 400 without a body. And if a request has both `Content-Length` and
+//! `Transfer-Encoding`, hyper hides the `Content-Length`. So the [`Gate`](gate::Gate) checks every head before hyper
+//! sees it. For a bad head, hyper gets a harmless substitute, and the request is answered with the S3 error document.
 //!
 //! # Limits
-//! Heads, waits and connections are bounded ([`crate::limits`]). A body is read only as fast as it is processed.
+//! [`crate::limits`] bounds the size of a head, each wait for a client, and the number of connections. A body is read
+//! only as fast as it is processed.
 
 mod connection;
 mod gate;

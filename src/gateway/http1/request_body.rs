@@ -15,9 +15,11 @@ use crate::connections::UnauthenticatedSender;
 /// The bytes of a request's body as they arrive. Before the first poll, nothing is read and no `100 Continue` is sent.
 pub(crate) struct RequestBody {
     incoming: Incoming,
-    /// The sender, until authentication succeeds.
+    /// A handle that marks the connection as idle while we wait for the body. At the connection limit, a new connection
+    /// closes the one that has been idle longest. `None` once the sender is authenticated.
     unauthenticated_sender: Option<UnauthenticatedSender>,
-    /// Whether reading was aborted to free this connection's slot for another client.
+    /// Whether reading was aborted because the connection limit is reached and this connection must close for a new
+    /// one.
     makes_room: bool,
     bytes: u64,
     is_finished: bool,
@@ -29,13 +31,14 @@ impl RequestBody {
         Self { incoming, unauthenticated_sender, makes_room: false, bytes: 0, is_finished }
     }
 
-    /// Notes that the sender is authenticated. From now on the connection cannot be evicted while it waits for more of
-    /// the body.
+    /// Notes that the sender is authenticated. From now on, waiting for the body does not count as idle, so the
+    /// connection is not closed for a new one during that wait.
     pub(crate) fn trust_sender(&mut self) {
         self.unauthenticated_sender = None;
     }
 
-    /// Returns whether the connection must close at once to make room for another.
+    /// Returns whether the connection must close at once, because the connection limit is reached and a new client is
+    /// waiting.
     pub(crate) fn makes_room(&self) -> bool {
         self.makes_room
     }
@@ -53,8 +56,8 @@ impl RequestBody {
     /// Returns the next bytes, or `None` at the end.
     ///
     /// # Errors
-    /// `RequestTimeout` if the client stopped sending, or if an unauthenticated client was evicted to make room for a
-    /// new connection; `IncompleteBody` if the client disconnected.
+    /// `RequestTimeout` if the client stopped sending, or if the connection of an unauthenticated client must close for
+    /// a new connection; `IncompleteBody` if the client disconnected.
     pub(crate) fn poll_next(&mut self, context: &mut PollContext<'_>) -> Poll<Option<Result<Bytes, S3Error>>> {
         loop {
             if self.is_finished {
@@ -74,7 +77,7 @@ impl RequestBody {
                 None => self.is_finished = true,
                 Some(Err(error)) => return Poll::Ready(Some(Err(cut(&error)))),
                 Some(Ok(frame)) => {
-                    // S3 does not use HTTP trailers, only those within `aws-chunked` bodies.
+                    // Skip HTTP trailers. The trailers of S3 are inside an `aws-chunked` body, so they arrive as data.
                     if let Ok(data) = frame.into_data() {
                         self.bytes += data.len() as u64;
                         self.is_finished = self.incoming.is_end_stream();

@@ -9,8 +9,8 @@ use cairn_runtime::{Clock, Instant};
 
 type Alarm = Pin<Box<dyn Future<Output = ()> + Send>>;
 
-/// Measures how long a peer keeps us waiting. The timer is reused from wait to wait and set again only when it fires,
-/// so a busy connection sets about one timer a minute instead of one for each read.
+/// Measures how long a peer keeps us waiting. One alarm of the clock serves many waits, and is normally set again only
+/// after it has fired. So a busy connection sets about one alarm a minute instead of one for each read.
 pub(super) struct StallTimer {
     clock: Clock,
     waiting_since: Option<Instant>,

@@ -23,10 +23,10 @@ use crate::limits::{
 
 /// Finds the identity of an access key, in memory or in the catalog.
 ///
-/// A key in use is refreshed every few seconds in the background. Requests wait for the catalog only if the cached
-/// entry is missing or older than [`IDENTITY_FRESH_MAX`]. Unknown ids are remembered for a few seconds, so a client
-/// that keeps using a deleted key puts little load on the catalog. A new key still works immediately, since nobody can
-/// have tried its random id before.
+/// The cache entry of an access key in use is refreshed every few seconds in the background. Requests wait for the
+/// catalog only if the cached entry is missing or older than [`IDENTITY_FRESH_MAX`]. Unknown ids are remembered for a
+/// few seconds, so a client that keeps using a deleted key puts little load on the catalog. A new key still works
+/// immediately, since nobody can have tried its random id before.
 #[derive(Clone)]
 pub(crate) struct Identities(Arc<Shared>);
 
@@ -35,7 +35,8 @@ struct Shared {
     metadata: MetadataClient,
     key: Arc<ClusterKey>,
     kept: RwLock<FixedMap<String, Arc<Kept>>>,
-    /// Unknown ids, with the time of the lookup. Clients choose these ids, so the map has a small bound.
+    /// Access key ids that the catalog did not find, each with the time of the lookup. Clients choose these ids, so the
+    /// map has a small bound.
     unknown: RwLock<FixedMap<String, Instant>>,
 }
 
@@ -58,7 +59,8 @@ impl Identities {
     /// the catalog does not answer.
     pub(crate) async fn find(&self, id: &str) -> Result<Arc<Identity>, S3Error> {
         let now = self.0.context.clock.now();
-        // An expired entry cannot replace a late answer, so its lookup gets as much time as a first one.
+        // Treat an entry older than `IDENTITY_STALE_MAX` as missing. It must not be used even if the catalog is slow,
+        // so the lookup gets the longer timeout, `IDENTITY_FIRST_WAIT_MAX`.
         let known = self.0.kept.read().get(id).filter(|known| now < known.asked + IDENTITY_STALE_MAX).cloned();
         let Some(known) = known else {
             if self.is_unknown(id, now) {
@@ -90,8 +92,8 @@ impl Identities {
         let (identities, known, id) = (self.clone(), Arc::clone(known), id.to_owned());
         self.0.context.tasks.spawn("identity refresh", OnExit::Ignore, async move {
             let deadline = identities.0.context.clock.now() + IDENTITY_WAIT_MAX;
-            // After a failure the old entry stays, so the next request must be able to start another refresh. After a
-            // success a new entry replaces the old entry and its flag.
+            // After a failure the old entry stays, so clear its flag to let the next request start another refresh.
+            // After a success there is nothing to clear, because a new entry has replaced the old one.
             if identities.look_up(&id, deadline).await.is_err() {
                 known.is_refreshing.store(false, Ordering::Relaxed);
             }
@@ -117,8 +119,8 @@ impl Identities {
         Ok(identity)
     }
 
-    /// Returns whether an id is known not to exist: it is too long for a key, or a recent catalog lookup failed to find
-    /// it.
+    /// Returns whether an id is known not to exist: it is too long for an access key id, or a recent catalog lookup
+    /// failed to find it.
     fn is_unknown(&self, id: &str, now: Instant) -> bool {
         let is_recent = |asked: &Instant| now - *asked < UNKNOWN_KEY_KEPT_MAX;
         id.len() > ACCESS_KEY_BYTES_MAX || self.0.unknown.read().get(id).is_some_and(is_recent)
@@ -127,7 +129,8 @@ impl Identities {
     fn keep_unknown(&self, id: &str, asked: Instant) {
         let mut unknown = self.0.unknown.write();
         if unknown.len() >= UNKNOWN_KEYS_MAX && !unknown.contains_key(id) {
-            // Somebody is trying many ids. Clearing costs one lookup for each id that is tried again.
+            // The map is full, so somebody is trying many ids. Forget them all. That costs only one more lookup for
+            // each id that is tried again.
             unknown.clear();
         }
         unknown.insert(id.to_owned(), asked);

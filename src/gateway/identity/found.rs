@@ -13,7 +13,7 @@ use cairn_types::{ErrorKind, HasKind, UnixMillis};
 
 use crate::cluster_key::{ClusterKey, SecretOwner, UnwrapError};
 
-/// Why an existing key cannot be used.
+/// Why an existing access key cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum OpenError {
     #[error("decrypt the secret of an access key")]
@@ -106,7 +106,7 @@ impl Identity {
         self.administers
     }
 
-    /// Checks that the key may be used now, with the session token that came with it.
+    /// Checks that the access key may be used now. `token` is the session token of the request, if it has one.
     ///
     /// # Errors
     /// `InvalidAccessKeyId` for a disabled key or account, and for a temporary key without a token; `InvalidToken` for

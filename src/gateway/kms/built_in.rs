@@ -1,4 +1,4 @@
-//! The cluster's own key service.
+//! The key management service (KMS) that is built into Cairn. In this file, "key" means a KMS key.
 
 use std::sync::Arc;
 
@@ -14,7 +14,8 @@ use zeroize::Zeroizing;
 use super::{KeyCatalog, KeyError, KeyId, KeyService, WrappedKey};
 use crate::limits::{KEY_FRESH_MAX, KEY_STALE_MAX, KEYS_KEPT_MAX};
 
-/// Wraps data keys with keys from the catalog. Keys in use are cached for a few seconds; missing keys are not cached.
+/// Encrypts the data keys of objects with KMS keys from the catalog. A KMS key that was found is cached for a few
+/// seconds. The result "not found" is not cached.
 pub(crate) struct BuiltInKeys {
     context: Context,
     catalog: Arc<KeyCatalog>,
@@ -28,7 +29,7 @@ struct Kept {
     asked: Instant,
 }
 
-/// A key with its decrypted material.
+/// A key with the decrypted secret bytes of each of its versions.
 struct OpenKey {
     row: KmsKey,
     versions: Vec<(u64, WrappingKey)>,
@@ -50,6 +51,8 @@ impl BuiltInKeys {
         Ok(key)
     }
 
+    /// Returns a key from the cache if the entry is younger than `KEY_FRESH_MAX`, otherwise from the catalog. If the
+    /// catalog does not answer, uses an entry that is younger than `KEY_STALE_MAX`.
     async fn find(&self, id: &KeyId) -> Result<Arc<OpenKey>, KeyError> {
         let known = self.kept.read().get(id).cloned();
         let age = |known: &Kept| self.context.clock.now() - known.asked;
@@ -142,7 +145,7 @@ impl KeyService for BuiltInKeys {
         let id = &wrapped.key;
         let mut key = self.usable(id, by).await?;
         if key.version(wrapped.version).is_none() {
-            // The key was rotated after it was cached.
+            // The key may have been rotated after it was cached, so look it up again.
             key = self.look_up(id).await?;
         }
         let gone = || KeyError::NotFound(id.to_string());

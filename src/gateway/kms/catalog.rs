@@ -1,4 +1,5 @@
-//! Stores KMS keys in the catalog, as documents of the account `root`.
+//! Stores KMS keys in the catalog, as documents of the account `root`. In this file, "key" means a KMS key, and its
+//! "material" is the 32 secret bytes that each version of the key has.
 
 use cairn_catalog::command::{CommandBody, PutIdentityDocument, VersionCheck};
 use cairn_catalog::query::{Answer, FindAccount, FindIdentityDocument, ListIdentityDocuments, Query};
@@ -29,7 +30,8 @@ pub(crate) struct KeyCatalog {
     root: OnceCell<CanonicalId>,
 }
 
-/// A key, with the version of its row for a later conditional change.
+/// A key as it was read from the catalog. `version` is the version of its row, not of the key. A later write uses it to
+/// check that the row has not changed.
 pub(crate) struct FoundKey {
     pub(crate) id: KeyId,
     pub(crate) key: KmsKey,
@@ -55,7 +57,7 @@ impl KeyCatalog {
         let versions = vec![self.new_version(id, 1)];
         let key =
             KmsKey { state: KmsKeyState::Enabled, versions, description: description.to_owned(), ..KmsKey::default() };
-        // A key that is due for deletion may still have its row, which the new key replaces.
+        // An old key with this name may be past its deletion time and still have a row. The new key replaces that row.
         let check = match self.read(id).await {
             Ok(found) if self.is_due(&found.key) => VersionCheck::Is(found.version),
             Ok(_) => return Err(KeyError::Exists(id.to_string())),
@@ -175,8 +177,8 @@ impl KeyCatalog {
         }
     }
 
-    /// Returns whether a key is due for deletion. Such a key no longer exists for clients, even if its row is still
-    /// stored.
+    /// Returns whether the scheduled deletion time of a key has passed. Such a key no longer exists for clients, even
+    /// if its row is still stored.
     pub(super) fn is_due(&self, key: &KmsKey) -> bool {
         key.delete_at.is_some_and(|at| at <= self.context.clock.wall())
     }
@@ -256,7 +258,8 @@ impl KeyCatalog {
         self.session.client().query(Route::ROOT, query, self.deadline()).await.map_err(KeyError::Catalog)
     }
 
-    /// Returns the id of the account that holds all keys. It is created with the cluster and cannot be deleted.
+    /// Returns the id of the account `root`, under which all keys are stored. The id is looked up only once, because
+    /// this account is created with the cluster and cannot be deleted.
     async fn root(&self) -> Result<CanonicalId, KeyError> {
         let find = || async {
             let kind = AliasKind::Name;
@@ -274,8 +277,8 @@ impl KeyCatalog {
     }
 }
 
-/// Returns the context that wrapped key material is bound to. This prevents moving the material to another key or
-/// version.
+/// Returns the associated data for encrypting a key's material. Decryption needs the same data, so material that is
+/// copied to another key or version cannot be decrypted.
 fn about<'a>(document_name: &'a str, number: &'a [u8]) -> [&'a [u8]; 3] {
     [b"cairn kms key", document_name.as_bytes(), number]
 }
@@ -291,7 +294,7 @@ fn refuse_pending(id: &KeyId, key: &KmsKey) -> Result<(), KeyError> {
     if key.delete_at.is_some() { Err(KeyError::PendingDeletion(id.to_string())) } else { Ok(()) }
 }
 
-/// Adds the name of the missing key to the error.
+/// Turns the catalog's refusal `NoSuchEntity` into `KeyError::NotFound` with the key's name.
 fn named(error: KeyError, id: &KeyId) -> KeyError {
     match error {
         KeyError::Catalog(MetadataError::Refused(Refusal::NoSuchEntity(_))) => KeyError::NotFound(id.to_string()),

@@ -18,7 +18,7 @@ pub(crate) async fn delete_due_keys(context: Context, catalog: Arc<KeyCatalog>) 
             }
         }
     };
-    // A round can safely be cancelled at any point: a later round removes the remaining keys.
+    // `delete_once` can safely be cancelled at any point: a later call removes the remaining keys.
     select(context.tasks.shutdown_requested(), rounds).await;
 }
 

@@ -4,13 +4,14 @@ use cairn_encryption::UnwrapError;
 use cairn_metadata::MetadataError;
 use cairn_types::{ErrorKind, HasKind};
 
-/// Why a key cannot be used or changed.
+/// Why a KMS key cannot be used or changed.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 pub(crate) enum KeyError {
     /// The key does not exist, or lacks the version that encrypted the data.
     #[error("key '{0}' does not exist")]
     NotFound(String),
-    /// The key belongs to another account and is not shared, or does not exist. The caller must not learn which.
+    /// The request names a key of another account. Either the key is not shared with the caller, or it does not exist.
+    /// The caller must not learn which.
     #[error("key '{0}' may not be used by this account")]
     Denied(String),
     #[error("key '{0}' is disabled")]
@@ -29,7 +30,7 @@ pub(crate) enum KeyError {
     Catalog(#[source] MetadataError),
     #[error("the row of key '{0}' cannot be read")]
     Row(String),
-    /// The data key or the key's material cannot be decrypted.
+    /// A data key, or the secret bytes of a KMS key, cannot be decrypted.
     #[error("decrypt a data key or the material of a KMS key")]
     Unwrap(#[source] UnwrapError),
 }

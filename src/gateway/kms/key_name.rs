@@ -1,4 +1,4 @@
-//! Names of keys, and the ARNs that requests use.
+//! Names of KMS keys, and the ARNs by which requests refer to these keys.
 
 use std::fmt;
 
@@ -6,7 +6,7 @@ use cairn_types::AccountId;
 
 const KEY_NAME_BYTES_MAX: usize = 128;
 
-/// The key for requests that name no key. It is created on its first use.
+/// The name of the KMS key that is used if a request names none. That key is created on its first use.
 const DEFAULT: &str = "default";
 
 /// The name of a key within its account: 1 to 128 of `A-Z a-z 0-9 _ - . /`.
@@ -38,8 +38,8 @@ impl KeyName {
 }
 
 impl KeyId {
-    /// Parses a key in a request or in a bucket's default encryption: an ARN, or else `NAME` or `alias/NAME` for a key
-    /// of `account`.
+    /// Parses the text that names a key in a request or in a bucket's default encryption. The text is an ARN, `NAME` or
+    /// `alias/NAME`. The last two forms name a key of `account`.
     pub(crate) fn of_request(text: &str, account: AccountId) -> Option<Self> {
         if text.starts_with("arn:") {
             return Self::of_arn(text);

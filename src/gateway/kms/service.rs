@@ -12,7 +12,7 @@ use super::{KeyError, KeyId};
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct WrappedKey {
     pub(crate) key: KeyId,
-    /// The version of the key that encrypted the data key.
+    /// The version of the KMS key that encrypted the data key.
     pub(crate) version: u64,
     pub(crate) bytes: Bytes,
 }
@@ -22,7 +22,7 @@ pub(crate) struct WrappedKey {
 /// and decryption.
 #[async_trait]
 pub(crate) trait KeyService: Send + Sync {
-    /// Encrypts with the newest version of a key.
+    /// Encrypts the data key `secret` with the newest version of a KMS key.
     async fn wrap(&self, key: &KeyId, by: AccountId, about: &[&[u8]], secret: &[u8]) -> Result<WrappedKey, KeyError>;
 
     async fn unwrap(

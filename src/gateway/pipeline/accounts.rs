@@ -66,14 +66,14 @@ async fn name(exchange: &Exchange, id: &CanonicalId) -> Option<Arc<str>> {
     found.ok()?.ok()?.map(|account| account.name)
 }
 
-/// Returns the name and number of an account, which never change, from the cache or the catalog. `None` if no account
-/// has this id.
+/// Returns the name and the 12-digit id of an account; `None` if no account has this canonical id. Both values never
+/// change, so they are cached.
 pub(super) async fn known_account(exchange: &Exchange, id: &CanonicalId) -> Result<Option<KnownAccount>, S3Error> {
     let known = exchange.gateway.account_names();
     if let Some(found) = known.get(id) {
         return Ok(found);
     }
-    // Boxed, so that the futures of requests without a lookup stay small.
+    // Boxed, because this large future would otherwise enlarge the future of every request, even on a cache hit.
     let found = Box::pin(find_account(exchange, AccountIdentifier::Canonical(id.clone()))).await?;
     let found = found.map(|found| KnownAccount { name: found.row.name.as_str().into(), number: found.row.account });
     known.keep(id.clone(), found.clone());

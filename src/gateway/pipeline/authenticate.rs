@@ -53,7 +53,8 @@ async fn prove(gateway: &Gateway, claim: SignedClaim) -> Result<Authenticated, S
     Ok(Authenticated { caller: Caller::Authenticated(identity), signature, body: verified.into_body() })
 }
 
-/// Refuses a body with signed chunks if the operation expects a document or no body.
+/// Refuses a body in the `aws-chunked` encoding. Called for operations that expect a small XML or JSON body, or no
+/// body.
 pub(super) fn refuse_chunks(body: &BodyProof) -> Result<(), S3Error> {
     if !body.is_chunked() {
         return Ok(());

@@ -11,18 +11,19 @@ use cairn_types::{ObjectKey, UploadId};
 use super::right::{ObjectCheck, Right, RightTarget};
 use crate::buckets::Freshness;
 
-/// The actions that read the latest version of an object, or a named one.
+/// The actions for reading an object: the first for a request without a version id, the second for one with it.
 pub(crate) const READ: (Action, Action) = (Action::GetObject, Action::GetObjectVersion);
-/// The actions that read the tags of the latest version, or of a named one.
+/// The actions for reading an object's tags: without and with a version id.
 pub(crate) const READ_TAGS: (Action, Action) = (Action::GetObjectTagging, Action::GetObjectVersionTagging);
-/// The actions that delete an object, or a named version of it.
+/// The actions for deleting an object: without and with a version id.
 pub(crate) const DELETE: (Action, Action) = (Action::DeleteObject, Action::DeleteObjectVersion);
 
 /// Returns all rights that an operation needs, in the order in which they are decided. The match is exhaustive on
 /// purpose: a new operation does not compile until somebody lists its rights.
 ///
-/// Rights that depend on the contents of a document are not listed here. The code that reads the document checks them.
-/// This applies to the keys of `DeleteObjects`, the fields of a form, the tags of a copy's source.
+/// Some rights are not listed here, because they depend on data that is read later: the object keys in the body of
+/// `DeleteObjects`, the fields of a form, and the tags of a copy's source. The code that reads this data checks those
+/// rights.
 pub(super) fn rights_of(operation: &Operation) -> Vec<Right> {
     let on_bucket = |action| vec![Right::on_bucket(action)];
     match operation {
@@ -136,8 +137,8 @@ fn rights_of_new_bucket(create: &CreateBucket) -> Vec<Right> {
     wanted.into_iter().filter(|(is_wanted, _)| *is_wanted).map(|(_, action)| on_account(action)).collect()
 }
 
-/// Returns `right`, plus one additional right for each of these that the request sets: tags, ACL, retention and legal
-/// hold.
+/// Returns `right` and the further rights that a new object needs. Tags, an ACL, a retention and a legal hold each need
+/// one more right if the request sets them.
 fn rights_of_new_object(right: Right, key: &ObjectKey, settings: &ObjectSettings, has_tags: bool) -> Vec<Right> {
     let RequestedLock { retention, legal_hold } = settings.lock;
     let wanted = [
@@ -151,10 +152,11 @@ fn rights_of_new_object(right: Right, key: &ObjectKey, settings: &ObjectSettings
     std::iter::once(right).chain(more).collect()
 }
 
-/// Returns when an operation's object is checked, and how current its bucket's configuration must be. Exhaustive like
-/// [`rights_of`].
+/// Returns when access to the operation's object is decided, and whether the bucket's configuration may come from the
+/// cache. The match is exhaustive on purpose, as in [`rights_of`].
 pub(super) fn checks_of(operation: &Operation) -> (ObjectCheck, Freshness) {
-    // A listing of zero entries never reaches a shard, so an outdated cached configuration would go unnoticed.
+    // A listing of zero entries never reaches a shard, so an outdated cached configuration would go unnoticed. Such a
+    // listing must look up the current configuration.
     let of_page = |entries_max| if entries_max == 0 { Freshness::Current } else { Freshness::Cached };
     match operation {
         // The handler reads the version, and the decision must be about that same version.
@@ -165,7 +167,7 @@ pub(super) fn checks_of(operation: &Operation) -> (ObjectCheck, Freshness) {
         | Operation::PutObjectAcl(_)
         | Operation::GetObjectTagging(_)
         | Operation::GetObjectLockSetting(..) => (ObjectCheck::ByHandler, Freshness::Cached),
-        // The shard that owns the key refuses an outdated configuration of the bucket.
+        // The cached configuration is enough: if it is outdated, the shard that holds the object key refuses the call.
         Operation::PutObject(_)
         | Operation::CopyObject(_)
         | Operation::RenameObject(_)
@@ -186,7 +188,8 @@ pub(super) fn checks_of(operation: &Operation) -> (ObjectCheck, Freshness) {
         Operation::ListObjectsV2(list) => (ObjectCheck::BeforeHandler, of_page(list.max_keys)),
         Operation::ListObjectVersions(list) => (ObjectCheck::BeforeHandler, of_page(list.max_keys)),
         Operation::ListMultipartUploads(list) => (ObjectCheck::BeforeHandler, of_page(list.max_uploads)),
-        // These operations make no shard call that would detect an outdated cached configuration.
+        // These operations make no shard call that would detect an outdated cached configuration, so they must not use
+        // the cache.
         Operation::ListBuckets(_)
         | Operation::Sts
         | Operation::Preflight(_)

@@ -1,5 +1,5 @@
-//! Access decisions about a bucket and its objects, repeated when the bucket's configuration changes during the
-//! request.
+//! Decides whether a request may access a bucket and its objects. Decides again if the bucket's configuration changes
+//! during the request.
 
 use std::sync::Arc;
 
@@ -25,15 +25,15 @@ use crate::limits::{BUCKET_ATTEMPTS_MAX, BUCKET_PAUSE};
 
 /// A bucket that a request is allowed to use, with everything that is needed to repeat the access check.
 ///
-/// The decision uses the gateway's cached configuration of the bucket. A shard that knows a newer one refuses the call;
-/// the request is then authorised again and the call repeated (`retry_on_bucket_change!`). Some rights also depend on
-/// the object's ACL or tags. To check these rights, the object is usually read before the handler runs. A handler that
-/// reads the object anyway passes the version to [`AuthorisedBucket::admit`] instead, so the decision is about the very
-/// version that is served.
+/// The decision uses the gateway's cached configuration of the bucket. A shard that knows a newer configuration refuses
+/// the handler's call; the request is then authorised again and the call repeated (`retry_on_bucket_change!`). Some
+/// rights also depend on the object's ACL or tags. To check these rights, the object is usually read before the handler
+/// runs. A handler that reads the object anyway passes the version to [`AuthorisedBucket::admit`] instead, so the
+/// decision is about the very version that is served.
 ///
 /// # Invariants
-/// E5: whenever a shard knows a newer configuration, the request is authorised again under it before it goes on. No
-/// byte of an object is served before the decision about its version.
+/// E5: whenever a shard knows a newer configuration, the request goes on only after it is authorised under that
+/// configuration. No byte of an object is served before the decision about its version.
 #[derive(Clone)]
 pub(crate) struct AuthorisedBucket {
     exchange: Exchange,
@@ -45,21 +45,21 @@ pub(crate) struct AuthorisedBucket {
     /// Whether the bucket was looked up after the request began. If not, the bucket is looked up again before access is
     /// denied, because the cached configuration may be outdated.
     is_fresh: bool,
-    /// The time of the last lookup.
+    /// When the bucket was last looked up.
     found_at: Moment,
     attempts: u32,
-    /// Whether bytes were staged for this bucket id. They cannot be published in a re-created bucket with the same
-    /// name.
+    /// Whether the request has begun to store bytes for this bucket id (see `pin`). If the bucket is deleted and
+    /// re-created under the same name, these bytes cannot be published in the new bucket.
     is_pinned: bool,
-    /// Rights that depend on the object. They stay here after the decision, because a request that reads its object
-    /// again can find another version.
+    /// The rights that cannot be decided without reading the object or upload. They are kept after the decision: a
+    /// request that reads its object again can find another version, and must then decide them again.
     object_rights: Vec<Right>,
     /// The objects and uploads that were read to decide `object_rights`.
     target_states: Vec<(RightTarget, TargetState)>,
     admitted: Admitted,
 }
 
-/// The decision about the version that a handler has read.
+/// The result of `AuthorisedBucket::admit` for the version that a handler has read.
 #[derive(Clone)]
 enum Admitted {
     NotYet,
@@ -75,8 +75,9 @@ enum ObjectDecision {
     BucketChanged,
 }
 
-/// Calls a shard with the bucket's current configuration: `retry_on_bucket_change!(bucket, |view| call)`. If the shard
-/// knows a newer configuration, authorises the request again and repeats the call.
+/// Usage: `retry_on_bucket_change!(bucket, |view| call)`. Runs `call`, which sends `view` (the bucket's id and
+/// configuration version) to a shard. If the shard knows a newer configuration, authorises the request again and
+/// repeats the call.
 macro_rules! retry_on_bucket_change {
     ($bucket:expr, |$view:ident| $call:expr) => {
         loop {
@@ -147,8 +148,8 @@ impl AuthorisedBucket {
         &self.bucket
     }
 
-    /// Returns the id of the bucket to stage bytes for. From now on the request fails if the bucket is deleted and
-    /// re-created under the same name.
+    /// Returns the bucket's id, under which the caller then stores the bytes of an object. From now on the request
+    /// fails if the bucket is deleted and re-created under the same name.
     pub(crate) fn pin(&mut self) -> BucketId {
         self.is_pinned = true;
         self.bucket.id
@@ -172,7 +173,7 @@ impl AuthorisedBucket {
     /// Prepares another attempt after a failed call. Returns `Ok` if the caller should repeat the call.
     ///
     /// # Errors
-    /// The error of the call, unless a change of the bucket or of the object caused it. `NoSuchBucket` or
+    /// `error` itself, unless it was caused by a change of the bucket or of the object. `NoSuchBucket` or
     /// `AccessDenied`, if the bucket is gone or the request is no longer allowed.
     pub(crate) async fn prepare_retry(&mut self, error: impl Into<Refused>) -> Result<(), S3Error> {
         match error.into() {
@@ -181,7 +182,8 @@ impl AuthorisedBucket {
                 self.look_again(refusal).await?;
                 self.authorise().await
             }
-            // The version has been replaced. The handler read the old version itself, so the handler must do the retry.
+            // The version has been replaced. The handler read the old version itself, so it must read the new one too.
+            // `OperationAborted` tells the handler to start again.
             Refused::Version if self.object_check == ObjectCheck::ByHandler => {
                 Err(S3ErrorCode::OperationAborted.into())
             }
@@ -201,8 +203,9 @@ impl AuthorisedBucket {
         self.authorise().await
     }
 
-    /// Decides again for a write that takes attributes from a stored object. From now on conditions see `tags` as the
-    /// request's tags, and no header that begins with one of `ignored_headers`.
+    /// Authorises the request again, for a write that takes attributes from a stored object, such as a copy. From now
+    /// on, policy conditions see `tags` as the request's tags. They treat a header as absent if its name begins with
+    /// one of `ignored_headers`.
     ///
     /// # Errors
     /// `AccessDenied`
@@ -245,10 +248,12 @@ impl AuthorisedBucket {
         Ok(one)
     }
 
-    /// Checks the rights for one key of the archive that `put` sends. Returns a copy of `self` for writing that key.
+    /// Checks the rights for writing one file of an uploaded archive to the object key `key`. `put` is the request that
+    /// uploads the archive. Returns a copy of `self` that is authorised for that key.
     ///
     /// # Errors
-    /// `AccessDenied`; `ServiceUnavailable` if the bytes that were staged for `self` no longer fit the bucket.
+    /// `AccessDenied`; `ServiceUnavailable` if the bucket was re-created or its encryption settings have changed,
+    /// because the files that are already staged cannot be published then.
     pub(crate) async fn for_unpacked(&self, put: &PutObject, key: &ObjectKey) -> Result<Self, S3Error> {
         let (exchange, rights) = (self.exchange.with_new_deadline(), rights_of_put(put, key));
         let mut one = Self { exchange, rights, is_pinned: true, ..self.clone() };
@@ -291,7 +296,7 @@ impl AuthorisedBucket {
     /// # Errors
     /// `AccessDenied`
     pub(crate) fn admit(&mut self, version: &VersionRow) -> Result<(), S3Error> {
-        // The shard that returned the version would have refused an old configuration of the bucket.
+        // The cached configuration is current. Otherwise the shard would have refused to return the version.
         self.is_fresh = true;
         if self.object_check == ObjectCheck::BeforeHandler {
             return Ok(());
@@ -323,9 +328,10 @@ impl AuthorisedBucket {
         }
     }
 
-    /// Returns the version that the access check was based on. A write passes it to the shard, which refuses to modify
-    /// any other version. Returns `None` if the check holds for every version. If the object did not exist, returns
-    /// `VersionOrder::default()`, which matches no real version.
+    /// Returns the version that the access check was based on. A write passes this version to the shard, which then
+    /// refuses to modify any other version. Returns `None` if the check did not need the object, so that its result is
+    /// the same for every version. If the object did not exist, returns `VersionOrder::default()`, which matches no
+    /// real version.
     pub(crate) fn decided(&self, key: &ObjectKey, version_id: Option<VersionId>) -> Option<VersionOrder> {
         let target = RightTarget::Object(key.clone(), version_id);
         self.target_states.iter().find(|(known, _)| *known == target).map(|(_, known)| known.order())
@@ -340,7 +346,8 @@ impl AuthorisedBucket {
             return Ok(());
         }
         if self.settle(&TargetState::Absent).is_err() {
-            // A missing object has no ACL. Anyone an ACL could have admitted gets 404, not 403.
+            // A missing object has no ACL, so the check may have failed only for lack of a grant. Check again as if the
+            // object had an ACL that admits everybody. A caller who passes can still get 404 instead of 403.
             self.settle(&TargetState::open_to_all(&self.bucket.access.owner))?;
         }
         // A listing with the key as its prefix would also reveal that the object is missing, so the right to list that
@@ -367,6 +374,8 @@ impl AuthorisedBucket {
         account.is_some_and(|(account, _)| *account == self.bucket.access.owner)
     }
 
+    /// Reloads the bucket after a shard refused a call, and counts the attempt. If the request has already stored bytes
+    /// (`is_pinned`), fails if the bucket was re-created or its encryption settings have changed.
     async fn look_again(&mut self, refusal: BucketRefusal) -> Result<(), S3Error> {
         let before = Arc::clone(&self.bucket);
         self.refresh(self.found_at).await?;
@@ -388,8 +397,8 @@ impl AuthorisedBucket {
         if self.attempts < BUCKET_ATTEMPTS_MAX { Ok(()) } else { Err(S3ErrorCode::OperationAborted.into()) }
     }
 
-    /// Reloads the bucket, accepting only a lookup made at `since` or later. If many keys of one request need the new
-    /// state, only the first waits for the root shard.
+    /// Reloads the bucket. A cached entry is good enough if it was looked up at `since` or later. So if many object
+    /// keys of one request need the new configuration, only the first waits for the root shard.
     async fn refresh(&mut self, since: Moment) -> Result<(), S3Error> {
         self.bucket = look_up(&self.exchange, &self.name, since).await?;
         self.found_at = self.exchange.gateway.buckets().moment();
@@ -397,8 +406,9 @@ impl AuthorisedBucket {
         Ok(())
     }
 
-    /// Prepares a retry after a shard refused a bucket that still exists. If the shard does not know the bucket, tells
-    /// all shards about it. If the configuration is still the same, waits a moment.
+    /// Prepares a retry after a shard refused a call for a bucket that still exists. If the shard does not know the
+    /// bucket, tells all shards about the bucket. Waits for `BUCKET_PAUSE` instead if the bucket is being deleted or
+    /// its configuration is unchanged, because an immediate retry would probably be refused again.
     async fn help(&self, refusal: BucketRefusal, before: &Bucket) -> Result<(), S3Error> {
         let gateway = &self.exchange.gateway;
         let (id, config_version) = (self.bucket.id, self.bucket.config_version);
@@ -432,8 +442,8 @@ impl AuthorisedBucket {
             match (self.object_check, self.admitted.clone()) {
                 (ObjectCheck::ByHandler, Admitted::NotYet) => return Ok(()),
                 (ObjectCheck::ByHandler, Admitted::Version(known)) => return self.settle(&known),
-                // The new configuration needs the version's ACL or tags, but these were not saved, so the check cannot
-                // be repeated.
+                // Under the new configuration, the decision depends on the version's ACL or tags. `admit` did not save
+                // them, so the check cannot be repeated.
                 (ObjectCheck::ByHandler, Admitted::ByBucket) => return Err(S3ErrorCode::OperationAborted.into()),
                 (ObjectCheck::BeforeHandler, _) => match self.look_at_objects().await? {
                     ObjectDecision::Allowed => return Ok(()),
@@ -453,8 +463,8 @@ impl AuthorisedBucket {
     fn undecided(&self) -> Result<Vec<Right>, S3Error> {
         let mut undecided = Vec::new();
         for right in &self.rights {
-            // The owner's account is almost always allowed, so skip the early check and decide once the object has been
-            // read.
+            // A caller from the bucket owner's account is almost always allowed. A check now would rarely save the read
+            // of the object, so decide only once, after the handler has read it.
             if self.object_check == ObjectCheck::ByHandler
                 && self.is_own()
                 && matches!(right.target, RightTarget::Object(..))
@@ -490,7 +500,8 @@ impl AuthorisedBucket {
         Ok(())
     }
 
-    /// Checks `object_rights`, reading each object or upload that they refer to once.
+    /// Reads the objects and uploads that `object_rights` refer to, and checks these rights. Each object or upload is
+    /// read only once.
     async fn look_at_objects(&mut self) -> Result<ObjectDecision, S3Error> {
         for right in self.object_rights.clone() {
             let read =

@@ -21,7 +21,7 @@ use crate::kms::KeyId;
 
 const DAY_MS: u64 = 86_400_000;
 
-/// The facts about a request that are the same for all its decisions.
+/// The facts about a request that are the same in all of its access checks.
 #[derive(Clone)]
 pub(crate) struct Circumstances {
     pub(super) parts: Arc<Parts>,
@@ -39,16 +39,18 @@ pub(crate) struct BodyConditionValues {
     pub(crate) tags: Option<TagSet>,
     pub(crate) retention: Option<Retention>,
     pub(crate) legal_hold: Option<LegalHold>,
-    /// The fields of a posted form, converted to the equivalent headers. The object is created from these; any `x-amz-`
-    /// headers of the HTTP request itself are ignored.
+    /// The fields of a posted form, converted to the equivalent headers. The object is created from these fields; any
+    /// `x-amz-` headers of the HTTP request itself are ignored.
     pub(crate) form: Option<HeaderMap>,
-    /// Prefixes of headers whose values will not be stored. Conditions treat these headers as absent.
+    /// Name prefixes of the request headers that the operation ignores, because it takes these values from a stored
+    /// object. Conditions treat these headers as absent.
     pub(crate) ignored_headers: Vec<&'static str>,
     /// Attributes of a stored object, written as headers. Conditions treat these headers as sent.
     pub(crate) stored_headers: Vec<(&'static str, String)>,
 }
 
-/// The facts for one decision: those of the request, and those of the resource.
+/// Everything that policy conditions can test in one access check: facts about the request, the caller, and the bucket
+/// or object.
 pub(super) struct Context<'a> {
     pub(super) request: &'a Circumstances,
     pub(super) user_tags: &'a [(String, String)],
@@ -56,16 +58,18 @@ pub(super) struct Context<'a> {
     pub(super) own_namespace: Namespace,
     /// The caller's account, used to resolve a KMS key name that is not an ARN. `None` for anonymous callers.
     pub(super) own_account: Option<AccountId>,
-    /// The region of the cluster, which is part of the ARNs of its keys.
+    /// The region of the cluster, which is part of the ARN of each KMS key.
     pub(super) region: &'a str,
     /// The namespace of the bucket that the decision is about.
     pub(super) namespace: &'a str,
     pub(super) version: Option<VersionId>,
-    /// The prefix to assume if the request itself is not a listing.
+    /// The value for the condition key `s3:prefix`, if the right to list is checked for a request that is not a
+    /// listing.
     pub(super) prefix: Option<&'a str>,
     /// The present tags of the object, if it was read.
     pub(super) object_tags: &'a [(String, String)],
-    /// The new tags of the object, parsed once: a policy may ask for hundreds by name.
+    /// The tags that the request sets. They are parsed only once, because a policy may ask for hundreds of tags by
+    /// name.
     pub(super) new_tags: OnceCell<Option<TagSet>>,
 }
 
@@ -125,7 +129,8 @@ impl Circumstances {
         })
     }
 
-    /// Returns the payload hash that was signed. A presigned URL may omit the header, which means an unsigned payload.
+    /// Returns the value of `x-amz-content-sha256` that was signed. For a presigned URL without this header, the value
+    /// is `UNSIGNED-PAYLOAD`.
     fn content_sha256(&self) -> Option<String> {
         let signed = self.signature.map(|signature| signature.payload.to_text());
         signed.or_else(|| self.header("x-amz-content-sha256"))
@@ -199,7 +204,7 @@ impl RequestContext for Context<'_> {
             Fact::LegalHold => Values::of(request.legal_hold()),
             Fact::KmsKey => Values::of(self.kms_key()),
             Fact::Header(name) => Values::of(request.header(name)),
-            // The policy engine takes these from the principal.
+            // `cairn-policy` gets these values from the principal itself, so they are not needed here.
             Fact::UserName | Fact::UserId | Fact::PrincipalArn | Fact::PrincipalAccount | Fact::PrincipalType => {
                 Values::Absent
             }

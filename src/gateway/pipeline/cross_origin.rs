@@ -1,8 +1,8 @@
 //! CORS headers on answers: they tell a browser whether a page from another origin may see the answer.
 //!
 //! # Invariants
-//! Every answer about a bucket with CORS rules has these headers, errors included. Otherwise a page could not see why
-//! it was refused. A request without an `Origin` costs nothing here.
+//! Every answer about a bucket with CORS rules has these headers, errors included. Otherwise a web page could not see
+//! why its request was refused. For a request without an `Origin` header, nothing is looked up or added.
 
 use cairn_s3::address::{Address, Namespace, Resource};
 use cairn_s3::auth::claimed_access_key;
@@ -28,7 +28,7 @@ pub(super) struct PageRequest<'a> {
 
 impl<'a> PageRequest<'a> {
     /// Returns `None` if the request has no `Origin` or names no bucket. Works even if the request could not be parsed.
-    /// Preflights have a handler of their own.
+    /// Also returns `None` for a preflight, which has a handler of its own.
     pub(super) fn of(gateway: &Gateway, head: &RequestHead<'a>, parsed: &Result<S3Request, S3Error>) -> Option<Self> {
         let asked = CrossOriginRequest::of_request(head.method, head.headers)?;
         if *head.method == Method::OPTIONS {
@@ -47,8 +47,8 @@ impl<'a> PageRequest<'a> {
         Some(Self { asked, head: *head, namespace, bucket, began: gateway.buckets().moment() })
     }
 
-    /// Adds the headers that the bucket's rules allow. `resolved` is the namespace found by authentication; without it,
-    /// the namespace of the claimed access key is used.
+    /// Adds the headers that the bucket's rules allow. `resolved` is the bucket's namespace as found by authentication.
+    /// If it is `None`, `meant_namespace` chooses the namespace.
     pub(super) async fn add_headers(self, gateway: &Gateway, resolved: Option<Namespace>, answer: &mut Answer) {
         // Cached rules are usually current, because shards reject outdated configurations. But a 400 or 403 may have
         // occurred before any shard was called, so look the rules up again in that case.

@@ -41,8 +41,8 @@ const STS: &[&str] = &["sts"];
 /// Authenticates and authorises a request and calls its handler.
 ///
 /// The sender is authenticated even if the request could not be parsed: authentication errors take precedence over
-/// parse errors. Forms and STS calls are read before authentication, and preflights are never signed, so these requests
-/// take their own paths.
+/// parse errors. Three kinds of request are handled separately. For posted forms and for calls to STS (the AWS Security
+/// Token Service), authentication needs the body. Preflights are never signed.
 #[allow(
     clippy::manual_async_fn,
     reason = "an async fn would hold the parsed request twice, in the future of every request"
@@ -86,8 +86,8 @@ pub(super) fn serve(
         let mut exchange = Exchange { is_paying: is_requester_paying, ..incoming.exchange(caller, signature) };
         let mut unread = UnreadBody { body, headers: &parts.headers, proof, early: None };
         if let Some(read_values) = early_condition_values(&operation) {
-            // Before reading an anonymous caller's document, check that the request is allowed without the document's
-            // values.
+            // Policy conditions can test values in this body, so the body is read before the access check. An anonymous
+            // caller must first pass a check without these values, so that a stranger cannot make us read a body.
             if matches!(exchange.caller, Caller::Anonymous) {
                 Box::pin(authorise(&exchange, &operation, expected_bucket_owner)).await?;
             }
@@ -114,7 +114,8 @@ pub(super) struct IncomingRequest<'a> {
     request_id: RequestId,
     /// The namespace that the request names, if any.
     namespace: Option<Namespace>,
-    /// Receives the caller as soon as authentication succeeds, so that a failed request can be logged with its caller.
+    /// A slot for the caller, filled as soon as authentication succeeds. If the request fails later, the log can name
+    /// the caller.
     resolved: &'a OnceLock<ResolvedCaller>,
 }
 
@@ -150,8 +151,8 @@ impl IncomingRequest<'_> {
     }
 }
 
-/// Answers a request to STS. STS clients sign the hash of the form without sending the hash, so the form is read before
-/// authentication. The form is small.
+/// Answers a request to STS. The signature covers the hash of the body, but STS clients do not send that hash. So the
+/// body, a small URL-encoded form, is read and hashed before authentication.
 async fn serve_sts(
     incoming: &IncomingRequest<'_>,
     head: &RequestHead<'_>,
@@ -199,9 +200,9 @@ pub(super) async fn authorise(
     AuthorisedBucket::find(exchange, requirements).await.map(Some)
 }
 
-/// Returns the function that extracts the values for policy conditions from an operation's document. `None` if no
-/// condition can ask for the document's contents. A malformed document gives no values here; the handler reports the
-/// error later, to callers who are allowed to send the document.
+/// Returns a function that reads the operation's XML body (its document) and extracts the values that policy conditions
+/// can test. Returns `None` if no condition can test this operation's body. A malformed document gives no values here;
+/// the handler reports the error later, to callers who are allowed to send the document.
 fn early_condition_values(operation: &Operation) -> Option<fn(&[u8]) -> BodyConditionValues> {
     match operation {
         Operation::PutObjectTagging(_) => Some(|document| BodyConditionValues {
@@ -246,7 +247,8 @@ impl<'b> UnreadBody<'b> {
         Ok(Self { body, headers, proof: BodyProof::None, early: Some(document) })
     }
 
-    /// Reads the body if the operation takes a document. A payload (the bytes of an object) is left to the handler.
+    /// Reads the body if the operation takes a document (a small XML or JSON body). A payload (the bytes of an object)
+    /// is left to the handler.
     async fn receive(self, exchange: &Exchange, wanted: BodyWanted) -> Result<ReceivedBody<'b>, S3Error> {
         if let Some(document) = self.early {
             return Ok(ReceivedBody::Document(document));

@@ -17,7 +17,7 @@ use crate::gateway::Gateway;
 use crate::http1::RequestBody;
 use crate::limits::{DOCUMENT_STEP_BYTES, DOCUMENT_WAIT_MAX};
 
-/// The known facts about a document's sender, before the document is read.
+/// The kind of sender, as far as it is known before the document is read. It selects the memory budget.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Sender {
     Authenticated,
@@ -43,7 +43,8 @@ pub(crate) struct DocumentMemory {
 }
 
 impl DocumentMemory {
-    /// Divides `bytes` among the senders. Anonymous callers need little: mainly batch deletes in public buckets.
+    /// Divides `bytes` among the three kinds of sender. Anonymous callers get only a ninth, because they send few
+    /// documents: mainly `DeleteObjects` in public buckets.
     pub(crate) fn new(bytes: u64) -> Self {
         let ninth = bytes / 9;
         Self {
@@ -99,8 +100,8 @@ impl Document {
 
 pub(super) struct DocumentPlan {
     pub(super) sender: Sender,
-    /// The hash or signature that the body must match. `None` if the hash of the whole document is part of the
-    /// signature that is verified later.
+    /// The hash or signature that the body must match. `None` if the caller of `read_document` verifies the body
+    /// afterwards, together with the request's signature.
     pub(super) proof: Option<BodyProof>,
     pub(super) bytes_max: usize,
 }
@@ -109,7 +110,7 @@ pub(super) struct DocumentPlan {
 ///
 /// # Errors
 /// `MaxMessageLengthExceeded`; `SlowDown` if the memory budget is used up; `RequestTimeout` if the document takes too
-/// long; the error of a body that does not match its proof.
+/// long; an error if the body does not match the hash or signature in `plan.proof`.
 pub(super) async fn read_document(
     gateway: &Gateway,
     body: &mut RequestBody,

@@ -15,7 +15,7 @@ use crate::buckets::Unreadable;
 
 /// A failed call, classified by what the caller should do next.
 pub(crate) enum Refused {
-    /// The gateway's knowledge of the bucket is outdated: look it up and try again.
+    /// The gateway and the shard disagree about the bucket's state: look the bucket up again and retry.
     Bucket(BucketRefusal),
     /// The object's version changed after the access check: check access again.
     Version,
@@ -152,8 +152,8 @@ pub(crate) fn bucket_has_versioning() -> S3Error {
     )
 }
 
-/// Returns the error for a write to a bucket whose default encryption or retention cannot be read. Without that rule,
-/// the object could be stored unencrypted or unlocked.
+/// Returns the error for a write to a bucket whose default encryption or retention cannot be read. The write must fail,
+/// or the object could be stored unencrypted or unlocked.
 pub(crate) fn unreadable(rule: &Unreadable) -> S3Error {
     let message = format!("Nothing can be written to the bucket, because {rule}. Set that configuration again.");
     S3Error::with_message(S3ErrorCode::InternalError, message)

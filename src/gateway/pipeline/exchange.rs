@@ -90,12 +90,14 @@ impl Exchange {
         self.caller.principal().account().ok_or_else(|| S3ErrorCode::AccessDenied.into())
     }
 
-    /// Returns a copy whose time for the catalog begins now, for a later step of a long request.
+    /// Returns a copy whose `deadline` is `CATALOG_WAIT_MAX` from now. A long request uses this for each of its later
+    /// steps.
     pub(crate) fn with_new_deadline(&self) -> Self {
         Self { deadline: self.gateway.context().clock.now() + CATALOG_WAIT_MAX, ..self.clone() }
     }
 
-    /// Returns whether the signature is one that the owner of the key may have handed to somebody else.
+    /// Returns whether the request uses a presigned URL or a signed form. The owner of the access key may have handed
+    /// either to somebody else.
     pub(crate) fn is_presigned(&self) -> bool {
         self.circumstances.signature.as_ref().is_some_and(|facts| facts.scheme.is_presigned())
     }
@@ -116,7 +118,8 @@ impl Exchange {
         account.map_or_else(|| CanonicalId { digits: NOBODY.to_owned() }, |(id, _)| id.clone())
     }
 
-    /// Requires a right that depends on the request's document, such as the right to tag the new bucket.
+    /// Requires a further right for `CreateBucket` that depends on the request's body, such as the right to tag the new
+    /// bucket.
     ///
     /// # Errors
     /// `AccessDenied`
@@ -124,7 +127,8 @@ impl Exchange {
         rule_on_account(self, action, Resource::NewBucket(BucketRef { namespace: self.namespace.as_str(), name }))
     }
 
-    /// Looks up the current state of a bucket that the caller owns. Needs no rights: the request itself was authorised.
+    /// Looks up the current state of a bucket that the caller owns. Checks no rights, because the request was
+    /// authorised before.
     ///
     /// # Errors
     /// `NoSuchBucket`; `BucketAlreadyExists` if the bucket belongs to another account by now.

@@ -1,9 +1,9 @@
 //! `POST /bucket` with an HTML form: an upload from a web page.
 //!
 //! # Invariants
-//! The sender is authenticated by the form's fields, and authorised for the object key that they specify. The fields
-//! are therefore read first, up to a size limit; the file is read only after authorisation. The object is stored under
-//! exactly the key that was authorised.
+//! The form's fields contain the signature and the object key, so authentication and authorisation both need them. The
+//! fields are therefore read first, up to a size limit; the file is read only after authorisation. The object is stored
+//! under exactly the key that was authorised.
 
 use std::sync::Arc;
 
@@ -96,7 +96,8 @@ fn refuse_signed_head(gateway: &Gateway, head: &RequestHead<'_>) -> Result<(), S
     Ok(())
 }
 
-/// Returns the form's policy, after checking that it allows all fields. Its signature was verified before.
+/// Returns the form's policy, after checking that it allows all fields. The policy's signature was verified before, by
+/// `authenticate_form`.
 fn policy_of(gateway: &Gateway, post: &PostObject, fields: &FormFields) -> Result<Option<PostPolicy>, S3Error> {
     let Some(text) = fields.get("policy") else { return Ok(None) };
     let policy = PostPolicy::parse(text)?;

@@ -22,8 +22,8 @@ pub(super) struct FormFile<'b> {
 }
 
 impl<'b> FormFile<'b> {
-    /// Reads the fields of a form, and only as much of the file as arrives with them. Their memory is reserved in
-    /// `room`.
+    /// Reads the fields of a form. Bytes of the file that arrive together with the last field are kept for `poll_next`.
+    /// Reserves the memory for the fields in `room`.
     ///
     /// # Errors
     /// Any error from reading or parsing the form; `SlowDown` if the memory budget is used up.

@@ -27,15 +27,16 @@ const REFUSAL: &str = "This server is Cairn. Of MinIO's admin commands it answer
 pub enum MinioPage {
     Live,
     Ready,
-    /// Whether the cluster takes writes.
+    /// The health check that asks whether the cluster accepts writes.
     Cluster,
-    /// Whether this process may stop now.
+    /// The health check that asks whether this process may be stopped now.
     Maintenance,
     /// The answer to `mc admin info`. Only administrators get it.
     Info,
 }
 
-/// Builds the pages, which need knowledge of the whole process and cluster.
+/// Builds the answer for a `MinioPage`. Implemented outside the gateway, because the answers need knowledge of the
+/// whole process and cluster.
 #[async_trait]
 pub trait MinioPages: Send + Sync + 'static {
     async fn page(&self, page: MinioPage) -> Response<Bytes>;
@@ -118,7 +119,8 @@ fn health_check(path: &str, head: &RequestHead<'_>) -> Option<MinioPage> {
     if is_signed || !matches!(*head.method, Method::GET | Method::HEAD) {
         return None;
     }
-    // As on the admin port, a misspelt value must not turn the question into an easier one.
+    // Every value except `false` selects the maintenance check, as on the admin port. Otherwise a typo would select the
+    // weaker cluster check, and a script could stop a node that is still needed.
     let is_maintenance = |pair: &str| pair.starts_with("maintenance") && pair != "maintenance=false";
     match path {
         "health/live" => Some(MinioPage::Live),

@@ -1,7 +1,7 @@
 //! The steps from a request to its answer: parse, authenticate, authorise, call the handler, send the answer.
 //!
-//! `serve` holds the whole sequence, `dispatch` the part between authentication and handler, and `authorised_bucket`
-//! the decisions about a bucket and its objects.
+//! `serve` has the whole sequence. `dispatch` has the steps from authentication to the handler. `authorised_bucket`
+//! decides about access to a bucket and its objects.
 //!
 //! # Invariants
 //! X1: errors become S3 errors in one place, at the end. An unauthenticated caller learns nothing about the resource
@@ -9,8 +9,8 @@
 //!
 //! A body is read only after the request is authorised. There are two exceptions. The fields of a posted form are read
 //! first, because they identify the sender. Three small documents (tags, retention, legal hold) are read first, because
-//! policy conditions can test their values. An anonymous caller's document is read only if the request would be allowed
-//! without those values. The request is then authorised again with the values.
+//! policy conditions can test their values. For these documents, an anonymous request is authorised twice: without the
+//! values before the document is read, and with the values afterwards.
 //!
 //! X5: neither signatures nor secrets are logged.
 

@@ -39,12 +39,12 @@ enum Source<'b> {
 pub(crate) struct BodyChecks {
     pub(crate) content_md5: Option<ContentMd5>,
     pub(crate) checksum: Option<BodyChecksum>,
-    /// The checksum algorithm that the object or upload requires. It is computed if the client does not send such a
-    /// checksum.
+    /// The checksum algorithm that the object or upload requires. If the client sends no checksum with this algorithm,
+    /// the gateway computes one.
     pub(crate) required_algorithm: Option<ChecksumAlgorithm>,
 }
 
-/// A body that is stored durably, complete, and matches its checksums. It is not visible to readers yet.
+/// A complete body that is stored durably and matches its checksums. It is not visible to readers yet.
 pub(crate) struct StagedBody {
     pub(crate) staged: Staged,
     /// The checksum that the client sent, verified.
@@ -60,8 +60,9 @@ impl<'b> Payload<'b> {
         Self(Source::File(file))
     }
 
-    /// Returns the decoded bytes as a fused stream. They must not be trusted until the stream has ended: its last item
-    /// is an error if the body does not match its signature or `checksum`.
+    /// Returns the decoded bytes as a stream, which may safely be polled again after its end. The bytes must not be
+    /// trusted until the stream has ended: its last item is an error if the body does not match its signature or
+    /// `checksum`.
     pub(crate) fn into_stream(
         self,
         checksum: Option<BodyChecksum>,
@@ -105,7 +106,7 @@ impl<'b> Payload<'b> {
 
 impl<'b> Source<'b> {
     /// Returns the stream of bytes and the plan for decoding it. The decoder only verifies checksums that the client
-    /// sent; the data path computes the others.
+    /// sent; `cairn-objects` computes the others while it stores the bytes.
     fn begin(self, sent: Option<BodyChecksum>) -> Result<(Incoming<'b>, PayloadPlan), S3Error> {
         match self {
             Self::Body { body, headers, proof } => {

@@ -60,7 +60,8 @@ impl Severity {
 pub(crate) struct RefusalLog {
     refused: Mutex<Window>,
     failed: Mutex<Window>,
-    /// For the admin port. A flood on one port must not hide refusals on the other.
+    /// The rate limiter for refusals on the admin port. It is separate, so that a flood on the S3 port cannot hide
+    /// them, or the other way round.
     administrative: Mutex<Window>,
     connections: Mutex<Window>,
 }
@@ -68,7 +69,7 @@ pub(crate) struct RefusalLog {
 impl RefusalLog {
     /// Logs a connection that failed before its first request, unless the line would exceed the limit.
     pub(crate) fn log_connection(&self, now: Instant, from: IpAddr, error: &io::Error) {
-        // Load balancers check a port by connecting and leaving.
+        // Do not log these errors: load balancers cause them when they check a port by connecting and disconnecting.
         if matches!(error.kind(), io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset) {
             return;
         }

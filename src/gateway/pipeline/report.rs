@@ -1,6 +1,8 @@
-//! Follows a request until the last byte of its answer, and reports it to the metrics, the access log and its trace.
+//! Tracks a request until the last byte of its answer. Then reports the request to the metrics, the access log and the
+//! trace.
 //!
-//! A report ends when it is dropped. So every request is reported exactly once, also if its client disconnects.
+//! This happens when the `Report` is dropped. So every request is reported exactly once, even if its client
+//! disconnects.
 
 use std::pin::Pin;
 use std::sync::{Arc, OnceLock};
@@ -31,7 +33,7 @@ pub(super) struct Report {
     began: Instant,
     in_flight: InFlight,
     progress: Progress,
-    /// `None` unless the request is logged or traced.
+    /// The data for the access log and the trace. `None` if the request is neither logged nor traced.
     details: Option<Box<Details>>,
 }
 
@@ -55,18 +57,20 @@ struct Details {
     notes: Arc<Notes>,
 }
 
-/// Facts that later steps of the pipeline learn. They find the notes in the extensions of the request.
+/// Facts for the report that only later steps of the pipeline learn. Those steps get this value from the
+/// `http::Extensions` of the request and fill it in.
 #[derive(Default)]
 pub(super) struct Notes {
     pub(super) resolved: OnceLock<ResolvedCaller>,
-    /// A posted form names its key in the body.
+    /// The object key. For a form upload it is set later, because it is in the body.
     pub(super) key: OnceLock<ObjectKey>,
-    /// A slow operation can fail after status 200 was sent.
+    /// The error with which the request failed. The status alone is not enough: a slow operation can fail after status
+    /// 200 was sent.
     pub(super) error: OnceLock<S3ErrorCode>,
 }
 
 impl Notes {
-    /// Returns `None` unless the request is logged or traced.
+    /// Returns the notes of a request, or `None` if the request is neither logged nor traced.
     pub(super) fn of(parts: &Parts) -> Option<&Self> {
         parts.extensions.get::<Arc<Self>>().map(Arc::as_ref)
     }
@@ -97,7 +101,7 @@ impl Report {
         self.details.as_ref()?.span.id()
     }
 
-    /// Notes that the answer is ready. The returned body carries the report to its end.
+    /// Notes that the answer is ready. The returned body owns the report, which ends when the body is dropped.
     pub(super) fn answered(mut self, status: StatusCode, received_bytes: u64, body: ResponseBody) -> ReportedBody {
         let took = self.clock.now() - self.began;
         self.in_flight.answered(status, took, received_bytes);

@@ -1,4 +1,4 @@
-//! The ids that every answer carries: `x-amz-request-id` and `x-amz-id-2`.
+//! The ids in every answer: the headers `x-amz-request-id` and `x-amz-id-2`.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 

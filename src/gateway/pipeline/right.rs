@@ -16,24 +16,24 @@ pub(crate) enum RightTarget {
     /// The caller's own account, or a new bucket in it.
     Account,
     Bucket,
-    /// The listing of the bucket's keys with this prefix.
+    /// The listing of the bucket's keys that begin with the given prefix.
     Listing(ObjectKey),
     /// A version of an object, or the latest version if the id is `None`. The object may not exist; if it does, its ACL
     /// or tags may matter.
     Object(ObjectKey, Option<VersionId>),
     /// The object that this request creates.
     NewObject(ObjectKey),
-    /// A multipart upload. It has no id while it is being created.
+    /// A multipart upload. The id is `None` for the request that creates the upload.
     Upload(ObjectKey, Option<UploadId>),
 }
 
-/// When the decision about an object is made, if it depends on the object's ACL or tags.
+/// Says when access to an object is decided, if the decision depends on the object's ACL or tags.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum ObjectCheck {
-    /// The object is read for the decision before the handler runs.
+    /// The pipeline reads the object and decides before the handler runs.
     BeforeHandler,
-    /// The handler reads the object anyway and passes the version on. So the decision is about the version that is
-    /// served.
+    /// The handler has to read the object anyway, and passes that version to `AuthorisedBucket::admit`. So the decision
+    /// is about exactly the version that is served.
     ByHandler,
 }
 

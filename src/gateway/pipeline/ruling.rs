@@ -22,7 +22,7 @@ pub(super) enum TargetState {
     /// The object or upload does not exist.
     Absent,
     Object(ObjectAccess),
-    /// An upload with its initiator.
+    /// A multipart upload, with the id of the account that started it.
     Upload(CanonicalId),
 }
 
@@ -52,7 +52,8 @@ impl TargetState {
         Ok(Self::Object(ObjectAccess { order: version.order, owner: meta.owner.clone(), acl, tags: meta.tags.clone() }))
     }
 
-    /// Returns an imaginary object whose ACL admits everybody.
+    /// Returns an imaginary object whose ACL gives everybody full control. It is used to ask whether any ACL could have
+    /// allowed access to an object that does not exist.
     pub(super) fn open_to_all(owner: &CanonicalId) -> Self {
         let grant = Grant::to_group(Group::AllUsers, Permission::FullControl);
         let acl = Acl::new(vec![grant]).expect("one grant is not too many");
@@ -60,8 +61,8 @@ impl TargetState {
         Self::Object(ObjectAccess { order, owner, acl: Some(acl), tags: Vec::new() })
     }
 
-    /// Returns the `VersionOrder` that identifies the object's version. Without an object, returns the default value,
-    /// which matches no real version.
+    /// Returns the `VersionOrder` that identifies the object's version. For any state other than `Object`, returns the
+    /// default value, which matches no real version.
     pub(super) fn order(&self) -> VersionOrder {
         match self {
             Self::Object(object) => object.order,
@@ -86,7 +87,7 @@ impl TargetState {
     }
 }
 
-/// Decides one right on a bucket or on something in it.
+/// Decides whether the caller has `right`, which applies to `bucket` or to something in it.
 pub(super) fn rule(exchange: &Exchange, bucket: &Bucket, right: &Right, known: &TargetState) -> Decision {
     let access = &bucket.access;
     if bucket.fault.is_some() && !is_repair(exchange, bucket, right.action) {
@@ -125,7 +126,7 @@ pub(super) fn rule(exchange: &Exchange, bucket: &Bucket, right: &Right, known: &
     ask(exchange, right.action, resource, &context)
 }
 
-/// Decides an action on the caller's own account or on a new bucket in it.
+/// Checks that the caller may perform `action` on the caller's own account, or on a new bucket in that account.
 ///
 /// # Errors
 /// `AccessDenied`

@@ -33,7 +33,7 @@ const HOST_ID: HeaderName = HeaderName::from_static("x-amz-id-2");
 const SERVER_NAME: HeaderValue = HeaderValue::from_static("Cairn");
 const CLOSE: HeaderValue = HeaderValue::from_static("close");
 
-/// Stands for the operation of a request that cannot be parsed.
+/// The operation name that logs and metrics show for a request that cannot be parsed.
 const UNKNOWN: &str = "Unknown";
 
 /// Answers one request. Errors of all later steps arrive here and become S3 error documents.
@@ -48,7 +48,8 @@ pub(crate) async fn answer(
     let mut body = RequestBody::new(incoming, parts.extensions.remove::<UnauthenticatedSender>());
     let request_id = gateway.request_ids().next();
     if let Some(error) = link.refusal(number) {
-        // The gate refused the head. hyper saw a harmless substitute, so `parts` says nothing about the real request.
+        // The filter in front of hyper (`http1/gate.rs`) refused the request line or the headers, and gave hyper a
+        // harmless substitute. So `parts` says nothing about the real request.
         let report = Report::begin(&gateway, &mut parts, client, request_id, UNKNOWN);
         let (head, operation, caller) = (None, None, None);
         log_refusal(
@@ -86,7 +87,7 @@ pub(crate) async fn answer(
     let unreported = OnceLock::new();
     let resolved = Notes::of(&parts).map_or(&unreported, |notes| &notes.resolved);
     let served = {
-        // Pinned here, so that the wrappers do not copy this large future.
+        // Pinned here, so that the tracing wrappers on the next line do not copy this large future.
         let serving = pin!(serve(&gateway, &parts, client, &mut body, parsed, (request_id, resolved)));
         trace::within(report.span(), serving).instrument(span).await
     };
@@ -138,7 +139,9 @@ enum Ending {
 impl Ending {
     fn of(link: &Link, number: u64, body: &RequestBody) -> Self {
         if !body.is_finished() {
-            // The client may still be sending the body.
+            // The client may still be sending the body, so the connection cannot be reused. Read and discard its input
+            // for a while before closing, or the client could lose the answer. Skip this if the connection must close
+            // at once to make room for another.
             if !body.makes_room() {
                 link.linger();
             }

@@ -1,5 +1,5 @@
-//! Answers of slow operations, such as large copies. They send spaces until the result is known, so that the client
-//! does not time out.
+//! Answers of slow operations, such as large copies. The gateway sends space characters in the body until the result is
+//! known, so that the client does not time out.
 //!
 //! # Invariants
 //! An error within [`KEEP_ALIVE_AFTER`] is sent with its proper HTTP status. After that, status 200 has already been
@@ -28,7 +28,7 @@ use crate::limits::{KEEP_ALIVE_AFTER, KEEP_ALIVE_EVERY};
 type Work = Pin<Box<dyn Future<Output = Result<Response, S3Error>> + Send>>;
 
 /// Waits for `work` and returns its answer. If this takes long, returns a 200 answer whose body sends spaces until
-/// `work` is done. The work is dropped if the client disconnects, and must tolerate this.
+/// `work` is done. If the client disconnects, `work` is dropped, so it must be safe to cancel.
 pub(crate) async fn answer_slowly(
     exchange: &Exchange,
     work: impl Future<Output = Result<Response, S3Error>> + Send + 'static,
@@ -50,7 +50,7 @@ pub(crate) async fn answer_slowly(
 
 /// The progress of a slow answer.
 enum Rest {
-    /// Only the head was sent.
+    /// Only the status and the headers were sent.
     Begins(Work, Clock),
     /// The XML declaration was sent.
     Waits(Work, Clock),
@@ -73,7 +73,7 @@ async fn step(rest: Rest, exchange: Arc<Exchange>) -> Option<(Result<Bytes, Body
     }
 }
 
-/// Logs an error that came after the answer had begun. Earlier errors are logged in `serve.rs`.
+/// Logs an error that occurred after status 200 was sent. Earlier errors are logged in `serve.rs`.
 fn log_late_refusal(exchange: &Exchange, error: &S3Error) {
     let circumstances = &exchange.circumstances;
     if let Some(notes) = Notes::of(&circumstances.parts) {

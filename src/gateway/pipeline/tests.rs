@@ -1,4 +1,4 @@
-//! Sends whole requests to a gateway whose fake root shard counts its queries.
+//! Sends complete HTTP requests to a gateway. Its root shard is a fake that counts the bucket lookups.
 
 use std::future::pending;
 use std::net::{IpAddr, Ipv4Addr};

@@ -89,8 +89,8 @@ fn a_damaged_flush_header_before_the_last_flush_is_reported() {
             disk.flip_bit("log/0000000000000001.journal", *start + 9, 0).expect("the file is there");
             let (damage, whole) = look(&disk).await;
             assert_eq!(whole, 3);
-            // A damaged header of the very last flush looks like a torn end. Only the owner of the data can notice the
-            // loss.
+            // A damaged header of the very last flush looks like a write that a crash interrupted. So the journal
+            // reports no damage, and only its user can notice the loss.
             assert_eq!(damage.is_empty(), index == 3, "{damage:?}");
         }
     });
@@ -262,8 +262,8 @@ fn an_unreadable_sector_is_damage_and_the_rest_is_read() {
             (FileId(1), 0, vec![Damage::FileHeader(FileId(1))], 4),
             (newest, 0, vec![Damage::FileHeader(newest)], 1),
             (newest, first, flushes(first..second), 4),
-            // Unreadable bytes at the end of the file, or in a part of its last flush, must not be taken for a torn
-            // end.
+            // Unreadable bytes at the end of the file, or in a part of its last flush, must be reported as damage. They
+            // must not be mistaken for an interrupted write.
             (newest, last, flushes(last..len), 4),
             (newest, last + 4_096, flushes(last..last + 8_192), 4),
         ];

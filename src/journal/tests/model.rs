@@ -1,7 +1,9 @@
-//! Crashes a journal at every disk operation, with every subset of the unsynced writes.
+//! Cuts the power of a journal's disk at every disk operation, and tries every subset of the unsynced writes as the
+//! ones that survive.
 //!
-//! S1: the recovered records are a prefix of the appended ones. The prefix consists of whole appends and contains all
-//! acknowledged ones. S3: recovery itself is crashed, then repeated. S6: a crash alone is never reported as damage.
+//! The tests check three invariants of `docs/architecture.md`. S1: the recovered records are a prefix of the appended
+//! ones. The prefix consists of complete appends and contains all acknowledged ones. S3: a recovery that crashes can be
+//! repeated. S6: a crash alone is never reported as damage.
 
 use std::sync::Arc;
 
@@ -30,7 +32,7 @@ struct Seen {
     appends: Vec<usize>,
     /// Number of acknowledged appends.
     acknowledged: usize,
-    /// Records up to this one may have been released.
+    /// The number of the last record that may have been released. Records are numbered from 1.
     released: u64,
     places: Vec<Place>,
 }
@@ -143,7 +145,8 @@ fn check(seen: &Seen, found: &[u64]) {
     assert!(whole >= seen.acknowledged, "{whole} appends recovered, but {} acknowledged", seen.acknowledged);
 }
 
-/// Starts recovery of a crashed disk, crashes it again, recovers fully, then appends a record.
+/// Starts recovery of a crashed disk and crashes it again during that recovery. Then recovers fully, checks the
+/// records, and appends one more.
 async fn recover(disk: &SimDisk, context: &Context, seen: &Seen, random: &mut Random) {
     let cut = disk.steps() + 1 + random.below(5);
     disk.cut_power_at_step(cut);
@@ -162,7 +165,8 @@ async fn recover(disk: &SimDisk, context: &Context, seen: &Seen, random: &mut Ra
     assert_eq!(again.split_last().expect("not empty"), (&next, &found[..]), "recovery is idempotent");
 }
 
-/// Crashes at every disk operation, with every subset of the unsynced writes.
+/// Crashes at every disk operation, with every subset of the unsynced writes, or with random subsets if there are too
+/// many. Returns the number of crashes.
 async fn crash_everywhere(context: &Context, script: &[Op], seed: u64) -> u64 {
     let mut random = Random::new(seed);
     let whole = SimDisk::new("disk", seed);
@@ -195,8 +199,8 @@ async fn crash_everywhere(context: &Context, script: &[Op], seed: u64) -> u64 {
     crashes
 }
 
-/// Kills the process after every disk operation (which loses nothing), recovers, then cuts the power. Every record that
-/// was visible after recovery must survive the power cut.
+/// Kills the process after each disk operation in turn. A kill loses no writes, because they stay in the page cache.
+/// Then recovers and cuts the power. Every record that was visible after recovery must survive the power cut.
 async fn kill_everywhere(context: &Context, script: &[Op], seed: u64) {
     let whole = SimDisk::new("disk", seed);
     play(&whole, context, script).await;

@@ -11,8 +11,8 @@ use crate::client::{MetadataClient, Route};
 use crate::error::MetadataError;
 use crate::session::WriterSession;
 
-/// Sets or removes a sub-resource of a bucket. Returns once every shard of the bucket refuses commands that were
-/// decided under the old configuration.
+/// Sets or removes a sub-resource of a bucket, such as its policy. Returns once every shard of the bucket has the new
+/// configuration version. From then on, the shards refuse commands that are based on the old configuration.
 pub async fn set_bucket_document(
     session: &WriterSession,
     change: SetBucketDocument,
@@ -34,8 +34,10 @@ pub async fn record_configuration(
     record(session, lookup, deadline).await
 }
 
-/// Records a configuration version in every shard of the bucket. Shards eventually forget deleted buckets, so they
-/// refuse a lookup that is old enough to predate a forgotten deletion. In that case the bucket is looked up again.
+/// Records a configuration version in every shard of the bucket.
+///
+/// Shards eventually forget deleted buckets. If `lookup` is older than a deletion that a shard has forgotten, the shard
+/// cannot tell whether this bucket still exists, and refuses. This function then looks the bucket up again and retries.
 pub(super) async fn record(
     session: &WriterSession,
     mut lookup: BucketLookup,

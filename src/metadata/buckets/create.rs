@@ -16,14 +16,14 @@ use crate::session::WriterSession;
 #[derive(Clone, Debug)]
 pub struct NewBucket {
     pub name: BucketName,
-    /// Namespace of the name. Empty for the namespace that all accounts share.
+    /// The namespace in which the name is unique. Empty for the namespace that all accounts share.
     pub namespace: String,
     pub owner: CanonicalId,
     /// Region that the creator asked for.
     pub region: String,
     /// Settings that apply to writes.
     pub settings: BucketSettings,
-    /// Sub-resources that the bucket starts with.
+    /// Sub-resources that the bucket starts with, such as its tags. Each is a name and an encoded document.
     pub documents: Vec<(String, Bytes)>,
 }
 

@@ -11,9 +11,11 @@ use crate::client::Route;
 use crate::error::MetadataError;
 use crate::session::WriterSession;
 
-/// Deletes an empty bucket, in three steps: the root shard marks the bucket as being deleted, every shard seals it, the
-/// root shard removes it. If a shard still holds a version or a delete marker, the bucket is opened again and the call
-/// fails with `BucketNotEmpty`. If the caller crashes, the root's leader completes the deletion or opens the bucket
+/// Deletes an empty bucket. First, the root shard marks the bucket as being deleted. Then every shard of the bucket
+/// seals it, which means that the shard accepts no more writes to the bucket. Last, the root shard removes the bucket.
+///
+/// If a shard still holds a version or a delete marker, the bucket is opened again and the call fails with
+/// `BucketNotEmpty`. If the caller crashes, the leader of the root shard completes the deletion or opens the bucket
 /// again.
 pub async fn delete_bucket(session: &WriterSession, bucket: BucketId, deadline: Instant) -> Result<(), MetadataError> {
     delete_with(Submitter::Session(session), bucket, deadline).await
@@ -32,8 +34,8 @@ pub(crate) async fn delete_with(
                 reopen(submitter, bucket, deadline).await?;
                 return Err(MetadataError::Refused(refusal));
             }
-            // Our lookup is too old: the shard can no longer tell whether the bucket was deleted since. Look it up
-            // again.
+            // The reply of the root shard is too old: the data shard can no longer tell whether the bucket was deleted
+            // since then. Start again, to get a newer reply.
             Err(MetadataError::Refused(Refusal::LookupTooOld(_))) => {}
             Err(error) => return Err(error),
         }

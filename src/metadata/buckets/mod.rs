@@ -7,8 +7,8 @@
 //!
 //! # Crash
 //! Every step may be repeated. A caller may crash while it creates or changes a bucket. The work is then completed by
-//! the next caller that finds a shard without the new configuration ([`record_configuration`]). The root's leader
-//! completes deletions.
+//! the next caller that finds a shard without the new configuration ([`record_configuration`]). The leader of the root
+//! shard completes interrupted deletions.
 
 mod configure;
 mod create;
@@ -27,15 +27,15 @@ pub(crate) use submitter::Submitter;
 
 use crate::error::MetadataError;
 
-/// A bucket's configuration version, as the root shard had it at a log index.
+/// A bucket's id and configuration version, as read from the root shard.
 #[derive(Clone, Copy)]
 struct BucketLookup {
     scope: BucketScope,
-    /// Index in the log of the root shard.
+    /// The log index of the root shard at the time when `scope` was read.
     at: LogIndex,
 }
 
-/// Reads the bucket from the reply to a command of the root shard.
+/// Extracts the bucket's id and configuration version from a reply of the root shard.
 fn lookup_of_reply(reply: Reply) -> Result<BucketLookup, MetadataError> {
     match reply {
         Reply::BucketChanged(BucketChanged { bucket, config_version, at, .. }) => {

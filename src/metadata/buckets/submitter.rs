@@ -13,7 +13,7 @@ use crate::session::WriterSession;
 pub(crate) enum Submitter<'a> {
     /// A gateway's session: every command takes effect at most once.
     Session(&'a WriterSession),
-    /// The root's leader, without a session: it may only send commands that are safe to repeat.
+    /// The leader of the root shard. It has no session, so it may only send commands that are safe to repeat.
     Internal(&'a MetadataClient),
 }
 

@@ -33,8 +33,8 @@ impl Attempts {
         self.begun
     }
 
-    /// Returns the deadline of the next attempt. `search_end` is set while the leader is lost, and says when to stop
-    /// looking for a new one.
+    /// Returns the deadline of the next attempt. `search_end` is the time at which to stop looking for a new leader. It
+    /// is `None` unless the shard has lost its leader.
     pub(super) fn attempt_deadline(&self, now: Instant, search_end: Option<Instant>) -> Instant {
         let timeout = if search_end.is_some() { SEARCH_TIMEOUT } else { ATTEMPT_TIMEOUT };
         self.end(search_end).min(now + timeout)
@@ -63,8 +63,8 @@ impl Attempts {
         search_end.map_or(self.deadline, |end| end.min(self.deadline))
     }
 
-    /// Returns the pause before the next attempt. The first redirects to a new leader are followed at once. Other
-    /// pauses grow each time, and they are random so that callers do not all retry at the same time.
+    /// Returns the pause before the next attempt. There is no pause if the first or second attempt was redirected to a
+    /// new leader. Other pauses grow each time, and they are random so that callers do not all retry at the same time.
     fn next_pause(&mut self, error: &ServiceError, entropy: &Entropy) -> Duration {
         if self.count <= 2 && matches!(error, ServiceError::NotLeader { hint: Some(_) }) {
             return Duration::ZERO;

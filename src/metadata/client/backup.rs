@@ -1,9 +1,10 @@
-//! Copies all shards while they serve (docs/formats/backup.md).
+//! Makes a backup of all shards while they keep serving requests (docs/formats/backup.md).
 //!
 //! # Invariants
-//! Each shard is copied from one view, which has every command that was acknowledged before the backup began. The view
-//! of the root shard is the last one. So it has every placement group, key and bucket that the other views refer to,
-//! unless one was deleted in between. If a bucket was deleted, all views are taken again.
+//! Each shard is copied from one *view*: a frozen state of its rows, which includes every command that was acknowledged
+//! before the backup began. The view of the root shard is taken last. So it has every placement group, encryption key
+//! and bucket that the other views refer to, unless one was deleted in between. If a bucket was deleted, all views are
+//! taken again.
 
 use std::sync::Arc;
 
@@ -20,7 +21,7 @@ use crate::service::{ExportAnswer, ExportCall, ExportStep, MetadataService, Noth
 record! {
     /// The first block of a backup.
     pub struct BackupHeader {
-        /// A random number.
+        /// A random number that identifies this backup.
         1 => pub id: u64,
         2 => pub cluster: ClusterId,
         /// The backup has every change that was acknowledged before this time.
@@ -43,10 +44,10 @@ record! {
 record! {
     /// Some rows of one shard.
     pub struct BackupPiece {
-        /// The id in the header.
+        /// The `id` from the `BackupHeader` of this backup.
         1 => pub backup: u64,
         2 => pub shard: ShardId,
-        /// Counts the pieces of the shard, from 0.
+        /// The number of this piece within its shard, counted from 0.
         3 => pub number: u64,
         4 => pub rows: Vec<RowRecord>,
         /// Whether this is the last piece of the shard.

@@ -17,16 +17,17 @@ pub(super) struct Leaders(Mutex<BTreeMap<ShardId, LeaderState>>);
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
 struct LeaderState {
     leader: Option<NodeId>,
-    /// Whether a leader has ever answered. Before that the cluster may still be starting, and callers wait until their
-    /// deadline.
+    /// Whether a leader of this shard has ever answered. Until then the cluster may still be starting, so callers keep
+    /// trying until their deadline.
     was_led: bool,
     lost: Option<LeaderLoss>,
-    /// Start of the first failed attempt since a leader last answered. Unlike `lost`, it outlasts pauses between calls.
+    /// Start of the first failed attempt since a leader last answered. Unlike `lost`, this time is not reset after a
+    /// long pause between calls.
     failing_since: Option<Instant>,
     /// The last member that failed. It may hang, so it is not asked twice in a row.
     failed: Option<NodeId>,
-    /// Number of failed attempts since a leader last answered. The next call continues with the next member, so that
-    /// one hanging member does not use up the time of every call.
+    /// Number of failed attempts since a leader last answered. It selects the member to ask next. So a new call
+    /// continues where the last one stopped, and one hanging member does not use up the time of every call.
     asked: usize,
 }
 
@@ -40,7 +41,8 @@ struct LeaderLoss {
 }
 
 impl LeaderState {
-    /// Returns the start of the first failed attempt, if calls kept failing until shortly before `now`.
+    /// Returns the start of the first failed attempt. Returns `None` unless the last failed attempt began at most
+    /// `LEADERLESS_MAX` before `now`.
     fn lost_since(&self, now: Instant) -> Option<Instant> {
         self.lost.filter(|lost| now <= lost.last + LEADERLESS_MAX).map(|lost| lost.first)
     }
@@ -96,8 +98,8 @@ impl Leaders {
         state.failing_since.zip(state.lost).is_some_and(|(since, lost)| lost.last >= since + LEADERLESS_MAX)
     }
 
-    /// Returns the time until which a call looks for a lost leader; `None` if there is a leader, or if the cluster may
-    /// still be starting. The cluster has started if this shard or another one had a leader and has lost it.
+    /// Returns the time until which a call looks for a lost leader. Returns `None` if there is a leader, or if the
+    /// cluster may still be starting. The cluster counts as started if any shard had a leader and has recently lost it.
     pub(super) fn search_end(&self, shard: ShardId, attempts: &Attempts) -> Option<Instant> {
         let leaders = self.0.lock();
         let lost = leaders.get(&shard)?.lost?;

@@ -1,8 +1,8 @@
 //! Client of the catalog: finds the member that leads a shard, and repeats a call until a member answers.
 //!
 //! # Invariants
-//! E1: a command keeps its number in every attempt. E4: when a shard answers that a key belongs to another shard, the
-//! client looks the shard map up again.
+//! E1: a command keeps its request number in every attempt, so the shard applies it at most once. E4: when a shard
+//! answers that a key belongs to another shard, the client looks the shard map up again.
 //!
 //! # Cancel safety
 //! Dropping a call loses its answer; the command may still take effect.
@@ -46,7 +46,7 @@ struct State {
     map: Mutex<Option<Arc<ShardMap>>>,
 }
 
-/// The answer of a member.
+/// The answer of a member, and what is known about the earlier attempts of the call.
 struct CallOutcome<T> {
     value: T,
     /// Whether an earlier attempt without an answer may have taken effect.
@@ -101,8 +101,10 @@ impl MetadataClient {
         }
     }
 
-    /// Proposes a command to one shard, and retries until the shard replies. A shard forgets the replies of a fenced
-    /// session. So if one attempt goes unanswered and a retry finds the session fenced, the outcome is unknown.
+    /// Proposes a command to one shard, and retries until the shard replies.
+    ///
+    /// A shard normally answers a retry with its stored reply, but it forgets the replies of a fenced session. So if
+    /// one attempt gets no answer and a retry finds the session fenced, the result is `MetadataError::Unknown`.
     pub(crate) async fn submit_to(
         &self,
         shard: ShardId,
@@ -138,8 +140,8 @@ impl MetadataClient {
         self.call(ShardId::ROOT, deadline, ask).await.map(|outcome| outcome.value).map_err(nothing_happened)
     }
 
-    /// Sends a storage node's report to the root's leader; returns the work assigned to the node. Overlong lists in the
-    /// report are truncated.
+    /// Sends a storage node's report to the leader of the root shard, and returns the work assigned to the node. Lists
+    /// in the report that exceed their limits are truncated.
     pub async fn report(&self, mut call: ReportCall, deadline: Instant) -> Result<ReportAnswer, MetadataError> {
         call.shorten();
         let report = |service: Arc<dyn MetadataService>, until| {
@@ -174,7 +176,8 @@ impl MetadataClient {
         }
     }
 
-    /// Returns whether the cluster was restored from a backup, and must delete nothing until an administrator agrees.
+    /// Returns whether the cluster was restored from a backup and an administrator has not yet confirmed the restore.
+    /// Until then the cluster must delete nothing.
     pub async fn has_unfinished_restore(&self, deadline: Instant) -> Result<bool, MetadataError> {
         Ok(self.cluster_row(deadline).await?.is_some_and(|row| row.unfinished_restore().is_some()))
     }
@@ -297,7 +300,8 @@ impl MetadataClient {
         }
     }
 
-    /// Returns the nodes that may lead `shard`: first its members on the map, then all others, because members move.
+    /// Returns the nodes that may lead `shard`. Its members according to the shard map come first. All other nodes
+    /// follow, because a member may have moved since the map was read.
     fn candidates(&self, shard: ShardId) -> Vec<NodeId> {
         let known = self.0.map.lock().clone();
         let members = known.as_ref().and_then(|map| map.members(shard)).unwrap_or_default();

@@ -18,7 +18,7 @@ impl<'a> Route<'a> {
         Self::Key(scope.bucket, scope.key.as_bytes())
     }
 
-    /// Returns the route to the run row at `label`.
+    /// Returns the route to the shard that holds the run row named by `label`.
     pub fn of_label(label: &'a Label) -> Self {
         Self::Key(label.bucket, label.key.as_bytes())
     }

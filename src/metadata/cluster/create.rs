@@ -1,7 +1,8 @@
 //! Creates a cluster. This happens only on request, never automatically.
 //!
 //! # Crash
-//! After a crash, call again with the same [`NewCluster`] to complete the work. A node of another cluster refuses.
+//! After a crash, call again with the same [`NewCluster`] to complete the work. A node that already belongs to another
+//! cluster refuses to join.
 
 use std::collections::BTreeSet;
 
@@ -32,10 +33,10 @@ pub struct Founder {
 
 #[derive(Clone, Debug)]
 pub struct NewCluster {
-    /// Cluster id, region, and the first account with its key.
+    /// The cluster id, the region, and the first account with its access key.
     pub init: InitCluster,
-    /// The first metadata nodes. The three with the lowest ids become the initial voters of all shards. The root's
-    /// leader later spreads the shards over the other nodes.
+    /// The first metadata nodes. The three with the lowest ids become the initial voters of all shards. The leader of
+    /// the root shard later spreads the shards over the other nodes.
     pub founders: Vec<Founder>,
     /// Number of data shards; see [`crate::limits::DATA_SHARDS`].
     pub data_shards: u32,
@@ -67,8 +68,8 @@ impl HasKind for CreateClusterError {
     }
 }
 
-/// Creates a cluster: invites the founders, writes the first rows and sets the shard map. The client's directory
-/// must list every founder under its new id.
+/// Creates a cluster: asks the founders to join, writes the first rows and sets the shard map. `client.directory()`
+/// must list every founder under the id in `Founder::node`.
 pub async fn create_cluster(
     client: &MetadataClient,
     new: NewCluster,

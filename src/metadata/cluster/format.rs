@@ -1,7 +1,8 @@
 //! Reads and raises the format numbers of the shards.
 //!
 //! # Crash
-//! Every step may be repeated. The root shard is raised last, so every data shard has reached its number.
+//! Every step may be repeated. The root shard is raised last. So if the root shard has a format number, every data
+//! shard has reached that number too.
 
 use cairn_catalog::command::CommandBody;
 use cairn_catalog::query::{Answer, Query};

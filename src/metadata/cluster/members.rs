@@ -24,7 +24,7 @@ pub enum MemberError {
     NoCluster,
     #[error("shard {} would keep one voter: add a node first", shard.0)]
     LastVoters { shard: ShardId },
-    /// The wait timed out, but the root's leader carries on with the removal. Call again to keep waiting.
+    /// The wait timed out, but the leader of the root shard continues the removal. Call again to keep waiting.
     #[error("shard {shard} still has a member on metadata node {node}: its replacement is not up to date yet")]
     Unfinished { node: NodeId, shard: ShardId },
     #[error("the shard map could not be read or changed")]
@@ -43,8 +43,9 @@ impl HasKind for MemberError {
     }
 }
 
-/// Registers a metadata node: from now on it may hold members of shards, and the root's leader decides which. The
-/// client's directory must list the node under the id that the root shard gave it (`RegisterNode`). May be repeated.
+/// Adds a metadata node to the hosts of the shard map. From now on the node may hold members of shards; the leader of
+/// the root shard decides which. `client.directory()` must list the node under the id that it got from the command
+/// `RegisterNode`. This call may be repeated.
 pub async fn add_member(client: &MetadataClient, node: NodeId, deadline: Instant) -> Result<(), MemberError> {
     let cluster = cluster_row(client, deadline).await?;
     let failed = |source| MemberError::Join { node, source };
@@ -62,14 +63,15 @@ pub async fn add_member(client: &MetadataClient, node: NodeId, deadline: Instant
     .await
 }
 
-/// Takes a node out of every shard, and returns once no shard has a member there. The root's leader first creates
-/// replacement members on other nodes, if any are available. May be repeated, and the node may be added again.
+/// Takes a node out of every shard, and returns once no shard has a member there. The leader of the root shard first
+/// creates replacement members on other nodes, if any are available. This call may be repeated, and the node may be
+/// added again later.
 pub async fn remove_member(client: &MetadataClient, node: NodeId, deadline: Instant) -> Result<(), MemberError> {
     remove_member_keeping(client, node, 2, deadline).await
 }
 
-/// Works like [`remove_member`], but needs only `others_min` other working nodes. A shard shrinks to a single voter
-/// only after [`set_allows_one_voter`](crate::MetadataNode::set_allows_one_voter).
+/// Works like [`remove_member`], but needs `others_min` other working nodes instead of two. A shard shrinks to a single
+/// voter only after [`set_allows_one_voter`](crate::MetadataNode::set_allows_one_voter) was called.
 pub async fn remove_member_keeping(
     client: &MetadataClient,
     node: NodeId,
@@ -87,7 +89,8 @@ pub async fn remove_member_keeping(
     change_hosts(client, deadline, |hosts| hosts.retain(|host| *host != node)).await?;
     loop {
         let map = match client.refresh_shard_map(deadline).await {
-            // The root shard elects another leader if its leader was on this node.
+            // If the leader of the root shard was on the removed node, an election is under way. Use the last known map
+            // and keep waiting.
             Err(MetadataError::Unavailable { .. }) => client.shard_map(deadline).await?,
             map => map?,
         };

@@ -18,9 +18,9 @@ pub(crate) const ENTRY_BYTES: u64 = 192;
 #[derive(Default)]
 pub(super) struct Entries {
     list: VecDeque<Entry>,
-    /// Places of the durable entries in the journal, by index.
+    /// The location of each durable entry in the journal, by log index.
     places: BTreeMap<u64, Place>,
-    /// Index of the first entry whose command is in memory. Earlier ones have an empty command here.
+    /// Index of the first entry whose command is in memory. For earlier entries, `list` has an empty command.
     in_memory_from: u64,
     bytes: u64,
 }
@@ -104,7 +104,7 @@ impl Entries {
         place.map_or_else(|| Found::InMemory(entry.clone()), |place| Found::OnDisk(*place))
     }
 
-    /// Returns the entries in `range`. Their commands may be missing.
+    /// Returns the entries in `range`. A command that was dropped from memory is empty.
     fn range(&self, range: impl RangeBounds<u64>) -> impl Iterator<Item = &Entry> {
         let first = self.first().map_or(0, |entry| entry.log_id.index());
         let start = match range.start_bound() {
@@ -122,22 +122,22 @@ impl Entries {
         self.list.range(start..end.max(start))
     }
 
-    /// Returns the entry at `index`. Its command may be missing.
+    /// Returns the entry at `index`. Its command is empty if it was dropped from memory.
     pub(super) fn get(&self, index: u64) -> Option<&Entry> {
         self.range(index..=index).next()
     }
 
-    /// Returns the first entry. Its command may be missing.
+    /// Returns the first entry. Its command is empty if it was dropped from memory.
     pub(super) fn first(&self) -> Option<&Entry> {
         self.list.front()
     }
 
-    /// Returns the last entry. Its command may be missing.
+    /// Returns the last entry. Its command is empty if it was dropped from memory.
     pub(super) fn last(&self) -> Option<&Entry> {
         self.list.back()
     }
 
-    /// Returns all entries, newest first. Their commands may be missing.
+    /// Returns all entries, newest first. A command that was dropped from memory is empty.
     pub(super) fn newest_first(&self) -> impl Iterator<Item = &Entry> {
         self.list.iter().rev()
     }

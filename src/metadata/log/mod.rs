@@ -1,21 +1,25 @@
 //! The Raft log of a node: one log on disk for all shards.
 //!
 //! # Invariants
-//! R7: a vote is durable before it is given. An append completes only after its flush is synced, in the order of the
-//! appends, so a leader counts only durable entries. R8: damage in the synced part of the log, or a missing entry,
-//! quarantines the node. An entry that was refused because the device was full does not count as missing: the refusal
-//! stops the shard, so no later entry is acknowledged. A file is deleted only when no shard needs its entries, and when
-//! its votes, purges and generations have been copied to a later file.
+//! R7: a vote is durable before it is given. Appends complete in order, and each only after it is synced. So a leader
+//! counts only durable entries.
+//!
+//! R8: damage in the synced part of the log, or a missing entry, quarantines the node. An entry that was refused
+//! because the device was full does not count as missing: the refusal stops the shard, so no later entry is
+//! acknowledged.
+//!
+//! A file is deleted only when no shard needs its entries. Before that, a *checkpoint* record in a later file saves the
+//! other contents: each shard's vote and last purged entry, and the generation of each node.
 //!
 //! # Concurrency
-//! The journal has a single writer, which keeps the order of the calls. Appends, votes, truncations and purges of all
-//! shards go through it, with one write and one sync for everything that is queued. Entries stay in memory until they
-//! are purged. If the log grows long, however, the oldest commands are dropped from memory and read from disk when
-//! needed.
+//! The journal has a single writer, which keeps the order of the calls. It writes the appends, votes, truncations and
+//! purges of all shards, with one write and one sync for everything that is queued. (A truncation removes the newest
+//! entries of a shard; a purge removes the oldest.) Entries stay in memory until they are purged. If the log grows
+//! long, however, the oldest commands are dropped from memory and read from disk when needed.
 //!
 //! # Crash
-//! A restart replays the log from the oldest file. Each checkpoint records every shard's vote and purge point as of the
-//! checkpoint's position in the log.
+//! A restart replays the log from the oldest file. A checkpoint contains exactly the votes and purges that result from
+//! all records before it.
 //!
 //! The records are described in `docs/formats/raft.md`.
 

@@ -28,7 +28,7 @@ pub enum OpenLogError {
     Read(#[from] ReadError),
 }
 
-/// Reason why a log cannot be trusted. Any of them quarantines the node.
+/// A reason why a log cannot be trusted. A single fault is enough to quarantine the node.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum LogFault {
     #[error("the log is damaged: {0}")]
@@ -45,7 +45,7 @@ pub(crate) enum LogFault {
 
 pub(crate) struct OpenedLog {
     pub(crate) store: Arc<LogStore>,
-    /// Empty if the log can be trusted.
+    /// The faults found during the replay. Empty if the log can be trusted.
     pub(crate) faults: Vec<LogFault>,
 }
 
@@ -90,8 +90,9 @@ struct LogContents {
     files: Vec<FileId>,
     tails: BTreeMap<ShardId, Tail>,
     generations: BTreeMap<NodeId, GenerationRecord>,
-    /// Entries that precede a hole (a gap in the indexes). If a later purge covers the hole, nothing is lost: the
-    /// absent entries were in files that were deleted on purpose.
+    /// For each shard, the entries that precede its first hole (a gap in the log indexes). They are needed again if the
+    /// missing entries turn out to be lost. If a later purge covers the hole, nothing is lost: the missing entries were
+    /// in files that were deleted on purpose.
     before_holes: BTreeMap<ShardId, Entries>,
     faults: Vec<LogFault>,
 }
@@ -117,7 +118,8 @@ impl LogContents {
     }
 
     fn entry(&mut self, record: ReplayedRecord) -> Result<(), FieldError> {
-        // An entry without its payload is damaged. The replay reports the damage next, which quarantines the node.
+        // The payload is missing only if it is damaged. Skip the entry: the next step of the replay reports the damage,
+        // which quarantines the node.
         let Some(payload) = record.payload else { return Ok(()) };
         let (shard, entry) = decode_entry(record.head, payload)?;
         let (id, index, file) = (entry.log_id, entry.log_id.index(), record.place.position.file);
@@ -126,14 +128,15 @@ impl LogContents {
             return Ok(());
         }
         if tail.has(entry.log_id) {
-            // The entry was written again to free an older file.
+            // This is a second copy of a known entry, written so that an older file could be deleted. Only note its new
+            // location.
             tail.stored(id, record.place);
             return Ok(());
         }
         if tail.last().is_some_and(|last| index > last.index() + 1) {
             if tail.file_of_last().is_some_and(|last| has_all_between(&self.files, last, file)) {
-                // No entry is lost: the missing ones were refused because the device was full. That stopped the shard,
-                // so no acknowledgement relies on this entry.
+                // No file is missing, so the entries in the gap were never written: they were refused because the
+                // device was full. The refusal stopped the shard, so this entry was never acknowledged. Skip it.
                 return Ok(());
             }
             let before = tail.take_entries();
@@ -196,8 +199,8 @@ impl LogContents {
         Ok(())
     }
 
-    /// Checks that the first entry of each shard follows the last purged one. If not, notes the hole and keeps only the
-    /// entries before it.
+    /// Checks that the first entry of each shard directly follows the last purged one. If there is a hole between them,
+    /// adds a fault and keeps only the entries before the hole.
     fn check_beginnings(&mut self) {
         for (shard, tail) in &mut self.tails {
             let expected = tail.purged().map_or(0, |purged| purged.index() + 1);

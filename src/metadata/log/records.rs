@@ -1,4 +1,5 @@
-//! Records in the journal of a metadata node (docs/formats/raft.md).
+//! Records in the journal of a metadata node (docs/formats/raft.md). Each has a kind, a *head* with its fields, and
+//! possibly a payload.
 
 use bytes::Bytes;
 use cairn_journal::{Payload, Record as JournalRecord};
@@ -16,9 +17,10 @@ pub(crate) const VOTE: u16 = 2;
 pub(crate) const TRUNCATE: u16 = 3;
 /// A purge. The head is a [`CutHead`] that names the last entry to remove.
 pub(crate) const PURGE: u16 = 4;
-/// Votes, purges and generations of the node. The head is a [`CheckpointHead`].
+/// A checkpoint: the vote and last purged entry of every shard, and the generation of every known node. The head is a
+/// [`CheckpointHead`].
 pub(crate) const CHECKPOINT: u16 = 5;
-/// A start of a peer or of the node itself. The head is a [`GenerationRecord`].
+/// Records that the process of a peer, or of this node, has started. The head is a [`GenerationRecord`].
 pub(crate) const GENERATION: u16 = 6;
 /// Cancels all earlier entries and purges of a shard that the node no longer hosts. The head is a [`ForgetHead`].
 pub(crate) const FORGET: u16 = 7;
@@ -57,13 +59,14 @@ record! {
     #[derive(Copy, Eq)]
     pub struct CutHead without unknown {
         1 => pub shard: ShardId,
-        /// The last entry that a truncation keeps, or that a purge removes; `None` before the first entry.
+        /// The last entry that a truncation keeps, or the last that a purge removes. `None` means that a truncation
+        /// keeps no entry.
         2 => pub at: Option<LogIdRecord>,
     }
 }
 
 record! {
-    /// Head of a [`FORGET`] record. The shard's vote stays.
+    /// Head of a [`FORGET`] record. The record does not cancel the shard's vote.
     #[derive(Copy, Eq)]
     pub struct ForgetHead without unknown {
         1 => pub shard: ShardId,
@@ -95,14 +98,14 @@ record! {
     /// Head of a checkpoint.
     #[derive(Eq)]
     pub struct CheckpointHead {
-        /// Shards by id.
+        /// The state of each shard's log, sorted by shard id.
         1 => pub shards: Vec<ShardCheckpoint>,
         /// The last known start of each node.
         2 => pub generations: Vec<GenerationRecord>,
     }
 }
 
-/// Converts an entry to a record; the command's bytes are shared.
+/// Converts an entry to a journal record, without copying the command's bytes.
 pub(crate) fn entry_record(shard: ShardId, entry: &Entry) -> JournalRecord {
     let (kind, payload) = match &entry.payload {
         EntryPayload::Blank => (EntryKind::Blank, Bytes::new()),

@@ -10,7 +10,7 @@ use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use super::store::{LogStore, ShardLog};
 use crate::raft::{Entry, LogId, RaftTypes, Vote};
 
-/// The log of one shard. All clones are the same log.
+/// The log of one shard. All clones refer to the same log.
 #[derive(Clone)]
 pub(crate) struct ShardLogStorage {
     shard: ShardId,

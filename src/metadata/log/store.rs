@@ -40,8 +40,9 @@ pub(crate) struct ShardLog {
 #[derive(Default)]
 struct OnlyVoter {
     marked: AtomicBool,
-    /// Counts the votes, truncations and membership changes, each of which clears `marked`. The count keeps a caller
-    /// from setting `marked` on the basis of a check made before such a change.
+    /// Counts the votes, truncations and membership changes, each of which clears `marked`. A caller reads the count
+    /// before it checks that the member is the only voter. `mark_only_voter` does nothing if the count has changed
+    /// since, because the check may then be out of date.
     changes: Mutex<u64>,
 }
 
@@ -71,7 +72,8 @@ impl LogStore {
         self.generations.lock().get(&node).cloned()
     }
 
-    /// Durably records a start of a node. The caller has compared it with the previous one.
+    /// Durably records that a node's process has started. The caller must have checked that the generation is not older
+    /// than the recorded one.
     pub(crate) async fn record_generation(&self, start: GenerationRecord) -> io::Result<()> {
         let record = head_record(GENERATION, &start);
         let pending = {
@@ -82,7 +84,7 @@ impl LogStore {
         pending.await.map(|_| ()).map_err(to_io)
     }
 
-    /// Appends entries. They are readable when the call returns; `done` is told when they are durable.
+    /// Appends entries. They are readable when the call returns. `done` is notified when they are durable.
     pub(crate) fn append(
         &self,
         shard: ShardId,
@@ -138,9 +140,10 @@ impl LogStore {
         self.append_in_background(record)
     }
 
-    /// Removes the entries up to `upto`. Normally nobody waits for the sync. But after a snapshot from the
-    /// leader, `upto` may lie beyond the end of the log. Then the call waits: if a crash lost the purge, the log would
-    /// have a gap before the next entries.
+    /// Removes the entries up to `upto`. Normally the call returns before the purge is synced.
+    ///
+    /// After a snapshot from the leader, `upto` may lie beyond the end of the log. In that case the call waits for the
+    /// sync. Otherwise a crash could lose the purge and leave a gap before the next entries.
     pub(super) async fn purge(&self, shard: ShardId, log: &ShardLog, upto: LogId) -> io::Result<()> {
         let record = head_record(PURGE, &CutHead { shard, at: Some(LogIdRecord::of(upto)) });
         let pending = {
@@ -155,7 +158,7 @@ impl LogStore {
         pending.await.map(|_| ()).map_err(to_io)
     }
 
-    /// Durably forgets the log of a shard, except its vote. The shard's member must have stopped.
+    /// Durably forgets the log of a shard, except its vote. This node's member of the shard must have stopped.
     pub(crate) async fn forget(&self, shard: ShardId) -> io::Result<()> {
         let log = self.shard(shard);
         log.clear_only_voter();
@@ -166,7 +169,8 @@ impl LogStore {
             self.journal.append(vec![record], Reserve::Use)
         };
         pending.await.map_err(to_io)?;
-        // Appends that completed during the wait may have marked their files as needed, so clear the tail again.
+        // An append that completed during the wait may have recorded its file in `tail`, which would keep the file from
+        // being deleted. So clear `tail` again.
         log.tail.lock().forget();
         Ok(())
     }
@@ -195,7 +199,8 @@ impl LogStore {
             return Ok(());
         }
         let checkpoint = self.write_checkpoint().await?;
-        // Ask again after the checkpoint: only now are the files of all earlier entries known.
+        // Compute the oldest needed file again. The file of an entry is known only once its append has completed, and
+        // all earlier appends have completed now that the checkpoint is durable.
         let keep = self.oldest_needed().unwrap_or(checkpoint).min(checkpoint);
         for file in self.journal.files().into_iter().filter(|file| *file < keep) {
             if self.journal.is_sealed(file) {
@@ -262,8 +267,8 @@ impl LogStore {
         self.journal.fenced().map(|error| error.to_string())
     }
 
-    /// Writes a checkpoint and deletes every file before it. Only for a log whose entries have all been applied to the
-    /// rows.
+    /// Writes a checkpoint and deletes every file before it. Call this only if all entries of the log have been applied
+    /// to the rows.
     pub(crate) async fn discard_old_files(&self) -> io::Result<()> {
         let first = self.write_checkpoint().await?;
         for file in self.journal.files().into_iter().filter(|file| *file < first) {
@@ -288,8 +293,8 @@ impl LogStore {
         Ok(places.first().map(|place| place.position.file).unwrap_or_default())
     }
 
-    /// Appends a checkpoint. Holds every lock until the checkpoint is queued, so that it matches the state at its
-    /// position in the log.
+    /// Appends a checkpoint. Holds every lock until the checkpoint is queued, so that no other record can be queued
+    /// between reading the state and appending it.
     fn append_checkpoint(&self) -> oneshot::Receiver<Result<Vec<Place>, AppendError>> {
         let shards = self.shards.lock();
         let generations = self.generations.lock();
@@ -328,20 +333,21 @@ impl LogStore {
 }
 
 impl ShardLog {
-    /// Returns whether this member is known to be the only voter, to lead, and to have applied an entry of its term.
-    /// Then a read needs no round of heartbeats. Any vote, truncation or membership change clears the mark before it is
-    /// appended.
+    /// Returns whether this member is known to be the only voter and the leader, and to have applied an entry of its
+    /// term. In that case a read needs no heartbeats to confirm the leadership. Every vote, truncation or membership
+    /// change resets the result to `false` before its record is appended.
     pub(crate) fn is_only_voter(&self) -> bool {
         self.only_voter.marked.load(Ordering::Acquire)
     }
 
     /// Returns the number of votes, truncations and membership changes so far. Call this before checking whether the
-    /// member is the only voter.
+    /// member is the only voter, and pass the result to `mark_only_voter`.
     pub(crate) fn voter_changes(&self) -> u64 {
         *self.only_voter.changes.lock()
     }
 
-    /// Marks the member as the only voter, unless something has changed since `changes` was read.
+    /// Marks the member as the only voter. Does nothing if the count has changed since `voter_changes` returned
+    /// `changes`.
     pub(crate) fn mark_only_voter(&self, changes: u64) {
         let now = self.only_voter.changes.lock();
         if *now == changes {
@@ -354,12 +360,13 @@ impl ShardLog {
         self.tail.lock().last_membership().cloned()
     }
 
-    /// Requests that the entries up to `upto` be purged as soon as Raft releases them. `None` withdraws the request.
+    /// Notes that the entries up to `upto` should be purged. They are no longer sent to other members, so that Raft
+    /// stops using them and allows the purge. `None` withdraws the request.
     pub(crate) fn want_cut(&self, upto: Option<LogId>) {
         self.tail.lock().want_cut(upto);
     }
 
-    /// Returns whether the entry after `previous` is waiting to be purged.
+    /// Returns whether the entry after `previous` is waiting to be purged, as requested by `want_cut`.
     pub(crate) fn is_cut_at(&self, previous: Option<&LogId>) -> bool {
         self.tail.lock().is_cut_at(previous)
     }
@@ -368,12 +375,12 @@ impl ShardLog {
         self.tail.lock().vote()
     }
 
-    /// Returns the id of the last entry, or of the last purged one.
+    /// Returns the id of the last entry. If the log is empty, returns the id of the last purged entry.
     pub(crate) fn last(&self) -> Option<LogId> {
         self.tail.lock().last()
     }
 
-    /// Drops the entries up to `upto` from memory only. The caller then makes this durable with
+    /// Drops the entries up to `upto` from memory only. The caller then makes the purge durable with
     /// [`LogStore::write_checkpoint`] or [`LogStore::discard_old_files`].
     pub(crate) fn forget_up_to(&self, upto: Option<LogId>) {
         if let Some(upto) = upto {

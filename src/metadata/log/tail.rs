@@ -9,13 +9,13 @@ use openraft::EntryPayload;
 use super::entries::{Entries, Found};
 use crate::raft::{Entry, LogId, Membership, Vote};
 
-/// A shard's log in memory. Its entries are consecutive. Once the log is open, the first entry follows the last purged
-/// one.
+/// A shard's log in memory. Its entries are consecutive. After the replay at startup, the first entry directly follows
+/// the last purged one.
 #[derive(Default)]
 pub(crate) struct Tail {
     vote: Option<Vote>,
     purged: Option<LogId>,
-    /// Set when space is short: all entries up to and including this one should be purged.
+    /// The last entry that should be purged as soon as possible, with all entries before it. Set when space is short.
     cut_wanted: Option<LogId>,
     entries: Entries,
     /// Files that hold entries, each with the highest index written there.
@@ -116,7 +116,7 @@ impl Tail {
         self.purged
     }
 
-    /// Returns the id of the last entry, or of the last purged one.
+    /// Returns the id of the last entry. If the log is empty, returns the id of the last purged entry.
     pub(crate) fn last(&self) -> Option<LogId> {
         self.entries.last().map(|entry| entry.log_id).or(self.purged)
     }
@@ -131,7 +131,7 @@ impl Tail {
         self.cut_wanted = upto;
     }
 
-    /// Returns whether the entry after `previous` is waiting to be purged.
+    /// Returns whether the entry after `previous` is waiting to be purged, as requested by `want_cut`.
     pub(crate) fn is_cut_at(&self, previous: Option<&LogId>) -> bool {
         self.cut_wanted > self.purged && previous < self.cut_wanted.as_ref()
     }

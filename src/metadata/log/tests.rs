@@ -1,4 +1,4 @@
-//! A log after a restart, with damaged, missing or rewritten files.
+//! Tests how a log is reopened after a restart, also with missing or rewritten files.
 
 use std::sync::Arc;
 
@@ -36,12 +36,12 @@ fn append(store: &LogStore, shard: ShardId, entry: Entry) {
     store.append(shard, &store.shard(shard), vec![entry], IOFlushed::noop()).unwrap();
 }
 
-/// Waits until everything appended before is written or refused.
+/// Waits until all earlier appends are written or refused. It does so by saving a vote, which is queued behind them.
 async fn settle(store: &LogStore) {
     store.save_vote(OTHER, &store.shard(OTHER), Vote::new(1, NodeId(1))).await.unwrap();
 }
 
-/// Term and index of each entry.
+/// Returns the term and index of each entry.
 async fn entries(store: &LogStore, shard: ShardId) -> Vec<(u64, u64)> {
     store
         .entries_from(shard, 0)

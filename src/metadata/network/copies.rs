@@ -2,8 +2,11 @@
 //! will need.
 //!
 //! A member that has received the rows also needs all entries since the copy began. Under load, these are more than the
-//! log usually keeps. So the log is kept until the member is up to date. A member that is slower than the writers would
-//! never get there. So after a first burst, writers may add only one entry for every two that the member receives.
+//! log usually keeps. So these entries are not purged until the member is up to date.
+//!
+//! A member that receives entries more slowly than writers add them would never catch up. So writers may add only
+//! `CATCH_UP_BURST_ENTRIES` entries at full speed. After that they may add one entry for every two that the member
+//! receives.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +22,7 @@ use crate::raft::LogId;
 pub(crate) struct Copies(Mutex<BTreeMap<NodeId, Copy>>);
 
 struct Copy {
-    /// The last entry that the rows include. The member needs the log from there on.
+    /// The last log entry that had been applied to the copied rows. The member needs all entries after this one.
     rows: LogId,
     /// Index of the log's last entry when the member had received all rows; `None` while the rows are being sent.
     last_after_rows: Option<u64>,

@@ -1,4 +1,4 @@
-//! Carries Raft's calls between the members of a shard, over [`MetadataService`](crate::MetadataService).
+//! Sends Raft's calls between the members of a shard, through [`MetadataService`](crate::MetadataService).
 
 mod copies;
 mod peer;

@@ -55,7 +55,7 @@ impl LowSpaceMembers {
         }
     }
 
-    /// Returns whether a majority is impossible without a member that is low on space. Calls `membership` only if some
+    /// Returns whether every possible majority includes a member that is low on space. Calls `membership` only if some
     /// member is low on space.
     pub(crate) fn are_needed(&self, membership: impl FnOnce() -> Membership) -> bool {
         let low_space = self.0.lock().clone();
@@ -131,8 +131,8 @@ impl Peer {
     }
 }
 
-/// Translates an error for Raft. After `Unreachable` Raft leaves the peer alone for a while; after other errors it soon
-/// tries again.
+/// Translates an error for Raft. After `Unreachable`, Raft waits for a while before it calls the peer again. After
+/// other errors it retries soon.
 pub(super) fn rpc_error(error: &ServiceError) -> RPCError<RaftTypes> {
     match error {
         ServiceError::Unreachable
@@ -187,8 +187,9 @@ impl RaftNetworkV2<RaftTypes> for Peer {
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<RaftTypes>, RPCError<RaftTypes>> {
         if !request.entries.is_empty() && self.parts.log.is_cut_at(request.prev_log_id.as_ref()) {
-            // Raft keeps entries in memory while they are being sent. For a member that always lags, the log could then
-            // never be purged. This error makes Raft release the entries, and the member gets a snapshot instead.
+            // The member needs entries that are waiting to be purged. Raft does not purge entries while it is sending
+            // them, so a member that always lags could block the purge forever. This error makes Raft stop sending
+            // them, and the member gets a snapshot instead.
             let behind = io::Error::other("the member is too far behind: it gets a snapshot instead of entries");
             return Err(RPCError::Network(NetworkError::new(&behind)));
         }

@@ -68,7 +68,8 @@ impl Peer {
         }
     }
 
-    /// Sends a piece. While the member has too little space, waits instead of starting the copy again.
+    /// Sends a piece. If the receiver answers `Busy` because it has too little space, repeats the piece for up to
+    /// `SNAPSHOT_IDLE`. Returning the error at once would restart the snapshot from its first piece.
     async fn send_piece(&self, piece: &SnapshotCall) -> Result<SnapshotAnswer, ServiceError> {
         let give_up = self.parts.clock.now() + SNAPSHOT_IDLE;
         loop {

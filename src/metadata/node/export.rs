@@ -1,4 +1,5 @@
-//! Keeps views of shards, and hands their rows out in pieces for a backup. Commands are applied meanwhile.
+//! Copies the rows of a shard for a backup. The node keeps a view (the rows as they were at one moment) and sends it in
+//! pieces. The shard continues to apply commands meanwhile.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -77,7 +78,8 @@ impl Exports {
     }
 }
 
-/// Returns whether a bucket that has content in the view `earlier` is sealed or forgotten by now.
+/// Returns whether the deletion of a bucket has begun since the view `earlier` was taken: the bucket's `ShareRow` is
+/// now sealed or gone. Only buckets that have content in `earlier` count.
 async fn has_sealed_bucket(shard: &Shard, earlier: Arc<dyn KvRead>) -> io::Result<bool> {
     let id = shard.id;
     kv::read(shard.state.parts.kv.as_ref(), move |present| {

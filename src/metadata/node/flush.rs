@@ -146,7 +146,8 @@ impl Shard {
     /// `entries_kept` entries there, unless the log is pressed for space. Then flushes the applied rows.
     async fn flush(&self, is_pressed: bool, space: &LogSpace, entries_kept: u64) {
         let flushed = self.state.flushed();
-        // While space is short, writers wait and copies go on. A copy is given up only when even deletes have no room.
+        // While space is short, new data is refused, and the entries for snapshot receivers are still kept. They are
+        // purged only when the log has no space even for deletes.
         let keeps_copies = !space.is_used_up() && !Bug::LogCutDuringCopy.is_planted();
         let copied = self.copies.oldest(self.clock().now()).filter(|_| keeps_copies);
         let free = flushed.map(|flushed| copied.map_or(flushed, |copied| copied.min(flushed)));

@@ -1,8 +1,8 @@
 //! Sends a leader's heartbeats, and switches openraft's timer off while a member does not need it.
 //!
 //! That timer wakes each member ten times a second, to see whether a heartbeat or an election is due. With 27 members
-//! in one process, that would be most of an idle server's work. So the timer runs only while a member hears nothing
-//! from its leader. openraft still decides when an election begins.
+//! in one process (three for each of nine shards), that would be most of an idle server's work. So the timer runs only
+//! while a member hears nothing from its leader. openraft still decides when an election begins.
 
 use std::sync::Arc;
 use std::time::Duration;

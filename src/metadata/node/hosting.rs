@@ -1,9 +1,10 @@
 //! Starts and stops hosting members of shards while the node runs, as instructed by each shard's leader.
 //!
 //! # Crash
-//! When a node starts hosting a shard, it updates its identity file first. When it stops, it removes the shard from
-//! that file last, so that a retry after a crash finds the leftovers. Until the retry, the member may start without its
-//! log or its rows. This is harmless, because it has already been removed from the shard.
+//! To start hosting a shard, the node first adds the shard to its identity file. To stop hosting it, the node deletes
+//! the shard's log and rows, and only then removes the shard from that file. So a retry after a crash finds the
+//! leftovers. Until the retry, the member may start without its log or its rows. This is harmless, because the member
+//! has already been removed from the shard's Raft group.
 
 use std::io;
 use std::sync::Arc;
@@ -17,8 +18,8 @@ use crate::service::{HostCall, ServiceError};
 use crate::state::ShardState;
 
 impl Node {
-    /// Starts or stops hosting a member of a shard. A repeated call changes nothing. Neither does a delayed call that
-    /// arrives after a newer one.
+    /// Starts or stops hosting a member of a shard. A repeated call changes nothing. A delayed call to stop hosting is
+    /// refused if the node has received a newer call to host the shard.
     pub(super) async fn set_host(&self, call: HostCall) -> Result<(), ServiceError> {
         let _changing = self.changing.lock().await;
         let identity = self.identity.lock().clone().ok_or(ServiceError::NotMember)?;

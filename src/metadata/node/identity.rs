@@ -35,7 +35,8 @@ record! {
     #[derive(Copy, Eq)]
     pub struct HostedShard without unknown {
         1 => pub shard: ShardId,
-        /// The leader's last entry when it gave the member to the node. Absent if the node founded the shard.
+        /// The last entry that the leader had applied when it told this node to host the shard. Absent if the node
+        /// founded the shard.
         2 => pub since: Option<LogIdRecord>,
     }
 }
@@ -51,12 +52,12 @@ record! {
         4 => pub region: RegionNumber,
         /// Shards of which the node holds a member.
         5 => pub shards: Vec<HostedShard>,
-        /// First voters of the cluster; empty if the node is not one of them.
+        /// The first voters of the cluster, also called its founders. Empty if this node is not a founder.
         6 => pub founders: Vec<NodeId>,
         /// Reason for the quarantine; empty if the node is not quarantined.
         7 => pub quarantine: String,
         /// Members that an operator gave up for good. If their directories turn up again, they must not be opened
-        /// beside this one: two of them could elect a leader of their own.
+        /// together with this directory: two given-up members could elect a second leader.
         8 => pub given_up: Vec<NodeId>,
         /// After a restore from a backup: all metadata nodes with lower ids are given up.
         9 => pub given_up_below: NodeId,

@@ -24,7 +24,8 @@ impl Node {
             let answer = JoinAnswer { generation: known.generation, ..JoinAnswer::default() };
             return if is_same { Ok(answer) } else { Err(ServiceError::Foreign) };
         }
-        // Without founders, a member of a shard would wait for a leader that nobody elects.
+        // A founder must be given both the shards and the list of founders; any other node must be given neither. A
+        // node with shards but without founders would wait forever for a leader.
         let is_founder = call.founders.contains(&call.node);
         if call.node.0 == 0 || is_founder == call.shards.is_empty() || is_founder == call.founders.is_empty() {
             return Err(ServiceError::Invalid);
@@ -49,9 +50,9 @@ impl Node {
         Ok(JoinAnswer { generation: identity.generation, ..JoinAnswer::default() })
     }
 
-    /// Durably records a peer's start. Refuses the peer if this node already knows of a later start, or of a different
-    /// start with the same generation. Also refuses a peer that was given up for good: if most of the old members
-    /// return together, they must not elect a leader of their own.
+    /// Durably records that a peer has started with a new generation. Refuses the peer if this node already knows of a
+    /// later start, or of a different start with the same generation. Also refuses a peer that was given up for good.
+    /// Otherwise several given-up members that return together could elect a second leader.
     pub(super) async fn record_hello(&self, call: HelloCall) -> Result<HelloAnswer, ServiceError> {
         let _changing = self.changing.lock().await;
         let identity = self.identity.lock().clone().ok_or(ServiceError::NotMember)?;

@@ -77,8 +77,9 @@ impl Shard {
         let at = applied.log_id().map(LogIdRecord::of);
         let told = self.tell_host(node, member, Hosting::GiveUp(at)).await;
         if matches!(told, Err(ServiceError::Invalid)) {
-            // The node takes the call for outdated: it crashed while it gave the shard up, or it took the shard on and
-            // was never added. Commit the same members again, so that the next call names a later entry.
+            // The node refused the call as outdated, because it has already stored this log id or a later one. Either
+            // it crashed while deleting its copy of the shard, or it began to host the shard but was never added as a
+            // member. Commit the unchanged membership again, so that the next call has a later log id.
             self.change(node, ChangeMembers::RemoveNodes([member].into())).await?;
             return Err(ServiceError::Busy);
         }

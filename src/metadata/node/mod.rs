@@ -1,10 +1,10 @@
 //! A metadata node: members of some shards, with one log and one key-value engine for all of them.
 //!
 //! # Invariants
-//! R8: a quarantined node neither votes nor answers, even after a restart. In each shard, a restarted node votes and
-//! acknowledges only after a majority of the shard has recorded its generation. A member that an operator gave up is
-//! refused by the remaining ones, and quarantines itself. A node with an empty directory waits to be invited; it never
-//! forms a cluster by itself.
+//! A quarantined node neither votes nor answers, even after a restart (invariant R8 in docs/architecture.md). In each
+//! shard, a restarted node votes and acknowledges only after a majority of the shard has recorded its generation. A
+//! member that an operator gave up is refused by the remaining ones, and quarantines itself. A node with an empty
+//! directory waits to be invited; it never forms a cluster by itself.
 //!
 //! # Crash
 //! A node whose log cannot be written stops answering until it is restarted. If the entries of one shard cannot be
@@ -81,7 +81,7 @@ pub struct MetadataNode(Arc<Node>);
 
 pub(crate) struct Node {
     me: Weak<Node>,
-    /// The tasks of this context belong to the node alone.
+    /// A context with a task group of its own, so that stopping the node stops only the node's tasks.
     context: Context,
     disk: Arc<dyn Disk>,
     kv: Arc<dyn Kv>,
@@ -106,6 +106,7 @@ pub(crate) struct Node {
     changing: tokio::sync::Mutex<()>,
     leases: Leases,
     health: Arc<HealthBoard>,
+    /// Limits the total size of the commands that are proposed but not answered yet.
     budget: ByteBudget,
     space: LogSpace,
     /// Shards whose member on this node has stopped, with the reason.
@@ -160,7 +161,8 @@ impl MetadataNode {
         self.0.allows_one_voter.store(is_allowed, Ordering::Relaxed);
     }
 
-    /// Notes that the process has durably marked the node's directory with a format. An upgrade waits for this.
+    /// Notes the format number that the process has durably written to the node's directory. The node shows the number
+    /// in its status, where an upgrade waits for it.
     pub fn set_directory_format(&self, format: FormatNumber) {
         *self.0.directory_format.lock() = format;
     }

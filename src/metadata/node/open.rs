@@ -50,8 +50,8 @@ pub(super) async fn open(parts: NodeParts, settings: NodeSettings) -> Result<Arc
 #[derive(Clone, Debug)]
 pub struct StoppedMember {
     pub identity: IdentityRecord,
-    /// Shards that the member has finished copying. A damaged log cannot show that, so a quarantined member lists all
-    /// its shards, and the recovery checks their rows.
+    /// Shards that the member has finished copying. This cannot be read from a damaged log. So for a quarantined
+    /// member, the list has all its shards, and the recovery later checks whether each one is complete.
     pub copied: Vec<ShardId>,
     /// Reason why the node would be quarantined if it ran; `None` if it would not be.
     pub quarantine: Option<String>,

@@ -26,7 +26,9 @@ pub(super) type Receiving = Mutex<BTreeMap<ShardId, Incoming>>;
 
 /// A snapshot that is being received.
 pub(super) struct Incoming {
+    /// Random id of this transfer, chosen by the sender.
     transfer: u64,
+    /// Number of the piece that must come next.
     next: u64,
     replace: Box<dyn Replace>,
     digest: DigestBuilder,
@@ -40,9 +42,9 @@ struct Caller {
 }
 
 impl Node {
-    /// Returns the shard that a peer calls. Refuses the call if the caller has an old generation, or if an operator
-    /// has given it up for good. Also refuses calls meant for another node: the caller would take our answer for
-    /// that node's.
+    /// Returns the shard that a peer calls. Refuses the call if the caller has an old generation, or if an operator has
+    /// given the caller up for good. Also refuses calls meant for another node: the caller would count our answer as
+    /// the answer of that node.
     fn called(&self, shard: ShardId, caller: Caller, recipient: NodeId) -> Result<Arc<Shard>, ServiceError> {
         let shard = self.running(shard)?;
         if recipient != shard.node() {

@@ -147,7 +147,7 @@ impl Survivor {
         let progress = state.progress();
         let log = store.shard(shard);
         if progress.applied > log.last() {
-            // The rows have everything that is in the log.
+            // The rows are ahead of the log, so no entry of the log is needed any more.
             log.forget_up_to(progress.applied);
         }
         check_gap(shard, progress.applied, log.purged())?;

@@ -6,8 +6,8 @@
 //! alone. All survivors refuse the lost nodes from then on.
 //!
 //! # Crash
-//! The lost nodes are given up first, and a log is cut only after its rows are durable. So the recovery may be repeated
-//! after a crash at any step.
+//! The lost nodes are given up first, and log entries are purged only after their changes to the rows are durable. So
+//! the recovery may be repeated after a crash at any step.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -69,6 +69,7 @@ pub async fn recover_shards(context: &Context, survivors: Vec<MemberFiles>) -> R
     Ok(recovered)
 }
 
+/// Decides which survivor continues alone in each shard that has lost its majority, and which nodes are given up.
 fn plan(nodes: &[StoppedNode]) -> RecoveredShards {
     let mut recovered = RecoveredShards::default();
     let shards: BTreeSet<ShardId> = nodes.iter().flat_map(|node| node.shards.keys().copied()).collect();

@@ -1,5 +1,5 @@
-//! Lets a node restart without a pause for clients: the node hands its leaderships over before it stops, and tells when
-//! it has caught up afterwards.
+//! Lets a node restart without a pause for clients. Before the node stops, it lets other voters take over the shards
+//! that it leads. After the restart, it reports when it has caught up.
 
 use std::sync::Arc;
 

@@ -2,11 +2,13 @@
 //! shards, and new members copy the rows from it.
 //!
 //! # Invariants
-//! No id, epoch or version is given out twice, even if one backup is restored twice. A fixed gap would lead both
-//! restores to the same numbers, so the gap grows with the clock (docs/decisions/1051-numbers-after-a-restore.md).
+//! No id, epoch or version is given out twice, even if one backup is restored twice. A restore makes all these counters
+//! skip ahead. If they skipped by a fixed amount, both restores would continue with the same numbers. So the amount
+//! grows with the time since the backup (docs/decisions/1051-numbers-after-a-restore.md).
 //!
 //! # Crash
-//! The identity file is written last. Until then the directory is worthless, and the caller starts with an empty one.
+//! The identity file is written last. After a crash before that step, the directory is unusable, and the caller must
+//! start again with an empty one.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -114,7 +116,7 @@ impl Restore {
 }
 
 /// Returns a number above every log index, epoch and version that the cluster can have reached by `now`. `highest` is
-/// the highest log index in the backup. It matters only if the clock was ahead at an earlier restore.
+/// the highest log index in the backup. It affects the result only if the clock was ahead during an earlier restore.
 fn first_number(header: &BackupHeader, highest: u64, now: UnixMillis) -> Result<u64, RestoreError> {
     let taken = header.taken;
     if now <= taken || now.0 >= i64::MAX as u64 / RESTORE_NUMBERS_PER_MILLI {

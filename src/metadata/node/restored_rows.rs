@@ -24,7 +24,7 @@ use crate::limits::RESTORED_KEYS_KEPT;
 /// The point from which a restored cluster continues.
 #[derive(Clone)]
 pub(super) struct NewStart {
-    /// The log index, and also the new value of all epochs and configuration versions.
+    /// The log index at which all shards continue. Also the new value of all epochs and configuration versions.
     pub(super) number: u64,
     pub(super) node: NodeId,
     pub(super) member: RestoredMember,
@@ -102,8 +102,8 @@ impl NewStart {
         Ok(())
     }
 
-    /// Makes the shares agree with the root shard, which was copied a moment later. A missing share needs no help:
-    /// the first request to its bucket creates it.
+    /// Makes the shard's record of each bucket (`ShareRow`) agree with the root shard, which the backup copied a moment
+    /// later. A missing `ShareRow` is left missing: the first request to its bucket creates it.
     fn renew_shares(&self, view: &dyn KvRead, shard: ShardId, writes: &mut Vec<KvWrite>) -> io::Result<()> {
         for (key, share) in rows::<ShareRow>(view, Table::Share, shard)? {
             let id = key.last_chunk().ok_or_else(|| io::Error::other("the key of a share is too short"))?;
@@ -113,7 +113,8 @@ impl NewStart {
                 Some(BucketState::Deleting) => share.state,
                 None => ShareState::Sealed,
             };
-            // Followers have seen changes that are undone now, so they must read the whole bucket again.
+            // Readers of the bucket's feed have seen changes that the restore undoes. Marking the feed as broken makes
+            // them read the whole bucket again.
             let feed = share.feed.map(|feed| FeedState { broken: true, ..feed });
             writes.push(put(key, &ShareRow { config_version: ConfigVersion(self.number), state, feed, ..share }));
         }

@@ -62,8 +62,8 @@ impl MetadataService for Node {
     }
 
     async fn report(&self, call: ReportCall, deadline: Instant) -> Result<ReportAnswer, ServiceError> {
-        // A leader that was cut off must refuse the report. Otherwise its successor would not get the report, and would
-        // count the disks as missing.
+        // A node that has lost the leadership without noticing must refuse the report. Otherwise the new leader would
+        // not get the report, and would count the disks as missing.
         self.running(ShardId::ROOT)?.confirm_lead(deadline).await?;
         self.health.take_report(call)
     }

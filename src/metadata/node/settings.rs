@@ -15,7 +15,7 @@ pub struct NodeSettings {
     pub log_bytes_before_flush: u64,
     /// Time between two flushes of a node that writes little.
     pub flush_interval: Duration,
-    /// Number of entries that the log keeps even though their rows are flushed.
+    /// Number of entries that the log keeps although their changes to the rows are already flushed.
     pub entries_kept: u64,
     /// Maximum total size of the commands that are accepted but not answered yet.
     pub proposed_bytes_max: u64,

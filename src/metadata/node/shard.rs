@@ -56,15 +56,15 @@ pub(crate) struct Shard {
     /// Timestamp of the last command proposed here. The timestamps assigned by one leader never decrease.
     proposed: AtomicU64,
     rounds: Arc<Rounds<Result<(), ServiceError>>>,
-    /// Copies of the rows that this member sends while it leads.
+    /// The snapshots that this member is sending as the leader, and the progress of their receivers.
     pub(super) copies: Arc<Copies>,
     /// Members that have told this leader that they have little space.
     low_space: Arc<LowSpaceMembers>,
 }
 
 impl Shard {
-    /// Starts the member. If this node is the first founder of the shard, and the shard has no members yet, sets the
-    /// first voters.
+    /// Starts the member. In a new shard that has no members yet, the founder with the lowest id also sets the first
+    /// voters.
     pub(super) async fn start(
         node: &Node,
         identity: &IdentityRecord,
@@ -159,8 +159,8 @@ impl Shard {
         }
     }
 
-    /// Returns a refusal if the command would stop members of an older release. Such a command must stay out of the
-    /// log.
+    /// Returns a refusal if members that run an older release could not apply the command. Such a command must stay out
+    /// of the log, because these members would stop when they reach it.
     async fn refusal_by_format(&self, body: &CommandBody, deadline: Instant) -> Result<Option<Refusal>, ServiceError> {
         if let CommandBody::RaiseFormat(format) | CommandBody::RequireRelease(ReleaseInfo { format, .. }) = body
             && *format > self.state.parts.release.format()
@@ -192,8 +192,8 @@ impl Shard {
             || (self.copies.has_live_receiver(now) && node.are_copies_over_budget())
     }
 
-    /// Returns whether this member's log has little space, or the logs of so many others that every majority needs one
-    /// of them.
+    /// Returns whether this member has little space for its log, or whether every possible majority includes a member
+    /// with little space.
     fn is_short_of_space(&self, node: &Node) -> bool {
         node.space.is_short() || self.low_space.are_needed(|| self.membership())
     }

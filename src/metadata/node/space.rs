@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// The last known free bytes, compared with the reserve.
+/// The free bytes for the log at the last check, and the reserve: the number of bytes that should stay free.
 pub(super) struct LogSpace {
     free: AtomicU64,
     reserve: u64,

@@ -110,8 +110,8 @@ async fn start_known(node: &Node, announcement: &Announcement, waiting: &mut Vec
     Ok(())
 }
 
-/// Takes the voters of each waiting shard from a peer that is ahead of this node. The stored voters may all have been
-/// replaced while this node was away.
+/// Updates the voters of each waiting shard from a peer that has applied more of the shard's log than this node. The
+/// voters that this node has stored may all have been replaced while it was down.
 async fn learn_voters(node: &Node, announcement: &mut Announcement, waiting: &mut [WaitingShard]) {
     let own = announcement.call.node;
     let mut peers = compare::peer_statuses(node).await;
@@ -130,7 +130,8 @@ async fn learn_voters(node: &Node, announcement: &mut Announcement, waiting: &mu
     }
 }
 
-/// Raises the generation, first in the log and then in the identity file.
+/// Raises the generation, first in the log and then in the identity file. Returns the new identity, and random bytes
+/// that identify this start.
 async fn begin_generation(node: &Node) -> io::Result<(IdentityRecord, Bytes)> {
     let _changing = node.changing.lock().await;
     let mut identity = node.identity.lock().clone().expect("only a node with an identity starts");

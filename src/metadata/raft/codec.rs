@@ -115,7 +115,7 @@ impl StoredMembershipRecord {
 record_choice! {
     /// Payload of an entry.
     pub enum PayloadRecord {
-        /// Nothing: the first entry of a new leader.
+        /// An empty payload. A new leader writes this as its first entry.
         1 => Blank(bool),
         2 => Command(Bytes),
         3 => Membership(MembershipRecord),

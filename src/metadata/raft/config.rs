@@ -20,9 +20,9 @@ pub(crate) fn raft_config(shard: ShardId) -> io::Result<Arc<Config>> {
         max_payload_entries: APPEND_ENTRIES_MAX,
         // A member gets a snapshot only if its next entries have been purged from the log.
         replication_lag_threshold: APPEND_ENTRIES_MAX,
-        // The node's flusher triggers snapshots.
+        // `node/flush.rs` triggers the snapshots.
         snapshot_policy: SnapshotPolicy::Never,
-        // The node's flusher purges the log.
+        // `node/flush.rs` purges the log.
         max_in_snapshot_log_to_keep: u64::MAX,
         purge_batch_size: 1,
         api_channel_size: Some(RAFT_QUEUE_MAX),

@@ -1,5 +1,5 @@
-//! Implements openraft's watch channels with those of our runtime. Their waiters wake in the same order in every run
-//! with the same seed.
+//! Implements openraft's watch channels with those of `cairn_runtime`. These wake their waiting tasks in a fixed order,
+//! so a simulation with the same seed gives the same run.
 
 use cairn_runtime::watch::{Receiver, Ref, Sender, channel};
 use openraft::async_runtime::watch::{RecvError, SendError, Watch, WatchReceiver, WatchSender};

@@ -86,8 +86,8 @@ async fn deleted_buckets(
     }
 }
 
-/// Tells the data shards, and then the root shard, to forget the deleted buckets. If a shard does not answer, its
-/// buckets stay in the root's list.
+/// Tells the data shards, and then the root shard, to forget the deleted buckets. If a data shard does not answer, its
+/// buckets stay in the root shard's list of deleted buckets, so the next check tries them again.
 async fn forget(
     client: &MetadataClient,
     deleted: &BTreeMap<BucketId, LogIndex>,

@@ -1,4 +1,5 @@
-//! Fences sessions: removes them from the root shard's registry first, then fences them in every shard.
+//! Fences sessions whose lease has expired. First removes them from the root shard's list of open sessions, then makes
+//! every data shard refuse them.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +21,7 @@ pub(super) struct Fencing {
 }
 
 impl Fencing {
-    /// Fences expired sessions, and sends the registry's horizon to the shards that do not know it.
+    /// Fences expired sessions in the root shard, and sends the root shard's horizon to each data shard that lacks it.
     pub(super) async fn turn(&mut self, node: &Node, client: &MetadataClient, deadline: Instant) {
         if let Err(error) = self.try_turn(node, client, deadline).await {
             tracing::warn!(%error, "sessions could not be fenced; the next check tries again");

@@ -24,7 +24,7 @@ use crate::service::{Health, PlaceName, ReportAnswer, ReportCall, ServiceError};
 pub struct HealthBoard {
     clock: Clock,
     led_term: Box<dyn Fn() -> Option<u64> + Send + Sync>,
-    /// `None` if this node was not the leader at the last access.
+    /// The data of the current term. `None` if this node was not the leader at the last access.
     content: Mutex<Option<Content>>,
 }
 
@@ -52,7 +52,7 @@ struct Content {
     work: Option<BTreeMap<NodeId, Vec<PlaceName>>>,
     /// The healer's last summary, and when it was made.
     health: Option<(Instant, Health)>,
-    /// `None` until the metadata nodes were asked.
+    /// Shards with too few live voters. `None` until this leader has asked the metadata nodes for their status.
     lacking_voters: Option<Vec<VoterLack>>,
 }
 
@@ -97,7 +97,8 @@ impl HealthBoard {
         self.with_content(|content| content.lacking_voters.clone()).flatten()
     }
 
-    /// Makes the number of voters unknown until the next check of the members, because a member has just stopped.
+    /// Makes the number of voters unknown until the next check of the members. Call this when a member has just
+    /// stopped.
     pub fn forget_voters(&self) {
         self.with_content(|content| content.lacking_voters = None);
     }
@@ -174,8 +175,8 @@ impl Content {
         Ok(ReportAnswer { places, is_planned: self.work.is_some(), ..ReportAnswer::default() })
     }
 
-    /// Makes room for the report of `node`. Forgets silent nodes if there are too many reports; the answer to
-    /// [`Reports::is_silent`] stays the same for them.
+    /// Makes sure that the report of `node` fits within `REPORTING_NODES_MAX`. At the limit, drops the reports of
+    /// silent nodes; [`Reports::is_silent`] still returns `true` for them. Fails with `Busy` if no node is silent.
     fn make_room(&mut self, node: NodeId, now: Instant) -> Result<(), ServiceError> {
         let is_full = |nodes: &BTreeMap<_, _>| nodes.len() >= REPORTING_NODES_MAX && !nodes.contains_key(&node);
         if is_full(&self.reports.nodes) {

@@ -17,7 +17,7 @@ use crate::service::{RenewCall, ServiceError};
 
 pub(crate) struct Leases {
     lease: Duration,
-    /// `None` while another node leads.
+    /// The leases of all sessions. `None` while another node leads.
     table: Mutex<Option<LeaseTable>>,
 }
 
@@ -106,7 +106,7 @@ impl Leases {
         table.sessions.iter().filter(|(_, lease)| lease.ends <= now).map(|(session, _)| session.0).collect()
     }
 
-    /// Returns for each shard the oldest read that any session has open.
+    /// Returns for each shard the log index of the oldest read that any session has open.
     ///
     /// # Errors
     /// `Busy` until every session has had time to report its reads. This error makes callers wait for this leader

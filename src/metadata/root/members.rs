@@ -2,8 +2,8 @@
 //! to carry out the steps that [`plan`](super::plan) decides. Active only on the root's leader.
 //!
 //! # Crash
-//! The next leader sees the same members and goes on. It waits a whole [`REPLACE_AFTER`](crate::limits::REPLACE_AFTER)
-//! before it replaces a silent voter.
+//! The next leader sees the same members and continues the work. It counts silence only from its own election, so it
+//! waits the full [`REPLACE_AFTER`](crate::limits::REPLACE_AFTER) again before it replaces a silent voter.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -71,7 +71,8 @@ async fn turn(node: &Node, client: &MetadataClient, heard: &mut Heard) -> Result
     record_members(client, &map, &survey, deadline).await
 }
 
-/// Returns the status of a node that can hold members; `None` if another node answered at its address.
+/// Returns the status if the node can hold members. Returns `None` if the call failed, if another node answered at the
+/// address, or if the node is quarantined.
 pub(crate) fn of_host(node: NodeId, status: Result<NodeStatus, ServiceError>) -> Option<NodeStatus> {
     status.ok().filter(|status| status.node == node && status.quarantine.is_empty())
 }
@@ -119,7 +120,7 @@ impl Heard {
     }
 }
 
-/// Describes the metadata nodes on the map.
+/// Describes the metadata nodes that the shard map lists as hosts.
 fn hosts(map: &ShardMap, registered: &Registered, statuses: &[NodeStatus], wall: UnixMillis) -> BTreeMap<NodeId, Host> {
     let host = |node: &NodeId| {
         let row = registered.nodes.iter().find(|known| known.node == *node).map(|known| &known.row);
@@ -133,7 +134,8 @@ fn hosts(map: &ShardMap, registered: &Registered, statuses: &[NodeStatus], wall:
     map.hosts.iter().map(host).collect()
 }
 
-/// Describes a shard as its leader does. If two members say that they lead, the one with the higher term does.
+/// Describes a shard, based on the status of its leader. If two members claim to lead, uses the one with the higher
+/// term.
 fn view(shard: ShardId, statuses: &[NodeStatus], heard: &Heard, now: Instant) -> ShardView {
     let reports = statuses.iter().flat_map(|status| {
         let of_shard = status.shards.iter().filter(move |reported| reported.shard == shard);

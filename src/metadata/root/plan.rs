@@ -1,9 +1,9 @@
 //! Decides how the members of the shards change: a pure function over what the root's leader sees.
 //!
 //! # Invariants
-//! A shard takes one step at a time. No step reduces a shard to a single voter, except in a small `cairn server`.
-//! Nothing is remembered between two decisions: the presence of a learner shows that a move is in progress, so any
-//! leader of the root shard can continue the move.
+//! A shard takes one step at a time. No step reduces a shard to a single voter, except in a `cairn server` with fewer
+//! than three disks. Nothing is remembered between two decisions. If a shard has a learner, a member is being moved to
+//! the learner's node. So any leader of the root shard can see the move and continue it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -32,9 +32,9 @@ pub(super) struct Survey {
 /// A metadata node.
 #[derive(Clone, Copy, Default, Debug)]
 pub(super) struct Host {
-    /// Whether the node may hold members: it is on the map, and neither drained nor removed.
+    /// Whether the node may hold members: it is on the shard map, and neither drained nor removed.
     pub(super) is_wanted: bool,
-    /// Whether the node has just answered, and has room for entries.
+    /// Whether the node has just answered, and has space in its log for new entries.
     pub(super) is_up: bool,
     /// Whether the node is under planned maintenance, during which its voters are not replaced for being silent.
     pub(super) is_held: bool,
@@ -159,7 +159,8 @@ impl Survey {
             (false, _, Some(ready)) => return self.finish_move(shard, ready, seats),
             (_, true, None) | (false, false, None) => None,
         };
-        // A node that is wanted as a member keeps its copy: it catches up faster.
+        // Delete a stray copy only if there is no other change. The node with that copy may just have been chosen as
+        // the new member, and it catches up faster if it keeps the copy.
         let stray = shard.strays.first().copied();
         change.or_else(|| stray.map(MemberChange::Remove)).and_then(|change| shard.step(change))
     }
@@ -172,7 +173,8 @@ impl Survey {
         shard.voters().find(|(node, member)| self.is_silent(**node, **member)).map(|(node, _)| *node)
     }
 
-    /// Returns whether another node must take the place of a member.
+    /// Returns whether a member must be replaced, because it was silent for too long or its node may no longer hold
+    /// members.
     fn is_lost(&self, node: NodeId, member: Member) -> bool {
         let host = self.host(node);
         let is_silent = match member.is_voter {
@@ -193,8 +195,9 @@ impl Survey {
         !self.hosts.contains_key(&voter) && (may_shrink || shard.voters().filter(remains).count() >= 2)
     }
 
-    /// Lets a learner take the place of a silent voter, or else of the voter whose node holds the most members. If the
-    /// learner's own node holds more by now, the learner leaves.
+    /// Makes a learner a voter. The learner replaces a silent voter if there is one, otherwise the voter whose node
+    /// holds the most members. If the learner's node now holds even more members than that, the move is cancelled and
+    /// the learner is removed.
     fn finish_move(&self, shard: &ShardView, learner: NodeId, seats: &BTreeMap<NodeId, usize>) -> Option<Step> {
         if let Some(silent) = self.silent_voter(shard) {
             return shard.replace(Some(silent), Some(learner));
@@ -276,8 +279,9 @@ impl ShardView {
         self.leader.map(|leader| Step { shard: self.shard, leader, change })
     }
 
-    /// Exchanges a voter. A leader that is to go hands over first. If the leader is the only voter, the new voter
-    /// joins before that.
+    /// Returns the next step to replace the voter `old` with `new`. If `old` is the leader, the step hands the
+    /// leadership to another voter. If `old` is the only voter, the step only adds `new`, and a later step removes
+    /// `old`.
     fn replace(&self, old: Option<NodeId>, new: Option<NodeId>) -> Option<Step> {
         let old = old.filter(|_| self.voters().count() > 1);
         if old.is_some() && old == self.leader {

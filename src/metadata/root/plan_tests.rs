@@ -79,7 +79,7 @@ fn apply(survey: &mut Survey, step: Step) {
     }
 }
 
-/// Applies planned steps until none are left. Returns the number of planning rounds that produced steps.
+/// Applies planned steps until none are left. Returns how many calls of `next_steps` produced steps.
 fn settle(survey: &mut Survey) -> usize {
     for round in 0..200 {
         let steps = next_steps(survey);

@@ -42,7 +42,7 @@ record! {
     #[derive(Eq)]
     pub struct RenewCall {
         1 => pub session: SessionId,
-        /// For each shard, the oldest read that the session has open.
+        /// For each shard, the log index of the oldest read that the session has open.
         2 => pub oldest_reads: BTreeMap<ShardId, LogIndex>,
     }
 }
@@ -57,7 +57,7 @@ record! {
 }
 
 record! {
-    /// For each shard, the oldest read that any session has open.
+    /// For each shard, the log index of the oldest read that any session has open.
     #[derive(Eq)]
     pub struct OldestReads {
         /// Shards without an open read are absent.
@@ -66,7 +66,7 @@ record! {
 }
 
 record! {
-    /// Tells a peer about a start of the sender.
+    /// Tells a peer that the sender has started with a new generation.
     #[derive(Eq)]
     pub struct HelloCall {
         1 => pub cluster: ClusterId,
@@ -80,7 +80,7 @@ record! {
 }
 
 record! {
-    /// The start has been durably recorded.
+    /// Confirms that the peer has durably recorded the start that a `HelloCall` announced.
     #[derive(Eq)]
     pub struct HelloAnswer {
         /// The node that answers.
@@ -116,7 +116,7 @@ record! {
 }
 
 record! {
-    /// Tells a node to hold a member of a shard, or to give it up.
+    /// Tells a node to start or stop hosting a member of a shard.
     #[derive(Eq)]
     pub struct HostCall {
         1 => pub cluster: ClusterId,
@@ -125,8 +125,9 @@ record! {
         3 => pub shard: ShardId,
         /// Whether the node holds a member from now on.
         4 => pub is_host: bool,
-        /// The leader's last entry, or the entry that removed the member. If two calls conflict, the one with the later
-        /// entry wins, regardless of the order in which they arrive.
+        /// The log entry that orders this call among other calls. To start hosting, it is the leader's last applied
+        /// entry. To stop, it is an entry with a membership that lacks the node. If two calls conflict, the one with
+        /// the later entry wins, regardless of the order in which they arrive.
         5 => pub at: Option<LogIdRecord>,
     }
 }
@@ -224,9 +225,10 @@ record! {
 record_choice! {
     /// A step of copying one shard for a backup.
     pub enum ExportStep {
-        /// Keeps a view of the present rows. Only the leader does this.
+        /// Opens a view: the shard's rows as they are now, unaffected by later commands. Only the leader does this.
         1 => Open(Nothing),
-        /// Asks whether a bucket with content in the view has been sealed for deletion since.
+        /// Asks whether the deletion of a bucket has begun since the view was opened. Only buckets that have content in
+        /// the view count.
         2 => CheckBuckets(Nothing),
         /// Reads the piece with this number from the view. Pieces are read in order, from 0.
         3 => Read(u64),

@@ -27,7 +27,7 @@ pub enum ServiceError {
     /// The caller runs on an old copy of a directory, or is a member that was given up.
     #[error("the caller runs on an old copy of its directory, or was given up")]
     StaleGeneration,
-    /// The node is over a limit.
+    /// The node cannot do this now, for example because it is over a limit. A later attempt may succeed.
     #[error("the node is busy")]
     Busy,
     #[error("the node cannot be reached")]

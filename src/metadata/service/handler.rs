@@ -28,7 +28,7 @@ impl MetadataHandler {
         Self { service, credentials: None }
     }
 
-    /// Makes the node's status report the name in its certificate, and the peers that the node refuses.
+    /// Adds two things to the node's status: the name in its certificate, and the peers that the node refuses.
     #[must_use]
     pub fn with_credentials(self, credentials: Credentials) -> Self {
         Self { credentials: Some(credentials), ..self }
@@ -41,8 +41,8 @@ impl MetadataHandler {
         encode(self.service.submit(call.shard, Arc::new(call.command), deadline).await)
     }
 
-    /// Refuses a registration in the name of another node. Reads the nodes from the shard itself, because the copy in
-    /// this process may be a few seconds old.
+    /// Refuses to register a node or a disk in the name of another node. Reads the list of nodes from the shard itself,
+    /// because this process's copy of the roster may be a few seconds old.
     async fn check_registration(&self, caller: &Caller, call: &SubmitCall, deadline: Instant) -> Result<(), Failure> {
         let Some(identity) = caller.identity() else { return Ok(()) };
         match &call.command.body {

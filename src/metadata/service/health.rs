@@ -21,7 +21,7 @@ record! {
         2 => pub is_readable: bool,
         /// Whether the disk takes new fragments now. A full, stalled or fenced disk does not.
         3 => pub takes_writes: bool,
-        /// Whether a sync failed. The disk takes nothing until an administrator admits it again.
+        /// Whether a sync failed. The disk then takes no writes until an administrator admits it again.
         4 => pub is_fenced: bool,
         /// Size of the device.
         5 => pub capacity_bytes: u64,
@@ -43,8 +43,8 @@ record! {
         1 => pub group: GroupId,
         /// Index of the fragments that belong there.
         2 => pub index: u8,
-        /// The group's epoch when the disk was given the place. If the place is not being filled, the group's current
-        /// epoch.
+        /// The group's epoch when the place was assigned to the disk. For a place that is not being filled, this is the
+        /// group's current epoch.
         3 => pub since: Epoch,
     }
 }
@@ -112,8 +112,8 @@ record! {
     pub struct ReportAnswer {
         /// Places that the node must fill, the most endangered first.
         1 => pub places: Vec<PlaceName>,
-        /// Whether the healer has planned since this leader took over. Until then the node goes on with the places that
-        /// it was filling.
+        /// Whether the healer has assigned work since this leader took over. While this is false, the node ignores
+        /// `places` and continues with the places that it was filling.
         2 => pub is_planned: bool,
     }
 }
@@ -157,7 +157,7 @@ record! {
         3 => pub directory: String,
         /// The state in the disk's row, or `Fenced` if an active disk reports that it is fenced.
         4 => pub state: DiskState,
-        /// `None` while the disk is present.
+        /// When the disk went missing. `None` while the disk is present.
         5 => pub missing_since: Option<UnixMillis>,
         /// Whether the disk takes new fragments now.
         6 => pub takes_writes: bool,
@@ -200,7 +200,7 @@ record! {
         1 => pub done_bytes: u64,
         2 => pub left_bytes: u64,
         3 => pub bytes_per_second: u64,
-        /// `None` while the rate is unknown.
+        /// Estimated time until the end. `None` while the rate is unknown.
         4 => pub left_seconds: Option<u64>,
     }
 }
@@ -252,7 +252,7 @@ record! {
 }
 
 record_choice! {
-    /// Something that holds up the healing, or that an operator must provide.
+    /// A problem that delays the healing, or a resource that an operator must provide.
     #[derive(Eq)]
     pub enum Notice {
         1 => TooManyMissing(TooManyMissing),
@@ -274,7 +274,7 @@ record! {
         3 => pub disks: Vec<DiskHealth>,
         /// All nodes, by id.
         4 => pub nodes: Vec<NodeHealth>,
-        /// `None` while nothing is rebuilt or moved.
+        /// Progress of rebuilding. `None` while nothing is rebuilt or moved.
         5 => pub rebuild: Option<RebuildProgress>,
         6 => pub notices: Vec<Notice>,
         /// Blobs that cannot be rebuilt. If there are many, only the first ones.

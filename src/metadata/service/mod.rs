@@ -58,12 +58,12 @@ pub trait MetadataService: Send + Sync + 'static {
     async fn query(&self, shard: ShardId, query: Arc<Query>, deadline: Instant) -> Result<Answered, ServiceError>;
     /// Renews a session's lease. Only the root's leader does this.
     async fn renew(&self, call: RenewCall, deadline: Instant) -> Result<RenewAnswer, ServiceError>;
-    /// Returns for each shard the oldest read that any session has open. Only the root's leader does this, and only
-    /// once every session has had time to report to it.
+    /// Returns for each shard the log index of the oldest read that any session has open. Only the root's leader does
+    /// this. A new leader first waits until every session has had time to report its reads.
     async fn oldest_reads(&self, deadline: Instant) -> Result<BTreeMap<ShardId, LogIndex>, ServiceError>;
     /// Accepts a storage node's report and returns the work assigned to that node. Only the root's leader does this.
     async fn report(&self, call: ReportCall, deadline: Instant) -> Result<ReportAnswer, ServiceError>;
-    /// Returns the healer's summary. Only the root's leader does this, and only once its healer has made one.
+    /// Returns the healer's summary. Only the root's leader does this, and only after its healer has made a summary.
     async fn health(&self, deadline: Instant) -> Result<Health, ServiceError>;
     /// Returns the status of the node and its shards.
     async fn status(&self, deadline: Instant) -> Result<NodeStatus, ServiceError>;

@@ -1,6 +1,6 @@
 //! The table of rights for commands and queries (docs/security.md).
 //!
-//! The matches are exhaustive, so the compiler asks for the rights of every new command and query.
+//! The `match` expressions are exhaustive, so a new command or query does not compile until it is given its rights.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -156,7 +156,8 @@ pub(super) fn check_disk(caller: &Caller, register: &RegisterDisk, members: &Mem
 }
 
 pub(super) fn check_query(caller: &Caller, query: &Query) -> Result<(), Failure> {
-    // A removed metadata node reads these to learn that it must set its state aside.
+    // A removed caller may still send these three queries. That is how a removed metadata node learns of its removal,
+    // and that it must set its state aside.
     let tells_of_removal = matches!(query, Query::Members(_) | Query::Maps(_) | Query::Roster(_));
     if let Some(removed) = caller.identity().filter(|_| !tells_of_removal && caller.is_removed()) {
         return Err(Failure::plain(ErrorKind::Denied, Untrusted::Removed(removed.clone()).to_string()));
@@ -164,15 +165,16 @@ pub(super) fn check_query(caller: &Caller, query: &Query) -> Result<(), Failure>
     caller.require_role(senders_of_query(query), format_args!("send the query {}", VariantName(query)))
 }
 
-/// Returns whether the caller may register this node. A node keeps its name and role for life, so a caller cannot take
-/// over another node by presenting that node's claim.
+/// Returns whether the caller may register this node. A node keeps its name and role for life. So a caller cannot take
+/// over another node by presenting that node's `claim` (the random bytes by which the root shard recognises a node).
 pub(super) fn may_register_node(caller: &Identity, register: &RegisterNode, roster: &Roster) -> bool {
     let Some(named) = identity_of(&register.profile) else { return false };
     let known = roster.nodes.iter().find(|node| node.row.claim == register.claim);
     let keeps_identity = known.is_none_or(|node| identity_of(&node.row.profile).as_ref() == Some(&named));
     // Gateways perform `cairn admin metadata add`.
     let adds_metadata_node = caller.role() == Gateway && named.role() == Metadata && known.is_none();
-    // With a second node under its name, the caller would outlive the removal of the first.
+    // A caller may not register a second node under its own name. Otherwise it would keep its access after the first
+    // node is removed.
     let is_name_new = roster.nodes.iter().all(|node| identity_of(&node.row.profile).as_ref() != Some(&named));
     let registers_itself = *caller == named && (known.is_some() || (is_name_new && named.role() != Metadata));
     let is_responsible = registers_itself || caller.role() == Operator || adds_metadata_node;
@@ -185,8 +187,8 @@ pub fn identity_of(profile: &NodeProfile) -> Option<Identity> {
     Identity::new(Role::named(role)?, &profile.name).ok()
 }
 
-/// Translates the root shard's answer for the checks of certificates. A node that an administrator adds may have the
-/// name of an earlier one. So a name counts as removed only if all nodes with that name are removed.
+/// Converts the roster into the `KnownPeers` against which certificates are checked. A node that an administrator adds
+/// may have the name of an earlier one. So a name counts as removed only if all nodes with that name are removed.
 pub fn known_peers(roster: &Roster) -> KnownPeers {
     let nodes: BTreeMap<NodeId, Identity> =
         roster.nodes.iter().filter_map(|node| Some((node.node, identity_of(&node.row.profile)?))).collect();
@@ -195,7 +197,8 @@ pub fn known_peers(roster: &Roster) -> KnownPeers {
     let removed = nodes.values().filter(|identity| !present.contains(identity)).cloned().collect();
     let revoked = roster.revoked.iter().filter_map(|serial| serial.parse().ok()).collect();
     let removals = roster.nodes.iter().filter(|node| node.row.state == NodeState::Removed).count();
-    // Unlike the number of nodes, the highest id also rises when the metadata is restored from a backup.
+    // `node_changes` must rise whenever a node is added or removed. It is based on the highest id, because the number
+    // of nodes can fall when the metadata is restored from a backup, while the highest id rises.
     let node_changes = roster.nodes.last().map_or(0, |node| node.node.0).saturating_add(removals as u64);
     KnownPeers { nodes, refusals: Refusals { revoked, removed, node_changes } }
 }

@@ -39,7 +39,7 @@ record! {
         4 => pub last: LogIndex,
         /// Last entry applied by this member.
         5 => pub applied: LogIndex,
-        /// Last entry in the flushed rows.
+        /// Last entry whose changes to the rows are flushed to disk.
         6 => pub flushed: LogIndex,
         /// Last entry that was purged from the log.
         7 => pub purged: LogIndex,
@@ -95,7 +95,7 @@ record! {
         40 => pub given_up_below: NodeId,
         /// Serial numbers of the revoked certificates that this node knows of.
         30 => pub revoked: Vec<String>,
-        /// The removed names that this node knows of, such as `storage-3.storage.cairn.internal`.
+        /// Names of removed nodes, as far as this node knows. An example is `storage-3.storage.cairn.internal`.
         31 => pub removed: Vec<String>,
         /// See [`Refusals::node_changes`].
         32 => pub node_changes: u64,

@@ -22,9 +22,9 @@ struct Sequences {
     sent: BTreeMap<ShardId, ResolveBlobs>,
 }
 
-/// A blob in use, from before its first byte is sent until it is published or abandoned. When the ticket is dropped,
-/// the blob counts as resolved (no longer in use by the writer), and its fragments are collected if nothing references
-/// them.
+/// Marks a blob id as in use. The writer keeps the ticket from before it sends the blob's first byte until the blob is
+/// published or abandoned. After the ticket is dropped, the blob counts as resolved: the garbage collector may delete
+/// its fragments if nothing references them.
 pub struct BlobTicket {
     blob: BlobId,
     incarnation: Arc<Incarnation>,
@@ -52,7 +52,8 @@ impl Drop for BlobTicket {
 }
 
 impl Blobs {
-    /// Returns the blob floor and exceptions to send to `shard`, or `None` if the shard is up to date.
+    /// Returns the update to send to `shard`, or `None` if the shard already has it. The update says that all blobs
+    /// with numbers below `floor` are no longer in use, except those in `exceptions`.
     pub(crate) fn update(&self, shard: ShardId) -> Option<ResolveBlobs> {
         let sequences = self.0.lock();
         let floor = sequences.open.iter().nth(FLOOR_EXCEPTIONS_MAX).map_or(sequences.last + 1, |sequence| *sequence);

@@ -22,7 +22,8 @@ impl WriterSession {
     }
 }
 
-/// A session that is not registered, for example because it was fenced, never counts as the oldest.
+/// Returns whether `own` is the oldest session with its purpose. Returns `false` if `own` is not registered, for
+/// example because it was fenced.
 fn is_oldest(open: &OpenSessions, own: SessionId) -> bool {
     let Some(mine) = open.sessions.iter().find(|session| session.session == own) else { return false };
     let same = open.sessions.iter().filter(|session| session.row.purpose == mine.row.purpose);

@@ -2,10 +2,10 @@
 //! next one.
 //!
 //! # Invariants
-//! E1: a request number is given out once per session and shard, and kept through retries. E3: a blob's sequence number
-//! is given out once. A blob counts as in use until its ticket is dropped. Below the floor that a shard knows, only the
-//! blobs in its list of exceptions are in use. Work of a fenced session fails with an error that says so; it never
-//! continues under the next session.
+//! A request number is given out once per session and shard, and kept through retries (E1 in docs/architecture.md). A
+//! blob's sequence number is given out once (E3). A blob counts as in use until its `BlobTicket` is dropped. The
+//! session tells each shard a blob floor and a list of exceptions: no blob below the floor is still in use, unless it
+//! is in the list. Work of a fenced session fails with `SessionLost`; it never continues under the next session.
 //!
 //! # Crash
 //! A session that is no longer renewed is fenced. Everything that it staged but did not publish is collected.
@@ -113,13 +113,13 @@ impl WriterSession {
         BlobTicket::take(self.0.incarnation())
     }
 
-    /// Notes a read that began when `at` was the last command of `shard`. Garbage made later is kept until the read
-    /// ends.
+    /// Notes a read that began when `at` was the last command of `shard`. Data that becomes garbage after `at` is kept
+    /// until the returned `OpenRead` is dropped.
     pub fn open_read(&self, shard: ShardId, at: LogIndex) -> OpenRead {
         OpenRead::begin(Arc::clone(&self.0.reads), shard, at)
     }
 
-    /// Tells every shard which blobs are resolved, now instead of at the next interval.
+    /// Tells every shard which blobs are no longer in use, without waiting for the background task to do it.
     pub async fn raise_floors(&self, deadline: Instant) -> Result<(), MetadataError> {
         tasks::raise_floors_once(&self.0, deadline).await
     }

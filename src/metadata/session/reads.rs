@@ -1,4 +1,4 @@
-//! Reads that a session has open. Garbage that they may need is kept.
+//! Tracks the object reads that a session has open. The garbage collector keeps the data that these reads may need.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Creates whole clusters and checks that they return what was written.
+//! Creates clusters of metadata nodes and checks that they return what was written.
 
 use cairn_runtime::sim::SimWorld;
 use cairn_types::ShardId;

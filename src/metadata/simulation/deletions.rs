@@ -1,4 +1,4 @@
-//! Buckets are deleted by all shards or by none.
+//! Tests that a bucket is deleted in all shards or in none.
 
 use cairn_catalog::command::{CommandBody, RecordConfiguration, SetBucketDocument, SetBucketState};
 use cairn_catalog::query::{Answer, DeletedBuckets, FindBucket, ListDeletedBuckets, Query};

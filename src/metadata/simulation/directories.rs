@@ -1,4 +1,4 @@
-//! Metadata directories: which node they belong to, and how much space their logs take.
+//! Tests which node a metadata directory belongs to, and how much space its log takes.
 
 use std::sync::Arc;
 

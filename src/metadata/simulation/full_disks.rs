@@ -1,4 +1,4 @@
-//! Members that are full, broken or slow: the others continue.
+//! Tests that the other members continue when a member has a full disk, is broken or is slow.
 
 use std::time::Duration;
 
@@ -223,7 +223,8 @@ fn a_command_that_cannot_be_applied_stops_its_shard_alone() {
         let files = names.iter().filter(|name| name.ends_with(".journal")).count();
         assert!(files <= 9, "{names:?}");
 
-        // The entries that were written again are replayed.
+        // To free old files, the node has rewritten the broken shard's entries at the end of the log. Check that the
+        // node can replay such a log after a crash.
         cluster.hosts[0].kv("meta").crash(KvCrash::KeepUnflushed);
         cluster.crash(0).await;
         cluster.boot(0).await;

@@ -16,7 +16,7 @@ fn report() -> ReportCall {
     ReportCall { node: STORAGE, disks: vec![disk], ..ReportCall::default() }
 }
 
-/// Returns the reports that the node at `place` has as the root's leader.
+/// Returns the reports that the node on host number `place` has received as the root's leader.
 fn reports(cluster: &TestCluster, place: usize) -> Option<Reports> {
     cluster.node(place).health_board().reports()
 }
@@ -61,7 +61,7 @@ fn a_follower_refuses_reports_and_names_the_leader() {
     });
 }
 
-/// Makes the node at `place` lead the root shard.
+/// Makes the node on host number `place` lead the root shard.
 async fn lead(cluster: &TestCluster, place: usize) {
     loop {
         let leader = cluster.leader(ShardId::ROOT).await;

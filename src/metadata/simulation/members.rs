@@ -88,7 +88,7 @@ async fn wait_for_voters(cluster: &TestCluster) {
     panic!("shards lack voters for ten minutes: {:#?}", statuses(cluster).await);
 }
 
-/// Counts for each node the shards for which `counts` is true there.
+/// Returns for each node the number of its shards for which `counts` returns true.
 fn count(statuses: &[NodeStatus], counts: impl Fn(&NodeStatus, &ShardStatus) -> bool) -> BTreeMap<NodeId, usize> {
     let of = |status: &NodeStatus| status.shards.iter().filter(|shard| counts(status, shard)).count();
     statuses.iter().map(|status| (status.node, of(status))).collect()
@@ -240,7 +240,7 @@ async fn begin_slow_copy_with(world: &SimWorld, settings: NodeSettings) -> (Test
     for number in 0..50 {
         cluster.put(&session, load.bucket, &format!("large{number}"), &body).await.unwrap();
     }
-    // The copy takes 30 calls of a fifth of a second each.
+    // With this latency, sending the snapshot takes 30 calls of 200 ms each.
     let latency = std::time::Duration::from_millis(100)..std::time::Duration::from_millis(101);
     for place in 0..2 {
         let (from, to) = (cluster.hosts[place].address(), cluster.hosts[2].address());
@@ -251,7 +251,7 @@ async fn begin_slow_copy_with(world: &SimWorld, settings: NodeSettings) -> (Test
     (cluster, load)
 }
 
-/// Waits until the member of `shard` on the node at `place` has a status for which `is_so` returns true.
+/// Waits until the member of `shard` on host number `place` has a status for which `is_so` returns true.
 async fn wait_for_member(
     cluster: &TestCluster,
     place: usize,
@@ -269,7 +269,8 @@ async fn wait_for_member(
     }
 }
 
-/// Waits until the third node has the rows of `shard`. The leader must still have all later entries.
+/// Waits until the third node has installed the snapshot of `shard`. Then asserts that the leader's log still has all
+/// entries that follow the snapshot.
 async fn assert_log_outlasts_copy(cluster: &TestCluster, shard: ShardId) {
     let copied = wait_for_member(cluster, 2, shard, |member| member.applied.0 > 0).await.applied;
     let leader = wait_for_member(cluster, cluster.leader(shard).await, shard, |_| true).await;
@@ -477,7 +478,8 @@ fn a_voter_with_a_full_device_is_lacking_until_it_has_room_again() {
     });
 }
 
-/// Makes a cluster whose fourth node has taken on the root shard, as if its answer to the leader had been lost.
+/// Makes a cluster whose fourth node hosts the root shard but was never added as a member. This happens if the node's
+/// answer to the leader's `HostCall` is lost.
 async fn cluster_with_an_empty_copy(world: &SimWorld) -> TestCluster {
     let cluster = cluster_with_spares(world, 4, 3).await;
     let service = cluster.node(3).service();

@@ -1,4 +1,4 @@
-//! Reads share rounds of heartbeats, or need none.
+//! Tests that concurrent reads share a round of heartbeats, and that a shard with one voter reads without heartbeats.
 
 use cairn_runtime::sim::SimWorld;
 use cairn_types::ShardId;

@@ -81,7 +81,7 @@ fn lost_members_that_return_after_a_recovery_are_refused() {
         cluster.recover(0).await;
         cluster.put(&session, bucket, "a", "after").await.unwrap();
 
-        // Together they are a majority of the old members.
+        // The two lost members return. Together they are a majority of the old members.
         for returning in 1..3 {
             cluster.boot(returning).await;
         }
@@ -164,7 +164,7 @@ fn a_node_passes_on_which_members_were_given_up_and_those_quarantine_themselves(
     });
 }
 
-/// Runs the recovery on the stopped nodes at `places`, and cuts their power right afterwards.
+/// Runs the recovery on the stopped hosts whose indexes are in `places`, and cuts their power right afterwards.
 async fn recover_shards_of(cluster: &mut TestCluster, places: &[usize]) -> RecoveredShards {
     let files = |place: &usize| {
         let host = &cluster.hosts[*place];

@@ -13,7 +13,8 @@ use cairn_types::{NodeId, UploadId};
 use super::support::{TestCluster, owner, publish, scope, seconds};
 use crate::{MetadataClient, MetadataError, Route, SessionOwner, WriterSession};
 
-/// Submits `body` to a leader whose answers are lost, and which crashes before it can repeat them.
+/// Submits `body` while the network drops the leader's answers, then crashes that leader. Returns the reply that the
+/// retry gets from the next leader.
 async fn submit_and_lose_the_reply(
     cluster: &mut TestCluster,
     session: &WriterSession,

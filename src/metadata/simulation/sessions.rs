@@ -135,7 +135,7 @@ fn a_session_opened_after_a_recovery_has_an_id_that_was_never_given_out() {
         let mut cluster = TestCluster::created(&world, 3).await;
         let session = cluster.session().await;
         let bucket = cluster.bucket(&session, "first").await;
-        // The survivor misses the sessions that the others open, and the writes of these sessions.
+        // Node 0 will be the survivor. It is down, so it misses the following sessions and their writes.
         cluster.crash(0).await;
         let mut lost = cluster.session().await;
         for _ in 0..20 {

@@ -49,7 +49,7 @@ pub(super) fn seconds(count: u64) -> Duration {
     Duration::from_secs(count)
 }
 
-/// Makes a directory that reaches every host from `context`'s node.
+/// Makes a `Directory` through which the node of `context` can call the metadata node on every host.
 fn directory(context: &Context, hosts: &[SimNode]) -> Directory {
     let directory = Directory::new();
     let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone(), Security::NONE));
@@ -166,7 +166,7 @@ impl TestCluster {
         Context::current().clock.sleep(duration).await;
     }
 
-    /// Returns the place of the node that leads `shard`; waits until there is one.
+    /// Returns the index of the host that leads `shard`; waits until there is a leader.
     pub(super) async fn leader(&self, shard: ShardId) -> usize {
         loop {
             for (place, node) in self.nodes.iter().enumerate() {

@@ -15,7 +15,7 @@ fn running(release: Release) -> NodeSettings {
     NodeSettings { release, ..small_settings() }
 }
 
-/// Writes objects until the members have compared their digests. Returns the places of the quarantined nodes.
+/// Writes objects until the members have compared their digests. Returns the host indexes of the quarantined nodes.
 async fn quarantined_after_writes(cluster: &TestCluster, bucket: &str) -> Vec<usize> {
     let session = cluster.session().await;
     let bucket = cluster.bucket(&session, bucket).await;

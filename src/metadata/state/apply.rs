@@ -52,7 +52,8 @@ impl Step {
     }
 }
 
-/// Applies `steps` in order; returns a reply for each.
+/// Applies `steps` in order; returns a reply for each. Begins on the current task, with cached rows only. From the
+/// first step that needs an uncached row, applies the remaining steps on a thread that may block.
 pub(super) async fn apply_steps(state: &ShardState, mut steps: Vec<Step>) -> io::Result<Vec<Reply>> {
     let mut replies = Vec::with_capacity(steps.len());
     let (outcome, stopped) = {

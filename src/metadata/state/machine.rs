@@ -16,7 +16,7 @@ use crate::limits::{APPLY_BYTES_MAX, APPLY_ENTRIES_MAX};
 use crate::raft::{Entry, LogId, Outcome, RaftSnapshot, RaftTypes, SnapshotMeta, StoredMembership};
 use crate::rounds::Rounds;
 
-/// Flushes of the engine, shared by all shards of a node. The result says whether the flush worked.
+/// Lets all shards of a node share one flush of the key-value engine. The `bool` says whether the flush succeeded.
 pub(crate) type FlushRounds = Rounds<bool>;
 
 pub(crate) struct ShardMachine {
@@ -57,7 +57,8 @@ impl ShardMachine {
     }
 }
 
-/// Returns the entries that are ready, as many as fit into one batch of rows; none at the end of the stream.
+/// Returns the entries that are ready, as many as fit into one batch of rows. Returns an empty list at the end of the
+/// stream.
 async fn next_batch<S>(entries: &mut S) -> io::Result<Vec<EntryResponder<RaftTypes>>>
 where
     S: Stream<Item = io::Result<EntryResponder<RaftTypes>>> + Unpin,

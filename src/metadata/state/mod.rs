@@ -1,11 +1,14 @@
 //! The rows of the shards, and the state machine that applies Raft's entries to them.
 //!
 //! # Invariants
-//! E7: members that have applied the same log index have the same rows. Therefore an entry's changes, the running
-//! digest and the applied index are written in one batch. R6: purged ≤ flushed ≤ applied. Raft purges the log only up
-//! to its last snapshot, which covers only flushed entries. A refused command gets a reply, but an error while applying
-//! stops the member. A full disk does not stop the member: writes to the engine wait for space, and flushes are
-//! retried.
+//! Members that have applied the same log index have the same rows (E7 in docs/architecture.md). Therefore an entry's
+//! changes, the running digest and the applied index are written in one batch.
+//!
+//! The log indexes are ordered purged ≤ flushed ≤ applied (R6). This holds because Raft purges the log only up to its
+//! last snapshot, and a snapshot covers only flushed entries.
+//!
+//! A refused command gets a reply, but an error while applying stops the member. A full disk does not stop the member:
+//! writes to the key-value engine wait for space, and flushes are retried.
 //!
 //! # Crash
 //! After a crash, the engine has the rows as of some earlier batch, and the log has the later entries. A received

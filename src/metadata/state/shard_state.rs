@@ -44,12 +44,14 @@ impl StateParts {
 pub(crate) struct ShardState {
     pub(crate) parts: StateParts,
     progress: Mutex<Progress>,
+    /// Index of the next entry to apply. `wait_applied` watches it.
     applied: watch::Sender<u64>,
     /// When the member began the batch of entries that it applies now; `None` if it has nothing to apply.
     applying_since: Mutex<Option<Instant>>,
     flushed: Mutex<Option<LogId>>,
     digests: Mutex<VecDeque<DigestAt>>,
-    /// Held while rows are written; `true` once the node has given the shard up and nothing may be written any more.
+    /// `true` once the node has stopped hosting the shard; no rows may be written after that. The lock is held during
+    /// every write.
     is_given_up: tokio::sync::Mutex<bool>,
 }
 
@@ -157,7 +159,8 @@ impl ShardState {
         if self.parts.kv.try_write(batch)? { Ok(()) } else { self.parts.kv.write(batch.to_vec()).await }
     }
 
-    /// Continues the shard at entry `at`, with new members and `changes` to its rows. Only for a recovery.
+    /// Makes `at` the last applied entry, sets new members, and writes `changes` to the rows. Only for a recovery or a
+    /// restore.
     pub(crate) async fn continue_from(&self, at: LogId, members: Membership, changes: Vec<KvWrite>) -> io::Result<()> {
         let membership = StoredMembership::new(Some(at), members);
         self.write(changes, Progress { applied: Some(at), membership, ..self.progress() }).await
@@ -208,7 +211,7 @@ impl ShardState {
     }
 }
 
-/// Answers a query. The shard's range comes from the same view as the other rows.
+/// Answers a query. The range of object keys that the shard owns is read from the same `view` as the other rows.
 fn answer_from(view: &impl CatalogRead, parts: &StateParts, query: &Query) -> Result<Answer, ReadError> {
     cairn_catalog::answer::answer(view, &parts.context(view)?, query)
 }

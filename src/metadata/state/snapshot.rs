@@ -24,11 +24,12 @@ pub(crate) enum ShardSnapshot {
     Received(Box<dyn Replace>),
 }
 
-/// Reads the rows of one view in pieces.
+/// Reads the rows of a shard in pieces. All pieces come from one view: the rows as they were when the reader was
+/// opened.
 pub(crate) struct SnapshotReader {
     state: Arc<ShardState>,
     view: Arc<dyn KvRead>,
-    /// The shard's range in this view.
+    /// The range of object keys that the shard owns in this view.
     pub(crate) range: RangeRow,
     /// Key ranges that are left to read, in reverse order.
     rest: Vec<Range<Bytes>>,
@@ -57,7 +58,7 @@ impl SnapshotReader {
         self.rest.iter().rev().cloned().collect()
     }
 
-    /// Returns the next rows, about [`SNAPSHOT_CHUNK_BYTES`] of them; none at the end.
+    /// Returns the next rows, about [`SNAPSHOT_CHUNK_BYTES`] of them. Returns an empty list at the end.
     pub(crate) async fn next(&mut self) -> io::Result<Vec<KvRow>> {
         let (view, mut rest) = (Arc::clone(&self.view), std::mem::take(&mut self.rest));
         let work = move |_: &dyn KvRead| {

@@ -4,12 +4,11 @@ use cairn_catalog::reply::Refusal;
 use cairn_metadata::MetadataError;
 use cairn_types::{ConfigVersion, ErrorKind, HasKind};
 
-/// Why a shard refuses the caller's view of the bucket. The caller should reload the bucket, authorise the request
-/// again, and retry.
+/// Why a shard refuses a request because of the caller's `BucketView`: the bucket and configuration version under which
+/// the request was authorised. The caller should reload the bucket, authorise the request again, and retry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum BucketRefusal {
-    /// A newer configuration governs the bucket. Holds the version that the shard knows; there may be a still newer
-    /// one.
+    /// The bucket has a newer configuration. Holds the version that the shard knows; there may be a still newer one.
     #[error("the bucket has a newer configuration, {0}")]
     Stale(ConfigVersion),
     /// The bucket was deleted or is being deleted. Holds the version of the configuration that began the deletion.

@@ -8,7 +8,7 @@ use super::BucketRefusal;
 /// Why a listing failed.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 pub enum ListError {
-    /// The shard refuses the caller's view of the bucket.
+    /// The caller's `BucketView` is outdated, or the shard does not know the bucket.
     #[error("the bucket has changed since the request was authorised")]
     Bucket(#[source] BucketRefusal),
     /// A shard did not answer.

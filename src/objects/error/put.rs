@@ -9,7 +9,7 @@ use super::BucketRefusal;
 /// Why a version was not published.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 pub enum PutError {
-    /// The shard refuses the caller's view of the bucket.
+    /// The caller's `BucketView` is outdated, or the shard does not know the bucket.
     #[error("the bucket has changed since the request was authorised")]
     Bucket(#[source] BucketRefusal),
     #[error("the precondition does not hold")]

@@ -20,10 +20,10 @@ pub enum ReadError {
     /// The catalog did not say where the bytes are.
     #[error("could not ask the catalog")]
     Metadata(#[source] MetadataError),
-    /// The body is encrypted, and the caller did not provide its key.
+    /// The body is encrypted, and the caller did not provide the encryption key.
     #[error("the body is encrypted, and its key was not provided")]
     Locked,
-    /// Decryption failed: the stored bytes are damaged, or the key is wrong.
+    /// Decryption failed: the stored bytes are damaged, or the encryption key is wrong.
     #[error("could not decrypt the body")]
     Sealed(#[source] Damaged),
     #[error("the process stopped before the bytes were read")]

@@ -10,7 +10,7 @@ use cairn_types::{ErrorKind, HasKind};
 pub enum BlobError {
     #[error("too few disks are up to store a blob")]
     NoPlacement,
-    /// In every group that was tried, the number of durable fragments stayed below the write floor.
+    /// In every placement group that was tried, fewer fragments became durable than a blob needs (the write floor).
     #[error("only {written} fragments became durable; at least {floor} are needed")]
     BelowFloor {
         /// Number of durable fragments.

@@ -11,7 +11,7 @@ use super::BucketRefusal;
 /// Why an operation on an upload or on one of its parts failed.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 pub enum UploadError {
-    /// The shard refuses the caller's view of the bucket.
+    /// The caller's `BucketView` is outdated, or the shard does not know the bucket.
     #[error("the bucket has changed since the request was authorised")]
     Bucket(#[source] BucketRefusal),
     /// The key has no such upload.

@@ -24,8 +24,11 @@ pub(super) trait Listed {
 pub(super) struct ShardPage<T> {
     pub(super) entries: Vec<T>,
     pub(super) prefixes: Vec<Bytes>,
+    /// Position from which the listing continues, in this shard or in the next one.
     pub(super) covered_to: ListPosition,
+    /// Whether this shard has nothing more to list.
     pub(super) ended: bool,
+    /// Key at which the next shard begins. `None` if the listing does not continue in another shard.
     pub(super) shard_end: Option<Bytes>,
 }
 

@@ -12,6 +12,8 @@ use crate::bucket_view::BucketView;
 use crate::error::ListError;
 
 impl Objects {
+    /// Asks the bucket's shards in key order until the page is full or the listing ends. `ask` builds the query for a
+    /// shard, and `take` extracts the entries from its answer.
     pub(super) async fn walk<T: Listed>(
         &self,
         bucket: &BucketView,
@@ -20,7 +22,7 @@ impl Objects {
         take: impl Fn(Answer) -> Result<ShardPage<T>, ListError>,
     ) -> Result<ListPage<T>, ListError> {
         let mut page = ListPage::empty();
-        // The extra item tells whether there is a further page.
+        // Ask for one item more than the page holds. If that item exists, there is a further page.
         let wanted = request.max as usize + 1;
         if request.max == 0 {
             return Ok(page);

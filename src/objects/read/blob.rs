@@ -16,7 +16,8 @@ use crate::objects::Core;
 pub(crate) struct BlobReader<'a> {
     core: &'a Arc<Core>,
     label: &'a Label,
-    /// The blob as if it were a whole body.
+    /// A manifest entry that describes a body made of only this blob. It lets this reader use `window_of`, as reads of
+    /// objects do.
     stretch: BodyStretch,
     position: u64,
 }

@@ -20,8 +20,8 @@ use crate::error::ReadError;
 use crate::limits::{NARROW_WINDOW_BYTES, WINDOW_BYTES, WINDOWS_AHEAD};
 use crate::objects::Core;
 
-/// The bytes of a range of one version, in pieces of at most a cell, without copies. The stream ends after its first
-/// error.
+/// The bytes of a range of one version. Each piece is at most one cell (64 KiB) long and is not copied. The stream ends
+/// after its first error.
 pub struct BodyStream {
     pieces: BoxStream<'static, Result<Bytes, ReadError>>,
     _open: Option<Arc<OpenRead>>,
@@ -43,7 +43,9 @@ impl BodyStream {
         open: Option<Arc<OpenRead>>,
     ) -> Self {
         let length = range.end.saturating_sub(range.start);
-        // Reading ahead stops when half of the memory is taken. The other half gives further clients one window.
+        // A new stream reads ahead only while more than half of the memory for reads is free. The rest is kept so that
+        // further clients get one window each. If even that fails, the stream uses small windows, which are not counted
+        // in the budget.
         let reads_ahead = length > WINDOW_BYTES && core.read_budget.free_bytes() > core.settings.readahead_bytes() / 2;
         let windows = if reads_ahead { WINDOWS_AHEAD } else { 1 };
         let needs_memory = length > NARROW_WINDOW_BYTES;

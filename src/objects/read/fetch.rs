@@ -24,8 +24,8 @@ use crate::limits::FRAGMENT_READ_MAX;
 use crate::objects::Core;
 use crate::stage::report_disk;
 
-/// Returns the verified bytes of a window. If fragments are gone, reads the manifest again, once: the fragments may
-/// have moved, the blob may have been replaced, or its version may have been deleted.
+/// Returns the verified bytes of a window. If that fails and a disk lacked a fragment, reads the manifest again and
+/// retries once. The fragments may have moved, the blob may have been replaced, or its version may have been deleted.
 pub(super) async fn fetch(version: &VersionReader, window: BlobWindow) -> Result<Vec<Bytes>, ReadError> {
     match fetch_window(version.core(), version.label(&window), &window).await {
         Ok(pieces) => Ok(pieces),
@@ -64,7 +64,7 @@ pub(super) async fn fetch_window(core: &Arc<Core>, label: Label, window: &BlobWi
 /// Why a window was not read.
 pub(super) struct Failed {
     pub(super) error: ReadError,
-    /// Whether a fragment was on none of the disks that should have it.
+    /// Whether a disk answered that it lacks a fragment, although the manifest does not list this fragment as missing.
     some_gone: bool,
 }
 
@@ -78,7 +78,7 @@ struct Fetch<'a> {
     reads: FuturesUnordered<BoxFuture<'static, ReadEnd>>,
     /// Reads that have begun. None is repeated.
     asked: BTreeSet<FragmentRead>,
-    /// Reads that are running and not late.
+    /// Running reads that are still expected to answer in time. Cleared when hedging begins.
     trusted: BTreeSet<FragmentRead>,
     some_gone: bool,
     /// Whether to also request fragments that the manifest lists as missing. A damaged fragment may still have the
@@ -211,10 +211,10 @@ impl<'a> Fetch<'a> {
         }
     }
 
-    /// Notes that a disk does not have a fragment. This is normal while a new disk is still taking over the fragments
-    /// of another.
+    /// Notes that a disk does not have a fragment, and reports the fragment as possibly lost. It is not reported while
+    /// the group's fragments with this index are moving to a new disk, because then an absence is normal.
     fn note_absence(&mut self, read: FragmentRead) {
-        // The disk has no other cells of the fragment either.
+        // The disk has no other cells of the fragment either, so do not ask it for the window's other stripes.
         self.asked.insert(FragmentRead { stripes: self.cells.stripes(), ..read });
         self.some_gone |= !self.window.place.missing.contains(read.index);
         if self.group.filling_of(read.index).is_none() {
@@ -233,7 +233,7 @@ impl<'a> Fetch<'a> {
         self.core.suspect_queue.push(suspect, self.core.context.clock.now());
     }
 
-    /// Asks for fragments that are known to be missing: the last resort.
+    /// As a last resort, also requests the fragments that the manifest lists as missing.
     fn ask_missing(&mut self) {
         if !self.asks_missing {
             self.asks_missing = true;
@@ -242,7 +242,7 @@ impl<'a> Fetch<'a> {
     }
 
     /// Requests enough fragments of the window to reconstruct the missing cells. Prefers fragments whose disks are
-    /// believed to be up, and avoids those that are already late.
+    /// believed to be up, and avoids fragments for which an earlier read is overdue.
     fn ask_for_reconstruction(&mut self) {
         let geometry = self.window.layout.geometry();
         let (mut have, mut others) = (0, Vec::new());
@@ -253,12 +253,12 @@ impl<'a> Fetch<'a> {
                 others.extend(self.next_choice(index, self.cells.stripes()));
             }
         }
-        // The rest of a late fragment will probably be late too.
+        // If a read of a fragment is overdue, a read of its other cells will probably be slow too. So try it last.
         others.sort_by_key(|choice| (self.is_late(choice.read.index), !choice.is_up));
         others.into_iter().take(usize::from(geometry.data()).saturating_sub(have)).for_each(|choice| self.read(choice));
     }
 
-    /// Returns whether all cells of a fragment are there, or are being read and not late.
+    /// Returns whether all of the window's cells of a fragment have arrived, or are expected to arrive in time.
     fn is_expected(&self, index: FragmentIndex) -> bool {
         let all = self.cells.stripes();
         self.cells.has_all_of(index) || self.trusted.iter().any(|read| read.index == index && read.stripes == all)

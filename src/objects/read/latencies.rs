@@ -1,4 +1,4 @@
-//! Measures how long reads of cells take, to decide when a read is late.
+//! Measures how long reads of cells take. The result decides when a read is so slow that other disks are asked too.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -44,8 +44,8 @@ impl Latencies {
         }
     }
 
-    /// Returns the time after which a read is late: the median of the disks' 95th-percentile latencies. One slow disk
-    /// therefore does not raise it.
+    /// Returns the time after which a slow read is hedged by asking other disks too. This is the median of the disks'
+    /// 95th-percentile latencies, so one slow disk does not raise it.
     pub(crate) fn hedge_after(&self) -> Duration {
         self.0.lock().hedge.unwrap_or(HEDGE_MAX).clamp(HEDGE_MIN, HEDGE_MAX)
     }

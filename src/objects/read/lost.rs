@@ -5,13 +5,13 @@
 //! it.
 //!
 //! # Invariants
-//! E8: a fragment is noted as lost only if every disk that may have it says that it cannot read the fragment back. A
-//! bit that flipped in the network, a fragment that moved, or a disk that is down is not a loss. Reads never wait for
-//! this.
+//! A fragment is noted as lost only if every disk that may have it says that it cannot read the fragment back (E8 in
+//! docs/architecture.md). A bit that flipped in the network, a fragment that moved, or a disk that is down is not a
+//! loss. Reads never wait for the verification.
 //!
 //! # Limits
-//! At most [`LOST_QUEUED_MAX`] suspects wait, and [`LOST_SEEN_MAX`] are remembered, so that they are not verified again
-//! soon. Further suspects are left to the next read or to the scrub.
+//! At most [`LOST_QUEUED_MAX`] suspects wait in the queue. Up to [`LOST_SEEN_MAX`] recent suspects are remembered, so
+//! that they are not verified again soon. Further suspects are dropped; the next read or the scrub finds them again.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -103,8 +103,8 @@ pub(crate) async fn verify_suspects(core: Arc<Core>, mut suspects: SuspectReceiv
     }
 }
 
-/// Returns `true` if the fragment was found intact or was marked as missing. Otherwise, the next read of the fragment
-/// queues it again.
+/// Returns `true` if the fragment was found intact or was marked as missing. After `false`, the caller forgets the
+/// suspect, so that the next read of the fragment queues it again.
 async fn verify(core: &Core, suspect: &Suspect) -> bool {
     match is_lost(core, suspect).await {
         Some(true) => mark(core, suspect).await,
@@ -113,8 +113,8 @@ async fn verify(core: &Core, suspect: &Suspect) -> bool {
     }
 }
 
-/// Returns whether no disk has the fragment. Returns `None` if this is not certain: a disk does not answer, or the
-/// placement group has changed in the meantime.
+/// Returns whether the fragment is lost: no disk can read it back. Returns `None` if this is not certain, because a
+/// disk does not answer or the placement group has changed in the meantime.
 async fn is_lost(core: &Core, suspect: &Suspect) -> Option<bool> {
     let group = core.placement.group(&core.context, suspect.group).await.ok()??;
     for disk in group.holders(suspect.index, suspect.written) {

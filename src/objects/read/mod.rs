@@ -1,10 +1,10 @@
 //! Reading versions.
 //!
 //! # Invariants
-//! D6: every returned byte comes from a cell that matches its digest, or was computed from `k` such cells. E6: all
-//! bytes of a stream belong to the version that the read began with. If the fragments of this version are gone, the
-//! stream ends with an error. A client may pause for any length of time: calls to disks and to the catalog run in tasks
-//! of their own and are not held up by the client.
+//! Every returned byte comes from a cell that matches its digest, or was computed from `k` such cells (D6 in
+//! docs/architecture.md). All bytes of a stream belong to the version that the read began with (E6). If the fragments
+//! of this version are gone, the stream ends with an error. A client may pause for any length of time: calls to disks
+//! and to the catalog run in tasks of their own, so they finish while the client pauses.
 //! # Limits
 //! A stream holds a few windows of [`WINDOW_BYTES`](crate::limits::WINDOW_BYTES) while memory is free, and only one
 //! otherwise.

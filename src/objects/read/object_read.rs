@@ -27,7 +27,7 @@ pub struct ObjectRead {
     scope: KeyScope,
     found: VersionFound,
     open: Option<Arc<OpenRead>>,
-    /// The key of an encrypted body, once the caller has provided it.
+    /// The encryption key of the body, once the caller has provided it.
     key: Option<SealingKey>,
 }
 
@@ -36,8 +36,8 @@ impl ObjectRead {
         Self { core, scope, found, open, key: None }
     }
 
-    /// Provides the key of an encrypted body. Without the key, the body cannot be read and its checksum values are
-    /// empty.
+    /// Provides the encryption key of the body. Without it, an encrypted body cannot be read and its checksum values
+    /// are empty.
     ///
     /// # Errors
     /// [`ReadError::Sealed`] if the key is wrong.
@@ -61,7 +61,7 @@ impl ObjectRead {
         &self.found.version
     }
 
-    /// Returns whether this is the latest version of the key.
+    /// Returns whether this is the latest version of the object.
     pub fn is_latest(&self) -> bool {
         self.found.latest
     }
@@ -115,7 +115,7 @@ impl ObjectRead {
         self.blobs().first()
     }
 
-    /// Returns the blobs in the first stretch of the manifest.
+    /// Returns the blobs in the first section (`BodyStretch`) of the manifest.
     #[cfg(test)]
     pub(crate) fn blobs(&self) -> &[cairn_catalog::rows::BlobPlace] {
         self.found.stretches.first().map_or(&[], |stretch| &stretch.blobs)

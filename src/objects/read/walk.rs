@@ -29,7 +29,7 @@ pub(super) enum Window {
 pub(super) struct BlobWindow {
     /// The run of the blob.
     pub(super) run: RunId,
-    /// Key in the run's label, if it differs from the version's key (after a rename).
+    /// The object key under which the run is stored. Set only if a rename has made it differ from the version's key.
     pub(super) label: Option<ObjectKey>,
     pub(super) place: BlobPlace,
     pub(super) layout: BlobLayout,
@@ -110,7 +110,7 @@ impl Walk {
         self.salt.clone()
     }
 
-    /// Drops stretches that do not contain the current position.
+    /// Drops sections from the front of the manifest until the first one contains the current position.
     fn skip_passed(&mut self) {
         let holds = |stretch: &BodyStretch| {
             stretch.offset <= self.position && self.position < stretch.offset.saturating_add(stretch.length)
@@ -184,8 +184,8 @@ impl VersionReader {
         Label { bucket: scope.bucket, key, run: window.run }
     }
 
-    /// Reads stretches of the manifest, beginning with the one that contains byte `offset`. Fails if the version is
-    /// gone, even if the key has a newer one.
+    /// Reads sections of the manifest, beginning with the one that contains byte `offset`. Fails if the version is
+    /// gone, even if the object has a newer one.
     pub(super) async fn stretches_from(&self, offset: u64) -> Result<Vec<BodyStretch>, ReadError> {
         loop {
             let scope = self.scope.lock().clone();
@@ -198,8 +198,8 @@ impl VersionReader {
             match self.core.ask(&scope, Query::LookupVersion(lookup)).await {
                 Ok(Answer::Version(found)) => return Ok(found.stretches),
                 Ok(_) => return Err(ReadError::Metadata(unexpected_answer())),
-                // The access decision was made when the read began and still holds. Only the version number of the
-                // configuration has to be updated.
+                // The bucket's configuration has changed. A read is authorised only once, when it begins. So repeat the
+                // query with the new configuration version, without checking access again.
                 Err(MetadataError::Refused(Refusal::StaleConfiguration(current))) if current > scope.config_version => {
                     self.scope.lock().config_version = current;
                 }

@@ -41,8 +41,8 @@ impl Core {
         let writing = writer.write(group, publish_signal.watch(), sender);
         self.context.tasks.spawn("write blob", OnExit::Ignore, trace::inherit(writing));
         let written = written.await.map_err(|_| BlobError::Stopped)??;
-        // The blob ended up in another geometry or lacks a fragment, because a group failed or a disk was slow. Keep
-        // the old blob.
+        // If a group failed or a disk was slow, the new blob may have another geometry or lack a fragment. Such a blob
+        // must not replace the old one, so fail.
         if written.place.geometry != geometry || !written.place.missing.is_empty() {
             return Err(BlobError::NoPlacement.into());
         }

@@ -1,4 +1,5 @@
-//! Filling a blob: the bytes of a body are encoded in *stretches* of about 1 MiB.
+//! Fills a blob with the bytes of a body, and erasure-codes them in memory. The bytes are encoded in *stretches*:
+//! groups of consecutive stripes, about 1 MiB each, that share their buffers.
 
 use std::sync::Arc;
 
@@ -28,8 +29,9 @@ pub(super) struct FilledBlob {
     stretches: Vec<Stretch>,
 }
 
-/// Permits for the memory of a blob: one for its beginning, and one for the rest if it grew. Every reader of the memory
-/// holds a clone.
+/// The memory that a blob has reserved from the budget for incoming bodies. There is one permit for the blob's first
+/// bytes, and a second one if the blob grew beyond them. Everything that uses the blob's buffers holds a clone, so the
+/// memory stays reserved until the last user is done.
 #[derive(Clone)]
 pub(super) struct BlobMemory(Vec<Arc<BytePermit>>);
 
@@ -42,7 +44,7 @@ impl BlobMemory {
         self.0.push(Arc::new(permit));
     }
 
-    /// Returns the permit of the stretch that is being filled.
+    /// Returns the newest permit. It covers the memory of the stretch that is being filled.
     pub(super) fn last(&self) -> &Arc<BytePermit> {
         self.0.last().expect("a blob begins with a permit")
     }

@@ -1,5 +1,5 @@
-//! The incoming bytes of a body. A body that is to be encrypted is measured and encrypted here, so the pieces that come
-//! out are exactly the bytes to store.
+//! Reads the incoming bytes of a body. If the body is to be encrypted, this module also computes the size and checksums
+//! of the plaintext and encrypts it. So the pieces that come out are always exactly the bytes to store.
 
 use std::collections::VecDeque;
 use std::error::Error;

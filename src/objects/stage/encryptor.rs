@@ -8,8 +8,8 @@ use super::measured::Measured;
 use super::source::{BodySeal, SealedETag};
 use super::tally::Tally;
 
-/// Computes the size and checksums of the plaintext, and encrypts it. The MD5 is computed here and not in a shared
-/// task, because the plain bytes are gone once they are encrypted.
+/// Computes the size and checksums of the plaintext, and encrypts it. The MD5 is computed here and not by the shared
+/// `Hashers`: they read the blob's buffers, which hold only encrypted bytes.
 pub(super) struct Encryptor {
     sealer: Sealer,
     etag: SealedETag,

@@ -23,8 +23,8 @@ impl Group {
         self.missing.is_empty()
     }
 
-    /// Returns the fragments to be written with their disks, sorted by disk. All writers reserve room in this order, so
-    /// they cannot deadlock.
+    /// Returns the fragments to be written with their disks, sorted by disk. All writers reserve memory on the disks in
+    /// this order, so they cannot deadlock.
     pub(super) fn targets(&self) -> Vec<(FragmentIndex, DiskId)> {
         let all = self.geometry.indexes().zip(self.disks.iter().copied());
         let mut targets: Vec<_> = all.filter(|(index, _)| !self.missing.contains(*index)).collect();
@@ -35,8 +35,8 @@ impl Group {
 
 impl Core {
     /// Chooses a group for a re-encoded blob. The group must have the target geometry, have all disks up, and not be
-    /// outdated. For example, there is no such group while one node of a two-node cluster is down: a blob stored only
-    /// on the other node would have to be moved again later.
+    /// outdated. Otherwise the new blob would have to be re-encoded again later. For example, this fails while one node
+    /// of a two-node cluster is down, because the blob would be stored only on the other node.
     pub(super) async fn choose_target_group(&self) -> Result<Group, BlobError> {
         let table = self.placement.table(&self.context).await.map_err(BlobError::Maps)?;
         let group = self.choose_from(&table, &[]).filter(Group::is_whole);
@@ -63,7 +63,8 @@ impl Core {
         }
         let table = self.placement.refresh(&self.context).await.map_err(BlobError::Maps)?;
         if tried.is_empty() {
-            // In a rolling restart, the next node may stop before this process has noticed that the last one is back.
+            // No group has enough disks up, but our information may be old. In a rolling restart, the next node may
+            // stop before this process has noticed that the previous one is back. So check the down disks again.
             self.services.recheck_down_disks().await;
         }
         self.choose_from(&table, tried).ok_or(BlobError::NoPlacement)

@@ -1,14 +1,14 @@
-//! Computes the MD5s of simultaneous bodies together, in the lanes of vector instructions.
+//! Computes the MD5s of several bodies at the same time. Vector instructions process one body in each of their lanes.
 //!
 //! # Invariants
 //! The bytes of a body are hashed once each, in the order pushed, in the buffers that also hold them for the disks. No
 //! byte is copied.
 //! # Concurrency
-//! Simultaneous bodies share a task, which hashes a piece of each in one pass. The task ends with its last body. A slow
-//! body never holds up the others, so queued memory is always released. If the task is stopped or panics, its bodies
-//! get no digest, their memory is released, and later bodies get a new task.
+//! Simultaneous bodies share a task, which hashes a piece of each in one pass. The task ends with its last body. The
+//! task never waits for a slow body, so all queued bytes are hashed soon and their memory is released. If the task is
+//! stopped or panics, its bodies get no digest, their memory is released, and later bodies get a new task.
 //! # Limits
-//! All queued bytes hold a permit for their memory.
+//! Queued bytes count against the memory budget for incoming bodies, because each `Batch` holds a `BytePermit`.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -66,7 +66,8 @@ struct Inbox {
     /// Bodies that have begun and not ended.
     bodies: usize,
     is_running: bool,
-    /// The task ended before its bodies did. Messages to it are dropped, which wakes everybody who waits for a digest.
+    /// Whether the task was stopped or panicked while it still had bodies. Messages to it are then dropped, so that
+    /// `BodyHash::finish` returns `None` instead of waiting forever.
     is_dead: bool,
     next: u64,
     messages: Vec<(u64, Message)>,

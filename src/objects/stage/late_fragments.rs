@@ -1,9 +1,9 @@
 //! Fragments that become durable after their blob was staged without them.
 //!
 //! A blob may be published as soon as enough fragments are durable (the write floor). Its row then lists the other
-//! fragments as missing. When one of them becomes durable after all, this module corrects the row. This is correct even
-//! if the fragment's disk has been replaced in the group meanwhile, because the new disk copies the fragment from the
-//! old one.
+//! fragments as missing. When one of them becomes durable after all, this module removes it from that list. This is
+//! safe even if the fragment's disk has been replaced in the group meanwhile, because the new disk copies the fragment
+//! from the old one.
 
 use std::sync::Arc;
 
@@ -24,8 +24,8 @@ pub(super) struct LateFragments {
 }
 
 impl LateFragments {
-    /// Waits for the remaining puts, and returns the fragments that became durable. The wait is short, because the puts
-    /// hold memory.
+    /// Waits for the fragments that are still being written, and returns those that became durable. The wait is short,
+    /// because these writes hold memory.
     pub(super) async fn gather(&self, mut puts: Puts) -> Vec<FragmentIndex> {
         let clock = &self.core.context.clock;
         let until = clock.now() + LATE_WAIT_MAX;
@@ -74,7 +74,8 @@ impl LateFragments {
         let body = CommandBody::ClearDegraded(note);
         let (client, deadline) = (self.core.session.client(), self.core.catalog_deadline());
         if let Err(error) = client.submit(Route::of_label(&self.label), body, deadline).await {
-            // The mark stays for now. The collector asks the disk later and clears it.
+            // The fragment stays marked as missing for now. The garbage collector asks the disk later and clears the
+            // mark.
             tracing::debug!(%error, blob = %self.blob, "could not note in the catalog that a late fragment is durable");
         }
     }

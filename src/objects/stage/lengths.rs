@@ -11,7 +11,7 @@ use crate::limits::{BEGINNING_BYTES, BLOB_BYTES_SCARCE, BODY_BYTES_MAX, SCARCE_F
 /// The possible lengths of one blob. They are multiples of the stripe size, unless the body ends earlier.
 pub(super) struct Lengths {
     pub(super) geometry: Geometry,
-    /// Length of the beginning, whose memory is reserved before the bytes arrive.
+    /// Length of the blob's *beginning*: its first bytes, for which memory is reserved before they arrive.
     pub(super) beginning: u64,
     /// Length if memory is plentiful.
     pub(super) longest: u64,
@@ -40,8 +40,9 @@ impl Lengths {
         self.scarce().min(whole_stripes(self.geometry, filled)).max(self.beginning)
     }
 
-    /// Returns whether this blob may end early. A run has at most [`BLOBS_PER_RUN_MAX`] blobs, and the rest of the body
-    /// must still fit into the remaining ones. `blobs` is the number of blobs before this one.
+    /// Returns whether this blob may end early to save memory. A run has at most [`BLOBS_PER_RUN_MAX`] blobs, so this
+    /// is allowed only if the rest of the body still fits into the remaining blobs. `blobs` is the number of blobs
+    /// before this one.
     pub(super) fn may_end_early(&self, blobs: usize, rest: Option<u64>) -> bool {
         let later = rest.unwrap_or(BODY_BYTES_MAX).div_ceil(self.scarce());
         blobs as u64 + 1 + later < BLOBS_PER_RUN_MAX as u64

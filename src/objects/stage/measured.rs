@@ -16,7 +16,7 @@ pub struct Measured {
     pub opaque_etag: Option<Md5Digest>,
     pub crc64_xz: u64,
     pub crc64_nvme: ChecksumValue,
-    /// The checksum that was requested in addition, if any.
+    /// The value of the extra checksum that `StageTarget::checksum` asked for, if any.
     pub requested_checksum: Option<ChecksumValue>,
 }
 

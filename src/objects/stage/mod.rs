@@ -1,10 +1,11 @@
 //! Staging: the bytes of a body become durable fragments that no row references yet.
 //!
 //! # Invariants
-//! D2: each blob of a staged body has enough durable fragments (the write floor), on distinct disks. A body up to the
-//! inline limit is not stored by disks at all: its bytes are part of the command that publishes it. Each payload byte
-//! is copied once, from the receive buffer into its stripe, and hashed once for each digest. Encryption costs one more
-//! copy. X4: if a body is to be encrypted, disks and the catalog get only encrypted bytes.
+//! Each blob of a staged body has enough durable fragments (the write floor), on distinct disks (D2 in
+//! docs/architecture.md). A body up to the inline limit is not stored by disks at all: its bytes are part of the
+//! command that publishes it. Each payload byte is copied once, from the receive buffer into its stripe, and hashed
+//! once for each digest. Encryption costs one more copy. If a body is to be encrypted, disks and the catalog get only
+//! encrypted bytes (X4).
 //! # Crash
 //! Staged fragments that no command published are orphans. They are collected once their session has ended or has
 //! reported their blobs as no longer in use.

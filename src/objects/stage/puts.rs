@@ -21,7 +21,7 @@ pub(super) struct Room {
     pub(super) reservation: Reservation,
 }
 
-/// The puts of one blob that are still running.
+/// The fragment writes ("puts") of one blob that are still running.
 #[derive(Default)]
 pub(super) struct Puts {
     running: FuturesUnordered<BoxFuture<'static, PutEnd>>,
@@ -33,8 +33,8 @@ pub(super) struct PutEnd {
     pub(super) index: FragmentIndex,
     pub(super) took: Duration,
     pub(super) result: Result<(), StorageError>,
-    /// Whether the disk is full, or refused a fragment that had no reserved room. Nothing was stored then, as when a
-    /// reservation is refused.
+    /// Whether the disk refused the fragment, so that nothing was stored. Either the disk is full, or no memory was
+    /// reserved in advance and the disk turned out to be unreachable, fenced or unknown.
     pub(super) is_refused: bool,
 }
 
@@ -83,7 +83,7 @@ async fn put_one(core: Arc<Core>, room: Room, fragment: PutFragment) -> PutEnd {
         };
         core.context.tasks.spawn("placement map", OnExit::Ignore, renewal);
     }
-    // Promised room is memory. The device may be full all the same.
+    // A reservation covers only buffer memory, not disk space. So the disk may answer `Full` even after a reservation.
     let is_full = matches!(result, Err(StorageError::Full));
     let is_refused = is_full || (!was_promised && matches!(&result, Err(error) if has_no_room(error)));
     PutEnd { index, took: clock.now() - began, result, is_refused }

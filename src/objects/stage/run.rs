@@ -48,7 +48,8 @@ pub(super) struct RunStager {
     in_flight: VecDeque<oneshot::Receiver<Result<Written, BlobError>>>,
     /// Whether the body got memory for its first blob.
     is_admitted: bool,
-    /// `None` for an encrypted body: its plain bytes are measured before encryption.
+    /// Checksums of the bytes so far. `None` for an encrypted body, because `Intake` computes its checksums before
+    /// encryption.
     sums: Option<Sums>,
     publish_signal: PublishSignal,
 }
@@ -92,7 +93,7 @@ impl RunStager {
             let filled = self.fill(&mut intake, group.geometry, ticket.blob()).await?;
             self.start(group, filled, ticket).await?;
         }
-        // The last blobs are still being written meanwhile.
+        // Finish the MD5 first, so that it is computed while the last blobs are still being written.
         let measured = match self.sums.take() {
             Some(Sums { tally, md5 }) => md5.finish().await.map(|md5| tally.finish(md5)),
             None => intake.measured(),
@@ -105,8 +106,8 @@ impl RunStager {
         Ok(Staged::run(measured, run, self.tickets, self.publish_signal))
     }
 
-    /// Fills the next blob. Reserves memory for the blob's beginning first, and for the rest when the beginning has
-    /// arrived.
+    /// Fills the next blob. First reserves memory for only the blob's beginning (about `BEGINNING_BYTES`). Reserves
+    /// memory for the rest when the beginning has arrived. So a client that sends slowly holds little memory.
     async fn fill<S, E>(
         &mut self,
         intake: &mut Intake<'_, S>,
@@ -231,7 +232,8 @@ impl RunStager {
         self.core.context.clock.within(wait, self.core.stage_budget.take(bytes)).await.ok()
     }
 
-    /// Passes a stretch that has just become full to the MD5.
+    /// Passes the blob's newest stretch (about 1 MiB of its bytes) to the MD5, if one was just completed. `before` is
+    /// the number of complete stretches before the last change of `filler`.
     fn hash(&mut self, filler: &BlobFiller<'_>, before: usize, memory: &BlobMemory) {
         let Some(sums) = &mut self.sums else { return };
         if filler.stretch_count() > before {

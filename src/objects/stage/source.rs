@@ -8,12 +8,12 @@ use cairn_types::{BucketId, ObjectKey};
 #[derive(Clone, Debug)]
 pub struct StageTarget {
     pub bucket: BucketId,
-    /// The object's key. Every fragment carries it in its label.
+    /// The object key. It is stored in the label of every fragment.
     pub key: ObjectKey,
     /// Length of the body in bytes, if known in advance.
     pub length: Option<u64>,
-    /// A checksum to compute in addition to CRC-64. Needed if the client asked for an algorithm and no earlier step
-    /// computes it.
+    /// A checksum to compute in addition to the two CRC-64 values that every body gets. Needed if the client asked for
+    /// an algorithm and the caller does not compute this checksum itself.
     pub checksum: Option<ChecksumAlgorithm>,
     /// Encryption of the body. `None` to store it in clear text.
     pub seal: Option<BodySeal>,

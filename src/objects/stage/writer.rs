@@ -6,9 +6,9 @@
 //! references the fragments that the first attempt left behind, so they are collected.
 //! # Concurrency
 //! Memory ("room") on all disks is reserved before the first cell is sent, in the order of disk ids, so that two blobs
-//! never wait for each other's room. After that, a put never has to wait for room. Short fragments are an exception:
-//! they reserve nothing and ask for room when they arrive. While such a fragment waits, it holds no room elsewhere, so
-//! this cannot deadlock either.
+//! cannot deadlock by waiting for each other's room. After that, a fragment write ("put") never has to wait for room.
+//! Short fragments are an exception: they reserve nothing and ask for room when they arrive. While such a fragment
+//! waits, it holds no room elsewhere, so this cannot deadlock either.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -68,7 +68,8 @@ impl Writer {
         match sent {
             Ok(Sent { place, puts }) => {
                 let late_fragments = LateFragments { core, label, blob: place.blob };
-                // Each put holds its own payload. The permit is released when the last put ends.
+                // Each running put holds the bytes that it needs, so `filled` can be dropped. Keep the memory reserved
+                // in the budget until the puts have ended.
                 let memory = filled.memory.clone();
                 drop(filled);
                 // The receiver may be gone because the upload was abandoned. Then these fragments are orphans.
@@ -81,6 +82,9 @@ impl Writer {
         }
     }
 
+    /// Tries one placement group after the other, beginning with `first`, until the blob is durable. Once an attempt
+    /// may have stored fragments, the next attempt uses a new blob id. Gives up after `GROUPS_TRIED_MAX` failures or
+    /// after `BLOB_WRITE_MAX`.
     async fn write_to_some_group(&mut self, first: Group) -> Result<Sent, BlobError> {
         let clock = self.core.context.clock.clone();
         let deadline = clock.now() + BLOB_WRITE_MAX;
@@ -105,7 +109,8 @@ impl Writer {
                     "could not write a blob to a placement group"
                 );
                 tried.push(group.id);
-                // Busy groups do not count as failures: an admitted body keeps waiting for its turn.
+                // A busy group does not count as a failure. An upload that is already under way keeps trying until the
+                // deadline.
                 failures += usize::from(!matches!(error, BlobError::Busy));
             }
             if failures == GROUPS_TRIED_MAX || clock.now() >= deadline {
@@ -153,8 +158,9 @@ impl Writer {
         Ok(Sent { place, puts })
     }
 
-    /// Reserves room on all disks of the group. If all its disks were believed to be up, a single refusal fails the
-    /// attempt, so that another group is tried. Otherwise it is enough to reach the write floor.
+    /// Reserves memory on the disks of the group. If all its disks were believed to be up, a single refusal fails the
+    /// attempt, so that another group is tried. Otherwise it is enough that the disks accept as many fragments as a
+    /// blob needs to be published (the write floor).
     async fn reserve(&self, group: &Group) -> Result<Vec<Room>, GroupFailure> {
         let deadline = self.core.context.clock.now() + RESERVE_WAIT_MAX;
         let bytes = self.filled.layout.payload_len() as u64;
@@ -202,12 +208,13 @@ impl Writer {
                     durable.insert(end.index);
                     times.push(end.took);
                 }
-                // This fragment will never arrive, so prefer another group that can hold all of them.
+                // The disk refused this fragment. Try another group, which may take all fragments of the blob.
                 Err(_) if end.is_refused && group.is_whole() => {
                     return Err(below_floor(FailureCause::Puts, durable.count()));
                 }
-                // A stale epoch fails the attempt only below the write floor. A blob that has reached the floor may
-                // still be published, because the group's new disk will find it on the other disks.
+                // A stale epoch means that a disk of the group was replaced. This fails the attempt only while too few
+                // fragments are durable. With enough of them, the blob may still be published: the new disk gets its
+                // fragment from the other disks.
                 Err(StorageError::StaleEpoch) if rest_until.is_none() => {
                     return Err(below_floor(FailureCause::OldEpoch, durable.count()));
                 }

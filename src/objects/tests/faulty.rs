@@ -29,8 +29,8 @@ pub(super) struct Faults {
     pub(super) corrupts_reads: bool,
     /// The disk cannot read anything back.
     pub(super) damaged: bool,
-    /// Reservations succeed without reserving anything, as they do for short fragments that go to a remote node. Room
-    /// is then requested by the put.
+    /// Makes `reserve` succeed without reserving anything, as it does for short fragments that go to a remote node.
+    /// `put` then reserves the memory itself.
     pub(super) reserves_nothing: bool,
 }
 

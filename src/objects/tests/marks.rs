@@ -9,11 +9,10 @@ use cairn_types::{BlobId, DiskId, FragmentIndex};
 use super::support::{BLOB, Cluster, body, collect, on_cluster};
 use crate::ReadError;
 
-/// Enough time for the background task to note all lost fragments.
+/// Enough time for the gateway's background task to mark all lost fragments as missing in the catalog.
 const NOTED_MS: u64 = 5_000;
 
-/// Finds fragment 0 of a single-blob object. Returns the index of its node, its disk, and its blob id and fragment
-/// index.
+/// Finds fragment 0 of a single-blob object. Returns `(index in cluster.nodes, disk, (blob id, fragment index))`.
 async fn first_fragment(cluster: &Cluster, key: &str) -> (usize, DiskId, (BlobId, FragmentIndex)) {
     let blob = cluster.open(key).await.first_blob().unwrap().blob;
     let fragments = cluster.fragments().await;

@@ -12,17 +12,18 @@ use futures::future::join_all;
 
 use super::support::{BLOB, Cluster, body, key, on_cluster, pieces, put};
 
-/// Enough time for the gateway to look up the map.
+/// Enough time for the gateway to fetch the changed cluster map.
 const MAP_KNOWN_MS: u64 = 3_000;
 
-/// Enough time for the background task to note lost fragments.
+/// Enough time for the gateway's background task to mark lost fragments as missing in the catalog.
 const NOTED_MS: u64 = 5_000;
 
 /// Disks that initially belong to no group.
 const SPARE: DiskId = DiskId(7);
 const OTHER_SPARE: DiskId = DiskId(8);
 
-/// A cluster of eight disks. The first six have one group of the target geometry, and several narrower ones.
+/// A cluster of eight disks with only one placement group of the target geometry. That group and several groups of
+/// smaller geometries use the first six disks.
 struct OneGroup(Cluster);
 
 impl std::ops::Deref for OneGroup {
@@ -60,7 +61,7 @@ impl OneGroup {
         found.expect("the cluster has a map").1.groups.remove(0)
     }
 
-    /// Gives the first place to a disk. Returns the disk that had it.
+    /// Assigns the place of fragment 0 to the disk `to`. Returns the disk that had the place before.
     async fn give_first_place(&self, to: DiskId) -> DiskId {
         let former = self.group().await.disks[0];
         self.change_map(|map| assert!(map.groups[0].give_place(first(), to))).await;
@@ -187,7 +188,7 @@ fn a_fragment_damaged_on_the_former_disk_is_lost_unless_the_new_one_has_it() {
 
 #[test]
 fn a_gateway_with_an_old_map_finds_fragments_that_have_moved_and_notes_no_loss() {
-    // With two more disks down, parity alone does not suffice.
+    // With two more disks down, parity cannot replace the moved fragment, so the read must find its new disk.
     for others_down in [0, 2] {
         on_one_group(|cluster| async move {
             let body = body(BLOB, 73);

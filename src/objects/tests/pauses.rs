@@ -11,7 +11,7 @@ use crate::limits::FRAGMENT_READ_MAX;
 /// Longer than the time limit of any call to a disk.
 const PAUSE: Duration = Duration::from_secs(50);
 
-/// Stores an object of several windows, and makes the disks slow.
+/// Stores an object that is too large to be read in one step, and makes the disks slow. Returns the object's body.
 async fn slow_object(cluster: &Cluster) -> Vec<u8> {
     let body = body(8 * BLOB, 60);
     cluster.put("key", &body).await;

@@ -1,4 +1,4 @@
-//! Many simultaneous uploads with little memory or disk room.
+//! Many simultaneous uploads with little buffer memory, in the gateway or on the storage nodes.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use crate::limits::STAGE_BYTES_DEFAULT;
 
 #[test]
 fn uploads_do_not_deadlock_on_room_or_memory() {
-    // Every disk has room for two fragments, and the gateway has memory for three blobs.
+    // Every disk has buffer memory ("room") for two fragments, and the gateway has memory for three blobs.
     let plan = Plan { room_bytes: 2 * 64 * 1024, stage_bytes: 3 * 6 * 64 * 1024, ..Plan::of(6) };
     on_cluster_with(plan, |cluster| async move {
         let cluster = &cluster;
@@ -31,8 +31,8 @@ fn uploads_do_not_deadlock_on_room_or_memory() {
 
 #[test]
 fn uploads_wait_for_their_turn_when_disks_stay_busy() {
-    // 64 uploads of two blobs each. Only one blob at a time finds room or memory, and each needs 450 ms: about a minute
-    // in all.
+    // 64 uploads of two blobs each. The buffer memory suffices for one blob at a time: in the first case on the disks,
+    // in the second case in the gateway. Each blob needs 450 ms, so all uploads take about a minute.
     let slow = Duration::from_millis(450);
     for (room_bytes, stage_bytes) in [(64 * 1024, 64 * 6 * 64 * 1024), (64 * 64 * 1024, 6 * 64 * 1024)] {
         let plan = Plan { room_bytes, stage_bytes, ..Plan::of(6) };
@@ -63,7 +63,8 @@ fn trickle(clock: Clock, piece: usize) -> impl Stream<Item = Result<Bytes, Infal
 
 #[test]
 fn slow_uploads_leave_memory_for_a_fast_one() {
-    // The faster uploads are scaled down to a sixth, like their memory: 500 of them would store more than 1 GiB.
+    // The second case has only a sixth of the uploads and a sixth of the memory. At its higher rate, 500 uploads would
+    // store more than 1 GiB.
     for (uploads, piece, stage_bytes) in [(500, 1_500, STAGE_BYTES_DEFAULT), (83, 40_000, STAGE_BYTES_DEFAULT / 6)] {
         let plan = Plan { stage_bytes, blob_bytes: 16 * MIB, ..Plan::of(6) };
         on_cluster_with(plan, |cluster| async move {

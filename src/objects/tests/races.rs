@@ -66,7 +66,8 @@ fn a_writer_that_hangs_up_does_not_stop_its_publish() {
     });
 }
 
-/// Deletes all fragments of the blobs `old`, as the collector does with a replaced version.
+/// Deletes all fragments of the blobs whose numbers are in `old`, as the garbage collector does with a replaced
+/// version.
 async fn collect_old(cluster: &Cluster, old: &[u64]) {
     let deadline = cluster.context.clock.now() + Duration::from_secs(10);
     for (disk, fragment) in cluster.fragments().await {

@@ -12,8 +12,8 @@ use futures::StreamExt;
 use super::support::{Cluster, Plan, body, collect, on_cluster_with};
 use crate::{BlobError, ReencodeError, StageError};
 
-/// Length of the blobs. A window of 1 MiB in 4 + 2 spans two windows in 3 + 2, because windows end at stripe
-/// boundaries.
+/// Length of the blobs, chosen so that a blob is read in several windows. A window is up to 1 MiB and ends at a stripe
+/// boundary. So the bytes of one window in 4 + 2 lie in two windows after re-encoding to 3 + 2.
 const BLOB: usize = 3 * MIB as usize;
 
 fn narrower() -> Geometry {
@@ -24,7 +24,7 @@ fn on_large_blobs<F: Future<Output = ()>>(test: impl FnOnce(Cluster) -> F) {
     on_cluster_with(Plan { blob_bytes: BLOB as u64, ..Plan::of(6) }, test);
 }
 
-/// Makes 3 + 2 the geometry of new blobs. Returns when the gateway knows it.
+/// Makes 3 + 2 the geometry of new blobs, and waits until the gateway has the changed map.
 async fn narrow(cluster: &Cluster) {
     cluster.change_map(|map| map.target.geometry = narrower()).await;
     cluster.objects.refresh_placement().await.unwrap();

@@ -33,7 +33,7 @@ use crate::{
     StageTarget, Staged, UploadError,
 };
 
-/// Inline limit of the tests.
+/// Bodies of up to this many bytes are stored inline in the tests.
 pub(super) const INLINE: usize = 1_000;
 /// Blob size of the tests: one stripe in geometry 4+2.
 pub(super) const BLOB: usize = 256 * KIB as usize;
@@ -168,7 +168,7 @@ impl Cluster {
         }
     }
 
-    /// Changes the placement map. The gateway learns of it with its next lookup.
+    /// Changes the cluster map in the root shard. The gateway sees the change only when it next fetches the map.
     pub(super) async fn change_map(&self, change: impl FnOnce(&mut ClusterMap)) {
         let (client, deadline) = (self.objects.metadata(), self.deadline());
         let (epoch, mut map) = client.cluster_map(deadline).await.unwrap().expect("the cluster has a map");
@@ -270,7 +270,7 @@ fn cluster_map(nodes: u64) -> ClusterMap {
     map
 }
 
-/// Replaces the placement map, which must currently have the epoch `expected`.
+/// Replaces the cluster map in the root shard. The stored map must have the epoch `expected`.
 async fn set_groups(client: &MetadataClient, expected: Epoch, map: ClusterMap, deadline: Instant) {
     let change = MapChange { kind: MapKind::Groups, expected, document: map.encode(), ..MapChange::default() };
     let body = CommandBody::SetMaps(SetMaps { maps: vec![change], ..SetMaps::default() });

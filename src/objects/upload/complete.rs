@@ -46,11 +46,11 @@ pub struct CompleteParts {
     pub expected_checksum: Option<(ChecksumValue, Option<u32>)>,
 }
 
-/// An open upload and all of its parts, as they were read.
+/// An open upload and all of its parts, as `Objects::upload_parts` read them from the shard.
 pub struct UploadParts {
     upload: UploadRow,
     parts: BTreeMap<u16, PartRow>,
-    /// The key of an encrypted upload, if the caller has provided it.
+    /// The encryption key of an encrypted upload. `None` until the caller provides it with `unlocked`.
     key: Option<SealingKey>,
 }
 
@@ -59,8 +59,8 @@ impl UploadParts {
         &self.upload
     }
 
-    /// Provides the key of an encrypted upload. Without the key, the parts have no checksum values, and the object gets
-    /// none.
+    /// Takes the encryption key of an encrypted upload, and decrypts the parts' checksums. Without that key, the parts
+    /// have no checksum values, and the completed object gets none.
     ///
     /// # Errors
     /// [`Damaged`] if the key is wrong.
@@ -156,8 +156,8 @@ impl Objects {
     }
 }
 
-/// Converts the client's list of parts when the upload no longer exists. Each `attempt` is `None`, because its value
-/// would come from the upload's part rows.
+/// Converts the client's list of parts for an upload that no longer exists. Each `attempt` is `None`: that field
+/// identifies one upload of a part number, and is normally copied from the part's row.
 fn parts_without_attempt(complete: &CompleteParts) -> Vec<ListedPart> {
     complete.parts.iter().map(|part| ListedPart { number: part.number, attempt: None }).collect()
 }

@@ -14,7 +14,7 @@ use crate::stage::{Staged, VerifiedChecksum};
 /// Describes a new part. Its bytes are passed separately.
 #[derive(Clone, Debug)]
 pub struct PutPart {
-    /// The key for which the bytes were staged.
+    /// The object key. It must be the one for which the bytes were staged.
     pub key: ObjectKey,
     pub upload: UploadId,
     pub number: u16,
@@ -69,7 +69,8 @@ impl Objects {
     }
 
     /// Lists the part rows of a completed object, with numbers above `after`, for GetObjectAttributes. `place` comes
-    /// from the version's row. The result may include uploaded parts that the object does not use.
+    /// from the version's row and says where the part rows are stored. The result may include uploaded parts that the
+    /// object does not use.
     pub async fn object_parts(
         &self,
         bucket: &BucketView,

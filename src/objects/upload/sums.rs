@@ -46,12 +46,13 @@ pub(super) fn computed_sum(facts: &BodyFacts, algorithm: ChecksumAlgorithm) -> O
     facts.checksums.iter().find(full).and_then(wire_value)
 }
 
-/// Returns whether a part has this checksum.
+/// Returns whether a part's stored checksums `sums` include `value`.
 pub(super) fn has_sum(sums: &[Checksum], value: ChecksumValue) -> bool {
     let algorithm = row_algorithm(value.algorithm());
     sums.iter().any(|sum| sum.algorithm == algorithm && sum.value == value.as_bytes())
 }
 
+/// Returns the checksum algorithm and type that the client chose when it created the upload, if any.
 fn promised(upload: &UploadRow) -> Option<UploadChecksum> {
     let form = upload.checksum?;
     UploadChecksum::new(wire_algorithm(form.algorithm)?, wire_kind(form.kind)).ok()

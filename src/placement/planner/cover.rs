@@ -1,8 +1,8 @@
 //! Spreads the groups of smaller geometries so that a usable group exists no matter which failure domains are down.
 //!
-//! There is a group for every combination of domains, as long as there are few combinations. Emptying a disk breaks
-//! that: if one of six nodes is emptied, all 3 + 2 groups end up on the other five. Once the disk is back or replaced,
-//! this module spreads the groups out again.
+//! Normally every combination of domains has a group, as long as there are few combinations. Emptying a disk leaves
+//! some combinations without one: if one of six nodes is emptied, all 3 + 2 groups end up on the other five. Once the
+//! disk is back or replaced, this module spreads the groups out again.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,7 +17,7 @@ use crate::places::PlaceMove;
 use crate::topology::distinct;
 
 /// Finds groups that are on the same combination of domains as another group, and moves their places so that more
-/// combinations have a group. Groups with many blobs stay where they are.
+/// combinations have a group. Groups with many blobs stay where they are. Returns at most `most` moves.
 pub(super) fn cover_domains(map: &ClusterMap, disks: &mut Disks, most: usize) -> Vec<PlaceMove> {
     let mut moves = Vec::new();
     for geometry in smaller_geometries(map.target.geometry) {
@@ -36,9 +36,9 @@ pub(super) fn cover_domains(map: &ClusterMap, disks: &mut Disks, most: usize) ->
 /// The groups of one smaller geometry.
 struct Cover<'a> {
     geometry: Geometry,
-    /// The failure domains that have a disk in use.
+    /// The failure domains that have an active disk that answers.
     domains: Vec<u64>,
-    /// Groups that may move.
+    /// The groups that may move, because they hold very few blobs.
     movable: Vec<&'a PlacementGroup>,
     /// Number of groups on each combination of domains.
     groups_on: BTreeMap<BTreeSet<u64>, usize>,

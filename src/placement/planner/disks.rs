@@ -1,8 +1,8 @@
 //! The planner's view of the disks: their failure domains, the bytes assigned to them, and their remaining capacity.
 //!
 //! The bytes assigned to a disk are estimated from the map and the number of blobs in each group. The disk's own used
-//! bytes would be misleading, because they include garbage and old copies of moved fragments for a while. The planner
-//! would keep moving data off a disk that only looks full.
+//! bytes would be misleading, because for a while they include garbage and old copies of moved fragments. With that
+//! number, the planner would keep moving data off a disk that only looks full.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ use crate::topology::{Topology, distinct};
 pub(super) struct PlannedDisk {
     pub(super) id: DiskId,
     pub(super) node: NodeId,
-    /// Number of the node's zone.
+    /// Index of the node's zone in the sorted list of all zones.
     zone: usize,
     /// In bytes.
     pub(super) capacity: f64,
@@ -70,15 +70,15 @@ pub(super) struct Disks {
     all: Vec<PlannedDisk>,
     /// Estimated bytes of one place of each group.
     place_bytes: BTreeMap<GroupId, f64>,
-    /// The work that is charged for an empty place. It is slightly above 0, so that empty places are also spread over
-    /// the disks.
+    /// Bytes that are added to the work of filling any place. So even an empty place counts as some work, and empty
+    /// places are also spread over the disks.
     least_work: f64,
     /// A place of up to this many bytes is "light": its effect on a disk's fill level is negligible.
     light_bytes: f64,
     /// Kind of failure domain that new blobs are spread over.
     target_domain: FailureDomain,
-    /// Number of fragments in a group's most crowded zone if the group is spread as evenly as possible. The key is the
-    /// group's number of fragments and its kind of failure domain.
+    /// Number of fragments in a group's most crowded zone if the group is spread as evenly as possible. There is one
+    /// entry for each pair of fragment count and kind of failure domain.
     zone_shares: BTreeMap<(u8, FailureDomain), usize>,
 }
 
@@ -153,7 +153,7 @@ impl Disks {
         self.bytes_of(group) <= self.light_bytes
     }
 
-    /// Returns the work of filling one place of the group.
+    /// Returns the work of filling one place of the group, in bytes.
     pub(super) fn work_of(&self, group: GroupId) -> f64 {
         self.bytes_of(group) + self.least_work
     }
@@ -181,7 +181,7 @@ impl Disks {
         self.zone_shares.get(&(group.geometry.fragments(), group.domain)).copied().unwrap_or(1)
     }
 
-    /// Returns the locations of all places of the group except `index`.
+    /// Returns the failure domains and zones of all places of the group except `index`.
     pub(super) fn neighbours(&self, group: &PlacementGroup, index: FragmentIndex) -> Neighbours {
         let others = || group.geometry.indexes().zip(&group.disks).filter(|(other, _)| *other != index);
         let present: Vec<&PlannedDisk> = others().filter_map(|(_, disk)| self.get(*disk)).collect();
@@ -203,7 +203,8 @@ impl Disks {
 /// The locations of a group's other places. They determine which disks may take over a given place.
 pub(super) struct Neighbours {
     kind: FailureDomain,
-    /// The node that all disks of the group must be on. Only set for groups that take blobs while other nodes are down.
+    /// The node that all disks of the group must be on. Only set for a single-node group in a cluster of several nodes.
+    /// Such a group takes blobs while the other nodes are down.
     node: Option<NodeId>,
     /// Failure domains of the disks that have the other places.
     present: Vec<u64>,
@@ -221,7 +222,7 @@ impl Neighbours {
     }
 
     /// Returns whether `disk` is ruled out: its failure domain holds another place of the group, or the group must stay
-    /// on a different node.
+    /// on one node and `disk` is on another.
     pub(super) fn exclude(&self, disk: &PlannedDisk) -> bool {
         self.present.contains(&disk.domain(self.kind)) || self.node.is_some_and(|node| node != disk.node)
     }

@@ -18,7 +18,7 @@ pub enum StuckReason {
     NeedsDomain,
     /// There are disks in other failure domains, but they are full or take no writes.
     NeedsRoom,
-    /// Other places of the group must become whole first. The place moves later.
+    /// Other places of the group are still being filled. This place can move when they are finished.
     GroupIsBusy,
     /// The group has no parity, and the disk with the only copy does not answer.
     OnlyCopy,

@@ -1,7 +1,7 @@
 //! Plans moves of places between disks, either to empty a disk or to even out the disks' fill levels.
 //!
-//! The planner only proposes. [`ClusterMap::move_places`](crate::ClusterMap::move_places) carries the moves out, and then
-//! planning again finds nothing more to do.
+//! The planner only proposes moves. [`ClusterMap::move_places`](crate::ClusterMap::move_places) applies them to the
+//! map. Planning again with the changed map finds nothing more to do.
 //!
 //! # Rules
 //! The new disk is active, takes writes and has room. Its failure domain has no other fragment of the group, not even

@@ -13,8 +13,9 @@ use crate::places::PlaceMove;
 
 /// Moves places from fuller disks to emptier ones, and returns at most `most` moves.
 ///
-/// A place moves only if that clearly evens out the disks ([`UNEVEN_MIN`]), so that the moves end. Zones come first:
-/// a group that has too many fragments in one zone is spread again, even onto fuller disks.
+/// A place moves only if that clearly evens out the disks ([`UNEVEN_MIN`]). Otherwise places could move forever. An
+/// even spread over zones matters more than even fill levels: a group that has too many fragments in one zone is spread
+/// again, even onto fuller disks.
 ///
 /// Nearly empty groups of smaller geometries move for a different reason: as many combinations of failure domains as
 /// possible should have such a group.
@@ -39,7 +40,8 @@ pub fn rebalance(
     plan.sort_disks();
     loop {
         let before = moves.len();
-        // Places that return to former disks come first: that hardly moves any bytes.
+        // Groups with a place that is being filled come first. Such a place may return to its former disk, which still
+        // has most fragments, so hardly any bytes move.
         waiting.sort_by(|a, b| {
             let by_level = plan.fullest(b).total_cmp(&plan.fullest(a));
             a.filling.is_empty().cmp(&b.filling.is_empty()).then(by_level)
@@ -105,7 +107,8 @@ impl Plan {
         is_crowded: bool,
     ) -> Option<DiskId> {
         let bytes = self.disks.bytes_of(group.id);
-        // The disks are sorted by their level, so most searches end at the first one.
+        // `emptiest` is sorted by fill level, so the search can stop at the first disk that is too full. Usually that
+        // is the very first disk. The largest disk gives the lowest `gap_min` of all possible targets.
         let gap_min = gap_min(from, self.disks.get(self.largest)?, bytes);
         let is_candidate = |to: &&PlannedDisk| is_crowded || from.level() - to.level() > gap_min;
         let sorted = self.emptiest.iter().filter_map(|disk| self.disks.get(*disk));
@@ -135,8 +138,8 @@ impl Plan {
     }
 }
 
-/// Returns whether moving `bytes` would noticeably improve the balance between the two disks. The sum of all squared
-/// levels, weighted by capacity, falls with each such move, so the moves cannot go round in circles.
+/// Returns whether moving `bytes` would noticeably improve the balance between the two disks. Each such move lowers the
+/// sum of all squared fill levels, weighted by capacity. So a series of moves can never return to an earlier state.
 fn evens_out(from: &PlannedDisk, to: &PlannedDisk, bytes: f64) -> bool {
     from.level() - to.level() > gap_min(from, to, bytes)
 }

@@ -426,7 +426,7 @@ enum Event {
     Remove,
     AddDisk,
     AddNode,
-    /// Places become whole.
+    /// The new disks finish filling their places.
     Fill,
 }
 

@@ -6,7 +6,7 @@ use proptest::prelude::{any, prop_assert, prop_assert_eq, proptest};
 use super::cases;
 use crate::shard_map::ShardMap;
 
-/// Creates a map whose shards end at the given positions.
+/// Creates a map whose shards end at `bounds`. Each bound is a bucket id followed by an object key.
 fn map(mut bounds: Vec<Vec<u8>>) -> ShardMap {
     bounds.retain(|bound| !bound.is_empty());
     bounds.sort();

@@ -1,4 +1,4 @@
-//! An ACL as it is stored: `docs/formats/acl.md`.
+//! An ACL as it is stored. `docs/formats/acl.md` describes the format.
 
 use cairn_types::CanonicalId;
 use cairn_types::record::{record, record_choice, record_enum};
@@ -47,9 +47,9 @@ record! {
 }
 
 record! {
-    /// An access control list. The row of the bucket or object that has this ACL names the owner.
+    /// An access control list. It does not name the owner: that is stored in the row of the bucket or object.
     pub struct Acl {
-        /// In the order in which clients see them.
+        /// The grants, in the order in which clients see them.
         1 => pub grants: Vec<Grant>,
     }
 }

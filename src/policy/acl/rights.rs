@@ -45,8 +45,8 @@ impl GrantScope {
 }
 
 impl Acl {
-    /// Returns whether the ACL allows `action` to `principal` directly or through its account. Returns `None` if no
-    /// grant allows the action.
+    /// Returns how the ACL allows `action` to `principal`: directly, or through the principal's account. Returns `None`
+    /// if no grant allows the action.
     pub(crate) fn principal_match(
         &self,
         scope: GrantScope,

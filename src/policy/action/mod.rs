@@ -17,7 +17,7 @@ pub enum ActionScope {
     /// An object, or the key of an object that does not exist yet. The bucket's owner controls access, because the
     /// owner pays for all objects and may delete, lock and restore any of them.
     Object,
-    /// An object whose own owner controls access. This applies to reading the object, and to reading or changing its
-    /// ACL and tags.
+    /// An object for which the object's owner controls access, not the bucket's owner. This applies to reading the
+    /// object, and to reading or changing its ACL and tags.
     OwnedObject,
 }

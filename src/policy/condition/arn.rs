@@ -35,6 +35,7 @@ impl ArnPattern {
         found.len() == PARTS && self.parts.iter().zip(found).all(|(part, text)| part.matches(text, keys))
     }
 
+    /// Returns whether the pattern has a variable whose value is known only after reading the object.
     pub(super) fn needs_object(&self) -> bool {
         self.parts.iter().any(Pattern::needs_object)
     }

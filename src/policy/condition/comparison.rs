@@ -1,4 +1,4 @@
-//! Compares the values of a request with the values of a policy, which are parsed once.
+//! Compares the values of a request with the values of a policy. The policy's values are parsed once, in advance.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -12,7 +12,7 @@ use crate::context::{Keys, Value};
 use crate::document::PolicyError;
 use crate::pattern::{Casing, Pattern, Syntax};
 
-/// The policy's values. A request's value needs to match only one of them.
+/// The values that a condition lists in the policy. A request's value needs to match only one of them.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Comparison {
     Patterns(Casing, Vec<Pattern>),
@@ -77,6 +77,7 @@ impl Comparison {
         }
     }
 
+    /// Returns whether a value has a variable that can be expanded only after reading the object.
     pub(super) fn needs_object(&self) -> bool {
         match self {
             Self::Patterns(_, patterns) => patterns.iter().any(Pattern::needs_object),

@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 
 use crate::limits::NUMBER_BYTES_MAX;
 
-/// A decimal number of any size. Floating point cannot represent every 64-bit integer exactly.
+/// A decimal number, kept as digits. An `f64` would not do, because it cannot represent every 64-bit integer exactly.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Decimal {
     is_negative: bool,

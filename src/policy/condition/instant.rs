@@ -49,8 +49,8 @@ fn unix_days(date: &str, is_whole: bool) -> Option<u64> {
     if year < 1970 {
         return None;
     }
-    // The day lies between these bounds. A binary search over `civil_from_unix_days` finds it, or shows that the date
-    // does not exist.
+    // The result lies between `first` and `last`. A binary search with the inverse function `civil_from_unix_days`
+    // finds it, or shows that the date does not exist.
     let first = (year - 1970) * 365 + (month.checked_sub(1)?) * 28;
     let last = (year - 1970) * 366 + month * 31;
     let (mut low, mut high) = (first, last + 1);

@@ -24,10 +24,10 @@ pub(crate) struct Condition {
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Test {
-    /// `true` requires that the key is absent, `false` that it is present. If both values are listed, the condition
-    /// always holds.
+    /// The operator `Null`, with the policy's values. `true` requires that the condition key is absent, `false` that it
+    /// is present. If both values are listed, the condition always holds.
     Null(Vec<bool>),
-    /// The key's values are compared with the policy's.
+    /// Any other operator. The request's values for the condition key are compared with the policy's values.
     Compare { operator: Operator, comparison: Comparison },
 }
 
@@ -68,7 +68,7 @@ impl Condition {
         }
     }
 
-    /// Returns whether the result depends on the object.
+    /// Returns whether the condition can be evaluated only after reading the object, for example for its tags.
     pub(crate) fn needs_object(&self) -> bool {
         self.key.needs_object()
             || match &self.test {

@@ -10,7 +10,7 @@ pub(crate) struct Operator {
     pub(crate) subject: Subject,
     /// The name contains `Not`: a value meets the condition if it matches none of the policy's values.
     pub(crate) is_negated: bool,
-    /// The suffix `IfExists`: a request without the key meets the condition.
+    /// Whether the name has the suffix `IfExists`. Then a request without the condition key meets the condition.
     pub(crate) holds_if_absent: bool,
 }
 
@@ -119,7 +119,7 @@ impl Operator {
         })
     }
 
-    /// Returns whether a request without the key meets the condition.
+    /// Returns whether a request that lacks the condition key meets the condition.
     pub(crate) fn holds_without_key(&self) -> bool {
         match self.quantifier {
             _ if self.holds_if_absent => true,

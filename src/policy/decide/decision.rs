@@ -57,8 +57,8 @@ pub enum Denied {
     PublicAccessBlocked,
     /// Multipart uploads need an authenticated caller.
     AnonymousUpload,
-    /// The action concerns a bucket's policy, and only the bucket's own account may manage the policy. Without this
-    /// rule, the caller would be allowed (S3 answers `MethodNotAllowed`).
+    /// The caller belongs to another account and wants to read or change the bucket's policy. The policy allows that,
+    /// but only the bucket's own account may manage it. S3 answers `MethodNotAllowed`.
     OtherAccount,
 }
 

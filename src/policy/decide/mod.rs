@@ -1,9 +1,9 @@
 //! The decision: may this principal do this action on this resource?
 //!
-//! Two sides may have a say. The caller's side is the caller's account and the policies of the calling user. The
-//! resource's side is the bucket's policy, the ACLs of bucket and object, and the initiator of an upload. One account
-//! **governs** the resource: its own users need permission from only one side, while callers from other accounts need
-//! permission from both.
+//! Two **sides** can allow a request. The caller's side is the caller's account and the policies of the calling user.
+//! The resource's side is the bucket's policy, the ACLs of bucket and object, and the initiator of an upload. One
+//! account **governs** the resource, usually its owner (see step 4). Users of that account need permission from only
+//! one side. Callers from other accounts need permission from both.
 //!
 //! # Order
 //! 1. Every authenticated caller may use `sts:GetCallerIdentity`, even if a policy denies it.
@@ -22,10 +22,10 @@
 //!    - the upload, if the caller's account began it.
 //! 6. **The caller's side** allows every action if the caller is an account itself. If the caller is a user, one of the
 //!    user's policies must allow the action.
-//! 7. The governing account may do everything. Its users need *either* side, but on the resource's side only a rule for
-//!    the user or for everybody counts. A rule for the whole account is not enough: the account must delegate the right
-//!    to the user with a policy. A caller of another account needs *both* sides. An anonymous caller needs the
-//!    resource's side.
+//! 7. **Combining the sides.** The governing account may do everything. Its users need *either* side. For them, a rule
+//!    on the resource's side counts only if it names the user or everybody. A rule for the whole account is not enough:
+//!    the account must pass the right on to the user with a policy. A caller of another account needs *both* sides. An
+//!    anonymous caller needs the resource's side.
 //! 8. Only a bucket's own account manages the bucket's policy.
 //!
 //! Everything else is refused.
@@ -48,7 +48,7 @@ use crate::Principal;
 use crate::action::{Action, ActionScope};
 use sides::{Evaluation, IdentitySide, ResourceSide};
 
-/// Decides whether the request is allowed, in the order that the module describes.
+/// Decides whether the request is allowed. The module comment lists the steps.
 pub fn decide(question: &Question<'_>) -> Decision {
     if question.action == Action::GetCallerIdentity {
         return match question.principal {

@@ -50,7 +50,7 @@ pub struct BucketAccess {
     pub name: BucketName,
     pub owner: CanonicalId,
     pub policy: Option<Arc<BucketPolicy>>,
-    /// `None` means private to the owner.
+    /// The bucket's ACL. `None` means that the bucket is private to its owner.
     pub acl: Option<Acl>,
     pub ownership: Ownership,
     pub public_access_block: PublicAccessBlock,

@@ -1,4 +1,5 @@
-//! Finds out whether the caller's side and the resource's side allow an action.
+//! Finds out whether the caller's side (the user's policies) and the resource's side (the bucket's policy and the ACLs)
+//! allow an action.
 
 use super::{Allowed, Decision, Denied, Governor, ObjectState, Question, is_about_policy};
 use crate::Principal;
@@ -8,7 +9,7 @@ use crate::arn::{AcceptedArns, ResourceArns};
 use crate::context::{CachedContext, Keys};
 use crate::document::{AccessRequest, Effect, MatchingStatements, PrincipalMatch};
 
-/// The answer of the caller's side.
+/// The answer of the caller's side: the caller's account and the user's policies.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum IdentitySide {
     Allows(Allowed),
@@ -25,7 +26,7 @@ pub(super) struct ResourceSide {
     pub(super) directly: Option<Allowed>,
     /// The rule that allows the action to the caller's account.
     pub(super) by_account: Option<Allowed>,
-    /// Another rule may allow the action, depending on the object.
+    /// Whether a further rule might allow the action once the object has been read.
     pub(super) needs_object: bool,
     /// The bucket's policy allows the action, but the public access block overrides the policy.
     is_restricted: bool,
@@ -170,7 +171,8 @@ impl<'a> Evaluation<'a> {
             {
                 AclApplies::No
             }
-            // The object's owner controls the ACL and the tags of an existing object.
+            // `WRITE` on the bucket covers these actions only for a new object. The ACL and the tags of an existing
+            // object are controlled by the object's owner.
             (Action::PutObjectAcl | Action::PutObjectTagging, Some(ObjectState::Present { .. })) => AclApplies::No,
             _ => AclApplies::Yes,
         }
@@ -196,9 +198,9 @@ impl<'a> Evaluation<'a> {
         }
     }
 
-    /// Searches the user's policies for statements that match the request. Returns the index of the first policy with
-    /// such a statement, and the statement. If no statement matches, `needs_object` tells whether a statement may match
-    /// once the object is known.
+    /// Searches the user's policies for statements that match the request. Returns the index of the first policy with a
+    /// matching statement, and the statement's index in `directly`. If no statement matches, the policy index is
+    /// meaningless, and `needs_object` tells whether a statement may match once the object has been read.
     fn find_in_identity_policies(&self, effect: Effect) -> (usize, MatchingStatements) {
         let mut all = MatchingStatements::default();
         if self.question.identity_policies.is_empty() {

@@ -6,7 +6,7 @@ use super::PolicyError;
 use super::json::Json;
 use crate::limits::{VALUE_BYTES_MAX, VALUES_MAX};
 
-/// The elements of an object that were not read yet. Any element left over at the end is unknown, and the policy is
+/// The elements of a JSON object that were not read yet. Any element left over at the end is unknown, and the policy is
 /// refused.
 pub(super) struct Elements {
     left: BTreeMap<String, Json>,
@@ -62,7 +62,7 @@ impl Elements {
         }
     }
 
-    /// Returns all remaining elements, for objects that allow any name.
+    /// Returns all remaining elements. Used for JSON objects whose names are not fixed, such as `Condition`.
     pub(super) fn into_all(self) -> impl Iterator<Item = (String, Json)> {
         self.left.into_iter()
     }

@@ -47,11 +47,11 @@ pub(crate) struct Policy {
 /// The statements with one effect (allow or deny) that match a request. Statements are given by index.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub(crate) struct MatchingStatements {
-    /// The first statement for the principal itself or for everybody.
+    /// The first matching statement that names the principal itself or everybody.
     pub(crate) directly: Option<usize>,
-    /// The first statement for the principal's account.
+    /// The first matching statement that names the principal's account.
     pub(crate) by_account: Option<usize>,
-    /// Another statement may match, depending on the object.
+    /// Whether a further statement might match once the object has been read.
     pub(crate) needs_object: bool,
 }
 
@@ -149,7 +149,7 @@ impl BucketPolicy {
         principals.for_each(|principals| principals.set_user_ids(&id_of));
     }
 
-    /// Lists all principals that the policy names. The caller refuses a policy that names unknown principals.
+    /// Lists all principals that the policy names, so that the gateway can refuse a policy with unknown principals.
     pub fn named_principals(&self) -> impl Iterator<Item = &NamedPrincipal> {
         let principals = self.policy.statements.iter().filter_map(|statement| statement.principals.as_ref());
         principals.flat_map(|principals| principals.named())
@@ -196,7 +196,8 @@ fn parse_object(document: &[u8]) -> Result<Json, PolicyError> {
     }
 }
 
-/// Checks the ids of statements. IAM has stricter rules for them than S3.
+/// Checks that the statement ids (`Sid`) are alphanumeric and unique. IAM requires this for a user's policy. S3 does
+/// not require it for a bucket's policy.
 fn check_sids(policy: &Policy) -> Result<(), PolicyError> {
     let mut seen = std::collections::BTreeSet::new();
     for text in policy.statements.iter().filter_map(|statement| statement.sid.as_deref()) {

@@ -20,8 +20,8 @@ pub enum NamedPrincipal {
         account: AccountId,
         /// Path and name as in the user's ARN: `/name` or `/path/name`.
         path_and_name: String,
-        /// The user's unique id. The policy applies to nobody until [`super::BucketPolicy::set_user_ids`] has set the
-        /// id.
+        /// The user's unique id. It is `None` until [`super::BucketPolicy::set_user_ids`] sets it. Without the id, this
+        /// entry matches no caller.
         user_id: Option<String>,
     },
     /// A role, a service or an identity provider. Cairn has no such callers, so this never matches.
@@ -31,7 +31,8 @@ pub enum NamedPrincipal {
 /// How a rule applies to a principal.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum PrincipalMatch {
-    /// The rule names the principal's account. Users of the account need a policy of their own in addition.
+    /// The rule names the principal's account. For a user of that account, an `Allow` counts only if one of the user's
+    /// own policies also allows the action.
     Account,
     /// The rule names the principal itself, or everybody.
     Directly,

@@ -13,9 +13,9 @@ use crate::pattern::{Casing, Pattern, Syntax};
 pub(crate) struct Resources {
     is_negated: bool,
     patterns: Vec<Pattern>,
-    /// Whether the bucket itself may be covered.
+    /// Whether the statement may cover the bucket itself. Only meaningful in a bucket's policy.
     pub(super) may_name_bucket: bool,
-    /// Whether objects may be covered.
+    /// Whether the statement may cover objects. Only meaningful in a bucket's policy.
     pub(super) may_name_objects: bool,
 }
 

@@ -74,7 +74,7 @@ impl Statement {
         Ok(Self { sid, effect, actions, principals, resources, conditions })
     }
 
-    /// Returns whether the statement applies to the request. The caller has checked the action already.
+    /// Returns whether the statement applies to the request. Does not check the action: `Policy::find` has done that.
     pub(super) fn applies(&self, request: &AccessRequest<'_>) -> Applies {
         let principal_match = match &self.principals {
             None => PrincipalMatch::Directly,

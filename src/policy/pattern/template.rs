@@ -35,7 +35,7 @@ impl Casing {
     }
 }
 
-/// An element of a value.
+/// An element of a string in a policy: a character, a wildcard or a variable.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Piece {
     Token(PatternToken),
@@ -49,7 +49,7 @@ pub(crate) struct Variable {
     default: Option<String>,
 }
 
-/// Splits a value into its elements.
+/// Splits a string from a policy into characters, wildcards and variables.
 ///
 /// # Errors
 /// A malformed variable.
@@ -104,7 +104,7 @@ fn parse_variable(inside: &str) -> Option<Piece> {
 
 impl Variable {
     /// Returns the variable's value in this request, or its default if the request has no value. Returns `None` if
-    /// there is no default either, or if the key has several values.
+    /// there is no default either, or if the condition key has several values.
     fn text(&self, keys: &Keys<'_>) -> Option<String> {
         match keys.values(&self.key) {
             Values::One(value) => Some(value.text().into_owned()),
@@ -140,8 +140,8 @@ impl Pattern {
         }
     }
 
-    /// Returns whether the pattern matches `text`, which must be in the pattern's [`Casing`]. The result is `false` if
-    /// the request has no value for one of the variables.
+    /// Returns whether the pattern matches `text`. The caller must have prepared `text` with the pattern's [`Casing`].
+    /// The result is `false` if the request has no value for one of the variables.
     pub(crate) fn matches(&self, text: &str, keys: &Keys<'_>) -> bool {
         match self {
             Self::Fixed(glob) => glob.matches(text),

@@ -144,7 +144,7 @@ fn grants_to_groups_reach_the_right_callers() {
         let bucket = BucketAccess { acl: Some(acl), ..private_bucket() };
         assert_eq!(Caller::anonymous().may(Action::ListBucket, &bucket), anonymous);
         assert_eq!(Caller::account(OTHER).may(Action::ListBucket, &bucket), known);
-        // A user of another account also needs a policy. A user of the owner's account does not.
+        // A user of another account also needs an identity policy. A user of the owner's account does not.
         assert!(!Caller::user(OTHER, "Bob").may(Action::ListBucket, &bucket));
         assert_eq!(Caller::user(OTHER, "Bob").allowed("s3:*").may(Action::ListBucket, &bucket), known);
         assert_eq!(Caller::user(OWNER, "Bob").may(Action::ListBucket, &bucket), known);

@@ -16,7 +16,8 @@ fn readable(condition: Json) -> BucketAccess {
         "Resource": "arn:aws:s3:::examplebucket/*", "Condition": condition})))
 }
 
-/// Returns whether a request with these values of `s3:x-amz-acl` meets the condition.
+/// Returns whether a request meets a condition on `s3:x-amz-acl`. `wanted` are the values in the policy, and `said` are
+/// the values in the request.
 fn holds(operator: &str, wanted: Json, said: &[&str]) -> bool {
     let bucket = readable(json!({operator: {"s3:x-amz-acl": wanted}}));
     let caller = said.iter().fold(Caller::anonymous(), |caller, value| caller.says("s3:x-amz-acl", value));

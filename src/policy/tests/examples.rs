@@ -10,7 +10,7 @@ fn bucket(statements: Json) -> BucketAccess {
     bucket_with(&json!({"Version": "2012-10-17", "Id": "example", "Statement": statements}))
 }
 
-/// The bucket's owner needs no policy, so only the policy under test decides.
+/// Returns the bucket's owner as caller. The owner needs no `Allow`, so only the policy under test can refuse it.
 fn owner() -> Caller {
     Caller::account(OWNER)
 }
@@ -153,7 +153,7 @@ fn only_certain_tags_may_be_given() {
     let with = |keys: &[&str]| keys.iter().fold(john(), |caller, key| caller.says("s3:RequestObjectTagKeys", key));
     assert!(tag(&with(&["Owner"])) && tag(&with(&["CreationDate", "Owner"])));
     assert!(!tag(&with(&["Owner", "Secret"])));
-    // The guide warns of this: a request without tags meets the condition too.
+    // As the AWS user guide warns, a request without tags also meets the condition.
     assert!(tag(&john()));
 }
 

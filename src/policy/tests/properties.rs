@@ -1,5 +1,5 @@
-//! Random policies, ACLs and requests. The engine must decide like the naive evaluator. A decision made without reading
-//! the object must be right for every possible object.
+//! Tests with random policies, ACLs and requests. The real evaluator (the "engine") must decide like the simple one in
+//! `naive`. A decision made without reading the object must be right for every possible object.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -182,7 +182,7 @@ fn acl(grants: &[Grant]) -> Acl {
     Acl::new(grants.iter().map(grant).collect()).expect("few grants")
 }
 
-/// The same request, in the types of the engine.
+/// A request of the naive evaluator, converted to the types of the real one.
 struct Engine {
     caller: Caller,
     bucket: BucketAccess,

@@ -1,7 +1,8 @@
-//! Finds out whether blobs lack fragments because of one storage node. The node's readiness depends on the answer.
+//! Finds out whether blobs lack fragments because of one storage node. This is the node's "backlog". The node's
+//! readiness depends on the answer.
 //!
-//! Only lost fragments count. A new disk that receives its share has no backlog, because the former disks keep their
-//! copies meanwhile.
+//! Only lost fragments count. A new disk that takes over places from working disks has no backlog, because the former
+//! disks keep their copies meanwhile.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +18,7 @@ use super::{Filler, name_of};
 pub enum Backlog {
     /// The node has tried to rebuild the fragments, and can do no more for now.
     Exhausted,
-    /// In a cluster of two nodes, all fragments are on the other node.
+    /// The cluster has two nodes, and all fragments of these blobs are on the other node.
     OnOtherNode,
     /// This disk works, and has yet to receive the fragments.
     Filling(DiskId),
@@ -33,7 +34,7 @@ impl Filler {
         working: &BTreeSet<DiskId>,
         deadline: Instant,
     ) -> Result<Option<(Backlog, u64)>, MetadataError> {
-        // The counts come first, so that the map has all their groups.
+        // Fetch the counts before the map. The map is then newer, and has every group that the counts name.
         let counts = self.client.all_group_counts(deadline).await?;
         let (_, map) = self.client.cluster_map(deadline).await?.unwrap_or_default();
         Ok(NodeView { map: &map, node: self.node, working, exhausted: self.work.exhausted_places() }.backlog(&counts))
@@ -58,7 +59,7 @@ impl NodeView<'_> {
         let group = self.map.group(count.group).filter(|_| count.blobs > 0)?;
         let lost = self.map.lost_places(group, &|_| false).union(count.missing);
         if lost.count() > group.geometry.parity() {
-            // These blobs are lost for good, so the node would wait for ever.
+            // These blobs are lost for good. They are no backlog, because the node would wait for them forever.
             return None;
         }
         let is_on_other_node = self.map.target.needs_both_nodes()

@@ -26,7 +26,8 @@ pub(super) struct GroupBlob {
     pub(super) blob: BlobId,
     pub(super) geometry: Geometry,
     pub(super) blob_bytes: u64,
-    /// Oldest epoch under which a fragment was written. Rebuilt fragments have later epochs.
+    /// The oldest group epoch under which any of the blob's fragments was written. This is normally the epoch of the
+    /// original write, because rebuilt fragments have later epochs.
     pub(super) written: Epoch,
     pub(super) copies: Vec<Copy>,
 }
@@ -100,7 +101,7 @@ impl Cursor {
         Ok(())
     }
 
-    /// Takes the fragments of `blob` off the list.
+    /// Moves the fragments of `blob` from the front of the page to `into`.
     fn take(&mut self, blob: BlobId, into: &mut GroupBlob) {
         while let Some(found) = self.page.pop_front_if(|found| found.blob == blob) {
             into.add(self.disk, &found);

@@ -1,9 +1,9 @@
 //! Fills the places of a storage node's disks, and reports to the root shard's leader.
 //!
 //! A place is one position in a placement group, for example fragment 3 of group 17. The leader tells each node which
-//! of its places lack fragments, the most endangered first. The node that owns the disk does the work: it compares
-//! lists with the other disks of the group, copies or computes the missing fragments, and has its own disk read them
-//! back.
+//! of its places lack fragments, the most endangered first. The node that owns the disk does the work. It compares the
+//! disk's list of fragments with the lists of the group's other disks. Then it copies or computes the missing
+//! fragments, and tells its own disk to read them back.
 //!
 //! # Crash
 //! The filler stores no state of its own. After a restart the leader sends the list of places again. Fragments that
@@ -95,7 +95,7 @@ impl Filler {
         self.work.write_to(&mut report);
         match self.client.report(report, deadline).await {
             Ok(answer) if answer.is_planned => self.work.set_places(answer.places),
-            // A new leader has no plan yet. Keep working on the current list.
+            // The leader is new and has no plan yet. Keep working on the current list.
             Ok(_) => {}
             Err(error) => tracing::debug!(%error, "the root's leader did not take a report"),
         }
@@ -156,7 +156,7 @@ fn disk_report(status: &DiskStatus) -> DiskReport {
         takes_writes: status.takes_writes(),
         is_fenced: !status.writable,
         capacity_bytes: status.capacity_bytes,
-        // Compaction frees the space of deleted fragments as soon as the disk needs it.
+        // Count the space of deleted fragments as free, because compaction frees it as soon as the disk needs it.
         free_bytes: status.free_bytes + status.used_bytes.saturating_sub(status.live_bytes),
         used_bytes: status.live_bytes,
         fragments: status.fragments,
@@ -168,8 +168,8 @@ fn has_place(map: &ClusterMap, name: PlaceName) -> bool {
     map.group(name.group).and_then(|group| name_of(group, name.index)) == Some(name)
 }
 
-/// Returns the identifier of a place, or `None` if the group has no such place. For a place that is not being filled,
-/// `since` is the group's current epoch.
+/// Returns the identifier of a place, or `None` if the group has no such place. Its field `since` is the epoch in which
+/// the disk got the place. For a place that is not being filled, `since` is the group's current epoch.
 pub(crate) fn name_of(group: &PlacementGroup, index: u8) -> Option<PlaceName> {
     let since = group.filling_of(group.geometry.index(index)?).map_or(group.epoch, |filling| filling.since);
     Some(PlaceName { group: group.id, index, since })

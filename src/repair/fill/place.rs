@@ -1,13 +1,14 @@
 //! Fills one place: gives its disk every fragment that belongs there, and proves that none is lacking.
 //!
 //! An example: disk 9 takes over fragment 2 of group 17 from disk 4. First, the disks of the group are told to refuse
-//! the older epoch, so that no gateway with an old map can still add a blob that disk 9 would miss. Then the list of
-//! disk 9 is compared with the lists of the others, the missing fragments are written, and the lists are compared
-//! again. When nothing is lacking, the place is whole.
+//! the older epoch, so that no gateway with an old map can still add a blob that disk 9 would miss. Then disk 9's list
+//! of fragments is compared with the lists of the other disks. The missing fragments are written, and the lists are
+//! compared again. When nothing is lacking, the place is "whole".
 //!
 //! # Invariants
-//! P3: a place counts as whole only after two steps. First, enough disks refuse the older epochs that no write with
-//! such an epoch can reach the write floor. Second, a later comparison of the lists finds no missing fragment.
+//! P3: a place counts as whole only after two steps. First, enough disks must refuse the older epochs, so that a write
+//! with an older epoch cannot store enough fragments to be published (the write floor). Second, a later comparison of
+//! the lists must find no missing fragment.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -66,9 +67,9 @@ struct Pass {
     lacking: u64,
     /// Fragments that could not be written.
     failed: u64,
-    /// The failures for whose blobs the disks list too few fragments.
+    /// How many of the `failed` fragments belong to blobs of which the disks list fewer than `k` fragments.
     lost: u64,
-    /// Blobs with too few fragments left, as many as a report has room for.
+    /// Blobs with too few fragments left to be rebuilt. Holds only as many as fit into the node's report to the leader.
     stuck: Vec<StuckBlob>,
     /// Whether the comparison ended early, because more endangered places wait.
     is_interrupted: bool,
@@ -79,10 +80,12 @@ struct Pass {
 }
 
 impl Place<'_> {
-    /// Fills the place, as far as the disks of the group allow.
+    /// Fills the place, as far as the disks of the group allow. Compares the disks' lists and writes the missing
+    /// fragments, again and again, until a comparison finds nothing missing or a fragment cannot be written.
     pub(super) async fn fill(&self) -> Result<Filled, MetadataError> {
         let mut disks = self.refuse_older_epochs().await;
-        // An earlier attempt may have ended between writing a fragment and reading it back.
+        // An earlier attempt may have ended between writing a fragment and reading it back. So if the new disk already
+        // has fragments of older blobs, they must all be read back at the end.
         let mut has_unread = self.measure(&disks).await > 0 && self.group.filling_of(self.index).is_some();
         loop {
             let pass = self.compare(&disks).await?;
@@ -90,7 +93,8 @@ impl Place<'_> {
                 return Ok(Filled::Interrupted);
             }
             self.report_stuck(pass.stuck).await;
-            // A dead disk refuses writes and does not list its fragments. The other disks may still be enough.
+            // Go on without the disks that did not list their fragments, for example a fenced disk whose device is
+            // dead. The other disks may still be enough.
             disks.retain(|disk| !pass.silent.contains(disk));
             if pass.failed > 0 && pass.failed == pass.lost && pass.silent.is_empty() {
                 return Ok(Filled::OnlyLostBlobsLeft);
@@ -126,7 +130,7 @@ impl Place<'_> {
         let epoch = vec![(self.group.id, self.group.epoch)];
         let raise = |disk: DiskId| self.raise(disk, epoch.clone()).boxed();
         let raised = join_all(all.iter().copied().map(raise)).await.into_iter();
-        // A fenced disk refuses every fragment, and still lists those that it has.
+        // A fenced disk counts too: it refuses all writes of any epoch, and can still list its fragments.
         let refuses = |result: &Result<(), StorageError>| matches!(result, Ok(()) | Err(StorageError::Fenced));
         all.into_iter().zip(raised).filter(|(_, result)| refuses(result)).map(|(disk, _)| disk).collect()
     }
@@ -163,8 +167,9 @@ impl Place<'_> {
         }
     }
 
-    /// Counts the fragments that the disk lacks, so that the remaining time can be estimated. Blobs that nothing
-    /// references count too. Returns the number of older blobs whose fragments the disk has already.
+    /// Counts the fragments that the disk lacks and stores the count in `self.work`, so that the remaining time can be
+    /// estimated. Blobs that nothing references count too. Returns a different number: how many fragments of older
+    /// blobs (see `is_older`) the disk has already.
     async fn measure(&self, disks: &BTreeSet<DiskId>) -> usize {
         let mut lists = GroupLists::new(self.peers.clone(), self.group.id, disks.iter().copied());
         let (mut left, mut present) = (Left::default(), 0);
@@ -224,9 +229,9 @@ impl Place<'_> {
         Ok(pass)
     }
 
-    /// Returns whether the place's former disks were removed, and `listed` contains every remaining disk of the group.
-    /// Returns `false` if the group has lost more places than it has parity: its blobs can only be saved by admitting a
-    /// removed disk again.
+    /// Returns whether waiting cannot bring back any more fragments. That is so if the place's former disks were
+    /// removed, and `listed` contains every remaining disk of the group. Returns `false` if the group has lost more
+    /// places than it has parity: its blobs can only be saved by admitting a removed disk again.
     fn no_disk_can_return(&self, listed: &BTreeSet<DiskId>) -> bool {
         let is_gone = |disk: &DiskId| self.map.is_gone(*disk);
         let mut holders = self.group.geometry.indexes().flat_map(|index| self.older_holders(index));
@@ -346,7 +351,7 @@ impl Place<'_> {
         Ok(restored)
     }
 
-    /// Restores one fragment. The disks set the pace: they let clients go first.
+    /// Restores one fragment. There is no rate limit here, because the disks serve clients before rebuild traffic.
     async fn restore(&self, blob: &GroupBlob) -> Result<(), RestoreError> {
         let (disk, group) = (self.disk(), (self.group.id, self.group.epoch));
         if self.refuses_writes.load(Ordering::Relaxed) {
@@ -363,7 +368,7 @@ impl Place<'_> {
         Ok(())
     }
 
-    /// Counts a failure. Only the first one of a pass is logged: a place may have a million blobs.
+    /// Counts a failure. Only the first failure of a comparison is logged: a place may have a million blobs.
     fn note_failure(&self, blob: &GroupBlob, error: &RestoreError, pass: &mut Pass) {
         if pass.failed == 0 {
             tracing::warn!(blob = %blob.blob, group = %self.group.id, index = %self.index, %error, "a lost fragment could not be rebuilt yet");
@@ -407,9 +412,12 @@ impl Place<'_> {
 /// Returns whether every readable blob is certain to appear in at least one disk's list. `hidden` is the number of
 /// places with a disk that did not answer. `gone` is the number of other places with a permanently removed disk.
 ///
-/// A published blob has at least as many fragments as the write floor, and it is readable while k of them exist. For
-/// example, suppose that one disk of a 1 + 1 group is gone and the other is restarting. Then only the new disk can be
-/// listed, and its list proves nothing.
+/// A blob is readable while k of its fragments exist. So if fewer than k places are hidden, a listed disk has one of
+/// them. Also, a published blob was written to at least `write_floor` places. So if fewer places than that are hidden
+/// or gone, a listed disk got one of its fragments.
+///
+/// For example, suppose that one disk of a 1 + 1 group is gone and the other is restarting. Then only the new disk can
+/// be listed, and its list proves nothing.
 fn no_blob_can_hide(geometry: Geometry, hidden: usize, gone: usize) -> bool {
     hidden < usize::from(geometry.data()) || hidden + gone < usize::from(geometry.write_floor())
 }

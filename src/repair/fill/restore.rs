@@ -48,7 +48,7 @@ pub(super) enum RestoreError {
     NotReadBack { disk: DiskId },
 }
 
-/// Cells of one fragment in one window of stripes, all verified.
+/// The cells of one fragment in up to `RESTORE_STRIPES` consecutive stripes, all verified.
 type Cells = Vec<Bytes>;
 
 /// The part of the new fragment that has been computed so far.

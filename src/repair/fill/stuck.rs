@@ -19,8 +19,8 @@ pub(super) struct Names<'a> {
 }
 
 impl Names<'_> {
-    /// Adds bucket and version to `stuck`. Returns `None` if the object is gone or a shard is silent. The next attempt
-    /// at the place asks again.
+    /// Adds the bucket's name and the version id to `stuck`. Returns `None` if the object is gone or a shard does not
+    /// answer. The next attempt to fill the place asks again.
     pub(super) async fn add_to(&self, stuck: StuckBlob) -> Option<StuckBlob> {
         let label = &stuck.label;
         let find = Query::FindBucket(FindBucket { bucket: label.bucket, ..FindBucket::default() });

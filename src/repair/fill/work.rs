@@ -34,9 +34,10 @@ pub(super) enum Filled {
     Whole,
     /// Fragments may still be missing, for example because disks did not answer. The place is tried again.
     NotYet,
-    /// Each blob that is still lacking has too few fragments on the disks. The place is tried again.
+    /// The disk lacks only fragments that cannot be rebuilt, because their blobs have too few fragments left. The place
+    /// is tried again.
     OnlyLostBlobsLeft,
-    /// More endangered places come first. The place waits for its turn again.
+    /// The attempt was stopped in favour of more endangered places. The place waits for its turn again.
     Interrupted,
 }
 
@@ -46,7 +47,8 @@ enum State {
     Waiting,
     /// A task works on the place.
     Active,
-    /// A task works on the place, after an earlier attempt has ended, and has not restored a fragment yet.
+    /// A task is trying the place again, and has not restored a fragment in this attempt. The first restored fragment
+    /// changes the state to `Active`.
     Retrying,
     /// The last attempt ended with [`Filled::NotYet`]. The next one begins at this time.
     Paused(Instant),
@@ -61,7 +63,7 @@ pub(super) struct Work(Mutex<Content>);
 
 #[derive(Default)]
 struct Content {
-    /// The most endangered places first.
+    /// The places to fill, the most endangered first.
     order: Vec<PlaceName>,
     states: BTreeMap<PlaceName, State>,
     left: BTreeMap<PlaceName, Left>,
@@ -100,7 +102,8 @@ impl Work {
         content.order = places;
     }
 
-    /// Returns the most urgent place that nobody works on, and marks it as taken.
+    /// Returns the most urgent place that is due and that no task works on, and marks it as taken. While some places
+    /// wait for their first attempt, at most `RETRIES_AT_ONCE` tasks retry other places.
     pub(super) fn take(&self, now: Instant) -> Option<PlaceName> {
         let mut content = self.0.lock();
         let may_retry = content.count(State::Retrying) < RETRIES_AT_ONCE || content.count(State::Waiting) == 0;
@@ -115,7 +118,8 @@ impl Work {
         Some(place)
     }
 
-    /// Returns whether the task of `place` is needed for a more endangered place, or the place got another disk.
+    /// Returns whether the task that fills `place` should stop. It should if a more endangered place needs the task, or
+    /// if `place` has been assigned to another disk.
     pub(super) fn must_give_way(&self, place: PlaceName, now: Instant) -> bool {
         let content = self.0.lock();
         let mut free_retries = content.count(State::Retrying)..RETRIES_AT_ONCE;
@@ -148,7 +152,7 @@ impl Work {
         self.0.lock().room_for_stuck(place)
     }
 
-    /// Replaces the blobs of `place` that cannot be rebuilt.
+    /// Sets the list of blobs in `place` that cannot be rebuilt. Keeps only as many as fit into a report.
     pub(super) fn set_stuck(&self, place: PlaceName, mut blobs: Vec<StuckBlob>) {
         let mut content = self.0.lock();
         blobs.truncate(content.room_for_stuck(place));
@@ -178,7 +182,8 @@ impl Work {
     }
 
     /// Returns the places in which more work changes nothing: their remaining blobs cannot be rebuilt, or they were
-    /// found whole twice. Once is too little, because gateways avoid a disk for a moment after its return.
+    /// found whole twice in a row. Once is not enough: after a disk returns, gateways avoid it for a moment, so new
+    /// blobs may still lack their fragment on it.
     pub(super) fn exhausted_places(&self) -> BTreeSet<PlaceName> {
         let content = self.0.lock();
         let stuck = content.only_lost.iter().copied();
@@ -272,7 +277,7 @@ mod tests {
         work.set_stuck(place(1), vec![StuckBlob::default()]);
         work.end(place(1), Filled::NotYet, now);
         assert!(work.exhausted_places().is_empty(), "the other disks were only busy");
-        // The report may have no room for the blobs of this place.
+        // The place must count as exhausted even if the report has no room to list its stuck blobs.
         work.set_stuck(place(1), Vec::new());
         work.end(place(1), Filled::OnlyLostBlobsLeft, now);
         work.end(place(2), Filled::Whole, now);

@@ -41,7 +41,8 @@ impl<'a> Batch<'a> {
         self.count
     }
 
-    /// Adds a run with all of its blobs to the batch. Skips rows of uploads and buckets, which have yet to be unrolled.
+    /// Adds a run with all of its blobs to the batch. Skips the garbage rows of uploads and buckets, which must first
+    /// be split into one row per run.
     pub(super) async fn gather(&mut self, entry: GarbageEntry) -> Result<(), CollectError> {
         let GarbageRow::Run(label) = &entry.row else { return Ok(()) };
         let mut blobs = entry.blobs;

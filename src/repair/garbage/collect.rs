@@ -53,8 +53,8 @@ struct ShardCollector<'a> {
 impl ShardCollector<'_> {
     async fn collect(&mut self) -> Result<(), CollectError> {
         let (core, shard) = (&self.round.core, self.shard);
-        // Clear the flag. It is set again below if garbage remains, or by another task that finds new garbage in the
-        // meantime.
+        // Clear `has_garbage`. It is set again below if garbage remains, or by another task that finds new garbage in
+        // the meantime.
         let had_garbage = core.progress(shard, |progress| std::mem::take(&mut progress.has_garbage));
         let result = match (had_garbage, self.to) {
             (false, _) => Ok(false),
@@ -89,8 +89,8 @@ impl ShardCollector<'_> {
         }
     }
 
-    /// Adds a run to the batch. Returns `false` if the run is postponed to a later round because its group is unknown.
-    /// This does not affect the other runs.
+    /// Adds a run to the batch. Returns `false` if the run is postponed to a later round because its placement group is
+    /// not in the map. The other runs are still collected.
     async fn gather(&mut self, batch: &mut Batch<'_>, entry: GarbageEntry) -> Result<bool, CollectError> {
         match batch.gather(entry).await {
             Ok(()) => Ok(true),

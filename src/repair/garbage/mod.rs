@@ -1,10 +1,10 @@
-//! Deletes the runs on the garbage tables of the shards.
+//! Deletes the runs that the shards list in their garbage tables. A run is the list of blobs of one body or part.
 //!
 //! # Invariants
-//! D5: once a garbage row holds a run, no version or part can ever hold that run again, so its fragments may be deleted
+//! D5: once a garbage row owns a run, no version or part can ever own that run again, so its fragments may be deleted
 //! at any time. E2: the run's row is removed last, after all reachable disks of the group have durably deleted the
-//! run's fragments. Disks that are down are not waited for: when they are back, no row names these blobs any more, and
-//! the sweep finds the fragments.
+//! run's fragments. The collector does not wait for disks that are down. When they are back, no row names these blobs
+//! any more, so the sweep of the disks finds and deletes their fragments.
 //!
 //! # Readers
 //! Deletion waits for reads that began before the run became garbage, so that these reads can finish. Sessions report
@@ -44,7 +44,7 @@ pub(crate) struct Progress {
     pub(crate) unrolled_to: GarbageId,
     /// Whether the shard may have garbage runs to delete.
     pub(crate) has_garbage: bool,
-    /// The shard's log positions at earlier times.
+    /// The shard's log index at earlier times. Used to find garbage that is too old to wait for readers.
     past_positions: PastPositions,
     /// Cursor at which the next check of degraded runs resumes.
     pub(crate) degraded_after: Bytes,

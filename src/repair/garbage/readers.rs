@@ -10,7 +10,8 @@ use crate::limits::AWAITED_MARK_SPACING;
 
 /// Returns the log index up to which garbage may be deleted.
 ///
-/// - `settled`: garbage up to this index is past its grace period, so sessions have reported any read that needs it.
+/// - `settled`: garbage up to this index is older than the setting `reader_grace`, so sessions have reported any read
+///   that needs it.
 /// - `oldest_read`: the index at which the oldest open read began. Garbage created later is kept for that read.
 /// - `aged`: garbage up to this index is so old that it is deleted even if a read still needs it.
 pub(super) fn collectable_to(settled: LogIndex, oldest_read: Option<LogIndex>, aged: Option<LogIndex>) -> LogIndex {

@@ -24,7 +24,8 @@ pub(super) enum Presence {
     Missing,
 }
 
-/// The time since which each full, stalled or fenced disk has refused writes. The healer keeps it between its turns.
+/// The time since which each full, stalled or fenced disk has refused writes. The healer keeps this value from one plan
+/// to the next.
 #[derive(Default)]
 pub(super) struct WriteRefusals(BTreeMap<DiskId, Instant>);
 
@@ -94,7 +95,8 @@ impl<'a> Disks<'a> {
         self.presence(disk) == Presence::Missing
     }
 
-    /// Returns whether a disk is missing only because its device hangs. A long hang is reported as a failure.
+    /// Returns whether a disk is missing only because its device hangs. Such a hang is still brief, because a node
+    /// reports a long hang as a failure instead.
     pub(super) fn hangs_briefly(&self, disk: DiskId) -> bool {
         self.report(disk).is_some_and(|report| report.is_hanging)
     }

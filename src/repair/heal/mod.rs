@@ -1,7 +1,8 @@
 //! Decides which disks give their places to others, and tells operators how much data is in danger.
 //!
-//! A healer runs beside every member of the root shard and acts only while that member leads. In each turn it reads the
-//! storage nodes' reports and the shards' blob counts, plans moves, and writes the new map. The nodes then do the work.
+//! A healer runs beside every member of the root shard and acts only while that member leads. It works in turns, one
+//! about every `HEAL_INTERVAL`. In each turn it reads the storage nodes' reports and the shards' blob counts, plans
+//! moves, and writes the new map. The storage nodes then copy or rebuild the fragments.
 //!
 //! # Crash
 //! The healer's only stored state is the time at which a disk went missing or was fenced, kept in the disk's row.

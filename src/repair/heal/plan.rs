@@ -67,7 +67,9 @@ fn finish_whole_places(map: &mut ClusterMap, reports: &Reports, counts: Option<&
             let Some(group) = map.group(place.group) else { continue };
             let Some(index) = group.geometry.index(place.index) else { continue };
             let owner = map.node_of(group.disks[usize::from(place.index)]).map(|node| node.id);
-            // If all disks of a group were removed, no list names its blobs. They must still count as lost.
+            // If all disks of a group were removed, no disk lists the group's blobs, so the node finds nothing missing
+            // and reports the place as whole. Ignore that report if the group may have blobs: they must still count as
+            // lost.
             let has_blobs =
                 |counts: &[GroupCount]| counts.iter().any(|count| count.group == group.id && count.blobs > 0);
             let is_wiped_out = map.lost_places(group, &|_| false).count() == group.geometry.fragments();
@@ -79,7 +81,7 @@ fn finish_whole_places(map: &mut ClusterMap, reports: &Reports, counts: Option<&
 }
 
 /// Returns the groups with degraded blobs that would become unreadable if they lost one more fragment. The missing
-/// disks of these groups are replaced without the usual wait.
+/// disks of these groups are replaced at once, without waiting for `rebuild_after`.
 fn exposed_groups(map: &ClusterMap, disks: &Disks<'_>, counts: &[GroupCount]) -> BTreeSet<GroupId> {
     let is_exposed = |count: &&GroupCount| {
         let Some(group) = map.group(count.group).filter(|_| count.blobs > 0) else { return false };

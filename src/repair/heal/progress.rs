@@ -48,7 +48,8 @@ pub(super) struct Rate {
 }
 
 impl Rate {
-    /// Takes note of the reports, and returns the progress; `None` while nothing is left to rebuild.
+    /// Updates the measured rate from the nodes' reports, and returns the progress. Returns `None` while nothing is
+    /// left to rebuild.
     pub(super) fn progress(&mut self, reports: &Reports, left_bytes: u64, now: Instant) -> Option<RebuildProgress> {
         for (node, received) in &reports.nodes {
             let rebuilt = received.report.rebuilt_bytes;
@@ -61,7 +62,8 @@ impl Rate {
             return None;
         }
         let reported = reports.nodes.values().map(|received| received.received).max().unwrap_or(now);
-        // The time before the nodes got their orders says nothing about their speed.
+        // Take samples only after the first bytes were rebuilt. Before that, the nodes may not have received their
+        // lists of places, and that idle time would lower the rate.
         if self.done > 0 {
             self.samples.push_back((reported, self.done));
         }

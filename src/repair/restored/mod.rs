@@ -3,7 +3,8 @@
 //! A blob's fragments may be missing from their places for three reasons:
 //!
 //! 1. The places have moved. The fragments are on other disks, and the map is corrected.
-//! 2. The blob was encoded again. Its bytes are in a blob that the backup does not know, and are stored once more.
+//! 2. The blob was re-encoded. Its bytes are now in a blob that the backup does not know. The check reads them there
+//!    and stores them as a new blob.
 //! 3. The object was deleted or overwritten, or too many disks are lost. The object is named in the report.
 //!
 //! # Crash
@@ -40,14 +41,14 @@ use crate::pace::Pace;
 use crate::places::BlobGroup;
 use crate::round::{Round, unexpected_answer};
 
-/// The data path, as far as the check needs it.
+/// Stores blobs for the check after a restore. This crate cannot write blobs itself, so the caller implements this.
 #[async_trait]
 pub trait BlobStore: Send + Sync {
     /// Stores `bytes` as a new blob that replaces `old` in its run. The error is a message for people.
     async fn store_again(&self, label: &Label, old: &BlobPlace, bytes: &[u8]) -> Result<(), String>;
 }
 
-/// The place at which a check continues. The default is the beginning.
+/// The position at which the next step of a check continues. The default is the beginning.
 #[derive(Clone, Default, Debug)]
 pub struct CheckPosition {
     /// Number of shards that are done.
@@ -64,7 +65,7 @@ pub struct RestoreCheck {
     pub moved_fragments: u64,
     /// Blobs whose bytes were found in another blob.
     pub reencoded_blobs: u64,
-    /// A large object may appear in several steps.
+    /// Objects with a blob that cannot be read. A large object may appear in the results of several steps.
     pub lost: Vec<LostObject>,
     /// Objects whose bytes were found in another blob, but could not be stored again.
     pub not_stored: Vec<LostObject>,
@@ -72,7 +73,7 @@ pub struct RestoreCheck {
     pub store_failure: Option<String>,
     /// Disks that did not answer. The report counts their fragments as lost, but the catalog does not.
     pub disks_down: BTreeSet<DiskId>,
-    /// `None` after the last step.
+    /// Where the next step continues. `None` after the last step.
     pub next: Option<CheckPosition>,
 }
 
@@ -83,14 +84,16 @@ struct RunBlob {
 }
 
 impl Collector {
-    /// Takes one step of the check. Steps bound the memory and the time of a call.
+    /// Runs one step of the check after a restore. The check is split into steps to bound the memory and the time of a
+    /// call. Call this again with the result's `next` until that is `None`.
     pub async fn check_restore(
         &self,
         from: CheckPosition,
         store: &dyn BlobStore,
         deadline: Instant,
     ) -> Result<RestoreCheck, CollectError> {
-        // Disks that were added after the backup may have registered only now.
+        // Put all registered disks on the map first, which `change_map` always does. Disks that were added after the
+        // backup may have registered only now.
         change_map(&self.0.client, deadline, |_| Ok::<_, MetadataError>(())).await.map_err(CollectError::Maps)?;
         let round = Round::begin(Arc::clone(&self.0), Pace::Unlimited, deadline).await?;
         // The parts of a deleted object look as if they were still in use, until its garbage row is unrolled.
@@ -137,7 +140,8 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
-    /// Goes through the runs until the step is full. Returns the position of the next step.
+    /// Checks runs, starting at `at`, until the step reaches its limit of time or of unreadable blobs. Returns where
+    /// the next step continues, or `None` if all shards are done.
     async fn walk(&mut self, mut at: CheckPosition) -> Result<Option<CheckPosition>, CollectError> {
         let clock = &self.round.core.context.clock;
         let end = clock.now() + CHECK_STEP_TIME;

@@ -23,7 +23,8 @@ use crate::error::{CollectError, ShardStep};
 use crate::limits::{RENAMED_SEARCH_TIME, VERSIONS_SEARCHED_MAX};
 use crate::round::Round;
 
-/// These lookups depend on no configuration, so no shard may refuse them as outdated.
+/// The highest possible version of a bucket's configuration. A shard refuses queries with an outdated version. These
+/// lookups do not depend on the configuration, so they send a version that is never outdated.
 const ANY_CONFIGURATION: ConfigVersion = ConfigVersion(u64::MAX);
 
 /// A version or an open upload with a blob that cannot be read.
@@ -148,7 +149,8 @@ impl BucketSearch<'_> {
         Ok(())
     }
 
-    /// Ends the search for a run that is garbage or belongs to an open upload.
+    /// Removes the run from `self.runs` if no version can own it: the run is gone, is garbage or belongs to an open
+    /// upload. An open upload is added to `self.lost`.
     async fn check_holder(&mut self, label: Label) -> Result<(), CollectError> {
         let key = label.key.as_bytes();
         let query = Query::RunBlobs(RunBlobs { label: label.clone(), ..RunBlobs::default() });

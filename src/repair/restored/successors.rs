@@ -1,8 +1,9 @@
 //! Rescues blobs that were encoded again after the backup.
 //!
-//! An example: a server grew from one disk to six, and replaced each blob by a successor in 4 + 2. The backup knows only
-//! the old blobs, which are deleted. But a successor has the same label and length, and the old blob's digest proves
-//! that it has the same bytes. The successor's placement group is unknown to the backup, so the bytes are stored again.
+//! An example: after the backup, a server grew from one disk to six, and replaced each blob by a new one in 4 + 2, its
+//! "successor". The backup knows only the old blobs, which are deleted. But a successor has the same label and length,
+//! and the old blob's digest proves that it has the same bytes. The restored metadata cannot refer to the successor,
+//! because it does not know the successor's placement group. So the bytes are stored again as a new blob.
 
 use std::collections::BTreeMap;
 

@@ -5,16 +5,17 @@
 //! collected.
 //!
 //! # Invariants
-//! P3: after a place has moved, the old copy of a fragment is deleted only if the place is whole and the new disk
-//! confirms that it has the fragment. D5: a fragment is deleted only if the shard that owns its label allows it. The
-//! shard is asked after the fragment was listed. A fragment stays if its state is undecided, if a row references it, or
-//! if it has no owner.
+//! P3: after a place has moved, the old copy of a fragment is deleted only if the new disk has finished filling the
+//! place and confirms that it has the fragment. D5: any other fragment is deleted only if the shard that is responsible
+//! for its label allows it. The shard is asked after the disk has listed the fragment. A fragment stays if its blob may
+//! still be published, if a row references it, or if no shard is responsible for it.
 //!
 //! # Not here
-//! A disk can be told to refuse a session's fragments below a given blob number (a "floor"). The sweep does not use
-//! this feature, for two reasons. The disk would also refuse late fragments of published blobs, which would then stay
-//! degraded. And the disk could not tell the floors of ended sessions from the floors that are still needed. The next
-//! sweep finds late fragments anyway.
+//! A disk can be told to refuse a session's fragments below a given blob number (the "swept floor"). That would keep
+//! new orphans from arriving after a sweep. The sweep does not use this feature, for two reasons. First, the disk would
+//! also refuse late fragments of published blobs, which would then stay degraded. Second, the disk could not tell the
+//! floors of ended sessions from the floors that are still needed. Orphans that arrive late are found by the next sweep
+//! anyway.
 
 mod orphan_finder;
 mod own_disks;
@@ -112,7 +113,7 @@ impl<'a> Sweep<'a> {
         if !found.iter().any(has_moved) || Bug::MovedCopiesKept.is_planted() {
             return Ok(Vec::new());
         }
-        // The place may have returned to this disk since the round began.
+        // Fetch the map again, because a place may have returned to this disk since the sweep began.
         let refreshed = places.refresh(&self.round.core, self.round.call_deadline()).await;
         refreshed.map_err(DiskFailure::Later)?;
         let mut by_successor: BTreeMap<DiskId, Vec<FoundFragment>> = BTreeMap::new();
@@ -125,7 +126,7 @@ impl<'a> Sweep<'a> {
         for (successor, fragments) in by_successor {
             let there = match self.disks.contained(successor, fragments.iter().map(name).collect()).await {
                 Ok(there) => there,
-                // The copies stay for the next sweep.
+                // The new disk cannot confirm anything, so keep the old copies until the next sweep.
                 Err(DiskFailure::Down) => continue,
                 Err(error) => return Err(error),
             };

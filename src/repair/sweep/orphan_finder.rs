@@ -1,4 +1,5 @@
-//! Asks the owning shards whether fragments may be deleted.
+//! Finds orphans, which are fragments that nothing references. For each fragment on a disk, it asks the shard that owns
+//! the object key in the fragment's label whether the fragment may be deleted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,6 +16,7 @@ pub(super) struct OrphanFinder<'a> {
     round: &'a Round,
     /// Shards that did not answer. They are not asked again for this disk.
     silent: BTreeSet<ShardId>,
+    /// Number of fragments for which no shard was found, even after the shard map was refreshed.
     unowned: u64,
     failed: Vec<CollectError>,
 }
@@ -24,8 +26,8 @@ impl<'a> OrphanFinder<'a> {
         Self { round, silent: BTreeSet::new(), unowned: 0, failed: Vec::new() }
     }
 
-    /// Returns the fragments of a page that nothing references and nothing ever will. A fragment whose state is in
-    /// doubt is not returned.
+    /// Takes one page of the disk's listing, and returns the fragments that nothing references and nothing ever will. A
+    /// fragment whose state is in doubt is not returned.
     pub(super) async fn orphans(&mut self, found: Vec<FoundFragment>) -> Vec<FoundFragment> {
         let mut orphans = Vec::new();
         let unowned = self.pass(found, &mut orphans).await;
@@ -48,7 +50,8 @@ impl<'a> OrphanFinder<'a> {
         }
     }
 
-    /// Asks each owner in the current shard map once. Returns the fragments that have no owner.
+    /// Asks each shard once about the fragments that it owns according to the current shard map, and adds those that
+    /// may be deleted to `orphans`. Returns the fragments for which the map names no shard or the wrong shard.
     async fn pass(&mut self, found: Vec<FoundFragment>, orphans: &mut Vec<FoundFragment>) -> Vec<FoundFragment> {
         let (owned, mut unowned) = match self.by_owner(found).await {
             Ok(sorted) => sorted,

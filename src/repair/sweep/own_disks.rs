@@ -1,7 +1,8 @@
 //! Decides which fragments a storage node sweeps on its own disks.
 //!
-//! Each disk is swept completely soon after the start, and then once in each sweep interval. In between, a disk that has
-//! handed a place over sweeps only that group, so that the moved copies do not take space for an hour.
+//! Each disk is swept completely soon after the start, and then once in each sweep interval. In between, a disk may
+//! leave a placement group, because another disk has taken over its fragments. Then only the fragments of that group
+//! are swept. Otherwise the old copies would take up space until the next complete sweep.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,7 +31,8 @@ impl OwnDisks {
         Self { node, disks: BTreeMap::new() }
     }
 
-    /// Runs the sweeps that are due, on all disks at once, so that a slow disk cannot use up the round's time.
+    /// Runs the sweeps that are due, on all disks at once, so that a slow disk cannot use up all the time until
+    /// `round.deadline`.
     pub(crate) async fn sweep(&mut self, round: &Round) -> CollectionReport {
         let mut own = round.places.disks_to_sweep();
         own.retain(|disk| round.places.is_on_node(*disk, self.node));
@@ -59,7 +61,8 @@ impl Schedule {
                 collected.add(Sweep::new(round, &disks, disk).run(Some(*group)).await);
             }
         }
-        // A disk that is away is swept when it returns. A fenced disk lists its fragments and cannot delete them: trying
+        // If the disk was down and listed nothing, keep its sweep due, so that it is swept as soon as it returns. A
+        // fenced disk does list its fragments, but cannot delete them. It waits for the normal interval, because trying
         // again at once would only load the shards.
         if disks.down().contains(&disk) && collected.fragments_swept == 0 {
             self.due = clock.now();

@@ -1,4 +1,4 @@
-//! Collection in the background.
+//! Tests of the garbage collection that runs in background tasks.
 
 use std::sync::Arc;
 use std::time::Duration;

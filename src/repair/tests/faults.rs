@@ -1,4 +1,4 @@
-//! Tests of collection rounds in which disks are down, busy or unresponsive, or the metadata is unavailable.
+//! Tests of garbage collection while disks are down, busy or unresponsive, or the metadata is unavailable.
 
 use std::sync::Arc;
 
@@ -93,7 +93,8 @@ fn garbage_is_kept_while_the_oldest_open_reads_are_unknown() {
     on_cluster(15, |cluster| async move {
         cluster.put("gone", 1).await;
         cluster.delete("gone").await;
-        // A new leader learns the oldest reads only after one full lease period. The deadline is shorter than that.
+        // The collector must know the oldest read that any session still has open. A new leader knows this only after
+        // one full session lease (30 seconds), and the deadline here is shorter.
         let collected = cluster.collector.collect_once(cluster.deadline(20)).await;
         assert_eq!(collected.runs, 0);
         assert!(matches!(collected.failed[..], [CollectError::OldestReads(_), ..]), "{collected:?}");

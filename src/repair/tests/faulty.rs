@@ -30,13 +30,13 @@ pub(super) enum Behavior {
     DamagesWrites,
     /// The node sends damaged cells.
     DamagesReads,
-    /// The disk reports that a sync has failed.
+    /// The disk reports that it takes no more writes, as it would after a failed sync.
     Fenced,
     /// The disk reports that its writes are stalled, and stores nothing.
     Stalled,
     /// The disk needs a second for each fragment that it writes.
     Slow,
-    /// The device fails when it reads a fragment back.
+    /// Calls to `verify`, which read fragments back, fail with an I/O error.
     FailsReadBack,
 }
 
@@ -44,7 +44,7 @@ pub(super) struct Faulty {
     inner: Arc<dyn FragmentService>,
     pub(super) device: SimDisk,
     pub(super) behavior: Mutex<Behavior>,
-    /// Whether the disk can read its fragments back.
+    /// Whether the disk can read its fragments back. If false, `verify` reports every fragment as bad.
     pub(super) reads_back: Mutex<bool>,
 }
 

@@ -1,4 +1,5 @@
-//! Lost fragments are rebuilt: the healer plans, the storage nodes fill their places.
+//! Tests that lost fragments are rebuilt. The healer decides which disk gets each place of a placement group, and the
+//! storage nodes fill those places with fragments.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,8 +24,8 @@ pub(super) fn node_of(number: u64) -> NodeId {
 }
 
 impl Cluster {
-    /// Registers four storage nodes with a disk each, and starts their fillers and the healer. The fourth disk is a
-    /// spare.
+    /// Registers four storage nodes with a disk each, and starts their fillers and the healer. The fourth disk is in no
+    /// placement group, so it can replace another disk.
     pub(super) async fn heal(&self) {
         for number in 1..=4 {
             self.register(number).await;
@@ -194,7 +195,7 @@ fn a_device_that_hangs_is_shown_within_ten_seconds() {
         cluster.put("a", 3).await;
         cluster.heal().await;
         let device = &cluster.disks.0[&DiskId(2)].device;
-        // Each hang begins at another moment between two reports.
+        // The node reports on its disks at fixed intervals. Each hang begins at a different moment of that interval.
         for round in 0..8 {
             cluster.context.clock.sleep(Duration::from_millis(20_000 + 300 * round)).await;
             assert_eq!(cluster.endangered().await, EndangeredBlobs::default());

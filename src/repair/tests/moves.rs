@@ -1,6 +1,7 @@
-//! A place moves to another disk while disks fail and a gateway still has the old map.
+//! Tests of moving a place (one position in a placement group) to another disk, also while disks fail or a gateway
+//! still has the old placement map.
 //!
-//! Disk 2 is emptied in each test. The spare disk 4 takes over its place.
+//! In most tests, disk 2 is drained or removed, and the unused disk 4 takes over its place.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -110,7 +111,8 @@ pub(super) fn a_place_waits_until_no_blob_can_be_added_under_an_older_epoch() {
     on_cluster(33, |cluster| async move {
         cluster.put("a", 5).await;
         cluster.heal().await;
-        // Two of three places are enough to publish a blob.
+        // Disks 2 and 3 keep accepting writes under the old epoch. Two of three fragments are enough to publish a blob,
+        // so a gateway with the old map can still add one.
         cluster.set_behavior(2, Behavior::KeepsEpochs);
         cluster.set_behavior(3, Behavior::KeepsEpochs);
         cluster.empty_disk_2().await;
@@ -247,7 +249,8 @@ fn bytes_left_are_known_from_the_start_and_the_time_left_after_the_first_tenth()
             cluster.sleep(1).await;
         }
         assert_eq!((shown[0].done_bytes, shown[0].left_bytes), (0, 20_000), "no node has begun the place yet");
-        // In the last seconds, the interval of the reports is more than a quarter of the time left.
+        // The estimate must be within a quarter of the true time left. Skip the last 20 seconds: there, the interval
+        // between the nodes' reports alone can cause a larger error.
         for (seconds, progress) in (1..).zip(shown.iter().rev()).skip(20).filter(|(_, shown)| shown.done_bytes > 2_000)
         {
             assert!(4 * progress.left_seconds.unwrap().abs_diff(seconds) <= seconds, "{seconds} s: {progress:?}");
@@ -324,7 +327,8 @@ fn a_place_that_is_being_filled_leaves_its_disk_only_after_a_long_stall() {
         cluster.set_behavior(4, Behavior::Slow);
         cluster.empty_disk_2().await;
         cluster.sleep(10).await;
-        // No other disk could take the place, so the healer asks for one as soon as it wants to move the place.
+        // No other disk could take the place. So as soon as the healer wants to move the place away from disk 4, it
+        // shows a notice that asks for more hardware. No notice means that the healer still waits for disk 4.
         for behavior in [Behavior::Stalled, Behavior::Slow, Behavior::Stalled] {
             cluster.set_behavior(4, behavior);
             cluster.sleep(40).await;

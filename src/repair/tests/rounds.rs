@@ -1,4 +1,4 @@
-//! The effects of a complete round.
+//! Tests what one full pass of the garbage collector deletes and keeps.
 
 use cairn_catalog::command::{AbortUpload, AppendObject, Body, CommandBody, CreateUpload, PublishPart, RenameObject};
 use cairn_catalog::rows::{BodyFacts, ObjectMeta, VersioningMode};

@@ -129,7 +129,7 @@ impl Cluster {
         open_session(&self.client, self.deadline(60)).await
     }
 
-    /// Runs a complete round with enough time for everything.
+    /// Runs one full pass of the garbage collector, with enough time for everything.
     pub(super) async fn collect(&self) -> CollectionReport {
         self.collector.collect_once(self.deadline(300)).await
     }

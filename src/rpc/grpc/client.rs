@@ -36,7 +36,8 @@ pub struct GrpcTransport {
 
 #[derive(Default)]
 struct Clients {
-    /// The [`Security::version`] under which the clients were made.
+    /// The value of [`Security::version`] when the clients were made. When that version changes, all clients are
+    /// replaced.
     security_version: u64,
     by_peer: BTreeMap<Peer, Client>,
 }
@@ -53,8 +54,9 @@ impl GrpcTransport {
         Self { context, security, clients: Mutex::default() }
     }
 
-    /// Returns the certificate on the last connection to `peer`. Returns `None` without TLS, or if the connection was
-    /// given up. The certificate belongs to the last answer only if no other call to `peer` has begun since.
+    /// Returns the certificate that `peer` showed on its latest connection. Returns `None` without TLS, or if this
+    /// transport has dropped its client for `peer`. A later call may reconnect. So the certificate is sure to belong to
+    /// the sender of the last answer only if no other call to `peer` has begun since.
     pub fn certificate_of(&self, peer: &Peer) -> Option<CertificateFacts> {
         self.clients.lock().by_peer.get(peer)?.certificate.lock().clone()
     }

@@ -1,4 +1,4 @@
-//! Calls over gRPC, for control: `proto/cairn/rpc/v1/peer.proto`.
+//! The gRPC transport, which is used for control calls. The protocol is in `proto/cairn/rpc/v1/peer.proto`.
 
 mod client;
 mod server;

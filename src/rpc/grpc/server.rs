@@ -53,7 +53,8 @@ pub async fn serve_grpc(context: Context, listener: Arc<dyn Listener>, router: R
     }
 }
 
-/// Allows only small messages from a refused caller. tonic reserves the announced length before the message arrives.
+/// Allows only small messages from a caller whose certificate has been refused since it connected. tonic reserves
+/// memory for the announced length before the message arrives, so such a caller could otherwise fill the memory.
 #[derive(Clone)]
 struct SizeGuard(PeerServer<Service>);
 
@@ -113,7 +114,8 @@ impl Peer for Service {
     }
 }
 
-/// Returns the connections whose handshake has succeeded. Handshakes run side by side, so a silent client delays nobody.
+/// Returns the connections whose handshake has succeeded. Handshakes run concurrently, so a silent client delays
+/// nobody.
 fn connections(
     clock: Clock,
     listener: Arc<dyn Listener>,
@@ -124,7 +126,8 @@ fn connections(
         let security = security.clone();
         async move { security.accept(socket, from).await.map(|(stream, caller)| Ok(Accepted::new(stream, caller))) }
     });
-    // There must be room above the limit, because a new handshake has to begin before it can displace an old one.
+    // Poll more than `HANDSHAKES_MAX` handshakes at once. At that limit a new handshake ends an old one, but it can do
+    // so only after it has begun.
     handshakes.buffer_unordered(2 * HANDSHAKES_MAX).filter_map(std::future::ready).boxed()
 }
 
@@ -144,6 +147,7 @@ struct Accepted {
     caller: Caller,
     /// Bytes that have arrived since the caller was last checked.
     unchecked_bytes: usize,
+    /// Whether the caller was trusted at the last check.
     was_trusted: bool,
 }
 
@@ -152,8 +156,9 @@ impl Accepted {
         Self { stream, caller, unchecked_bytes: 0, was_trusted: true }
     }
 
-    /// Fails if a refused caller goes on sending. A call is only checked when it is complete, so unfinished calls could
-    /// fill the memory.
+    /// Counts received bytes, and checks after every `TRUST_CHECK_BYTES` whether the caller is still trusted. Fails if
+    /// two checks in a row refuse the caller. The normal check of a call happens only when the whole call has arrived,
+    /// so a refused caller could otherwise fill the memory with unfinished calls.
     fn count_received(&mut self, bytes: usize) -> io::Result<()> {
         self.unchecked_bytes += bytes;
         if self.unchecked_bytes < TRUST_CHECK_BYTES {

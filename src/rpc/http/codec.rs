@@ -1,6 +1,6 @@
 //! Encoding of a message as an HTTP/1.1 body.
 //!
-//! The body is `head ‖ payload`, with a `content-length`. Headers:
+//! The body is the message's head followed by its payload. It always has a `content-length`. Headers:
 //!
 //! - `x-cairn-head`: length of the head.
 //! - `x-cairn-remaining-ms`, in requests: time left until the caller's deadline.

@@ -1,4 +1,5 @@
-//! Calls over HTTP/1.1: `POST /cairn/v1/<service>/<method>`. The body is the head followed by the payload.
+//! Calls over HTTP/1.1: `POST /cairn/v1/<service>/<method>`. The body is the head of the `Message`, followed by its
+//! payload.
 
 mod client;
 mod codec;

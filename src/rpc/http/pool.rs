@@ -1,4 +1,5 @@
-//! Pools of connections, one for each peer and class of calls.
+//! Pools of connections, one for each peer and `CallClass`. The calls for each disk form one class, and control calls
+//! form another.
 //!
 //! # Invariants
 //! A call waits only for connections of its own class. So a disk that hangs blocks neither the other disks of its node
@@ -50,9 +51,10 @@ struct Idle {
 /// A connection for one call. It is closed when dropped without [`Pool::give_back`].
 pub(super) struct Connection {
     pub(super) sender: SendRequest<Pieces>,
-    /// Whether the connection carried other calls before: the peer may have closed it meanwhile.
+    /// Whether the connection was used for earlier calls. If so, the peer may have closed it since then.
     pub(super) reused: bool,
-    /// The [`Security::version`] under which the connection was opened.
+    /// The value of [`Security::version`] when the connection was opened. The connection is reused only while that
+    /// version stays the same.
     security_version: u64,
     class_pool: Arc<ClassPool>,
     _permit: OwnedSemaphorePermit,

@@ -1,14 +1,14 @@
 //! The interface to a disk, with a real and a simulated implementation. A disk is a directory of files on one device.
 //!
-//! # Invariants
-//! S1: data is durable once a later [`File::sync`] returned `Ok`; [`File::write_synced`] makes only its own bytes
-//! durable. S4: if either call fails, the caller must never acknowledge anything on this disk again.
+//! Data is durable once a later [`File::sync`] returned `Ok` (S1 in `docs/architecture.md`). [`File::write_synced`]
+//! makes only its own bytes durable. If either call fails, the caller must never acknowledge anything on this disk
+//! again (S4).
 //!
 //! A crash leaves synced sectors unchanged, unless they were written again. Each unsynced sector may contain old bytes,
 //! new bytes or a mix of both. File names are durable only after [`Disk::sync_names`].
 //!
-//! # Cancel safety
-//! A future may be dropped at any time. The call may then take effect or not. Buffers are owned, so they stay valid.
+//! # Cancel safety A future may be dropped at any time. The call may then take effect or not. The call owns its
+//! buffers, so they stay valid while the I/O goes on.
 
 #[cfg(any(test, feature = "sim"))]
 pub mod conformance;
@@ -77,7 +77,7 @@ pub trait File: Send + Sync + 'static {
     /// Reads exactly `len` bytes at `offset`, without alignment rules. Fails with `UnexpectedEof` if the file is too
     /// short.
     async fn read_at(&self, offset: u64, len: usize, mode: ReadMode) -> io::Result<Bytes>;
-    /// Reads from the page cache. Returns `None` if that would block, so it may be called on executor threads.
+    /// Reads from the page cache. Returns `None` instead of blocking, so this method may be called on executor threads.
     fn try_read_at(&self, offset: u64, len: usize) -> io::Result<Option<Bytes>>;
     /// Makes all written data and the length durable (`fdatasync`).
     async fn sync(&self) -> io::Result<()>;

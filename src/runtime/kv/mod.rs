@@ -53,7 +53,7 @@ pub trait KvScan: Iterator<Item = io::Result<KvRow>> {
     fn skip_prefix(&mut self, prefix: &[u8]);
 }
 
-/// Scans rows in memory.
+/// Lets a plain iterator over rows in memory serve as a scan.
 impl<I: Iterator<Item = io::Result<KvRow>>> KvScan for Peekable<I> {
     fn skip_prefix(&mut self, prefix: &[u8]) {
         while self.next_if(|row| matches!(row, Ok((key, _)) if key.starts_with(prefix))).is_some() {}

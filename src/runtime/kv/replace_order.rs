@@ -1,12 +1,12 @@
-//! Checks the order of the rows in a replacement.
+//! Checks the order of the rows that are passed to `Replace::append`.
 
 use std::io;
 use std::ops::Range;
 
 use bytes::Bytes;
 
-/// Refuses rows that are out of order or outside of the replaced ranges. The engine could not use a file with such
-/// rows.
+/// Refuses rows that are out of order or outside of the replaced ranges. RocksDB takes the new rows as sorted files,
+/// and could not use a file with such rows.
 pub(crate) struct ReplaceOrder {
     ranges: Vec<Range<Bytes>>,
     last: Option<Bytes>,

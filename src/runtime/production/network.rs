@@ -49,7 +49,8 @@ impl Network for TcpNetwork {
     }
 }
 
-/// Returns the first connection that succeeds. The next attempt starts when one fails, or after [`NEXT_IP_AFTER`].
+/// Tries the IP addresses in order, and returns the first connection that succeeds. The next attempt starts when an
+/// earlier attempt fails, or after [`NEXT_IP_AFTER`].
 async fn connect_to_any(ips: Vec<IpAddr>, port: u16) -> io::Result<TcpStream> {
     let mut untried = ips.into_iter();
     let mut attempts = FuturesUnordered::new();

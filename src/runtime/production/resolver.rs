@@ -1,4 +1,5 @@
-//! Resolves host names with the system's resolver. Nothing is cached, because a restarted pod has a new IP address.
+//! Resolves host names with the system's resolver. Nothing is cached, because a restarted Kubernetes pod has a new IP
+//! address.
 //!
 //! # Limits
 //! The system's resolver blocks and cannot be cancelled. So each name is resolved in a thread of its own, and callers

@@ -1,4 +1,5 @@
-//! Tasks with a name, an owner and an exit policy.
+//! Tasks with a name, an owner and an exit policy (`OnExit`). An owner is a group of tasks that are stopped together,
+//! and `Tasks` is the handle to one owner.
 //!
 //! # Invariants
 //! The end of a task never goes unnoticed: a panic is counted and logged, and fails a simulation. Stopping an owner

@@ -145,7 +145,8 @@ impl Owner {
             owner.tracker.close();
             is_late |= tokio::time::timeout_at(deadline, owner.tracker.wait()).await.is_err();
         }
-        // Use `is_late` rather than the list of running tasks, which may still contain tasks that have just ended.
+        // Decide by `is_late` whether tasks must be aborted. The list of running tasks cannot tell, because it may
+        // still contain tasks that have just ended.
         if !is_late {
             return;
         }

@@ -10,7 +10,7 @@ use crate::xml::{Document, malformed};
 pub struct AccessControlPolicy {
     /// The canonical id in `<Owner>`. It must match the current owner of the bucket or object.
     pub owner: String,
-    /// In the order of the document.
+    /// The grants, in the order of the document.
     pub grants: Vec<Grant>,
 }
 

@@ -49,7 +49,7 @@ impl Addressing {
         if checked.is_empty() && styles == AddressStyles::VirtualHostedOnly {
             return Err(AddressingError::NoDomain);
         }
-        // The longest domain that matches a host is used.
+        // Sort the longest domain first, so that it is used if several domains match a host.
         checked.sort_by_key(|domain| std::cmp::Reverse(domain.len()));
         Ok(Self { domains: checked, styles })
     }

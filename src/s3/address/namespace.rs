@@ -7,7 +7,7 @@
 
 use std::fmt;
 
-/// The same limit as for a bucket's name.
+/// Maximum length of a namespace. It is the same as for a bucket's name.
 const NAMESPACE_BYTES_MAX: usize = 63;
 
 /// A namespace of bucket names. The empty one is shared by all accounts.

@@ -24,7 +24,7 @@ pub enum Resource {
     Bucket(BucketName),
     Object {
         bucket: BucketName,
-        /// Already percent-decoded.
+        /// The object key, already percent-decoded.
         key: ObjectKey,
     },
 }
@@ -95,8 +95,9 @@ pub(crate) fn key_too_long(bytes: usize) -> S3Error {
         .element("MaxSizeAllowed", cairn_types::KEY_BYTES_MAX.to_string())
 }
 
-/// Returns whether the key, read as a file path, would escape its bucket, as `a/../../b` does. S3 refuses such keys. In
-/// any other key, `..` has no special meaning.
+/// Returns whether the key, read as a file path, would escape its bucket, as `a/../../b` does. S3 refuses such keys.
+/// Every segment other than `..` counts as one level down, even `.` or an empty one. In any other key, `..` has no
+/// special meaning.
 fn leaves_bucket(key: &str) -> bool {
     let mut depth = 0usize;
     for segment in key.split('/') {

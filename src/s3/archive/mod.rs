@@ -1,5 +1,5 @@
-//! Archives that are unpacked on arrival: a `PutObject` with `x-amz-meta-snowball-auto-extract: true`. This is an
-//! extension of MinIO.
+//! Archives that are unpacked on arrival: a `PutObject` with `x-amz-meta-snowball-auto-extract: true`. This feature is
+//! MinIO's extension to the S3 API.
 
 mod tar;
 
@@ -27,10 +27,10 @@ pub fn controls_unpacking(name: &str) -> bool {
 /// The options of a request that sends an archive.
 #[derive(Debug)]
 pub struct Unpacking {
-    /// Empty, or ends with a slash.
+    /// The text that is put before each entry's path to form the object key. It is empty or ends with a slash.
     prefix: Vec<u8>,
     skips_directories: bool,
-    /// Applies to all entries without metadata of their own.
+    /// The user metadata of the request. It is stored with each entry that has no user metadata of its own.
     user_metadata: UserMetadata,
 }
 

@@ -53,13 +53,14 @@ impl TarHeader {
         if block.iter().all(|byte| *byte == 0) {
             return Ok(None);
         }
-        // The checksum is computed with spaces in its own place.
+        // The checksum is the sum of all bytes of the block, with the checksum field (bytes 148 to 155) counted as
+        // spaces.
         let summed = block[..148].iter().chain(&[b' '; 8]).chain(&block[156..]);
         if octal(&block[148..156]) != Some(summed.map(|byte| u64::from(*byte)).sum()) {
             return Err(invalid_archive("a header is damaged, or the format is neither tar nor tar.gz"));
         }
         let (name, directory) = (until_zero(&block[..100]), until_zero(&block[345..500]));
-        // GNU's format uses the field of the directory for other purposes.
+        // Only ustar and pax headers have a directory field. GNU's format uses these bytes for other purposes.
         let has_directory = &block[257..263] == b"ustar\0" && !directory.is_empty();
         let path = if has_directory { [directory, b"/", name].concat() } else { name.to_vec() };
         let size = octal(&block[124..136]).ok_or_else(|| invalid_archive("a size is invalid or too large"))?;
@@ -88,19 +89,20 @@ impl Extensions {
                     self.add_record(name, value)?;
                 }
             }
-            // Targets of links, and comments on the whole archive.
+            // Ignore the other extensions: long targets of links (`K`), and comments on the whole archive (`g`).
             _ => {}
         }
         Ok(())
     }
 
-    /// Completes the header that follows the extensions.
+    /// Builds an entry from these extensions and the header that follows them. A path or size from an extension
+    /// replaces the one in the header.
     pub fn into_entry(self, header: TarHeader) -> Result<TarEntry, S3Error> {
         let (kind, size) = match header.type_flag {
             0 | b'0' | b'7' => (EntryKind::File, self.size.unwrap_or(header.size)),
             b'5' => (EntryKind::Directory, 0),
             b'2' | b'3' | b'4' | b'6' => (EntryKind::Special, 0),
-            // Skipping the remaining kinds would lose the content of a file.
+            // Refuse the remaining kinds, because skipping them would lose the content of a file.
             b'1' => return Err(invalid_archive("it contains a hard link; use `tar --hard-dereference`")),
             _ => return Err(invalid_archive("it contains a sparse file or an entry of an unknown kind")),
         };
@@ -122,7 +124,8 @@ impl Extensions {
     }
 
     fn add_header(&mut self, name: HeaderName, value: &[u8]) -> Result<(), S3Error> {
-        // Policies see only the request's headers. So an entry must not bring its own ACL, tags, lock or encryption.
+        // Access policies are checked against the request's headers only. An entry with its own ACL, tags, lock or
+        // encryption headers would bypass that check, so it is refused.
         if name.as_str().starts_with("x-amz-") && !name.as_str().starts_with("x-amz-meta-") {
             return Err(S3Error::not_implemented_header(name.as_str()));
         }

@@ -54,7 +54,7 @@ impl CanonicalRequest<'_> {
     }
 }
 
-/// Appends `value` trimmed, with each stretch of white space replaced by one space.
+/// Appends `value` trimmed, with each sequence of spaces and tabs replaced by one space.
 fn push_folded(out: &mut Vec<u8>, value: &[u8]) {
     let words = value.split(|byte| matches!(byte, b' ' | b'\t')).filter(|word| !word.is_empty());
     for (index, word) in words.enumerate() {

@@ -84,7 +84,8 @@ pub(super) struct StringToSign<'a> {
     pub(super) bucket: Option<&'a BucketName>,
     /// The date header, or the expiry time of a presigned URL.
     pub(super) date: &'a str,
-    /// Whether the query may carry headers, as in a presigned URL. Clients sign them as if they were real headers.
+    /// Whether the request uses a presigned URL. Its query may contain headers as parameters, which clients sign as if
+    /// they were real headers.
     pub(super) presigned: bool,
 }
 
@@ -190,8 +191,9 @@ impl StringToSign<'_> {
     }
 }
 
-/// Returns whether a decoded value contains text that reads as another signed parameter. Values are signed decoded, so
-/// `a%26versionId%3D1` has the signature of `a&versionId=1`, but names no version.
+/// Returns whether a decoded value contains text that looks like another signed parameter. SigV2 signs values after
+/// decoding. So an attacker could change `a&versionId=1` to `a%26versionId%3D1`: the signature would stay valid, but
+/// the request would no longer name a version.
 fn hides_parameter(value: &[u8]) -> bool {
     let pieces = value.split(|byte| *byte == b'&').skip(1);
     let mut names = pieces.filter_map(|piece| piece.split(|byte| *byte == b'=').next());

@@ -34,8 +34,8 @@ impl RequestTime {
         Some(Self { seconds: days * 86_400 + hour * 3_600 + minute * 60 + second })
     }
 
-    /// Reads a value of `x-amz-date` or `Date`: ISO 8601 basic format or an HTTP date. Mail libraries write the zone of
-    /// an HTTP date as `+0000` or `-0000`.
+    /// Reads a value of `x-amz-date` or `Date`: ISO 8601 basic format or an HTTP date. The zone of an HTTP date may
+    /// also be `+0000` or `-0000` instead of `GMT`, because some clients format the date with an e-mail library.
     pub(super) fn parse(text: &str) -> Option<Self> {
         let text = text.trim();
         Self::parse_iso(text).or_else(|| {

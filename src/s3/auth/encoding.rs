@@ -76,7 +76,7 @@ pub(super) fn canonical_component(raw: &str) -> Result<Cow<'_, str>, S3Error> {
     Ok(Cow::Owned(out))
 }
 
-/// Decodes a canonical component.
+/// Percent-decodes a query name or value that `canonical_component` has returned.
 pub(super) fn decode_component(canonical: &str) -> Vec<u8> {
     let bytes = units(canonical).flatten().map(|unit| match unit {
         Unit::Plain(byte) | Unit::Escaped(byte) => byte,

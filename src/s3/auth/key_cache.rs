@@ -17,8 +17,8 @@ use super::{SecretKey, SigningKey};
 ///
 /// # Limits
 ///
-/// Holds at most `capacity` keys and drops the oldest first. A key is cached only after it has verified a signature, so
-/// an attacker cannot flood the cache with forged requests that name many different dates.
+/// Holds at most `capacity` keys and drops the oldest first. When requests are verified, a key is cached only after a
+/// signature has matched it. So an attacker cannot flood the cache with forged requests that name many different dates.
 pub struct SigningKeyCache {
     capacity: usize,
     cached: Mutex<CachedKeys>,

@@ -7,10 +7,10 @@
 //!
 //! # Invariants
 //!
-//! X1: each kind of malformed credentials gets its specific error code. A request with even partial credentials is
-//! never treated as anonymous. X5: secrets do not implement `Debug` and are wiped when dropped. Signatures are compared
-//! in constant time. `host` and every `x-amz-*` header must be signed, so that the meaning of a request cannot be
-//! changed in transit.
+//! Each kind of malformed credentials gets its specific error code. A request with even partial credentials is never
+//! treated as anonymous (X1 in `docs/architecture.md`). Secrets do not implement `Debug` and are wiped when dropped
+//! (X5). Signatures are compared in constant time. `host` and every `x-amz-*` header must be signed, so that the
+//! meaning of a request cannot be changed in transit.
 //!
 //! # Limits
 //!

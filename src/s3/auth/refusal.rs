@@ -9,7 +9,7 @@ use super::date::RequestTime;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::limits::CLOCK_SKEW_MAX;
 
-/// Where a request carries its SigV4 signature. The same mistake has a different error code in each place.
+/// Where a request carries its SigV4 signature. The same mistake has one error code in a header and another in a query.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Place {
     /// The `Authorization` header.

@@ -8,10 +8,11 @@ use crate::address::Addressing;
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum SigV2 {
     Refused,
-    /// Only in presigned URLs: boto3 still presigns with SigV2 by default for non-AWS endpoints.
+    /// In presigned URLs and form uploads, but not in the `Authorization` header. This is the default because boto3
+    /// still presigns with SigV2 by default for non-AWS endpoints.
     #[default]
     PresignedOnly,
-    /// In presigned URLs and in the `Authorization` header.
+    /// In presigned URLs, in form uploads and in the `Authorization` header.
     Everywhere,
 }
 
@@ -29,7 +30,7 @@ impl AuthSettings {
     }
 }
 
-/// Facts from outside the request head that are needed to check a claim.
+/// Facts from outside the request head that are needed to check a request's credentials in `Claim::parse`.
 #[derive(Clone, Copy, Debug)]
 pub struct ClaimContext<'a> {
     pub service: Service,

@@ -5,8 +5,8 @@ use http::HeaderMap;
 use super::refusal;
 use crate::error::S3Error;
 
-/// The list of signed headers in a request's credentials. Invariant: each name appears once and consists of lower-case
-/// header characters.
+/// The list of signed headers in a request's credentials. Invariant: each name appears once and is a valid header name
+/// in lower case.
 pub(super) struct SignedHeaders<'a> {
     text: &'a str,
     sorted: Vec<&'a str>,

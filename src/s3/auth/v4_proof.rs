@@ -12,7 +12,7 @@ use super::{AuthSettings, ChunkChain, Service, SigningKey};
 use crate::error::S3Error;
 use crate::head::RequestHead;
 
-/// A signature, ready to be checked: [`V4Proof::verify`] needs only the key.
+/// A signature, ready to be checked: [`V4Proof::verify`] needs only the signing key.
 pub(super) struct V4Proof {
     pub(super) scope: Scope,
     /// The request's time as `YYYYMMDDTHHMMSSZ`. Chunk signatures cover it too.
@@ -20,7 +20,7 @@ pub(super) struct V4Proof {
     pub(super) signature: String,
     /// The texts that the client may have signed. There are several if the client did not encode the path canonically:
     /// some clients sign the path exactly as they send it, and some sign an encoded slash as `/`. Every text names the
-    /// same key, so accepting any of them is safe.
+    /// same object key, so accepting any of them is safe.
     pub(super) strings_to_sign: Vec<String>,
 }
 
@@ -65,7 +65,7 @@ impl V4Proof {
         Ok(Self { scope: parts.scope, date: parts.date, signature: parts.signature, strings_to_sign })
     }
 
-    /// Verifies the signature, and returns the chain for verifying the body's chunk signatures.
+    /// Verifies the signature. Returns a `ChunkChain`, which verifies the signatures of the body's chunks.
     pub(super) fn verify(self, key: SigningKey) -> Result<ChunkChain, S3Error> {
         let matches = |text: &String| {
             let expected = key.sign(text.as_bytes());
@@ -111,7 +111,7 @@ pub(super) fn parse_credential(
     Ok(credential)
 }
 
-/// Checks that the scope names the day of the request.
+/// Checks that the date in the credential's scope is the day of `date`, which is the time of the request.
 pub(super) fn check_scope_day(scope: &Scope, date: &str, place: Place) -> Result<(), S3Error> {
     let day = date.get(..8).unwrap_or_default();
     if scope.date() == day {

@@ -60,12 +60,11 @@ impl BodyChecksum {
     }
 }
 
-/// Finds the header that carries a checksum, and returns its value unparsed. Two such headers are an error even if both
-/// are empty.
+/// Finds the `x-amz-checksum-<algorithm>` header, and returns its algorithm and its unparsed value.
 ///
 /// # Errors
 ///
-/// `InvalidRequest` for more than one such header.
+/// `InvalidRequest` for more than one checksum header, even if their values are empty.
 pub(super) fn header_value(headers: &HeaderMap) -> Result<Option<(ChecksumAlgorithm, &[u8])>, S3Error> {
     let mut sent = headers.iter().filter_map(|(name, value)| {
         ChecksumAlgorithm::from_header_name(name.as_str()).map(|algorithm| (algorithm, value.as_bytes()))

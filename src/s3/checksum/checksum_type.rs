@@ -123,7 +123,7 @@ impl UploadChecksum {
     pub fn check_part(&self, sent: Option<ChecksumAlgorithm>) -> Result<(), S3Error> {
         let got = match (sent, self.kind) {
             (Some(sent), _) if sent == self.algorithm => return Ok(()),
-            // The server computes the missing checksum itself.
+            // Accept the part. The server computes the missing checksum itself.
             (None, ChecksumType::FullObject) => return Ok(()),
             (Some(sent), _) => sent.as_str(),
             (None, ChecksumType::Composite) => "null",

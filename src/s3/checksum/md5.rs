@@ -4,8 +4,9 @@ use std::fmt;
 
 use md5::{Digest, Md5 as Engine};
 
-/// Computes an MD5 incrementally. The payload decoder leaves MD5 to the data path, which can hash several bodies in
-/// parallel (`cairn-md5`). This matters because MD5, at about 0.8 GB/s, costs more than all the rest of a write.
+/// Computes an MD5 incrementally. `PayloadDecoder` does not compute the MD5 of a body. The code that stores the body
+/// does so, with the crate `cairn-md5`, which can hash several bodies in parallel. Parallel hashing matters because
+/// MD5, at about 0.8 GB/s, costs more than all the rest of a write.
 #[derive(Default)]
 pub struct Md5(Engine);
 
@@ -33,7 +34,8 @@ impl Md5Digest {
         Self(Engine::digest(bytes).into())
     }
 
-    /// Returns the digest in lower-case hex. For a plain object, this is the ETag without quotes.
+    /// Returns the digest in lower-case hex. For an object that was not uploaded in parts, this is normally the ETag
+    /// without quotes.
     pub fn to_hex(self) -> String {
         hex::encode(self.0)
     }

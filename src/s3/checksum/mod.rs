@@ -2,10 +2,10 @@
 //!
 //! # Invariants
 //!
-//! X1: a request whose only checksum has an unknown algorithm is refused, because its body would go unchecked. D6: a
-//! full-object checksum that is combined from parts equals the checksum of the concatenated parts. A composite checksum
-//! is the hash of the parts' checksums. A hasher computes one algorithm and reads each byte once. For two algorithms,
-//! use two hashers.
+//! A request whose only checksum has an unknown algorithm is refused, because its body would go unchecked (invariant X1
+//! in `docs/architecture.md`). A full-object checksum that is combined from parts equals the checksum of the
+//! concatenated parts (D6). A composite checksum is the hash of the parts' checksums. A hasher computes one algorithm
+//! and reads each byte once. For two algorithms, use two hashers.
 //!
 //! # Limits
 //!

@@ -10,7 +10,7 @@ use crate::error::{S3Error, S3ErrorCode};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct PartChecksum {
-    /// Must use the upload's checksum algorithm.
+    /// The checksum of the part's bytes. It must use the upload's checksum algorithm.
     pub value: ChecksumValue,
     /// Length of the part in bytes.
     pub len: u64,
@@ -23,7 +23,7 @@ pub enum ObjectChecksum {
     FullObject(ChecksumValue),
     /// Computed over the checksums of the parts.
     Composite {
-        /// The digest of the joined checksums.
+        /// The checksum that is computed over the concatenated checksums of the parts.
         value: ChecksumValue,
         /// Number of parts.
         parts: u32,

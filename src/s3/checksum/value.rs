@@ -15,7 +15,7 @@ const VALUE_BYTES_MAX: usize = 64;
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct ChecksumValue {
     algorithm: ChecksumAlgorithm,
-    /// Padded with zeros, so that values can be compared by comparing the whole arrays.
+    /// The bytes of the value, padded with zeros so that two values can be compared as whole arrays.
     bytes: [u8; VALUE_BYTES_MAX],
 }
 
@@ -84,7 +84,7 @@ impl ChecksumValue {
         self.as_bytes().iter().take(8).fold(0, |number, byte| number << 8 | u64::from(*byte))
     }
 
-    /// Makes the value of a CRC from its number.
+    /// Creates the value of a CRC that is given as a number. This is the inverse of `as_number`.
     pub(super) fn from_number(algorithm: ChecksumAlgorithm, number: u64) -> Self {
         let all = number.to_be_bytes();
         let skipped = all.len().saturating_sub(algorithm.value_bytes());

@@ -11,7 +11,7 @@ use crate::limits::CONDITION_ETAGS_MAX;
 pub struct ETag(String);
 
 impl ETag {
-    /// Takes the text between the quotes.
+    /// Creates a tag from its text without quotes.
     pub fn new(unquoted: impl Into<String>) -> Self {
         Self(unquoted.into())
     }

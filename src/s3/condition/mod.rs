@@ -3,7 +3,8 @@
 //! # Invariants
 //!
 //! Conditions of reads are evaluated here. Conditions of writes are only *parsed* here: they are evaluated when the
-//! write is committed, so that exactly one of several concurrent conditional creates succeeds (C4).
+//! write is committed, so that exactly one of several concurrent conditional creates succeeds (invariant C4 in
+//! `docs/architecture.md`).
 
 mod delete;
 mod etag;

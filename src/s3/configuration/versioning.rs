@@ -20,10 +20,10 @@ pub struct VersioningConfiguration {
     pub exclusions: VersioningExclusions,
 }
 
-/// The keys that get no versions although versioning is enabled. This is an extension of MinIO.
+/// The keys that get no versions although versioning is enabled. This is MinIO's extension to S3.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct VersioningExclusions {
-    /// In a prefix, `*` stands for any text.
+    /// The prefixes of the excluded keys. In a prefix, `*` stands for any text.
     prefixes: Vec<String>,
     /// Whether keys that end with a slash are excluded.
     folders: bool,
@@ -45,7 +45,8 @@ impl VersioningExclusions {
                 return Err(malformed());
             }
             let prefix = document.text()?;
-            // `mc` sends an empty prefix for a list that ends with a comma. That would exclude every key.
+            // MinIO's client `mc` sends an empty prefix for a list that ends with a comma. Refuse an empty prefix,
+            // because it would exclude every key.
             if prefix.is_empty() {
                 return Err(illegal("An excluded prefix must not be empty."));
             }

@@ -9,10 +9,10 @@ use crate::response::Response;
 const VARY: HeaderValue =
     HeaderValue::from_static("Origin, Access-Control-Request-Headers, Access-Control-Request-Method");
 
-/// The permissions of the rule that matched a request.
+/// The values of the CORS response headers, taken from the rule that matched a request.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct CorsHeaders {
-    /// `None` if the rule allows all origins; the header is then `*`.
+    /// The origin for `Access-Control-Allow-Origin`. `None` if the rule allows all origins; the header is then `*`.
     pub(super) origin: Option<String>,
     pub(super) methods: Vec<CorsMethod>,
     /// The headers that the preflight asked for.

@@ -68,7 +68,7 @@ impl CorsConfiguration {
     }
 
     /// Adds the CORS headers to the response of a cross-origin request, even if the response is an error. If no rule
-    /// matches, the browser hides the response from the page, and only `Vary` is added for caches.
+    /// matches, adds only `Vary`, for caches. The browser then hides the response from the page.
     pub fn write_headers(&self, asked: &CrossOriginRequest<'_>, out: &mut HeaderMap) {
         let method = CorsMethod::from_name(asked.method);
         let rules = method.into_iter().flat_map(|method| self.rules.iter().map(move |rule| (rule, method)));

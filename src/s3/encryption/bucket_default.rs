@@ -13,7 +13,7 @@ pub enum DefaultEncryption {
     /// With a key from the key management service (KMS).
     Kms {
         layers: KmsLayers,
-        /// `None` for the default key.
+        /// The id of the KMS key. `None` for the default key.
         key_id: Option<String>,
     },
 }

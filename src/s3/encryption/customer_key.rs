@@ -37,7 +37,7 @@ pub struct CustomerKey {
 }
 
 impl CustomerKey {
-    /// Reads the key for the object that the request addresses.
+    /// Reads the encryption key for the object that the request addresses.
     ///
     /// # Errors
     ///
@@ -47,7 +47,7 @@ impl CustomerKey {
         Self::read(headers, &OWN)
     }
 
-    /// Reads the key for the source of a copy. The errors are those of [`CustomerKey::of_headers`].
+    /// Reads the encryption key for the source of a copy. The errors are those of [`CustomerKey::of_headers`].
     pub(crate) fn of_copy_source(headers: &RequestHeaders<'_>) -> Result<Option<Self>, S3Error> {
         Self::read(headers, &OF_COPY_SOURCE)
     }

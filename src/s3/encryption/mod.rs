@@ -2,8 +2,9 @@
 //!
 //! # Invariants
 //!
-//! X5: a customer's key is wiped from memory when dropped and never shown, not even by `Debug`. A request may ask for
-//! only one encryption method. It is refused if it mixes the headers of two methods or omits a required header.
+//! A customer's encryption key is wiped from memory when dropped. It is never shown, not even by `Debug` (invariant X5
+//! in `docs/architecture.md`). A request may ask for only one encryption method. A request is refused if it mixes the
+//! headers of two methods or omits a required header.
 //!
 //! # Not here
 //!

@@ -65,7 +65,7 @@ pub enum EncryptionMethod {
     /// With a key from the key management service (KMS).
     Kms {
         layers: KmsLayers,
-        /// `None` for the default key.
+        /// The id of the KMS key. `None` for the default key.
         key_id: Option<String>,
         context: Option<KeyContext>,
     },
@@ -82,7 +82,7 @@ type KmsSettings = (Option<String>, Option<KeyContext>);
 /// The encryption that the headers of a request ask for.
 #[derive(Clone, PartialEq, Default, Debug)]
 pub struct RequestedEncryption {
-    /// `None` for the bucket's default.
+    /// The requested encryption method. `None` for the bucket's default.
     pub method: Option<EncryptionMethod>,
     /// Whether to use a per-bucket key (an S3 Bucket Key); `None` for the bucket's default.
     pub bucket_key: Option<bool>,

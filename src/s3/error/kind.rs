@@ -1,4 +1,4 @@
-//! Translates between S3's error codes and [`ErrorKind`], which tells the receiver what to do.
+//! Translates between S3's error codes and [`ErrorKind`], which tells a caller how to react to an error.
 
 use cairn_types::{ErrorKind, HasKind};
 

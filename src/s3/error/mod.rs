@@ -2,9 +2,9 @@
 //!
 //! # Invariants
 //!
-//! X1: a code has exactly one HTTP status and one default message, both in the table of [`S3ErrorCode`]. The body of an
-//! error has the same request id as its headers. For this reason an [`S3Error`] gets the id only when its body is
-//! written.
+//! A code has exactly one HTTP status and one default message, both in the table of [`S3ErrorCode`] (invariant X1 in
+//! `docs/architecture.md`). The body of an error has the same request id as its headers. For this reason an [`S3Error`]
+//! gets the id only when its body is written.
 
 mod code;
 mod kind;

@@ -11,7 +11,7 @@ impl FormBoundary {
     ///
     /// # Errors
     ///
-    /// `MalformedPOSTRequest` for a form without a boundary, or with one that RFC 2046 does not allow.
+    /// `MalformedPOSTRequest` for a form without a boundary, or with one that is too long or has a forbidden character.
     pub(crate) fn of_content_type(text: &str) -> Result<Option<Self>, S3Error> {
         let (kind, parameters) = text.split_once(';').unwrap_or((text, ""));
         if !kind.trim().eq_ignore_ascii_case("multipart/form-data") {

@@ -34,9 +34,9 @@ enum State {
         pending: BytesMut,
         /// Offset in `pending` where the search for the end of the current piece continues.
         searched: usize,
-        /// The kind of the current piece.
+        /// The piece of the form that `pending` begins with, such as the headers of a part or the value of a field.
         piece: Piece,
-        /// Number of bytes parsed so far, framing included.
+        /// Number of bytes parsed so far, including boundaries and the headers of parts.
         taken: usize,
     },
     /// Passes the file through.

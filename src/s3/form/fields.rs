@@ -8,7 +8,7 @@ use crate::address::key_too_long;
 use crate::auth::PostPolicyFields;
 use crate::error::{S3Error, S3ErrorCode};
 
-/// Placeholder for the file's name in a key.
+/// Placeholder for the file's name in the object key.
 const FILE_NAME: &str = "${filename}";
 
 /// The fields, with names in lower case and values as sent. `Debug` shows only the names, because a value may be a
@@ -59,7 +59,7 @@ impl FormFields {
         self.pairs.iter().map(|(name, value)| (name.as_str(), value.as_str()))
     }
 
-    /// Returns the key, with `${filename}` replaced by the file's name.
+    /// Returns the object key, with `${filename}` replaced by the file's name.
     ///
     /// # Errors
     ///

@@ -2,12 +2,13 @@
 
 use bytes::Bytes;
 
-/// Finds the next delimiter, which ends the file, even if the delimiter is split across several inputs.
+/// Finds the delimiter that ends the file. The delimiter is a line break followed by `--` and the form's boundary. It
+/// is found even if it is split across several inputs.
 ///
 /// If an input ends with a prefix of the delimiter, these bytes are held back until the next input shows whether they
-/// belong to the file. Storing their count is enough, because the bytes can be taken from the delimiter. After a
-/// partial match, the search needs no backtracking: the delimiter's only carriage return is its first byte, so another
-/// delimiter cannot start inside the bytes that matched.
+/// belong to the file. The scanner stores only the number of held-back bytes, because they are equal to the first bytes
+/// of the delimiter. After a partial match, the search needs no backtracking: the delimiter's only carriage return is
+/// its first byte, so another delimiter cannot start inside the bytes that matched.
 pub(super) struct FileScanner {
     delimiter: Bytes,
     /// Number of bytes that match the beginning of the delimiter and are held back.

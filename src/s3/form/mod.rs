@@ -6,9 +6,10 @@
 //!
 //! # Invariants
 //!
-//! X2: the result is the same however the body is split into buffers. Memory is bounded by the limit for fields and the
-//! length of a boundary. The bytes of the file are not copied, except those that arrive in the same buffer as the
-//! fields. A repeated field is refused, because two readers of the form could pick different values.
+//! The result is the same however the body is split into buffers. Memory is bounded by the limit for fields and the
+//! length of a boundary (invariant X2 in `docs/architecture.md`). The bytes of the file are not copied, except those
+//! that arrive in the same buffer as the fields. A repeated field is refused, because two readers of the form could
+//! pick different values.
 //!
 //! # Limits
 //!

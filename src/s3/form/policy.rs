@@ -33,7 +33,7 @@ enum Test {
 }
 
 impl PostPolicy {
-    /// Reads the field `policy`: base64 of JSON.
+    /// Reads the form field `policy`, which is a JSON document encoded in base64.
     ///
     /// # Errors
     ///

@@ -44,8 +44,8 @@ impl PostedObject {
     ///
     /// # Errors
     ///
-    /// `InvalidArgument` for a missing key and for a value that is invalid in an HTTP header; otherwise the errors of a
-    /// `PUT` with these headers, such as `NotImplemented`.
+    /// `InvalidArgument` for a missing object key and for a value that is invalid in an HTTP header; otherwise the
+    /// errors of a `PUT` with these headers, such as `NotImplemented`.
     pub fn parse(bucket: BucketName, fields: &FormFields) -> Result<Self, S3Error> {
         let key = parse_key(fields.key()?.into_bytes())?;
         let headers = headers_of(fields)?;
@@ -72,7 +72,8 @@ fn headers_of(fields: &FormFields) -> Result<HeaderMap, S3Error> {
             "acl" => "x-amz-acl",
             _ if AUTHENTICATION_FIELDS.contains(&name) => continue,
             _ if HEADERS.contains(&name) || name.starts_with("x-amz-") => name,
-            // Web pages may send more fields for their own use. The policy must allow them.
+            // Skip all other fields. Web pages may send such fields for their own use; `PostPolicy::check` decides
+            // whether they are allowed.
             _ => continue,
         };
         let bad = || {

@@ -2,17 +2,17 @@
 //!
 //! # Invariants
 //!
-//! X1: an unknown `x-amz-*` header is ignored, as AWS does, because SDKs add headers with every release. Unknown
-//! headers for conditions, object lock, encryption and copy sources get `501 NotImplemented` instead: ignoring them
-//! could lead to data loss.
+//! An unknown `x-amz-*` header is ignored, as AWS does, because SDKs add headers with every release. Unknown headers
+//! for conditions, object lock, encryption and copy sources get `501 NotImplemented` instead: ignoring them could lead
+//! to data loss (invariant X1 in `docs/architecture.md`).
 
 use super::RequestHeaders;
 use crate::checksum::ChecksumAlgorithm;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::names::{HEADER_FAMILIES_NOT_BUILT, HEADERS_HARMLESS, HEADERS_NOT_BUILT, HEADERS_READ, has};
 
-/// Prefixes of headers that the nodes of a storage system send to each other. A client that sends one may be posing as
-/// a node.
+/// Prefixes of headers that the nodes of a storage system send to each other. A request with one of these headers is
+/// denied, because the client may be pretending to be a node.
 const INTERNAL_PREFIXES: [&str; 6] =
     ["x-cairn-", "x-minio-internal-", "x-minio-source-", "x-minio-replication-", "x-rustfs-", "x-amz-replication-"];
 
@@ -74,7 +74,8 @@ fn is_refused(name: &str) -> bool {
 }
 
 fn has_known_checksum(headers: &RequestHeaders<'_>) -> bool {
-    // A checksum in a trailer is checked later, and unknown algorithms are refused there.
+    // Any announced trailer counts as known here. `BodyChecksum::from_headers` later refuses a trailer with an unknown
+    // algorithm.
     headers.has("x-amz-trailer")
         || headers.all().keys().any(|name| ChecksumAlgorithm::from_header_name(name.as_str()).is_some())
 }

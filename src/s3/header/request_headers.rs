@@ -12,8 +12,8 @@ use crate::error::{S3Error, S3ErrorCode};
 use crate::limits::HEADER_SECTION_BYTES_MAX;
 use crate::query::Query;
 
-/// Characters that HTTP allows around the value of a header. Only these are trimmed, so that all readers see the same
-/// value.
+/// Characters that HTTP allows around the value of a header. Only these are trimmed, so that all code that reads a
+/// header sees the same value.
 pub(crate) const OPTIONAL_SPACE: [char; 2] = [' ', '\t'];
 
 /// Borrows the headers as sent, and copies them only if the query has hoisted ones.

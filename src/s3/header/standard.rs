@@ -10,8 +10,8 @@ use http::header::{
 /// `Content-Type` of an object whose writer sent none.
 const DEFAULT_CONTENT_TYPE: HeaderValue = HeaderValue::from_static("binary/octet-stream");
 
-/// The values, exactly as sent. Only `aws-chunked` is removed from `Content-Encoding`, because it describes how the
-/// request was sent.
+/// The values of the standard HTTP headers that are stored with an object, exactly as sent. Only `aws-chunked` is
+/// removed from `Content-Encoding`, because it describes how the request was sent.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct StandardHeaders {
     /// `None`: the object is served as `binary/octet-stream`.
@@ -20,7 +20,7 @@ pub struct StandardHeaders {
     pub content_disposition: Option<Bytes>,
     pub content_language: Option<Bytes>,
     pub cache_control: Option<Bytes>,
-    /// Any text. S3 does not parse it.
+    /// The `Expires` header. It can be any text, because S3 does not parse it.
     pub expires: Option<Bytes>,
 }
 

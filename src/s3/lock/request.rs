@@ -12,7 +12,7 @@ const BYPASS: &str = "x-amz-bypass-governance-retention";
 /// The locks that a request wants for a new object.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub struct RequestedLock {
-    /// `None` for the bucket's default.
+    /// The requested retention. `None` for the bucket's default.
     pub retention: Option<Retention>,
     pub legal_hold: Option<LegalHold>,
 }

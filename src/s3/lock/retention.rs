@@ -6,7 +6,7 @@ use crate::error::{S3Error, S3ErrorCode};
 use crate::header::parse_iso_date;
 use crate::xml::{Document, XmlWriter, malformed};
 
-/// Who may shorten or remove a retention.
+/// Decides who may shorten or remove a retention.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum RetentionMode {
     /// Callers with a special permission.

@@ -1,4 +1,5 @@
-//! Lists the configurations of a bucket, and S3's response for each one that was never set.
+//! Lists the kinds of configuration that a bucket can have. For each kind, it gives S3's response for the case that the
+//! configuration was never set.
 //!
 //! Terraform and SDKs read all of them after creating a bucket. They fail if the response for an unset configuration
 //! differs from AWS's. AWS returns an error for some configurations and an empty document for others.

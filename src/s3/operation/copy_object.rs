@@ -46,11 +46,12 @@ pub enum CopyMetadata {
 }
 
 impl CopyObject {
-    /// Returns whether the copy would change nothing if its source is in the same bucket. Only the caller can tell
-    /// that: equal bucket names may belong to different namespaces.
+    /// Returns whether the request copies an object onto itself without any change, assuming that source and
+    /// destination are in the same bucket. The caller must check that assumption, because equal bucket names may belong
+    /// to different namespaces.
     pub fn changes_nothing_in_same_bucket(&self) -> bool {
-        // Naming a storage class counts as a change even if the object has it already: clients do so to renew
-        // `Last-Modified`.
+        // Naming a storage class counts as a change even if the object already has that class. Clients send such a copy
+        // to renew `Last-Modified`.
         self.source.key == self.key
             && self.source.version_id.is_none()
             && self.metadata == CopyMetadata::Copy

@@ -22,7 +22,8 @@ pub struct CreateBucket {
 /// Decides who owns an object that another account writes into the bucket.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ObjectOwnership {
-    /// The bucket's owner if the writer grants full control to that owner, else the writer.
+    /// The bucket's owner owns the object if the writer grants full control to that owner. Otherwise the writer owns
+    /// it.
     BucketOwnerPreferred,
     ObjectWriter,
     /// The bucket's owner. ACLs are disabled.

@@ -41,16 +41,16 @@ impl DeleteObjects {
 pub struct DeleteTargets {
     /// Whether the response lists only failures.
     pub quiet: bool,
-    /// In the order sent.
+    /// The objects to delete, in the order sent.
     pub entries: Vec<DeleteEntry>,
 }
 
 /// One object in the list. An invalid entry does not prevent the other objects from being deleted.
 #[derive(Clone, PartialEq, Debug)]
 pub struct DeleteEntry {
-    /// Exactly as sent, to be echoed in the response.
+    /// The object key exactly as sent, to be repeated in the response.
     pub key: String,
-    /// Exactly as sent, to be echoed in the response.
+    /// The version id exactly as sent, to be repeated in the response.
     pub version_id: Option<String>,
     /// The object to delete, or why it cannot be deleted.
     pub target: Result<DeleteTarget, S3Error>,

@@ -78,8 +78,8 @@ fn parse_operation(
 /// Unknown parameters are treated like this:
 ///
 /// - `GET /b/k?v=1`, `GET /b?v=1`: ignored, as AWS does. Caches and web pages add such parameters.
-/// - `GET /b?tomorrow`: refused. A parameter without a value asks a bucket or the service for a sub-resource, and a
-///   listing would be a wrong response.
+/// - `GET /b?tomorrow`: refused. On a bucket or on `/`, a parameter without a value names a sub-resource. The
+///   client wants that sub-resource, so a listing would be a wrong response.
 /// - `DELETE /b/k?tomorrow`: refused, like every write with an unknown parameter. It must not delete `k`.
 fn sub_resource<'q>(method: &Method, resource: &Resource, query: &'q Query) -> Result<Option<&'q str>, S3Error> {
     let is_read = matches!(*method, Method::GET | Method::HEAD);
@@ -337,7 +337,8 @@ fn write_setting(name: &str, request: RequestParameters<'_>, object: ObjectTarge
     }
 }
 
-/// Returns the path after `/v20180820/` if the request is for S3's control API.
+/// Returns the path after `/v20180820/` if the request is for S3's control API, a separate AWS API of which Cairn
+/// serves only the tags of buckets.
 fn control_path(head: &RequestHead<'_>, request: RequestParameters<'_>) -> Option<String> {
     if request.headers.has("x-amz-account-id") { ListResourceTags::control_path(head.path) } else { None }
 }

@@ -9,7 +9,7 @@ use crate::limits::LIST_BUCKETS_MAX;
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ListBuckets {
     pub prefix: String,
-    /// Lists only buckets of this region.
+    /// If set, only the buckets of this region are listed.
     pub region: Option<String>,
     /// Last bucket that the client has seen.
     pub position: Option<ListPosition>,

@@ -37,8 +37,9 @@ impl ListMultipartUploads {
         ListPosition::from_marker(&self.key_marker, &self.scope)
     }
 
-    /// Returns the last upload of `key_marker` that the client has seen. `None`: the page begins after all uploads of
-    /// that key. A malformed id has the same effect. S3 ignores the id if there is no key marker.
+    /// Returns the last upload of `key_marker` that the client has seen. `None` means that the page begins after all
+    /// uploads of that key. The result is also `None` if `upload_id_marker` is malformed or, as in S3, if there is no
+    /// key marker.
     pub fn upload_marker(&self) -> Option<UploadId> {
         if self.key_marker.is_empty() { None } else { UploadId::parse(&self.upload_id_marker) }
     }

@@ -40,8 +40,9 @@ impl ListPosition {
         }
     }
 
-    /// Encodes the position as an opaque token: format version, kind of entry, check bytes, entry. `context` is the
-    /// bucket's name, or empty for the list of buckets. The token is valid only with the same context.
+    /// Encodes the position as an opaque token. The token consists of the format version, the kind of entry, check
+    /// bytes (a short hash) and the key or prefix. `context` is the bucket's name, or empty for the list of buckets.
+    /// The token is valid only with the same context.
     pub fn to_token(&self, context: &str) -> String {
         let kind = match self {
             Self::AfterKey(_) => b'k',

@@ -6,10 +6,10 @@
 //!
 //! # Invariants
 //!
-//! X1: a request with an unknown sub-resource is never served as another operation. A write is refused if its query has
-//! a parameter that the operation does not read. Unknown headers are ignored, except those that are unsafe to ignore,
-//! such as conditions (`crate::header`). `crate::names` lists all known names. Callers can trust the parsed names,
-//! numbers and ids without checking them again.
+//! A request with an unknown sub-resource is never served as another operation (invariant X1 in
+//! `docs/architecture.md`). A write is refused if its query has a parameter that the operation does not read. Unknown
+//! headers are ignored, except those that are unsafe to ignore, such as conditions (`crate::header`). `crate::names`
+//! lists all known names. Callers can trust the parsed names, numbers and ids without checking them again.
 //!
 //! # Not here
 //!
@@ -150,7 +150,8 @@ pub struct ObjectTarget {
 pub enum Operation {
     /// `GET /`
     ListBuckets(ListBuckets),
-    /// `POST /` with a form: the action is in the body ([`StsAction::parse`]).
+    /// `POST /` with a URL-encoded form, for STS (AWS's Security Token Service). The action is in the body
+    /// ([`StsAction::parse`]).
     Sts,
     /// `GET /v20180820/tags/{arn}`
     ListResourceTags(ListResourceTags),

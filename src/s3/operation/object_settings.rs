@@ -7,7 +7,8 @@ use crate::error::S3Error;
 use crate::header::{StorageClass, WebsiteRedirect};
 use crate::lock::RequestedLock;
 
-/// Read by every operation that creates an object: `PutObject`, `CopyObject`, `CreateMultipartUpload` and posted forms.
+/// The settings of a new object. Every operation that creates an object reads them: `PutObject`, `CopyObject`,
+/// `CreateMultipartUpload` and posted forms.
 #[derive(Clone, PartialEq, Default, Debug)]
 pub struct ObjectSettings {
     pub acl: RequestedAcl,

@@ -8,8 +8,8 @@ use crate::header::RequestHeaders;
 use crate::query::Query;
 use crate::tagging::TagSet;
 
-/// An id that no real upload can have. An id starts with the upload's start time, and all-ones is an unreachably
-/// distant time.
+/// An id that no real upload can have. An id begins with the upload's start time, and bytes of `0xff` stand for a time
+/// that is far in the future.
 const NONEXISTENT_UPLOAD: UploadId = UploadId([0xff; 16]);
 
 /// The query and the headers of a request.

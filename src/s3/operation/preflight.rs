@@ -5,7 +5,7 @@ use cairn_types::BucketName;
 
 use crate::cors::Preflight;
 
-/// A preflight request. It has no key, because the CORS rules of a bucket apply to all of its keys.
+/// A preflight request. It has no object key, because the CORS rules of a bucket apply to all of its objects.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PreflightRequest {
     pub bucket: BucketName,

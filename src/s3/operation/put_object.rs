@@ -33,7 +33,8 @@ pub struct PutObject {
 }
 
 impl PutObject {
-    /// Returns whether the client sent a checksum of the body. Without one, the object must not be locked.
+    /// Returns whether the client sent a checksum of the body. A request without a checksum must not create an object
+    /// with a retention or a legal hold.
     pub fn has_body_checksum(&self) -> bool {
         self.content_md5.is_some() || self.checksum.is_some()
     }

@@ -45,8 +45,8 @@ impl RenameObject {
     }
 }
 
-/// Parses the key of the source. The text is URL-encoded, and either a key (`a/b`) or, with a leading slash, a bucket
-/// and a key (`/bkt/a/b`). The bucket must be the one that the request names.
+/// Parses the key of the source. The text is URL-encoded. With a leading slash, it is a bucket and a key (`/bkt/a/b`).
+/// Otherwise it is only a key (`a/b`). The bucket must be the one that the request names.
 fn parse_source(bucket: &BucketName, text: &str) -> Result<ObjectKey, S3Error> {
     let bad = |what: &str| S3Error::invalid_argument(SOURCE, text, format!("The {SOURCE} header {what}"));
     if text.is_empty() {

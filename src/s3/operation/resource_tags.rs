@@ -1,4 +1,4 @@
-//! Tags of buckets in the control API: `GET`, `POST`, `DELETE /v20180820/tags/{arn}`
+//! Tags of buckets in AWS's S3 Control API: `GET`, `POST`, `DELETE /v20180820/tags/{arn}`
 //!
 //! Terraform reads and writes the tags of every bucket through this API. The same path could name an object in a bucket
 //! `v20180820`. The header `x-amz-account-id` tells the two apart, because no operation on objects has it.

@@ -1,4 +1,4 @@
-//! STS on the S3 port: `POST /` with a form.
+//! STS (AWS's Security Token Service), served on the S3 port. A request is `POST /` with a URL-encoded form.
 
 use crate::address::form_decode;
 use crate::error::{S3Error, S3ErrorCode};

@@ -19,8 +19,9 @@ const READERS: &[Reader] = &[
     ("x-amz-rename-source", |operation| matches!(operation, Operation::RenameObject(_))),
 ];
 
-/// Prefixes of the headers for attributes that a renamed object keeps. Such a header would satisfy a policy's condition
-/// on `s3:PutObject` without being stored.
+/// Prefixes of the headers that `RenameObject` refuses. A renamed object keeps its ACL, tags, storage class and
+/// redirect, so these headers would have no effect. If they were ignored, a client could send one only to satisfy a
+/// policy's condition on `s3:PutObject`.
 const KEPT_BY_RENAME: [&str; 5] =
     ["x-amz-acl", "x-amz-grant-", "x-amz-tagging", "x-amz-storage-class", "x-amz-website-redirect-location"];
 
@@ -97,7 +98,8 @@ fn reads_encryption(operation: &Operation, name: &str) -> bool {
             | Operation::GetObjectAttributes(_)
             | Operation::ListParts(_)
     );
-    // Some clients repeat the encryption headers with which they began the upload.
+    // Accept all encryption headers on these operations, because some clients repeat the headers with which they began
+    // the upload.
     let repeats = matches!(
         operation,
         Operation::UploadPart(_) | Operation::UploadPartCopy(_) | Operation::CompleteMultipartUpload(_)

@@ -3,7 +3,7 @@
 use super::PayloadMode;
 use crate::auth::ChunkChain;
 
-/// How a body is framed and verified: a [`PayloadMode`] together with the hash or the keys that it needs.
+/// How a body is framed and verified: a [`PayloadMode`] together with the hash or the signing key that this mode needs.
 pub enum BodyProof {
     /// A plain body that the signature does not cover.
     None,
@@ -18,7 +18,8 @@ pub enum BodyProof {
 }
 
 impl BodyProof {
-    /// Builds the proof for a request that has no key for chunk signatures. `None` if its chunks are signed.
+    /// Builds the `BodyProof` for a request without a SigV4 signing key. Returns `None` if `mode` has signed chunks,
+    /// because they cannot be verified without that key.
     pub(crate) fn without_key(mode: PayloadMode) -> Option<Self> {
         match mode {
             PayloadMode::Unsigned => Some(Self::None),

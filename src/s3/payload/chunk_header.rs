@@ -6,7 +6,7 @@ use crate::limits::{CHUNK_HEADER_BYTES_MAX, PUT_BYTES_MAX};
 #[derive(PartialEq, Eq, Debug)]
 pub(super) struct ChunkHeader {
     pub(super) size: u64,
-    /// Empty if the line has no signature. A real signature is never empty.
+    /// The chunk's signature. Empty if the line has none. A real signature is never empty.
     pub(super) signature: String,
 }
 

@@ -10,12 +10,12 @@ use crate::auth::{ChunkChain, equal_in_constant_time};
 use crate::error::{S3Error, S3ErrorCode};
 use crate::limits::CHUNK_BYTES_MIN;
 
-/// Decodes chunks:
+/// Decodes the chunks of one body. The diagram shows how `State` changes:
 ///
 /// ```text
 /// Header ──size > 0──▶ Data ──last byte──▶ DataEnd ──CRLF──▶ Header
 ///    └────size = 0──▶ Trailers                  (with trailers: to the end of the body)
-///    └────size = 0──▶ End ──CRLF──▶ End whole   (without)
+///    └────size = 0──▶ End ──CRLF──▶ done        (without trailers)
 /// ```
 pub(super) struct ChunkedDecoder {
     chain: Option<ChunkChain>,
@@ -44,7 +44,7 @@ struct Chunk {
     hasher: Option<Sha256>,
 }
 
-/// How much of a line end has arrived.
+/// The part of a line end (`\r\n`) that has arrived so far.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum CrLf {
     Nothing,
@@ -52,7 +52,7 @@ enum CrLf {
     Whole,
 }
 
-/// What remains to be checked after the last chunk.
+/// The trailers and the signature chain, which the caller must still check after the last chunk.
 pub(super) struct ChunkedEnd {
     pub(super) chain: Option<ChunkChain>,
     /// `None` for a body without trailers.
@@ -71,7 +71,7 @@ impl ChunkedDecoder {
         }
     }
 
-    /// Decodes all of `input`. The payload is split off without copying.
+    /// Decodes all of `input`, and appends the payload in it to `out` without copying the bytes.
     pub(super) fn push(&mut self, mut input: Bytes, tally: &mut Tally, out: &mut Vec<Bytes>) -> Result<(), S3Error> {
         while !input.is_empty() {
             self.step(&mut input, tally, out)?;
@@ -133,8 +133,8 @@ impl ChunkedDecoder {
                 .element("BadChunkSize", small.to_string()));
         }
         self.begun += 1;
-        // The length of signed chunks is checked after their signature: a replayed chunk must be reported as a forgery,
-        // not as a wrong length.
+        // Check the length here only for unsigned chunks. For a signed chunk, `end_chunk` checks the length after the
+        // signature. So a replayed chunk is reported as a wrong signature, not as a wrong length.
         if self.chain.is_none() && header.size > self.len.saturating_sub(tally.len) {
             return Err(incomplete());
         }

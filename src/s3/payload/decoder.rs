@@ -42,7 +42,8 @@ pub struct PayloadSummary {
 impl PayloadDecoder {
     pub fn new(plan: PayloadPlan) -> Self {
         let whole_sha256 = matches!(plan.proof, BodyProof::Sha256(_));
-        // The length of a chunked body is always known: the plan refuses a body that does not declare it.
+        // The length of a chunked body is always known: `PayloadPlan::new` refuses a chunked body that does not declare
+        // its length.
         let chunk_len = plan.len.unwrap_or_default();
         let framing = match plan.proof {
             BodyProof::None => Framing::Plain { sha256: None, len: plan.len },

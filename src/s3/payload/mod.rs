@@ -2,9 +2,9 @@
 //!
 //! # Invariants
 //!
-//! X1: each kind of invalid body gets its specific error code. X2: no input makes the decoder panic or hold more than
-//! one chunk header or one set of trailers. The result is the same however the body is split across `push` calls.
-//! Payload is passed on without copying, and each algorithm reads each byte once.
+//! Each kind of invalid body gets its specific error code (invariant X1 in `docs/architecture.md`). No input makes the
+//! decoder panic or buffer more than one chunk header or one set of trailers (X2). The result is the same however the
+//! body is split across `push` calls. Payload is passed on without copying, and each algorithm reads each byte once.
 //!
 //! **The signature of a chunk can be checked only after its last byte, and the hash of a body only at its end. Bytes
 //! that were already passed on may therefore turn out wrong. Nothing made from them may become visible before
@@ -17,8 +17,9 @@
 //!
 //! # Not here
 //!
-//! MD5 for ETag and `Content-MD5` ([`crate::checksum::Md5`] and [`crate::checksum::ContentMd5`]). The data path
-//! computes MD5 separately, because MD5 costs more than all the work in this module.
+//! MD5 for ETag and `Content-MD5` ([`crate::checksum::Md5`] and [`crate::checksum::ContentMd5`]). The crate
+//! `cairn-objects` computes MD5 separately while it stores the body, because MD5 costs more than all the work in this
+//! module.
 
 mod body_proof;
 mod chunk_header;

@@ -1,4 +1,4 @@
-//! What the decoder must know about a body before the first byte.
+//! The facts about a body that `PayloadDecoder` needs before the first byte arrives.
 
 use http::HeaderMap;
 
@@ -25,7 +25,7 @@ pub(super) enum ChecksumPlan {
 
 impl PayloadPlan {
     /// Reads the declared length from the headers. `sent` is the checksum that the client sends or announces. If there
-    /// is none, `fallback_algorithm` is computed instead.
+    /// is none, the decoder computes a checksum with `fallback_algorithm`.
     ///
     /// # Errors
     ///

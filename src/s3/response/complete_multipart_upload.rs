@@ -22,8 +22,8 @@ pub struct CompleteMultipartUploadOutput {
 
 impl CompleteMultipartUploadOutput {
     /// Builds the response. Completing an upload can take a long time, so the gateway may already have sent the head,
-    /// the XML declaration ([`crate::xml::DECLARATION`]) and spaces that keep the connection alive. It then sends only
-    /// the rest of this document.
+    /// the XML declaration ([`crate::xml::DECLARATION`]) and spaces that keep the connection alive. In that case the
+    /// gateway sends only the rest of this document.
     pub fn into_response(self, request: &CompleteMultipartUpload) -> Response {
         let mut xml = XmlWriter::new("CompleteMultipartUploadResult");
         xml.text("Location", &self.location).text("Bucket", request.bucket.as_str()).text("Key", request.key.as_str());

@@ -16,9 +16,9 @@ pub struct DeleteObjectsOutput {
 
 #[derive(Clone, PartialEq, Debug)]
 pub struct DeleteResult {
-    /// As sent in the request.
+    /// The object key, as sent in the request.
     pub key: String,
-    /// As sent in the request.
+    /// The version id, as sent in the request.
     pub version_id: Option<String>,
     pub outcome: DeleteOutcome,
 }

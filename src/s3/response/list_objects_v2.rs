@@ -7,7 +7,8 @@ use crate::xml::XmlWriter;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ListObjectsV2Output {
-    /// Ordered by key. An entry's owner is included in the response if its `owner` field is set.
+    /// The entries of this page, ordered by key. An entry's owner is included in the response if its `owner` field is
+    /// set.
     pub entries: Vec<ListEntry>,
     pub is_truncated: bool,
 }

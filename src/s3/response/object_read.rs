@@ -13,7 +13,7 @@ use crate::range::{ByteRange, PartNumber};
 /// The response to a read, for `GET` and for `HEAD`.
 #[derive(Clone, PartialEq, Debug)]
 pub struct ReadAnswer {
-    /// Includes `Content-Length`.
+    /// The status and headers, including `Content-Length`.
     pub head: ResponseHead,
     /// Bytes of the object that `GET` sends after the headers.
     pub bytes: ByteRange,

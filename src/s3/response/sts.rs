@@ -1,4 +1,4 @@
-//! STS responses, which use a different XML namespace from S3.
+//! Responses of STS (AWS's Security Token Service), which use a different XML namespace from S3.
 
 use cairn_types::AccountId;
 use http::StatusCode;

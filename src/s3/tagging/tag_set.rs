@@ -10,7 +10,7 @@ pub enum TagHolder {
     Bucket,
 }
 
-/// Keys and values, in the order of the request.
+/// The keys and values of valid tags, in the order of the request.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct TagSet(Vec<(String, String)>);
 

@@ -10,8 +10,9 @@ pub const DECLARATION: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";
 
 /// Writes elements in the order of the calls, and escapes their text.
 ///
-/// XML 1.0 has no way to write some control characters. U+FFFD is written in their place; clients with such keys ask
-/// for `encoding-type=url`. Names of elements are not escaped, because they are constants in our code.
+/// XML 1.0 has no way to write some control characters. U+FFFD is written instead. A client whose object keys contain
+/// control characters must ask for `encoding-type=url`. Names of elements are not escaped, because they are constants
+/// in our code.
 #[derive(Debug)]
 pub struct XmlWriter {
     text: String,
@@ -145,7 +146,7 @@ pub(crate) fn escape_into(out: &mut String, text: &str) {
             '<' => out.push_str("&lt;"),
             '>' => out.push_str("&gt;"),
             '"' => out.push_str("&quot;"),
-            // A parser would read a raw carriage return as a line feed.
+            // Escape a carriage return, because a parser would read a raw one as a line feed.
             '\r' => out.push_str("&#13;"),
             '\t' | '\n' | ' '..='\u{d7ff}' | '\u{e000}'..='\u{fffd}' | '\u{10000}'.. => out.push(letter),
             _ => out.push('\u{fffd}'),

@@ -203,7 +203,8 @@ fn a_segment_that_keeps_failing_does_not_hold_up_the_next_round() {
         world.set_time_limit(2 * SCRUB_INTERVAL);
         let (disk, kv) = (SimDisk::new("disk", 7), SimKv::new());
         let mut scrub = scrub_of(&disk, &kv).await;
-        // The scrub finds a rotten fragment, and cannot mark it in the index.
+        // The scrub finds a damaged fragment, but cannot mark it as damaged in the index. So every attempt to scrub
+        // this segment fails.
         disk.flip_bit("segments/0000000000000001.journal", 100_000, 3).unwrap();
         kv.fail_writes(u32::MAX);
         let clock = Context::current().clock;

@@ -41,6 +41,8 @@ fn http(when: Conditional, present: Option<&Version>) -> (HttpConditions, Option
 }
 
 impl World {
+    /// Sets the tags of a version, and its legal hold or its retention. With `Lock::Hold`, `flag` is the new legal
+    /// hold. Otherwise `flag` says whether to bypass a governance retention.
     pub(crate) fn update(&mut self, (key, pick): (usize, Option<u8>), when: Conditional, (lock, flag): (Lock, bool)) {
         let Some(mut version) = self.pick(key, pick) else { return };
         let (precondition, expected) = precondition(when, Some(&version).filter(|version| !version.marker));
@@ -168,8 +170,8 @@ impl World {
         }
     }
 
-    /// Updates the model with the delete marker that a rename wrote under the old key. Its order is read from the
-    /// shard.
+    /// Updates the model with the delete marker that a rename wrote under the old key. Asks the shard for the marker's
+    /// `VersionOrder`.
     fn left_behind(&mut self, key: usize) {
         let latest = VersionTarget::Latest(Nothing::default());
         let answer = self.shard.ask(lookup(KEYS[key], latest, BodyRange::default()));

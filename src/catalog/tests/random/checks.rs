@@ -15,17 +15,20 @@ use super::world::{Conditional, KEYS, Piece, Version, World};
 use crate::support::*;
 
 impl World {
-    /// Picks a blob of any run, garbage included. Returns its run's label and holder as well.
+    /// Picks a blob from any run, even from a run that is garbage. Returns the run's label, the run's holder and the
+    /// blob.
     fn picked_blob(&self, pick: u8) -> Option<(Label, Holder, BlobPlace)> {
         let runs = recount::table::<RunRow>(&self.shard, Table::Run);
         let (raw, run) = runs.get(usize::from(pick) % runs.len().max(1))?;
         let label = recount::label_of(raw);
         let blobs = recount::blobs_of(&self.shard, &label, run);
-        // Prefers the end of a run, which is on an overflow page if the run is long.
+        // Picks one of the last four blobs. In a long run, these are stored in a `RunPageRow`, not in the run's own
+        // row.
         let blob = blobs[blobs.len() - 1 - usize::from(pick) % 4 % blobs.len()].clone();
         Some((label, run.holder.clone(), blob))
     }
 
+    /// Tells the shard that fragment `index` of a random blob is present or missing.
     pub(crate) fn fragment(&mut self, pick: u8, index: u8, present: bool) {
         let Some((label, _, place)) = self.picked_blob(pick) else { return };
         let note = FragmentNote { label, blob: place.blob, index, ..FragmentNote::default() };
@@ -189,7 +192,7 @@ impl World {
         }
     }
 
-    /// Reads a body to its end and returns its pieces.
+    /// Looks up a body from start to end, and returns the blobs and inline bytes that it consists of.
     fn read(&self, place: usize, order: VersionOrder) -> Vec<Piece> {
         let mut made_of = Vec::new();
         let mut at = 0;

@@ -26,7 +26,8 @@ pub(crate) fn agrees(refusal: &Refusal, expected: ExpectedRefusal) -> bool {
     }
 }
 
-/// Returns a precondition, and the expected refusal if `present` is the existing version.
+/// Returns a precondition of the kind `when`, and the refusal that the shard should answer with, if any. `present` is
+/// the existing version that the precondition is checked against.
 pub(crate) fn precondition(when: Conditional, present: Option<&Version>) -> (Precondition, Option<ExpectedRefusal>) {
     let nothing = Nothing::default;
     let unless = |there: bool, because| (!there).then_some(because);
@@ -77,6 +78,8 @@ fn delete_conditions(when: Conditional, present: Option<&Version>) -> (DeleteCon
 }
 
 impl World {
+    /// Publishes a new version. The body is inline if `staged` is `None`. Otherwise the first number in `staged`
+    /// decides the number of blobs, and the second is a bit mask of the last blob's missing fragments.
     pub(crate) fn put(&mut self, key: usize, staged: Option<(u8, u8)>, (when, lock): (Conditional, Lock)) {
         let tag = format!("e{}", self.number);
         let body = match staged {

@@ -48,6 +48,8 @@ impl World {
         }
     }
 
+    /// Completes a random upload. Part `n` is left out if bit `n` of `subset` is set. If `late` is true, the command
+    /// has wrong attempt ids, as if the parts had been uploaded again after the gateway read them.
     pub(crate) fn complete(&mut self, pick: u8, subset: u8, late: bool) {
         let Some(place) = self.picked(pick) else { return };
         let (id, upload) = self.uploads[place].clone();
@@ -76,7 +78,7 @@ impl World {
         let made = versions.rev().find(|version| version.upload == Some(id));
         let made = made.map(|version| (version.order, version.etag.clone()));
         match self.send(CommandBody::CompleteUpload(Box::new(command))) {
-            // A retry gets its answer from the version that the upload made.
+            // The upload was completed earlier. The reply must describe the version that was created then.
             Reply::Completed(done) if upload.done => {
                 assert_eq!(made, Some((done.version.order, done.facts.etag.text)));
             }

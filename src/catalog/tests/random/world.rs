@@ -155,7 +155,7 @@ impl World {
         reply
     }
 
-    /// Creates a run of new blobs, in many placement groups.
+    /// Creates a run of `count` new blobs of `length` bytes each. The blobs are spread over 40 placement groups.
     pub(crate) fn staged(&mut self, count: u64, length: u64) -> StagedRun {
         let first = self.sequence + 1;
         self.sequence += count;
@@ -170,7 +170,7 @@ impl World {
         self.keys.get(&key).and_then(|versions| versions.last()).filter(|version| !version.marker)
     }
 
-    /// Returns whether a write of a null version under `key` would replace a locked one.
+    /// Returns whether a write to `key` would replace a locked null version. Always false while versioning is enabled.
     pub(crate) fn null_is_locked(&self, key: usize) -> bool {
         let null = self.keys.get(&key).and_then(|versions| versions.iter().find(|version| version.null));
         self.mode != VersioningMode::Enabled && null.is_some_and(|version| version.is_locked(self.shard.now, false))
@@ -216,7 +216,8 @@ impl World {
         }
     }
 
-    /// Sends an earlier command again. E1: it gets the first reply and changes nothing.
+    /// Sends an earlier command again. Checks invariant E1: the command gets the same reply as before and changes
+    /// nothing.
     fn repeat(&mut self, pick: u8) {
         let Some((number, body, reply)) = self.sent.get(usize::from(pick) % self.sent.len().max(1)).cloned() else {
             return;

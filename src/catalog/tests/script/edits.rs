@@ -54,8 +54,8 @@ fn update(words: &Words<'_>) -> CommandBody {
     }))
 }
 
-/// Arguments: `at-byte=` is the offset, `source=` the version that was read, `u=` the upload id for the parts; the body
-/// is given as for `put`.
+/// Arguments: `at-byte=` is the offset of the new bytes. `source=` is the version that the gateway read before the
+/// append. `u=` is the upload id under which the object's parts are stored. The body is given as for `put`.
 fn append(words: &Words<'_>) -> CommandBody {
     let body = words.body();
     let part = words.facts(Some(&body));

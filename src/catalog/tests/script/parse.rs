@@ -1,4 +1,5 @@
-//! Parses the lines of the scripts: `[w<session>#<number>[/<floor>]] <verb> <name>=<value> …`.
+//! Parses the lines of the golden scripts in `testscripts/`. A line has this form:
+//! `[w<session>#<request number>[/<request floor>]] <verb> <name>=<value> …`.
 
 use std::collections::BTreeMap;
 
@@ -89,7 +90,8 @@ impl<'a> Words<'a> {
         self.number("format").map(of).unwrap_or_default()
     }
 
-    /// Parses `<time>.<region>.<index>`. A `u` before the index makes it the id that an upload reserved.
+    /// Parses `<time>.<region>.<index>`. With a `u` before the index, the result is the reserved version id of a
+    /// multipart upload.
     pub(crate) fn order(&self, name: &str) -> Option<VersionOrder> {
         let text = self.text(name)?;
         let mut numbers = text.split('.').map(|word| word.trim_start_matches('u').parse::<u64>().expect("a number"));
@@ -138,7 +140,7 @@ impl<'a> Words<'a> {
         }
     }
 
-    /// Parses `<encryption id>:<key>`.
+    /// Parses `<encryption id>:<key id>`.
     pub(crate) fn encryption(&self, name: &str) -> Option<Encryption> {
         let (id, key) = self.text(name)?.split_once(':')?;
         let encryption_id = Bytes::copy_from_slice(id.as_bytes());
@@ -179,7 +181,7 @@ impl<'a> Words<'a> {
     }
 }
 
-/// Parses `w<session>#<number>[/<floor>]`.
+/// Parses `w<session>#<request number>[/<request floor>]`.
 pub(crate) fn envelope(word: &str) -> Option<(SessionId, RequestNumber, RequestNumber)> {
     let (session, rest) = word.strip_prefix('w')?.split_once('#')?;
     let (number, floor) = rest.split_once('/').unwrap_or((rest, "0"));
@@ -273,7 +275,8 @@ fn of_keys(words: &Words<'_>) -> CommandBody {
     }
 }
 
-/// Parses a listed part: `<number>:<session>#<request>`, or only `<number>` for a part that was not found.
+/// Parses one entry in the part list of `complete`: `<number>:<session>#<request>`, or only `<number>` for a part that
+/// the gateway did not find.
 fn listed(word: &str) -> ListedPart {
     let (number, attempt) = word.split_once(':').map_or((word, None), |(number, attempt)| (number, Some(attempt)));
     let attempt = attempt.and_then(|text| text.split_once('#')).map(|(session, request)| AttemptId {
@@ -358,7 +361,6 @@ fn of_shards(words: &Words<'_>) -> CommandBody {
     }
 }
 
-/// Parses a query.
 pub(crate) fn query(words: &Words<'_>) -> Query {
     let scope = words.scope();
     match words.verb {

@@ -165,7 +165,7 @@ pub(crate) fn of_identities(words: &Words<'_>) -> CommandBody {
     }
 }
 
-/// Parses a query about accounts, users, keys or buckets.
+/// Parses a query about accounts, users, access keys or buckets.
 pub(crate) fn query(words: &Words<'_>) -> Query {
     let after = words.text("after").unwrap_or("").to_owned();
     let max = words.number("max").unwrap_or(10) as u32;

@@ -77,7 +77,8 @@ pub(crate) fn tidy(value: &impl std::fmt::Debug) -> String {
     short_reserved_ids(&text)
 }
 
-/// Writes the index of a reserved version id as `u` and the log index at which the upload began.
+/// Shortens the reserved version ids in `text`. The index of a reserved id is 2^63 plus the log index at which the
+/// upload began. For example, the index 2^63 + 5 is printed as `u5`.
 fn short_reserved_ids(text: &str) -> String {
     let short = |piece: &str| {
         let (digits, rest) = piece.split_at_checked(19)?;
@@ -144,7 +145,7 @@ fn describe_key(raw: &[u8]) -> String {
     short_reserved_ids(format!("{table:?} {key} {suffix}").trim_end())
 }
 
-/// Formats key bytes: as 8-byte or 4-byte integers where they look like integers, otherwise as text.
+/// Formats the bytes of a row key: as 8-byte or 4-byte integers where they look like integers, otherwise as text.
 fn pieces(mut raw: &[u8]) -> String {
     let mut words = Vec::new();
     while let Some((number, rest)) = raw.split_at_checked(8).filter(|(number, _)| number[..4] == [0; 4]) {

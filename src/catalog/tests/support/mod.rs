@@ -74,8 +74,8 @@ impl Shard {
         })
     }
 
-    /// Round-trips a command through its encoding and applies it. Also checks that applying it to an overlay of the
-    /// same state gives the same result.
+    /// Encodes a command, decodes it again, and applies it. Also checks that the command gives the same result when it
+    /// reads the state through an empty `Overlay`.
     pub fn run(&mut self, command: Command) -> Reply {
         let command = Command::decode(command.encode()).expect("a command survives its encoding");
         self.index = self.index.next();

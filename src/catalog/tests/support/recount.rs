@@ -25,12 +25,12 @@ fn run_of(raw: &Bytes) -> RunId {
     ObjectRowKey::parse(raw).and_then(|parsed| parsed.run()).expect("a run")
 }
 
-/// Returns the label of the run whose row has this key.
+/// Returns the label of the run whose row has the row key `raw`.
 pub fn label_of(raw: &Bytes) -> Label {
     Label { bucket: BUCKET, key: object_key(raw), run: run_of(raw) }
 }
 
-/// Returns all blobs of a run, including those on further pages.
+/// Returns all blobs of a run, both from the run's own row and from its `RunPageRow`s.
 pub fn blobs_of(shard: &Shard, label: &Label, run: &RunRow) -> Vec<BlobPlace> {
     let mut blobs = run.blobs.clone();
     for page in 1..=run.pages.len() as u32 {
@@ -187,8 +187,9 @@ pub fn every_part_is_owned(shard: &Shard) {
     assert_eq!(owned, parts.keys().collect::<Vec<_>>(), "every part has an owner or is garbage");
 }
 
-/// Checks that every key with a version has exactly one head row, in the correct table. The head must record the
-/// correct latest version, null version and version count.
+/// Checks that every key with a version has exactly one head row, in the correct table: `MarkedHead` if the latest
+/// version is a delete marker, and `Head` otherwise. The head must record the correct latest version, null version and
+/// version count.
 pub fn heads_agree_with_versions(shard: &Shard) {
     let mut versions: BTreeMap<ObjectKey, Vec<VersionRow>> = BTreeMap::new();
     for (raw, version) in table::<VersionRow>(shard, Table::Version) {

@@ -45,7 +45,7 @@ enum DocumentChange {
 }
 
 impl Change {
-    /// Changes only the settings in the bucket's row. Shards read these when they apply commands.
+    /// Changes only the settings in the bucket's row. Shards read these settings when they apply commands.
     pub(super) fn settings(settings: BucketSettings) -> Self {
         Self { document: DocumentChange::Unchanged, settings: Some(settings) }
     }
@@ -153,7 +153,8 @@ pub(crate) async fn delete_bucket_configuration(
 }
 
 /// Applies the change if the bucket still has the configuration version that the change is based on. Otherwise returns
-/// an error that makes the caller compute the change again, so that no concurrent change is lost.
+/// `BucketRefusal::Stale`. The caller then reloads the bucket and computes the change again, so that no concurrent
+/// change is lost.
 pub(super) async fn apply(
     exchange: &Exchange,
     authorised: &AuthorisedBucket,

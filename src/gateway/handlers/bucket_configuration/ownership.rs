@@ -1,5 +1,5 @@
-//! `?ownershipControls`. The rule is stored twice. Every write reads the setting in the bucket's row. A separate
-//! document records that the rule was set explicitly.
+//! `?ownershipControls`. The object ownership rule is stored in two forms. The first is a setting in the bucket's row,
+//! which every write reads. The second is a document, which exists only if the rule was set explicitly.
 
 use bytes::Bytes;
 use cairn_catalog::rows::{BucketSettings, Ownership};
@@ -24,7 +24,8 @@ pub(super) fn shown(bucket: &Bucket) -> Result<Option<Response>, S3Error> {
 /// Sets the rule.
 ///
 /// # Errors
-/// `InvalidBucketAclWithObjectOwnership` if the rule disables ACLs while the bucket's ACL grants something to others.
+/// `InvalidBucketAclWithObjectOwnership` if the rule disables ACLs while the bucket's ACL grants something to anyone
+/// but the owner.
 pub(super) fn change(bucket: &Bucket, document: &[u8]) -> Result<Change, S3Error> {
     let OwnershipControls { object_ownership } = OwnershipControls::parse(document)?;
     let ownership = setting(object_ownership);

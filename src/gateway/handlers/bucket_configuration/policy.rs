@@ -33,7 +33,7 @@ pub(super) fn shown_status(bucket: &Bucket) -> Option<Response> {
 ///
 /// # Errors
 /// `MalformedPolicy` with the reason; `AccessDenied` if the policy is public and the bucket blocks public policies.
-/// Also `AccessDenied` if the policy would lock the caller out of changing it, unless the request sets
+/// Also `AccessDenied` if the policy would forbid the caller to change the policy again, unless the request sets
 /// `x-amz-confirm-remove-self-bucket-access`.
 pub(super) async fn change(
     exchange: &Exchange,

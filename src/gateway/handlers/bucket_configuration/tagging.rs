@@ -1,4 +1,4 @@
-//! `?tagging`, and the S3 Control operations on the same tags.
+//! The tags of a bucket. Clients reach the same tags through `?tagging` and through the S3 Control API.
 
 use bytes::Bytes;
 use cairn_s3::S3Error;

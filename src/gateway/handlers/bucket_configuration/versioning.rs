@@ -1,5 +1,5 @@
-//! `?versioning`: stored as a setting in the bucket's row, since shards read it. The document is stored too if it
-//! excludes keys from versioning.
+//! `?versioning`: stored as a setting in the bucket's row, since shards read it. The request's document is stored as
+//! well, but only if it excludes some object keys from versioning.
 
 use bytes::Bytes;
 use cairn_catalog::rows::{BucketSettings, VersioningMode};

@@ -1,4 +1,5 @@
-//! Tests hyper behind the gate, with streams in memory and a simulated clock.
+//! Tests hyper together with the `Gate` that checks request heads. The streams are in memory and the clock is
+//! simulated.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -66,7 +66,7 @@ pub(crate) struct Request {
 /// Grantee and permission.
 pub(crate) type Grant = (&'static str, &'static str);
 
-/// The object or upload under the key.
+/// The object or upload that is stored under the request's object key, if any.
 #[derive(Clone, Debug)]
 pub(crate) enum KeyContent {
     Nothing,
@@ -82,7 +82,7 @@ pub(crate) struct Bucket {
     pub(crate) acls_are_off: bool,
     pub(crate) ignores_public_acls: bool,
     pub(crate) restricts: bool,
-    /// Taken from the real evaluator. `public_access.rs` tests that computation separately.
+    /// Whether the policy is public. The real evaluator computes this, and `public_access.rs` tests it separately.
     pub(crate) is_public: bool,
 }
 

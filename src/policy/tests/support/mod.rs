@@ -95,7 +95,7 @@ pub(crate) fn object_acl(canned: CannedAcl, owner: char) -> Acl {
     canned.acl(target).expect("an ACL of objects")
 }
 
-/// The values of condition keys in a request. The keys are in lower case, except for the key of a tag after `/`.
+/// The values of condition keys in a request. The names are in lower case, except for a tag's key after `/`.
 #[derive(Clone, Default, Debug)]
 pub(crate) struct Facts(pub(crate) BTreeMap<String, Vec<String>>);
 

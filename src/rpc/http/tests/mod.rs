@@ -1,4 +1,4 @@
-//! The transport over the simulated network.
+//! Tests of the HTTP transport on the simulated network.
 
 mod server;
 mod support;

@@ -1,4 +1,4 @@
-//! Guarantees of the server side.
+//! Tests of the HTTP server: shutdown, malformed requests and the memory budget.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Guarantees of the client side.
+//! Tests of the HTTP client: messages, errors, deadlines and the pools of connections.
 
 use std::io::{self, IoSlice};
 use std::net::SocketAddr;

@@ -102,7 +102,8 @@ pub(super) fn write_all(file: &OwnedFd, mut offset: u64, pieces: &[Bytes], is_sy
     Ok(())
 }
 
-/// Calls `pwritev2`, or does the same in two calls where it is missing: under QEMU's emulation and before Linux 4.6.
+/// Calls `pwritev2`. That system call is missing under QEMU's emulation and before Linux 4.6. There, this function
+/// calls `pwritev` instead, followed by `fdatasync` if `flags` ask for a durable write.
 fn write_once(file: &OwnedFd, slices: &[IoSlice<'_>], offset: u64, flags: ReadWriteFlags) -> Result<usize, Errno> {
     match rustix::io::pwritev2(file, slices, offset, flags) {
         Err(Errno::NOSYS) => {

@@ -33,7 +33,8 @@ use crate::disk::{Disk, File, Space, check_name};
 use crate::limits::{DISK_POOL_BYTES, DISK_QUEUE_MAX, DISK_THREADS, DISK_WRITE_THREADS};
 use crate::threads::ThreadPool;
 
-/// Files that this module creates in the directory. `list` hides them.
+/// Names of the two files that this module creates in the directory: one to lock it, and one to test for direct I/O.
+/// `list` hides them.
 const LOCK_NAME: &str = ".lock";
 const PROBE_NAME: &str = ".probe";
 
@@ -56,10 +57,11 @@ struct Inner {
     lock: OwnedFd,
 }
 
-/// The folders that were changed.
+/// The folders in which files were created, renamed or removed. `sync_names` syncs them.
 #[derive(Default)]
 struct Folders {
-    /// The folders are kept open, so that `sync_names` cannot fail because the process has run out of file descriptors.
+    /// A descriptor for each folder. The folders are kept open, so that `sync_names` cannot fail because the process
+    /// has run out of file descriptors.
     open: BTreeMap<PathBuf, OwnedFd>,
     /// Folders with changes that were not synced yet.
     changed: BTreeSet<PathBuf>,

@@ -15,8 +15,9 @@ pub struct KvBudget {
 }
 
 impl KvBudget {
-    /// Creates a budget with `cache_bytes` for blocks and blobs and `write_buffer_bytes` for memtables. If the
-    /// memtables exceed their limit, the engine that is being written to flushes its memtables. No writer is delayed.
+    /// Creates a budget with `cache_bytes` for RocksDB's cache of blocks and large values, and `write_buffer_bytes` for
+    /// memtables. If the memtables exceed their limit, the engine that is being written to flushes its memtables. No
+    /// writer is delayed.
     pub fn new(cache_bytes: usize, write_buffer_bytes: usize) -> Self {
         Self {
             // With 0 the cache estimates the size of its entries itself.

@@ -1,13 +1,13 @@
 //! The key-value engine used in production: RocksDB with one column family and without a write-ahead log.
 //!
-//! # Invariants
-//! Each batch lies in one memtable, and memtables are flushed in order. So the data on disk always equals the state
-//! after some batch. A replacement flushes all earlier batches first and locks out writers while its files are added.
-//! So it never becomes durable before an earlier batch.
+//! # Invariants Each batch lies in one memtable, and memtables are flushed in order. So the data on disk always equals
+//! the state after some batch. A replacement of whole key ranges (`Kv::begin_replace`) flushes all earlier batches
+//! first, and locks out writers while its files are added. So a replacement never becomes durable before an earlier
+//! batch.
 //!
-//! # Crash
-//! See [`crate::kv`]. Opening an engine removes the files of unfinished replacements. If an engine with derived data
-//! ([`KvProfile::Index`]) is damaged or was marked as damaged by `condemn`, opening it also deletes all its data.
+//! # Crash See [`crate::kv`]. Opening an engine removes the files of unfinished replacements. The data of an engine
+//! with [`KvProfile::Index`] can be rebuilt. If such an engine is damaged, or `condemn` has marked it as damaged,
+//! opening it also deletes all its data.
 //!
 //! If the device is full, the engine stops writing until there is space again. It checks this every five seconds.
 //!
@@ -52,7 +52,7 @@ const CONDEMNED_NAME: &str = "condemned";
 pub struct RocksKv(Arc<Inner>);
 
 pub(super) struct Inner {
-    /// Views also hold the database, so it may outlive this value.
+    /// The database. Each `View` also holds a reference to it, so the database may outlive this struct.
     db: Arc<DB>,
     path: PathBuf,
     options: Options,

@@ -64,8 +64,8 @@ fn tables(budget: &KvBudget) -> BlockBasedOptions {
     tables
 }
 
-/// Stores large values in blob files, so that compaction does not rewrite them. Compression is off, because these
-/// values are the bodies of small objects, which rarely compress well.
+/// Stores large values in RocksDB's blob files (unrelated to Cairn's blobs), so that compaction does not rewrite them.
+/// Compression is off, because these values are the bodies of small objects, which rarely compress well.
 fn set_blobs(options: &mut Options, budget: &KvBudget) {
     options.set_enable_blob_files(true);
     options.set_min_blob_size(KV_BLOB_BYTES_MIN);

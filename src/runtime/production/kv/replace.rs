@@ -30,7 +30,8 @@ static NEXT: AtomicU64 = AtomicU64::new(0);
 pub(super) struct RocksReplace {
     engine: RocksKv,
     order: ReplaceOrder,
-    /// `None` after a failed or dropped append. The replacement can then only be dropped.
+    /// The files written so far. `None` after an `append` has failed or was cancelled while it wrote a file. The
+    /// replacement can then only be dropped.
     files: Option<Files>,
     rows: Vec<KvRow>,
     bytes: usize,

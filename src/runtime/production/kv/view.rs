@@ -1,4 +1,4 @@
-//! A consistent view that keeps its database open.
+//! A RocksDB snapshot for consistent reads. It keeps its database open.
 #![allow(unsafe_code, reason = "the engine's snapshot borrows the engine; the one place that ties both together")]
 
 use std::io;

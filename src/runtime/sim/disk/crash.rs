@@ -46,8 +46,9 @@ pub enum SurvivingVersion {
     Old,
     /// The unsynced version with this index, where 0 is the oldest. An index past the end selects the newest.
     New(usize),
-    /// A mix of the newest and the durable version of a sector. Each set bit selects the newest version for one piece
-    /// of 512 bytes. For items other than sectors this equals [`SurvivingVersion::Old`].
+    /// A mix of the newest and the durable version of a sector. The sector has eight pieces of 512 bytes. If bit `n` is
+    /// set, piece `n` comes from the newest version. For items other than sectors this equals
+    /// [`SurvivingVersion::Old`].
     Torn(u8),
 }
 

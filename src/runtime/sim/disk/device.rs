@@ -23,12 +23,14 @@ pub(super) struct Device {
     pub(super) incarnation: u64,
     pub(super) has_power: bool,
     pub(super) steps: u64,
+    /// The step during which the power will be cut, if a cut is planned.
     pub(super) cut_at: Option<u64>,
     pub(super) capacity_bytes: u64,
     pub(super) latency: Range<Duration>,
     pub(super) faults: Faults,
     pub(super) names: Names,
     pub(super) inodes: BTreeMap<InodeId, Inode>,
+    /// A logical time that grows with every step. It tells a sync which changes were made before the sync began.
     stamp: u64,
     next_inode: InodeId,
     random: Random,
@@ -161,7 +163,8 @@ impl Device {
         Ok(())
     }
 
-    /// Ends a sync that began at `stamp`.
+    /// Ends a sync that began at the logical time `stamp`. The file's changes up to that time become durable, unless a
+    /// planned fault makes the sync fail.
     pub(super) fn sync(&mut self, id: InodeId, stamp: u64) -> io::Result<()> {
         if faults::take(&mut self.faults.syncs) {
             self.inode(id).lost_up_to = stamp;

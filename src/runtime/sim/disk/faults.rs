@@ -4,7 +4,8 @@ use std::io;
 
 use rustix::io::Errno;
 
-/// Pending injected faults. Each count is the number of calls that will still fail.
+/// The injected faults that are still to come. The fields from `creations` to `dropped_writes` count how many more
+/// calls of that kind will go wrong.
 #[derive(Clone, Default)]
 pub(super) struct Faults {
     pub(super) creations: u32,
@@ -13,8 +14,11 @@ pub(super) struct Faults {
     pub(super) writes: u32,
     pub(super) reads: u32,
     pub(super) dropped_writes: u32,
+    /// Number of sectors by which the next write is shifted.
     pub(super) misdirected_write: Option<i64>,
+    /// Every n-th non-blocking read misses the cache; 0 turns this off.
     pub(super) miss_cache_every: u32,
+    /// Number of non-blocking reads so far.
     pub(super) cached_reads: u32,
 }
 

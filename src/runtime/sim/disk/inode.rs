@@ -25,8 +25,10 @@ pub(super) struct Inode {
     pub(super) durable_len: u64,
     pub(super) pending: BTreeMap<u64, Vec<Version<Bytes>>>,
     pub(super) pending_lens: Vec<Version<u64>>,
-    /// A failed sync lost all versions up to this stamp. No later sync makes them durable.
+    /// The stamp at which the last failed sync began. All versions up to this stamp are lost: no later sync makes them
+    /// durable.
     pub(super) lost_up_to: u64,
+    /// The sectors that cannot be read until they are written again.
     pub(super) broken: BTreeSet<u64>,
     pub(super) handles: u32,
 }

@@ -1,6 +1,6 @@
 //! A disk in memory with the faults of real disks: lost, torn, damaged and misdirected writes.
 //!
-//! A [`SimDisk`] is the device. [`SimDisk::mount`] returns the [`crate::disk::Disk`] for one process. It also works
+//! A [`SimDisk`] is the device. [`SimDisk::mount`] returns the [`crate::disk::Disk`] for one process. Both also work
 //! outside of a simulated world, in a plain `#[tokio::test]`.
 //!
 //! # Invariants
@@ -10,11 +10,10 @@
 //! covers writes that ended before the sync was called, but not writes made during the sync. After a failed sync the
 //! affected data is lost for good, even if a later sync succeeds, as on Linux.
 //!
-//! # Crash
-//! [`SimDisk::cut_power_at_step`] cuts the power in the middle of a step, that is, a call that writes, syncs or changes
-//! a name. The effects of this call stay unsynced. The call fails, and so do all later calls until [`SimDisk::crash`]
-//! decides which data survives. [`SimDisk::fork`] copies the device, so that a test can try every possible outcome of
-//! the same crash.
+//! # Crash A step is a call that writes, syncs or changes a name. [`SimDisk::cut_power_at_step`] cuts the power in the
+//! middle of a step. The effects of this call stay unsynced. The call fails, and so do all later calls until
+//! [`SimDisk::crash`] decides which data survives. [`SimDisk::fork`] copies the device, so that a test can try every
+//! possible outcome of the same crash.
 
 mod crash;
 mod device;
@@ -103,7 +102,7 @@ impl SimDisk {
         self.0.lock().capacity_bytes = bytes;
     }
 
-    /// Sets the duration of each call. With an empty range a call only yields once.
+    /// Makes each call take a random time from `range`. If that time is zero, the call only yields once.
     pub fn set_latency(&self, range: Range<Duration>) {
         self.0.lock().latency = range;
     }

@@ -29,7 +29,7 @@ impl Mount {
         Self { device, incarnation, label, id }
     }
 
-    /// Runs `work` as one step, which may be interrupted by a planned power cut.
+    /// Runs `work` as one step, that is, one call that changes the device. A planned power cut may interrupt it.
     async fn change<T>(&self, work: impl FnOnce(&mut Device) -> io::Result<T>) -> io::Result<T> {
         step(&self.device, self.incarnation, work).await
     }
@@ -170,7 +170,8 @@ impl Drop for OpenFile {
     }
 }
 
-/// Runs `work` as one step. It takes effect at once, but the caller gets the result after the disk's latency.
+/// Runs `work` as one step, that is, one call that changes the device. The change takes effect at once, but the caller
+/// gets the result only after the disk's latency.
 async fn step<T>(
     device: &Mutex<Device>,
     incarnation: u64,

@@ -29,7 +29,7 @@ pub enum KvCrash {
     LoseUnflushed,
     /// All.
     KeepUnflushed,
-    /// The given number of oldest batches.
+    /// The oldest batches, as many as the number says.
     Keep(usize),
     /// A random number of the oldest batches, drawn from this seed.
     Random(u64),

@@ -13,7 +13,7 @@ use super::PIPE_BYTES_MAX;
 /// Both directions of a stream. Side 0 is the client, and side 1 is the server.
 pub(super) struct Connection {
     pub(super) ends: [SocketAddr; 2],
-    /// Indexed by the side that writes.
+    /// The two directions, indexed by the side that writes.
     pub(super) pipes: [Pipe; 2],
     pub(super) open: [bool; 2],
     pub(super) is_reset: bool,

@@ -50,7 +50,7 @@ pub(super) struct State {
 /// Result of an attempt to connect.
 pub(super) enum Connecting {
     Done(SimStream),
-    /// The link is cut. Wait for a change, then try again.
+    /// The link is cut, or a host has no power. Wait until the network changes, then try again.
     Lost,
 }
 
@@ -211,7 +211,8 @@ impl Fabric {
         state.streams.values_mut().filter(|connection| connection.has_host(host)).for_each(Connection::wake);
     }
 
-    /// Resets the present streams of a host without power, once their peers' keepalive time has passed.
+    /// Called when `host` loses power. Waits for `KEEPALIVE`, then resets the streams that the host had at the
+    /// beginning. This imitates the TCP keepalive of its peers.
     pub(in crate::sim) async fn reset_after_keepalive(self: Arc<Self>, host: IpAddr) {
         let streams: BTreeSet<u64> = {
             let state = self.state.lock();

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::fabric::Fabric;
 
-/// Controls the network of a world.
+/// Controls the network of a `SimWorld`.
 #[derive(Clone)]
 pub struct SimNet(pub(in crate::sim) Arc<Fabric>);
 

@@ -229,7 +229,7 @@ impl World {
     }
 }
 
-/// Runs `main` on a single node and returns its value. For tests that need no world.
+/// Runs `main` on a single node and returns its value. For tests that need no other nodes.
 ///
 /// # Panics
 /// As in [`SimWorld::run`].

@@ -116,9 +116,9 @@ impl SimNode {
         self.0.skew_ms.store(skew_ms, Ordering::Relaxed);
     }
 
-    /// Cuts the power of the node, if it is running. All tasks vanish, peers get no more answers, and disks and engines
-    /// keep a random part of their unsynced data. Must not be called by a task of this node, because the task would
-    /// vanish during the call.
+    /// Cuts the power of the node, if it is running. All tasks vanish, peers get no more answers, and disks and
+    /// key-value engines keep a random part of their unsynced data. Must not be called by a task of this node, because
+    /// the task would vanish during the call.
     pub async fn crash(&self) {
         let world = self.world();
         if self.stop(SimNodeState::PoweredOff, "loses power").await {
@@ -126,8 +126,8 @@ impl SimNode {
         }
     }
 
-    /// Kills the process of the node, if it is running. All tasks vanish, streams are reset, disks lose nothing, and
-    /// engines lose a random part of their unflushed data. Must not be called by a task of this node.
+    /// Kills the process of the node, if it is running. All tasks vanish and streams are reset. Disks lose nothing, but
+    /// key-value engines lose a random part of their unflushed data. Must not be called by a task of this node.
     pub async fn kill(&self) {
         self.stop(SimNodeState::Dead, "is killed").await;
     }

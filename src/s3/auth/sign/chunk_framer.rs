@@ -10,7 +10,7 @@ pub struct ChunkFramer {
     chain: Option<ChunkChain>,
 }
 
-/// `;chunk-signature=` and 64 digits.
+/// Length of a chunk's signature field: `;chunk-signature=` and 64 hexadecimal digits.
 const SIGNATURE_BYTES: u64 = 17 + 64;
 
 impl ChunkFramer {

@@ -1,4 +1,4 @@
-//! Signs requests for our own clients: the benchmark, the region replicator, tests.
+//! Signs requests for our own clients: the benchmark, the command-line tools and tests.
 //!
 //! # Not here
 //!

@@ -31,7 +31,7 @@ pub struct Signer {
 pub struct UnsignedRequest<'a> {
     pub method: &'a Method,
     pub path: &'a str,
-    /// Without the question mark.
+    /// The query, without the question mark.
     pub query: Option<&'a str>,
 }
 

@@ -221,8 +221,9 @@ proptest! {
     }
 }
 
-/// Shows that the test above finds bugs. The faulty check below looks for `AWSAccessKeyId` and `AWS ` in the raw text.
-/// So it overlooks `AWSAccess%4BeyId`, and then ignores the bucket that the host names.
+/// Shows that the test above finds bugs. The deliberately faulty check below recognises SigV2 by looking for
+/// `AWSAccessKeyId` or `AWS ` in the raw text, so it overlooks the encoded form `AWSAccess%4BeyId`. For such a request
+/// it leaves the bucket from the host out of the signed text, so a changed host goes unnoticed.
 #[test]
 fn a_reader_that_looks_for_credentials_in_the_raw_text_is_caught() {
     let verifies = |request: &Request| {

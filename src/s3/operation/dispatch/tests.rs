@@ -354,7 +354,8 @@ fn forms_are_understood() {
     let Operation::PostObject(post) = parse("POST", "/bkt", &[form]).expect("a form").operation else { panic!() };
     assert_eq!(post.bucket.as_str(), "bkt");
     assert!(Operation::PostObject(post).is_write());
-    // Checksum headers are refused: they would cover the whole form, and we do not verify such checksums.
+    // Checksum headers are refused: they would cover the whole form, not only its file, and we do not verify such
+    // checksums.
     for checksums in [MD5[0], ("x-amz-checksum-crc32", "AAAAAA==")] {
         assert_eq!(code("POST", "/bkt", &[form, checksums]), S3ErrorCode::NotImplemented, "{checksums:?}");
     }
