@@ -63,7 +63,7 @@ def pytest_report_header(config):
 
 
 def pytest_terminal_summary(terminalreporter):
-    """Shows the counts that passed tests have printed. pytest hides their other output."""
+    """Shows the lines with `COUNTS_PREFIX` that passed tests have printed. pytest hides their other output."""
     for report in terminalreporter.getreports("passed"):
         for line in report.capstdout.splitlines():
             if line.startswith(COUNTS_PREFIX):
@@ -72,8 +72,8 @@ def pytest_terminal_summary(terminalreporter):
 
 @pytest.hookimpl(trylast=True)
 def pytest_collection_modifyitems(config, items):
-    """Sorts tests: fast ones first, then heavy ones, then faults. Within a stage, tests are grouped by store, so that
-    each store starts only a few times."""
+    """Sorts tests into stages: fast ones first, then heavy ones, then faults. Within a stage, tests are grouped by the
+    kind of store that they run against (a server or a cluster), so that each store starts only a few times."""
     skips = tomllib.loads((HERE.parent / "skips.toml").read_text())
     still_open = tomllib.loads((HERE.parent / "open.toml").read_text()).get("open", [])
     for item in items:
@@ -108,7 +108,7 @@ def mark_skips(item, skipped):
 
 
 def mark_open(item, still_open):
-    """Marks a test as an expected failure if it is listed in open.toml."""
+    """Marks a test as an expected failure if it is listed in open.toml, the list of known failures."""
     for entry in still_open:
         if entry["test"] in item.nodeid:
             item.add_marker(pytest.mark.xfail(reason=entry["reason"], strict=False))
@@ -156,7 +156,7 @@ def own_server(request, work_directory):
 
 
 def closed_after_test(request, deployment):
-    """Hands out a deployment. Stops it after the test and deletes its files."""
+    """Yields a deployment to a test. After the test, stops the deployment and deletes its files."""
     request.config.stash[DEPLOYMENTS].append(deployment)
     yield deployment
     request.config.stash[DEPLOYMENTS].remove(deployment)
@@ -238,7 +238,7 @@ def tree(work_directory):
 
 @pytest.fixture(scope="session")
 def podman(work_directory):
-    """podman with a store of its own, which has both images of the binary under test."""
+    """A podman with its own image storage. Both container images of the binary under test are loaded into it."""
     if obstacle := obstacle_to_containers():
         pytest.skip(obstacle)
     engine = Podman(work_directory / "podman")

@@ -1,4 +1,4 @@
-"""The access log: its fields, its secrets, and files that are rotated, full or slow."""
+"""Tests the access log: its fields, that it contains no secrets, and log files that are rotated, full or slow."""
 
 import http.client
 import json

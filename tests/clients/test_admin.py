@@ -12,7 +12,7 @@ from harness.raw_http import send
 from harness.signing import Signer, flip_last, plain
 from harness.waiting import wait_until
 
-REVOKED_SECONDS = 5  # invariant X6 of docs/architecture.md
+REVOKED_SECONDS = 5  # every gateway must refuse a revoked access key after this time (X6 in docs/architecture.md)
 
 
 @pytest.fixture

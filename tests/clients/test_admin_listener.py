@@ -1,4 +1,5 @@
-"""The admin listener shows strangers only health and metrics, bounds its connections, and logs what is done."""
+"""Tests the admin listener: callers without credentials get only health checks and metrics, the number of connections
+is limited, and operations are logged."""
 
 import os
 import re
@@ -69,7 +70,7 @@ def admin_of_each_role(cluster):
 
 
 def operations():
-    """Returns the path of each operation that the sources define."""
+    """Returns the URL path of each admin operation, as found in the Rust sources."""
     files = [*REPOSITORY.glob("src/gateway/admin/*.rs"), *REPOSITORY.glob("cmd/cairn/**/*.rs")]
     return {path for file in files for path in re.findall(r'const PATH: .* = "(.*)"', file.read_text())}
 

@@ -22,7 +22,7 @@ END = bytes(1024)
 
 
 def entry(name, body=b"", tar_format=tarfile.PAX_FORMAT, **fields):
-    """Returns the blocks of one entry. An archive is the sum of its entries."""
+    """Returns the bytes of one tar entry. Concatenate entries to make an archive."""
     info = tarfile.TarInfo(name)
     for field, value in {"size": len(body), **fields}.items():
         setattr(info, field, value)
@@ -158,7 +158,8 @@ def test_bombs_stop_at_the_configured_limits(own_server):
     ]:
         with pytest.raises(s3.exceptions.ClientError, match=key):
             unpack(s3, "bombs", gzip.compress(archive))
-    # These small files exceed the account's memory together, so most of them must wait on the disks.
+    # Together, these small files are larger than one account's share of `--archive-memory`. So the gateway must stage
+    # most of them on the disks until the archive ends.
     files = {f"f{number}": pattern(16_000, number) for number in range(80)} | {"tiny": b"1", "empty": b""}
     unpack(s3, "bombs", b"".join(entry(*file) for file in files.items()), ServerSideEncryption="AES256")
     assert contents(s3, "bombs") == files

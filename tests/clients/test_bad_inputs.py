@@ -18,8 +18,8 @@ class WatchedArena:
     """An arena (buckets with known contents), and a snapshot of its contents at the last check."""
 
     arena_buckets = set()
-    """The buckets of all arenas. They are left out of the list of other buckets, because a new arena may be created
-    between two snapshots."""
+    """The buckets of all arenas. `contents` leaves them out when it lists the other buckets of the store. Otherwise an
+    arena that is created between two snapshots would look like a change."""
 
     def __init__(self, store, kind):
         self.s3 = store.s3()
@@ -59,7 +59,7 @@ def arenas(store):
 
 
 def answer_to(request, arena):
-    """Sends the request of a case; returns the answer."""
+    """Sends the request of one test case from `TABLE`; returns the answer."""
     if isinstance(request, Raw):
         return send_bytes(arena.store.address, request.data, request.method, request.half_close)
     return send(arena.store.address, request)

@@ -1,4 +1,5 @@
-"""Processes know each other by their certificates: strangers are refused, and certificates change under load.
+"""Processes identify each other by their certificates. Tests that callers without a valid certificate are refused, and
+that certificates can be replaced under load.
 
 The expected rights come from the tables in docs/security.md, so these tests also keep that page true."""
 
@@ -27,7 +28,8 @@ pytestmark = [
 
 CHECKOUT = Path(__file__).resolve().parents[2]
 ROLES = ["metadata", "storage", "gateway", "operator"]
-# A call that passes the check of rights fails harmlessly with this head, or with this shard.
+# The tests' calls have a message head that cannot be decoded, or name a shard that does not exist. So a call that
+# passes the check of rights still fails, and changes nothing.
 UNREADABLE_HEAD, NO_SUCH_SHARD = b"\xff", 9_999
 ROOT_SHARD = 0
 REFUSAL_SECONDS, FILES_SECONDS = 5, 10
@@ -60,7 +62,8 @@ QUERY_TAGS = variants("src/catalog/query/mod.rs", "Query")
 
 
 def submit(connection, name, fields=b"", shard=NO_SUCH_SHARD):
-    # The body of every other command is a record. A body of the wrong type fails before the rights are checked.
+    # The body of `RaiseFormat` is a number; all other commands have a record. The type must be right, because a body of
+    # the wrong type fails before the rights are checked.
     fields = 1 if name == "RaiseFormat" else fields
     return connection.call("metadata/submit", encode({1: shard, 2: {5: {COMMAND_TAGS[name]: fields}}}))
 
@@ -71,7 +74,7 @@ def query(connection, name, shard=NO_SUCH_SHARD):
 
 @pytest.fixture
 def cluster(own_cluster):
-    """A small cluster, in which calls without a right are expected."""
+    """A small cluster. Unlike in other tests, its logs may show calls that were refused for lack of a right."""
     own_cluster.storage_count, own_cluster.expects_missing_rights = 2, True
     return own_cluster.start()
 
@@ -133,7 +136,7 @@ def test_every_method_refuses_strangers_and_wrong_roles(cluster, tmp_path):
 
     refused = []
     for method, allowed in METHODS.items():
-        # Each stranger has a role that may call the method.
+        # Each bad certificate states a role that may call the method, so the role is never the reason for the refusal.
         server, role = server_of(cluster, method), min(allowed)
         for stranger in ([None], [foreign[role]], [expired[role]], [valid[role], ssl.TLSVersion.TLSv1_2], [None, None]):
             with pytest.raises((ssl.SSLError, ConnectionError, http.client.BadStatusLine)):
@@ -161,7 +164,8 @@ def test_every_method_refuses_strangers_and_wrong_roles(cluster, tmp_path):
     for folders, reason in ((revoked, b"is revoked"), (foreign, b"not issued by an"), (expired, b"has expired")):
         assert reason in run([*grow, folders["operator"]], check=False).stderr
 
-    # A metadata node that restarts alone cannot ask the root shard.
+    # A metadata node that restarts alone cannot ask the root shard which certificates are revoked. It must still refuse
+    # those that were revoked before the restart.
     first = cluster.process("metadata-1")
     cluster.kill_processes(cluster.processes("metadata"))
     cluster.start_processes([first], ready=False)
@@ -187,7 +191,8 @@ def test_a_node_cannot_pose_as_another(cluster):
     wait_for_refusal("storage-1", register(claim, "storage-2", "storage"), "register a node")
     wait_for_refusal("storage-1", register(b"new", "storage-1", "metadata"), "register a node")
     for role in ("storage", "gateway", "metadata"):
-        # A second node under the caller's own name would outlive the removal of the first.
+        # A node must not register a second node under its own name. If the first node were removed later, the
+        # certificate could still act as the second.
         wait_for_refusal(f"{role}-1", register(b"second", f"{role}-1", role), "register a node")
     assert not refusals("storage-2", register(claim, "storage-2", "storage"))
     wait_for_refusal("storage-1", lambda node: submit(node, "RegisterDisk", {4: victim}, ROOT_SHARD), "register a disk")
@@ -264,7 +269,7 @@ def test_a_node_works_with_a_certificate_from_another_tool(cluster, tmp_path):
 
 
 def change_files(cluster, file, *command):
-    """Runs `cairn cluster cert`, and waits until every process uses the new content of its `file`."""
+    """Runs `cairn cluster cert`, and waits until every process has loaded its `file` again, for example "tls.crt"."""
 
     def reloads():
         return [Path(process["log"]).read_text().count(f"/{file} is in use") for process in cluster.processes()]

@@ -82,7 +82,7 @@ def test_stalled_anonymous_requests_do_not_block_new_connections(own_server):
         for number in range(2 * CONNECTIONS):
             answer = send(server.address, server.signer().sign(plain("GET", "/", server.host)))
             assert answer.status == 200, (number, answer)
-        # The server waits 30 seconds for a missing body. The requests above must not have been held up by that timeout.
+        # The server waits 30 seconds for a missing body. The requests above must not have waited for that timeout.
         assert time.monotonic() - began < 15
     finally:
         for connection in strangers:

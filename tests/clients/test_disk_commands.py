@@ -23,7 +23,7 @@ pytestmark = [
 
 
 def disk_lines(store):
-    """Returns the disks in the healer's summary that were not removed, by their numbers."""
+    """Returns {disk number: its entry in `cairn admin heal status`}. Leaves out removed disks."""
     return {line["disk"]: line for line in store.admin.heal_status()["disks"] if line["state"] != "removed"}
 
 
@@ -34,7 +34,7 @@ def wait_until_filled(store, disk):
 
 
 def wait_for_three_members(server, directories):
-    """Waits until the metadata has three voters, all of them in directories that are mounted."""
+    """Waits until every shard has three voters, and exactly three of `directories` contain metadata."""
 
     def is_complete():
         mounted = sum((directory / "metadata" / "metadata.identity").exists() for directory in directories)
@@ -163,7 +163,8 @@ def test_a_disk_that_lost_its_segment_files_is_filled_again(own_server):
     server.start()
     marker = server.disks()[3] / "fragments" / "unverified"
     wait_until(marker.exists, "the disk notices the loss", 30)
-    # The server has rebuilt the index, and stops before it knows which fragments are lost.
+    # Stop the server after it has rebuilt the disk's index, but before it knows which fragments are lost. The next
+    # start must still fill the disk.
     assert server.stop() == 0
     server.start()
     wait_until_filled(server, 4)
@@ -305,7 +306,7 @@ def test_a_directory_that_hangs_does_not_hold_up_the_start(own_server):
     server = own_server.start()
     bucket, expected = create_filled_bucket(server)
     assert server.stop() == 0
-    # Reading a pipe blocks, as a dying device does.
+    # Replace the disk's file `claim` with a named pipe. Reading the pipe blocks, like a read from a dying device.
     claim = server.disks()[4] / "claim"
     saved = claim.rename(server.directory / "claim")
     os.mkfifo(claim)

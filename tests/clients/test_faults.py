@@ -153,8 +153,8 @@ def test_writes_resume_within_ten_seconds_after_a_leader_dies(own_cluster):
 
 
 def wait_until_every_shard_takes_writes(cluster, bucket, since):
-    """Waits until all shards accept writes, and fails after the deadline. Buckets are spread over the shards, so this
-    function writes to many new buckets."""
+    """Waits until all shards accept writes. Fails `LEADERLESS_SECONDS` after the time `since`. To reach every shard,
+    this function writes to many new buckets, because buckets are spread over the shards."""
 
     def attempt():
         try:

@@ -56,7 +56,7 @@ def printed_configuration(tmp_path, **environment):
 
 
 def keys_of(text):
-    """Returns the keys of a configuration."""
+    """Returns the names of the settings in the text of a configuration file."""
     return [line.partition("=")[0].strip() for line in text.splitlines() if "=" in line and not line.startswith("#")]
 
 
@@ -226,7 +226,8 @@ def test_a_malformed_root_key_pair_is_refused_with_the_reason(start_server, tmp_
 def test_only_a_single_server_takes_a_well_known_secret_and_warns_at_each_start(
     start_server, tmp_path, access, secret, reason
 ):
-    """test_minio_dropin.py tests the refusal on public addresses."""
+    """The server here listens on a loopback address. test_minio_dropin.py tests that a server on a public address
+    refuses a well-known secret."""
     weak = clean_environment(CAIRN_ROOT_ACCESS_KEY=access, CAIRN_ROOT_SECRET_KEY=secret)
     cluster = run([cairn_binary(), "cluster", "up", "--dir", tmp_path / "cluster"], weak, GONE_SECONDS, check=False)
     assert cluster.returncode != 0 and f"root-secret-key: {reason}" in cluster.stderr.decode()
@@ -533,7 +534,8 @@ def test_deleted_objects_are_garbage_collected(store, s3, bucket):
 
 
 def test_an_idle_server_sleeps_between_its_shared_wake_ups(own_server):
-    """Most of an idle server's CPU time goes into waking up. Timers of single tasks would leave no such pause."""
+    """Most of an idle server's CPU time goes into waking up, so its periodic tasks wake up together. If each task had
+    its own timer, there would never be 0.3 seconds in which all threads sleep."""
     own_server.start()
     threads = Path(f"/proc/{own_server.daemon.pid}/task")
 

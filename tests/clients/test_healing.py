@@ -35,7 +35,7 @@ HEAL_SECONDS = 90
 
 
 def endangered_blobs(store):
-    """Returns the number of blobs below full redundancy; `None` while it is unknown."""
+    """Returns the number of blobs below full redundancy, or `None` while the store does not know that number."""
     page = store.admin.heal_status()
     if page["unreadable"] is None:
         return None

@@ -74,7 +74,8 @@ def test_a_node_with_a_dead_disk_is_unready_until_the_disk_is_rebuilt(own_cluste
     bucket = create_bucket(cluster)
 
     def has_written_to_all_disks():
-        """Writes one more blob. Gateways avoid a disk that is slow at that moment."""
+        """Writes one more blob, and returns whether each disk got a fragment. This can take several attempts, because
+        gateways avoid a disk that is slow at that moment."""
         before = [line["fragments"] for line in cluster.admin.status()["disks"]]
         put_all(cluster, bucket, [(f"object/{sum(before)}", 100_000)])
         return [line["fragments"] - 1 for line in cluster.admin.status()["disks"]] == before

@@ -29,7 +29,9 @@ CUSTOMER_KEY = [  # 32 zero bytes
     ("x-amz-server-side-encryption-customer-key-md5", "cLyPS3KoaSFGi/joRB3OUQ=="),
 ]
 
-# The bucket `facts` has an object for each fact. Anybody may read the object if its condition holds.
+# A "fact" is something that a bucket policy can test about a request: the client's address, or its use of TLS. The
+# bucket `facts` has one object for each fact below. Anybody may read that object if the fact's condition is true. So
+# the readable objects show what the server believes about a request.
 FACTS = {
     **{address: {"IpAddress": {"aws:SourceIp": address}} for address in (PROXY, STRANGER, CLIENT)},
     "secure": {"Bool": {"aws:SecureTransport": True}},
@@ -119,7 +121,7 @@ def ask(connection, request):
 
 
 def facts(connection, headers=()):
-    """Returns the facts that a policy sees in requests on this connection."""
+    """Returns the names of the `FACTS` that the server finds true for requests on this connection."""
     with connection:
         requests = {fact: plain("GET", f"/facts/{fact}", "127.0.0.1", headers=headers) for fact in FACTS}
         return {fact for fact, request in requests.items() if ask(connection, request).status == 200}

@@ -59,7 +59,7 @@ def installed(lab, tmp_path_factory):
 @pytest.fixture
 def cairn(installed):
     """The cluster. After each test, it must still have the objects that were stored right after the installation."""
-    # Otherwise one failure would make each later test wait for its own timeout.
+    # Fail at once if the cluster is broken. Otherwise, after one failure, each later test would wait for its timeout.
     assert all(map(is_ready, installed.pods().values())), "an earlier test has left pods that are not ready"
     installed.wait_until_healthy()
     yield installed
@@ -75,7 +75,8 @@ def bucket(cairn, bucket_names):
 
 def test_one_server_installs_with_kustomize_and_keeps_its_objects(lab, tmp_path):
     server = Installation(lab, tmp_path)
-    # The cluster of the other tests needs the namespace `cairn` and the directories below /mnt/cairn.
+    # Use another namespace and other directories, because the cluster of the other tests needs the namespace `cairn`
+    # and the directories below /mnt/cairn.
     disk = lab.directory / "node-1/mnt/single/disk1"
     (disk / "data").mkdir(parents=True)
     server.shell(
@@ -102,7 +103,7 @@ def test_one_server_installs_with_kustomize_and_keeps_its_objects(lab, tmp_path)
 
 def test_the_chart_installs_one_storage_pod_on_each_machine_in_its_zone(lab, cairn):
     print(f"{COUNTS_PREFIX}Kubernetes: the chart installs in {cairn.install_seconds:.0f} s")
-    # All roles start together, so each must wait until the job has made the cluster.
+    # All pods start together. Each must wait, without crashing, until the chart's setup job has made the cluster.
     assert {pod["status"]["containerStatuses"][0]["restartCount"] for pod in cairn.pods().values()} == {0}
     zones = {node["name"]: node["zone"] for node in cairn.show("node", "list") if "storage" in node["name"]}
     pods = cairn.pods("storage")

@@ -1,4 +1,4 @@
-"""The keys for limits take effect, and `memory` is divided as docs/operations.md says."""
+"""The settings for limits take effect, and the setting `memory` is divided into parts as docs/operations.md says."""
 
 import re
 from pathlib import Path
@@ -40,7 +40,7 @@ def test_slow_clients_are_cut_off_after_the_configured_times(own_server):
     with connect(server.address) as idle, connect(server.address) as upload, connect(server.address) as download:
         upload.sendall(server.signer().sign(plain("PUT", "/slow/k", server.host, body=b"late")).head_bytes())
         download.sendall(server.signer().sign(plain("GET", "/slow/large", server.host)).to_bytes())
-        # All defaults are 30 seconds or more.
+        # All default timeouts are 30 seconds or more. So a cut-off within 20 seconds shows that the settings work.
         idle.settimeout(20)
         upload.settimeout(20)
         assert idle.recv(1) == b""

@@ -50,7 +50,7 @@ def server(new_machine):
     machine.follow("One server with systemd")
     machine.run("cp /srv/cairn/disk1/root-credentials .")
     machine.profile = ROOT_KEY
-    machine.run(STORE)  # without a wait, because systemctl has waited
+    machine.run(STORE)  # no wait is needed, because systemctl has already waited for the server to start
     return machine
 
 
@@ -97,7 +97,7 @@ def test_a_disk_is_added_to_the_running_service_and_becomes_full(server):
     server.run("mkdir /mnt/disk7; mount -t tmpfs -o size=8G,uid=cairn,mode=700 disk /mnt/disk7")
     assert "disk 7 (server, /mnt/disk7) is in use" in server.follow("More disks and nodes", "disk add")
 
-    server.run("mount -o remount,size=2G /mnt/disk7")  # less than the reserve that the page names
+    server.run("mount -o remount,size=2G /mnt/disk7")  # less than the reserve that docs/operations.md names
     complaint = re.search(r"is full: \D+", manual.block("Full disks", "needs attention", "text")).group()
     server.wait_for("cairn admin status", f"disk 7 on node 4 {complaint}")
     server.run(f"{WRITE_AND_READ_BACK}; {CURL} -X DELETE {BUCKET}/another.jpg")
@@ -152,7 +152,8 @@ class ThreeMachines:
         assert "storage-3" in operator.follow("The admin port", "--certificates")
 
     def start(self, role, number):
-        """Starts a process from the page's example, which describes the first process of each role."""
+        """Starts process `number` of a role. The example in docs/operations.md configures only the first process of
+        each role, so this method adapts its names and addresses."""
         machine, name = self.machines[number], f"{role}-{number}"
         config = manual.block(CLUSTER, f"# {role}.toml", "toml", replace={"-1": f"-{number}"})
         config = re.sub(r'(listen = "10\.0\.\d)\.1', rf"\1.{number}", config)

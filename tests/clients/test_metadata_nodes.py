@@ -47,7 +47,7 @@ def wait_for_three_voters(store, without=None):
 
 
 def wait_until_served(store, bucket, expected):
-    """Waits until all objects read and a new one is stored."""
+    """Waits until all objects can be read and a new one can be stored. Adds the new object to `expected`."""
     wait_until(lambda: not wrong_or_missing(store, bucket, expected), "everything reads", 60)
     expected |= put_when_possible(store, bucket, [(f"later/{len(expected)}", 300_000)], 60)
 
@@ -164,7 +164,8 @@ def test_a_server_starts_without_a_member_that_cannot_be_opened(own_server, dama
     server = own_server.start()
     bucket, expected = create_filled_bucket(server)
     assert server.stop() == 0
-    # The engine reads this file first. Reading a pipe blocks, as a dying device does.
+    # RocksDB reads this file first. Replace it with an empty file, or with a named pipe. Reading the pipe blocks, like
+    # a read from a dying device.
     current = server.disks()[0] / "rows" / "CURRENT"
     current.unlink()
     damage(current)
@@ -244,7 +245,8 @@ def test_processes_follow_a_metadata_node_to_a_new_address_and_need_only_one_con
     cluster.start_processes([moved])
     wait_until(lambda: address in [node["address"] for node in cluster.admin.status()["nodes"]], "it registers", 30)
     wait_for_three_voters(cluster)
-    # The moved node has just started, so another node leads the root shard.
+    # Give a gateway only the moved node as its first contact. That node has just started, so it does not lead the root
+    # shard. The gateway must find the leader through it.
     gateway = cluster.processes("gateway")[1]
     cluster.kill_processes([gateway])
     configure(gateway, "metadata", f'["{address}"]')

@@ -32,7 +32,8 @@ MIB = 1 << 20
 
 @pytest.fixture(scope="module")
 def links():
-    """A folder with the three commands. Anybody may enter it, because servers keep data here after dropping root."""
+    """A folder with the links `minio`, `mc` and `curl` to the binary under test. Every user may enter the folder,
+    because servers keep their data in it after they have given up root privileges."""
     with tempfile.TemporaryDirectory(prefix="cairn-minio-") as folder:
         os.chmod(folder, 0o755)
         for name in ("minio", "mc", "curl"):
@@ -67,7 +68,8 @@ def boto(url):
 
 @pytest.fixture
 def sh(links, url, tmp_path):
-    """A function that runs a script and returns its output. The script has the folder `tree` and the alias `s`."""
+    """A function that runs a script and returns its output. The script's directory contains the folder `tree`, with the
+    files of `TREE`. The `mc` alias `s` points to the shared server."""
     for name, content in TREE.items():
         (tmp_path / "tree" / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / "tree" / name).write_bytes(content)
@@ -268,7 +270,8 @@ def test_mirror_refuses_a_source_inside_its_target_and_an_unknown_alias(sh):
 
 
 def one_object(key, version=1):
-    """Returns the answers to a listing and to a GET. The object is old, and its content is the digit `version`."""
+    """Returns two answers for `scripted_server`: a listing with one object, and the GET of that object. The object was
+    last modified in 2020, and its content is the digit `version`."""
     listing = f"""200 OK\r\n\r\n<ListBucketResult><IsTruncated>false</IsTruncated><Contents><Key>{key}</Key>
         <Size>1</Size><ETag>"{version}-2"</ETag><LastModified>2020-01-01T00:00:00.{version}Z</LastModified>
         </Contents></ListBucketResult>"""

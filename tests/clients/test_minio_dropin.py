@@ -66,7 +66,7 @@ class Project:
         return self.podman("exec", self.container(service), "sh", "-ec", script, **options)
 
     def healthy(self, service):
-        """Waits for the health check of the file. Returns the URL of the container, without a port."""
+        """Waits until the service passes the health check in its compose file. Returns its URL, without a port."""
 
         def check():
             if self.podman("healthcheck", "run", self.container(service), check=False).returncode == 0:

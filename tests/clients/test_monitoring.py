@@ -76,7 +76,8 @@ class Prometheus:
         return [number for number in numbers if math.isfinite(number)]
 
     def alerts(self):
-        """Returns the alerts whose conditions hold now. Leaves out the free space of the machine that runs the test."""
+        """Returns the alerts whose conditions hold now. Leaves out `CairnDiskNearlyFull`, which depends on the free
+        space of the machine that runs the test."""
         return {rule["alert"] for rule in RULES if self.query(rule["expr"])} - {"CairnDiskNearlyFull"}
 
 
@@ -84,7 +85,8 @@ class Prometheus:
 def scraping(cluster, directory):
     """Runs Prometheus with the shipped configuration, but with a shorter interval."""
     shutil.copy(MONITORING / "alerts.yml", directory)
-    # The interval is also the timeout. A gateway takes 4 s to answer while the metadata is down.
+    # The interval must stay above 4 s: it is also the timeout of a scrape, and a gateway takes 4 s to answer while the
+    # metadata is down.
     (directory / "prometheus.yml").write_text((MONITORING / "prometheus.yml").read_text().replace("15s", "5s"))
     targets = [process["admin_address"] for process in cluster.processes()]
     (directory / "targets.yml").write_text(json.dumps([{"targets": targets, "labels": {"__scheme__": "https"}}]))
@@ -108,12 +110,12 @@ def dashboard_queries():
 
 
 def alert_queries():
-    """Returns the expressions without their thresholds, so that they also find data in a healthy cluster."""
+    """Returns the alerts' expressions without their thresholds, so that they also find data in a healthy cluster."""
     return [re.fullmatch(r"(.*) (?:<|>|==) [\d.]+", rule["expr"], re.DOTALL)[1] for rule in RULES]
 
 
 def check_pages(cluster):
-    """Checks each process's page against Prometheus' rules for names, and against docs/metrics.md."""
+    """Checks each process's `/metrics` page against Prometheus' rules for names, and against docs/metrics.md."""
     private = [BUCKET, "steady/", "127.0.0.", cluster.client("sts").get_caller_identity()["Account"]]
     limits = set()
     for process in cluster.processes():

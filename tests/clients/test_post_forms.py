@@ -214,7 +214,7 @@ def watched_bucket(store):
 
 
 def conditioned(store, bucket, *conditions, key="key", more=(), **changes):
-    """Returns the fields of a form with one key, signed under these conditions."""
+    """Returns the fields of a form for the object `key`. The form's signed policy has these conditions."""
     return signed(store, bucket, [("key", key), *more], list(conditions), **changes)
 
 

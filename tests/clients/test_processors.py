@@ -1,4 +1,4 @@
-"""Cairn on old processors. QEMU emulates them, and ends a process that uses an instruction which they lack."""
+"""Cairn on old processors. QEMU emulates such a processor, and ends Cairn if it uses an unsupported instruction."""
 
 import shutil
 
@@ -43,7 +43,7 @@ def test_a_processor_without_avx_aes_and_pclmul_reads_and_writes_the_same_bytes(
         server.start()
     write("emulated")
 
-    # Without these disks, each processor must decode the parity that the other one has computed.
+    # Remove two disks, so that reads need parity. Each processor must then decode parity that the other has computed.
     for disk in server.disks()[4:]:
         shutil.rmtree(disk)
     with emulating("Nehalem", tmp_path):

@@ -26,7 +26,7 @@ pytestmark = pytest.mark.faults
 
 
 def send_head(store, connection, method, path, **parts):
-    """Sends the head of a signed request."""
+    """Sends the request line and the headers of a signed request, but no body."""
     request = store.signer().sign(plain(method, quote(path), f"{connection.host}:{connection.port}", **parts))
     connection.request(method, request.path, None, dict(request.headers))
 
@@ -38,7 +38,8 @@ def answer_on(connection):
 
 
 def assert_passes_requests_unchanged(cluster, balancer, tls):
-    """Fails unless awkward requests keep their signatures, and the gateway sees the client's address and TLS."""
+    """Sends PUTs with awkward object keys through the load balancer. Fails unless their signatures stay valid, and the
+    gateway learns the client's real address and that the client used TLS."""
     bucket = create_bucket(cluster)
     deny = {"Effect": "Deny", "Principal": "*", "Action": "s3:PutObject", "Resource": f"arn:aws:s3:::{bucket}/*"}
     conditions = [{"NotIpAddress": {"aws:SourceIp": "127.0.0.7"}}, {"Bool": {"aws:SecureTransport": "false"}}]
@@ -121,7 +122,7 @@ def test_storage_and_metadata_nodes_restart_without_a_failed_request(own_cluster
     with SteadyLoad(cluster, create_bucket(cluster), title) as load:
         load.wait_for_requests(50)
         for name in restarts:
-            # Each node stops as soon as the one before is ready.
+            # Stop each node as soon as the previously restarted node is ready again.
             cluster.stop_processes([cluster.process(name)])
             load.wait_for_requests(30)
             cluster.start_processes([cluster.process(name)])

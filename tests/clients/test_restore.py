@@ -31,7 +31,7 @@ BODY = body_of("any", 50_000)
 
 
 def runbook(store, heading, words="", replace=None):
-    """Runs commands of the manual in the store's directory."""
+    """Runs a code block of docs/operations.md in the store's directory."""
     environment = {**root_environment(), "CAIRN_ADMIN_ENDPOINT": store.admin.url}
     return manual.run(heading, words, replace=replace, environment=environment, cwd=store.directory)
 
@@ -70,7 +70,8 @@ def begin_upload(s3, key):
 
 
 def make_doomed_objects(store):
-    """Makes a renamed object, an old version, a multipart object and an open upload. Returns their lines in a report."""
+    """Makes a renamed object, an old version, a multipart object and an open upload, which the test deletes after the
+    backup. Returns the entries with which `check-restore` must report them as lost."""
     s3 = store.s3()
     s3.put_object(Bucket=BUCKET, Key="first-name", Body=BODY)
     source = [("x-amz-rename-source", "first-name")]
@@ -121,7 +122,7 @@ def test_a_server_whose_data_was_encoded_again_is_restored_and_the_report_is_exa
     restore_server(server)
     assert server.admin.show("kms", "show", "payroll")["delete_at"] > delete_at
 
-    # Storing a blob again needs all six disks.
+    # `finish-restore` stores the re-encoded blobs again, which needs all six disks. So it must fail while one is away.
     aside = unmount(server.disks()[-1:])
     wait_until(lambda: server.admin.status()["disks"][-1]["state"] == "missing", "the disk is away", 30)
     refused = server.admin.command("metadata", "finish-restore", "--lose", "99", "--json", check=False)
@@ -198,7 +199,7 @@ def test_a_backup_under_load_is_restored_twice_while_gateways_and_storage_nodes_
     with pytest.raises(ClientError, match="NoSuchBucket"):
         s3.get_object(Bucket="later", Key="later")
 
-    # The other two nodes return with their old state. Together they were a majority.
+    # The other two nodes return with their old state. They are a majority of the old members, but must drop that state.
     old = cluster.processes("metadata")[1:]
     cluster.start_processes(old, ready=False)
     for process in old:

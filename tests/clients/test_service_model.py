@@ -1,4 +1,4 @@
-"""Compares the service model of the installed SDK with the names that Cairn knows.
+"""Compares botocore's description of the S3 API (its "service model") with the names that Cairn knows.
 
 A new SDK version may add operations, headers and parameters. Each of them must appear in one of the lists in
 `src/s3/names.rs`: supported ("served" or "read"), harmless to ignore, or not implemented ("not built"). The lists must
@@ -33,7 +33,8 @@ def model():
 
 
 def members(locations):
-    """Yields (name on the wire, operation) of all input members that are sent in one of these locations."""
+    """Yields (name on the wire, operation) for each request field that is sent in one of `locations`, such as
+    "header" or "querystring"."""
     for operation in model():
         shape = operation.input_shape
         for member in (shape.members.values() if shape else ()):

@@ -71,7 +71,7 @@ def test_deleting_two_of_five_objects_makes_room_on_a_full_disk(small_device, ow
     count = next(number for number in range(200) if not is_stored(str(number)))
     assert count > 100, "the objects fill more than one segment"
 
-    # Every segment stays mostly live.
+    # Delete two of every five objects. No segment file becomes empty, so only compaction can free the space.
     deleted = {number for number in range(count) if number % 5 < 2}
     for number in deleted:
         s3.delete_object(Bucket=BUCKET, Key=str(number))

@@ -1,4 +1,5 @@
-"""A thief has a key that the cluster refuses, or no key at all. These tests show that the thief gains nothing."""
+"""A thief has the private key of a certificate that the cluster refuses, or has no certificate at all. These tests show
+that the thief gains nothing."""
 
 import re
 import resource
@@ -63,7 +64,8 @@ def test_a_starting_process_ignores_a_refused_metadata_node_that_lies(cluster, r
     for process in [real[1], *remembering]:
         wait_until(lambda: entry in data_file(process, refusal).read_text(), "the refusal is stored", 10)
 
-    # The thief leads a copy of all shards, and says that the real nodes are given up and revoked.
+    # The thief runs `metadata recover`, and so leads its own copy of all shards. It claims that the real nodes are
+    # excluded from the shards, and that their certificates are revoked.
     recover(thief)
     data_file(thief, "revoked").write_text("\n".join(serials[process["name"]] for process in real))
     cluster.kill_processes([gateway])
@@ -71,7 +73,7 @@ def test_a_starting_process_ignores_a_refused_metadata_node_that_lies(cluster, r
     cluster.start_processes([gateway])
     assert_all_read(cluster, bucket, expected)
 
-    # A process with a disk remembers the revocation by itself.
+    # A process with a data directory has stored the refusal. It refuses the thief even while all real nodes are down.
     cluster.kill_processes([*real, storage])
     for process in remembering:
         Path(process["log"]).write_text("")
@@ -132,7 +134,7 @@ def test_revocations_outlive_a_recovery_from_a_member_that_lagged(cluster):
     assert unnoted.returncode == 1 and b"no revocation is noted" in unnoted.stderr
     revoke(cluster, "heard", "missed")
     cluster.kill_processes(lost)
-    # The survivor's log has neither revocation, but the node had heard of one from the leader.
+    # The survivor's Raft log has neither revocation. Write one into its file `revoked`, as if the leader had told it.
     data_file(survivor, "revoked").write_text(serial)
     recover(survivor)
     cluster.start_processes([survivor, storage])
@@ -201,7 +203,8 @@ def test_a_gateway_keeps_no_key_file_in_memory_and_leaves_a_server_that_expires(
     def is_up():
         return next(node["up"] for node in cluster.admin.status()["nodes"] if node["name"] == "storage-1")
 
-    # With its own new certificate, the gateway opens new connections.
+    # Give the storage node a short-lived certificate. Renew the gateway's certificate too, so that the gateway opens
+    # new connections and sees the short-lived one.
     for name, lifetime in (("storage-1", "12s"), ("gateway-1", "1h")):
         cluster.authority.command("renew", name, "--valid-for", lifetime)
         wait_for_line(cluster.process(name), "tls.crt is in use", FILES_SECONDS)

@@ -43,7 +43,7 @@ class Handler(BaseHTTPRequestHandler):
 
 @contextmanager
 def receiving(tls=None):
-    """Runs a receiver. Its `spans` are pairs of a service's name and a span."""
+    """Runs an HTTP server that receives traces. Its list `spans` collects (service name, span) pairs."""
     with HTTPServer(("127.0.0.1", 0), Handler) as receiver:
         receiver.socket = tls.wrap_socket(receiver.socket, server_side=True) if tls else receiver.socket
         receiver.spans, receiver.address = [], f"127.0.0.1:{receiver.server_port}"
@@ -68,7 +68,7 @@ def traced(store, method, path, body=b"", flags="01", status=200):
 
 
 def tree(receiver, trace):
-    """Checks that a trace is one tree. Returns its root, and how often each service reported each name."""
+    """Checks that a trace is one tree. Returns its root span, and the number of spans per (service, span name)."""
     found = [(service, span) for service, span in receiver.spans if span.trace_id == trace]
     ids = {span.span_id for _, span in found}
     assert len(ids) == len(found)

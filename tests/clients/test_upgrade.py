@@ -30,7 +30,7 @@ SERVER_WAITS = "can still come back"
 
 
 def mixed_order(cluster):
-    """Returns the names of all processes. The roles take turns, as when a chart rolls all of them at once."""
+    """Returns the names of all processes. The roles alternate, as when Helm upgrades all roles at the same time."""
     roles = [cluster.processes(role) for role in ("metadata", "gateway", "storage")]
     return [process["name"] for turn in zip_longest(*roles) for process in turn if process]
 
@@ -163,7 +163,7 @@ def test_finish_sees_an_old_gateway_under_a_shared_name_and_is_completed_after_a
     assert b"is not finished: the old release can still come back" in cluster.admin.command("status").stdout
     cluster.stop_processes([cluster.process("gateway-2")])
 
-    # `finish` waits for a node that cannot mark its directory, and is killed meanwhile.
+    # The third node cannot write the new format number into its directory, so `finish` waits. Kill `finish` meanwhile.
     first, _, third = (Path(process["data"][0]) for process in cluster.processes("metadata"))
     old_format = format_of(first)
     (third / "format.new").mkdir()
@@ -178,7 +178,8 @@ def test_finish_sees_an_old_gateway_under_a_shared_name_and_is_completed_after_a
     assert b"was interrupted, run it again" in cluster.admin.command("status").stdout
     cluster.s3().create_bucket(Bucket="meanwhile")
 
-    # The unmarked directory admits the old release, but the process ends as soon as it reaches the root shard.
+    # The third node's directory still has the old format number, so the old release can start on it. But that process
+    # must end as soon as it reaches the root shard.
     unmarked = cluster.process("metadata-3")
     cluster.stop_processes([unmarked])
     (third / "format.new").rmdir()

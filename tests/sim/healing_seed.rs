@@ -1,6 +1,6 @@
-//! Runs a whole cluster from one seed and destroys every disk and every metadata node that it began with, one after the
-//! other, while clients work. The cluster must return to full redundancy after each loss, and every object must still
-//! be readable.
+//! Runs a whole cluster from one seed. While clients work, every disk and every metadata node that the cluster began
+//! with is destroyed, one after the other. The cluster must return to full redundancy after each loss, and every object
+//! must still be readable.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

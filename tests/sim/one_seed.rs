@@ -19,7 +19,7 @@ use crate::workload::{Actor, BUCKET, Bodies, CONTESTED, ETag, History, KEYS, lis
 const CLIENTS: usize = 4;
 const OPERATIONS: usize = 40;
 
-/// Longest time from the last fault to the next successful write (L1).
+/// Longest allowed time from the last fault to the next successful write (invariant L1 in `docs/architecture.md`).
 const RECOVERY_MAX: Duration = Duration::from_secs(30);
 
 /// Seeds that every test run tries, unless `CAIRN_SIM_SEED` names a single one.
@@ -70,7 +70,7 @@ async fn scenario(world: &SimWorld) {
     check(&cluster, &s3, &bodies, &history).await;
 }
 
-/// Returns the shard that holds the keys of the run.
+/// Returns the shard that holds the object keys that the clients write to.
 async fn shard_of_keys(cluster: &SimCluster) -> ShardId {
     let bucket = checks::bucket_id(cluster, BUCKET).await;
     let map = cluster.catalog.shard_map(deadline()).await.expect("there is a map");

@@ -22,7 +22,7 @@ use crate::workload::versions::{
 const CLIENTS: usize = 4;
 const OPERATIONS: usize = 40;
 
-/// Number of times that versioning is switched during a run.
+/// Number of times that versioning is enabled or suspended in the bucket `SWITCHED` during a run.
 const SWITCHES: usize = 5;
 
 /// The client id recorded in the history for the final reads that the checks make.

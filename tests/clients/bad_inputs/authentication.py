@@ -1,4 +1,7 @@
-"""Bad signatures in the Authorization header (rows 1 to 18, 20), and missing keys and buckets (row 0)."""
+"""Bad signatures in the Authorization header (rows 1 to 18, 20), and missing keys and buckets (row 0).
+
+A row is a numbered entry in the list of bad inputs, and the first argument of `case`. See table.py.
+"""
 
 from datetime import timedelta
 

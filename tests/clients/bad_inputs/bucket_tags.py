@@ -1,4 +1,7 @@
-"""Tags of buckets (row 74)."""
+"""Tags of buckets (row 74).
+
+A row is a numbered entry in the list of bad inputs, and the first argument of `case`. See table.py.
+"""
 
 from .table import case
 from .tags import BAD_TAGS, document

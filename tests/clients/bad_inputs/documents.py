@@ -1,4 +1,7 @@
-"""XML documents (rows 80 to 84)."""
+"""XML documents (rows 80 to 84).
+
+A row is a numbered entry in the list of bad inputs, and the first argument of `case`. See table.py.
+"""
 
 from harness.checksums import md5_base64
 

@@ -1,6 +1,8 @@
 """Unsupported features, and invalid options of supported features (rows 69, 70, 72 to 75, 95, 101, 102, 105).
 
 A write with an unknown sub-resource or an unsupported header gets 501 and stores nothing.
+
+A row is a numbered entry in the list of bad inputs, and the first argument of `case`. See table.py.
 """
 
 from harness.checksums import md5_base64

@@ -1,4 +1,7 @@
-"""Malformed HTTP: Host, lengths, oversized headers, line breaks in values (rows 50 to 53, 59, 60, 101)."""
+"""Malformed HTTP: Host, lengths, oversized headers, line breaks in values (rows 50 to 53, 59, 60, 101).
+
+A row is a numbered entry in the list of bad inputs, and the first argument of `case`. See table.py.
+"""
 
 from .table import Raw, case
 

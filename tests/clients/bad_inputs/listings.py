@@ -1,4 +1,7 @@
-"""Parameters of listings (rows 90 to 92)."""
+"""Parameters of listings (rows 90 to 92).
+
+A row is a numbered entry in the list of bad inputs, and the first argument of `case`. See table.py.
+"""
 
 from harness.raw_http import send
 

@@ -1,4 +1,7 @@
-"""Object lock: attempts to remove locked versions, and malformed locks (rows 85, 95, 102)."""
+"""Object lock: attempts to remove locked versions, and malformed locks (rows 85, 95, 102).
+
+A row is a numbered entry in the list of bad inputs, and the first argument of `case`. See table.py.
+"""
 
 from harness.checksums import md5_base64
 

@@ -1,4 +1,7 @@
-"""Reads and writes of objects: ranges, parts, metadata, conditions (rows 58, 62, 63, 76, 93, 94)."""
+"""Reads and writes of objects: ranges, parts, metadata, conditions (rows 58, 62, 63, 76, 93, 94).
+
+A row is a numbered entry in the list of bad inputs, and the first argument of `case`. See table.py.
+"""
 
 from harness.checksums import md5_hex
 

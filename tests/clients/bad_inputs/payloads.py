@@ -1,4 +1,7 @@
-"""Bodies: aws-chunked frames, trailers, checksums, MD5 (rows 23 to 35, 54 to 57, 103)."""
+"""Bodies: aws-chunked frames, trailers, checksums, MD5 (rows 23 to 35, 54 to 57, 103).
+
+A row is a numbered entry in the list of bad inputs, and the first argument of `case`. See table.py.
+"""
 
 from harness.checksums import ALGORITHMS, checksum, header, md5_base64
 from harness.signing import STREAMING_SIGNED, STREAMING_SIGNED_TRAILER, STREAMING_UNSIGNED_TRAILER, flip_last

@@ -1,4 +1,7 @@
-"""Malformed policies, and requests that policies forbid (rows 66, 75, 84, 86, 96, 97, 104)."""
+"""Malformed policies, and requests that policies forbid (rows 66, 75, 84, 86, 96, 97, 104).
+
+A row is a numbered entry in the list of bad inputs, and the first argument of `case`. See table.py.
+"""
 
 import json
 from dataclasses import replace
@@ -7,7 +10,7 @@ from harness.signing import Signer
 
 from .table import case
 
-ADDRESS = "203.0.113.9"  # in the network that the policy allows; the requests really come from another address
+ADDRESS = "203.0.113.9"  # The policy allows this address. The requests only claim to come from it.
 
 
 def as_foreigner(arena, request):

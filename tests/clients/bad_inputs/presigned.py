@@ -1,4 +1,7 @@
-"""Signatures in the query (rows 4, 6, 12, 36 to 42)."""
+"""Signatures in the query (rows 4, 6, 12, 36 to 42).
+
+A row is a numbered entry in the list of bad inputs, and the first argument of `case`. See table.py.
+"""
 
 from dataclasses import replace
 from datetime import timedelta

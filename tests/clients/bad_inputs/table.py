@@ -48,7 +48,7 @@ NO_CLIENT_TEST = {
 
 @dataclass
 class Arena:
-    """A bucket with known contents. Its methods build valid requests, which a test case then corrupts."""
+    """Two buckets with known contents (see arenas.py). The methods build valid requests, which a case then corrupts."""
 
     store: object
     bucket: str
@@ -139,7 +139,7 @@ TABLE = []
 
 def case(row, status, code, each=None, head=False, check=None, arena="plain"):
     """Returns a decorator that adds a case to the table, or one case for each value in `each`. With `head`, every case
-    also runs as a HEAD request."""
+    also runs as a HEAD request. `check(response, arena)` makes further checks, except in the HEAD run."""
 
     def enter(build):
         for suffix, bound in bind(build, each):

@@ -1,4 +1,7 @@
-"""Tags: in headers and in documents, of objects and of buckets (row 74)."""
+"""Tags: in headers and in documents, of objects and of buckets (row 74).
+
+A row is a numbered entry in the list of bad inputs, and the first argument of `case`. See table.py.
+"""
 
 from urllib.parse import quote
 

@@ -1,4 +1,7 @@
-"""Multipart uploads (rows 68, 76 to 79)."""
+"""Multipart uploads (rows 68, 76 to 79).
+
+A row is a numbered entry in the list of bad inputs, and the first argument of `case`. See table.py.
+"""
 
 from harness.raw_http import send
 

@@ -52,7 +52,7 @@ class Account(Keys):
 
     @property
     def arn(self):
-        """Returns the name of the account in policies."""
+        """Returns the ARN by which policies refer to the account."""
         return f"arn:aws:iam::{self.account_id}:root"
 
     def user(self, name=None):

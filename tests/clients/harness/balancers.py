@@ -8,7 +8,7 @@ from .waiting import wait_until
 
 SHIPPED = Path(__file__).resolve().parents[3] / "deploy" / "loadbalancer"
 
-# The part of the configuration that a distribution provides.
+# The main configuration file, which a Linux distribution normally provides. It includes our nginx.conf.
 NGINX_MAIN = """
 daemon off;
 pid nginx.pid;
@@ -56,7 +56,7 @@ class Balancer:
             return True
 
     def copy_configuration(self, name):
-        """Copies a shipped file, with the addresses of this test. Returns the path of the copy."""
+        """Copies a file from deploy/loadbalancer, and puts in the addresses of this test. Returns the copy's path."""
         text = (SHIPPED / name).read_text()
         text = text.replace("0.0.0.0:443", f"127.0.0.1:{self.port}").replace("/etc/cairn/s3.pem", str(self.certificate))
         for number, gateway in enumerate(self.gateways, 1):

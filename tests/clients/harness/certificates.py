@@ -22,11 +22,11 @@ class Authority:
         return self
 
     def issue(self, role, name, *options):
-        """Issues a certificate, unless the name has one. Returns its folder."""
+        """Issues a certificate for `name`, unless one exists already. Returns the certificate's folder."""
         self.command("issue", role, name, *options)
         return self.directory / name
 
     def serials(self, state):
-        """Returns the serial numbers of the certificates in a state, such as "current", by name."""
+        """Returns {name: serial number} for the certificates that are in `state`, for example "current"."""
         rows = [line.split() for line in self.command("list").splitlines()[1:]]
         return {row[0]: row[2] for row in rows if row[4] == state}

@@ -133,7 +133,8 @@ class External(Deployment):
 
 
 class Admin:
-    """Runs `cairn admin` commands against one admin address, with an operator's certificate or else the root key."""
+    """Runs `cairn admin` commands against one admin address, with an operator's certificate if one is given, and
+    otherwise with the root key pair."""
 
     def __init__(self, url, certificates=None):
         self.url = url
@@ -149,7 +150,7 @@ class Admin:
         return self.show("status")
 
     def heal_status(self):
-        """Returns the healer's summary. Waits for it while the root shard changes its leader."""
+        """Returns the parsed output of `cairn admin heal status`. Retries while the root shard changes its leader."""
         words = ["heal", "status", "--json"]
         return wait_until(lambda: json.loads(self.command(*words, check=False).stdout), "the healer has a summary", 30)
 
@@ -168,11 +169,11 @@ class Admin:
         return http_answer(f"{self.url}/health/{check}")
 
     def serving(self):
-        """Returns whether this process serves, even if it has yet to catch up."""
+        """Returns whether `/health/serving` answers 200: the process takes requests, but may still be catching up."""
         return http_status(f"{self.url}/health/serving") == 200
 
     def ready(self):
-        """Returns whether this process serves and has caught up."""
+        """Returns whether `/health/ready` answers 200: the process takes requests and has caught up."""
         return http_status(f"{self.url}/health/ready") == 200
 
     def live(self):
@@ -187,7 +188,7 @@ class Server(Deployment):
     disk_count = DISK_COUNT
     domain = DOMAIN
     segment_size = SEGMENT_SIZE
-    launcher = ()  # a command that prepares the process, then executes its arguments
+    launcher = ()  # a wrapper command that is put before the server's command line, for example to set a memory limit
 
     def __init__(self, directory, data=None, extra=()):
         self.directory = Path(directory)
@@ -307,7 +308,7 @@ class Cluster(Deployment):
         self.description = {}
 
     def launch(self):
-        """Starts the supervisor without waiting for the cluster."""
+        """Starts `cairn cluster up`, the supervisor of all other processes. Does not wait for the cluster."""
         self.daemon = Daemon(
             [
                 cairn_binary(),
@@ -461,7 +462,7 @@ class Cluster(Deployment):
 
 
 def configure(process, key, value):
-    """Sets a key in the configuration of a cluster's process. `value` is TOML, or None for the key's default."""
+    """Changes the setting `key` in the configuration file of a process. `value` is TOML, or None for the default."""
     path = Path(process["config"])
     lines = [line for line in path.read_text().splitlines(keepends=True) if not line.startswith(f"{key} = ")]
     path.write_text("".join(lines) + ("" if value is None else f"{key} = {value}\n"))
@@ -476,7 +477,8 @@ def forbid_panics(paths):
 
 
 def forbid_missing_rights(paths):
-    """Fails if a process made a call that the table of rights does not allow. Background work would only try again."""
+    """Fails if a log shows that a process made a call that its role does not allow. Without this check, tests would
+    miss refused calls of background work, which only tries again."""
     for path in paths:
         refusals = [line for line in path.read_text("utf-8", "replace").splitlines() if "has no right to" in line]
         assert not refusals, f"{path}: {refusals[:3]}"

@@ -1,4 +1,5 @@
-"""Records the contents of a bucket as one value. If it is equal before and after a request, nothing changed."""
+"""Records the contents of a bucket as one value. Tests compare the values before and after a request, to show that the
+request changed nothing."""
 
 import hashlib
 

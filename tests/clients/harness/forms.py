@@ -34,7 +34,7 @@ def post(store, bucket, body, headers=(), kind=f"multipart/form-data; boundary={
 
 
 def document(conditions, minutes=10, **changes):
-    """Returns a policy document in base64. A member whose value is None is left out."""
+    """Returns a policy document in base64. `changes` sets top-level JSON fields; the value None removes a field."""
     expiration = (now() + timedelta(minutes=minutes)).strftime("%Y-%m-%dT%H:%M:%S.000Z")
     members = {"expiration": expiration, "conditions": conditions, **changes}
     return encoded(json.dumps({name: value for name, value in members.items() if value is not None}))
@@ -54,7 +54,7 @@ def claims(store, signer=None):
 
 
 def sign_v4(store, fields, policy, signer=None):
-    """Adds `policy` and its version 4 signature to the fields, which must contain the `claims` already."""
+    """Adds `policy` and its version 4 signature to the fields. They must already contain the result of `claims`."""
     signer = signer or store.signer()
     date = dict(fields)["x-amz-date"]
     signature = hmac.new(signer.key(date), policy.encode(), hashlib.sha256).hexdigest()

@@ -96,7 +96,7 @@ class Podman:
         return run([*self.command, *words], **options)
 
     def environment(self):
-        """Returns an environment in which a plain `podman` uses this store."""
+        """Returns an environment in which a plain `podman` command uses the images and containers of this instance."""
         return clean_environment(**self.settings)
 
     def load_images(self):

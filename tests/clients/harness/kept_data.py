@@ -97,7 +97,7 @@ def pick(answer, names):
 
 
 def shrink(store):
-    """Gives a store that has not started yet the shape of the kept ones."""
+    """Gives a store the same numbers of disks and processes as the archived stores. Call it before the store starts."""
     store.disk_count, store.storage_count, store.gateway_count = DISK_COUNT, DISK_COUNT, 1
     return store
 
@@ -109,10 +109,12 @@ def data_directories(store):
 
 
 def restore(store, folder):
-    """Puts the kept data into a store that has not started yet. Returns what clients must see there."""
+    """Unpacks the archive in `folder` into a store that has not started yet. Returns the saved result of `describe`,
+    which says what clients must see in the store."""
     shrink(store)
     if store.kind == "cluster":
-        # Certificates expire and ports may be taken, so both come from a new cluster.
+        # The archive has no certificates and no configuration, because certificates expire and ports may be taken.
+        # Start a new cluster to get both, then replace its data directories.
         store.start().stop()
         for directory in data_directories(store):
             shutil.rmtree(directory)
@@ -123,7 +125,8 @@ def restore(store, folder):
 def keep(store):
     """Fills a new store, and writes its archive and its description."""
     fill(shrink(store).start().s3())
-    # The stop flushes the rows. The last object is only in the Raft logs, because the store is killed afterwards.
+    # A graceful stop writes all metadata rows to their database. The store is killed after one more PUT, so the
+    # metadata of that last object is only in the Raft logs. The archive thus has metadata in both forms.
     store.stop()
     s3 = store.start().s3(retries=3)
     s3.put_object(Bucket="versions", Key="written before a crash", Body=LARGE)

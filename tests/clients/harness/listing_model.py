@@ -32,8 +32,8 @@ def entries(keys, prefix="", delimiter=""):
 
 
 def page(keys, prefix="", delimiter="", after="", limit=1000):
-    """Returns the page of at most `limit` entries that follows `after`. S3 allows at most 1,000; prefixes count as
-    entries."""
+    """Returns the page of at most `limit` entries that follows `after`. A page never has more than 1,000 entries.
+    Common prefixes count as entries."""
     limit = min(limit, 1000)
     rest = [e for e in entries(keys, prefix, delimiter) if e[0].encode() > after.encode() and not inside(e, after)]
     if limit == 0:

@@ -27,7 +27,8 @@ FILES = {
 
 
 class Machine:
-    """A machine whose home directory has the binary and the units. It shares the network of its `neighbour`."""
+    """A machine with the `cairn` binary and the systemd units of deploy/systemd in its home directory. If `neighbour`
+    is given, the two machines share one network."""
 
     def __init__(self, podman, root, neighbour=None):
         self.podman = podman
@@ -75,7 +76,7 @@ class Machine:
         return self._execute(script, user, check=True).stdout.decode()
 
     def follow(self, heading, words="", replace=None):
-        """Runs a block of docs/operations.md, and returns its output."""
+        """Runs the code block that `manual.block` finds in docs/operations.md, and returns its output."""
         return self.run(manual.block(heading, words, replace=replace))
 
     def wait_for(self, script, printing="", seconds=90):

@@ -1,4 +1,4 @@
-"""A control group with a memory limit, as a container has one."""
+"""A Linux control group (cgroup) that limits the memory of its processes, as a container does."""
 
 import os
 from pathlib import Path
@@ -15,7 +15,8 @@ class MemoryGroup:
             parent = MOUNT / "memory" / own["memory"].lstrip("/")
             limit, swap = "memory.limit_in_bytes", "memory.swappiness"
         else:
-            # In version 2, a group with processes cannot have children with limits. So the new group is a sibling.
+            # With cgroups version 2, a group that contains processes cannot have children with limits. So create the
+            # new group beside the group of this process.
             parent = MOUNT / Path(own[""].lstrip("/")).parent
             limit, swap = "memory.max", "memory.swap.max"
         self.path = parent / f"cairn-test-{os.getpid()}"

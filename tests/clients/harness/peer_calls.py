@@ -6,7 +6,7 @@ import ssl
 from collections import defaultdict
 from typing import NamedTuple
 
-DENIED = 2  # an error kind
+DENIED = 2  # the error kind with which a node refuses a caller
 DATA, HEADERS, SETTINGS, WINDOW_UPDATE = 0, 1, 4, 8  # frame types of HTTP/2 (RFC 9113)
 END_STREAM, ACK, END_HEADERS = 1, 1, 4  # their flags
 
@@ -16,7 +16,8 @@ def varint(number):
 
 
 def encode(record):
-    """Encodes a record in the format of Protocol Buffers. It maps tags to numbers, texts, bytes or other records."""
+    """Encodes a record in the format of Protocol Buffers. `record` is a dict from field tags to values. A value is a
+    number, a text, bytes or another such dict."""
     encoded = b""
     for tag, value in record.items():
         if isinstance(value, int):
@@ -28,7 +29,7 @@ def encode(record):
 
 
 def decode(encoded):
-    """Returns the list of values of each tag of a record."""
+    """Decodes a record in the format of Protocol Buffers. Returns {field tag: list of values}."""
     rest, fields = bytearray(encoded), defaultdict(list)
 
     def take_varint():
@@ -54,8 +55,8 @@ def failure(kind, detail, text):
 
 
 def connect(process, folder, version=ssl.TLSVersion.TLSv1_3):
-    """Connects to a process of cluster.json, and shows the certificate in `folder` unless that is None. A `version` of
-    None leaves TLS out."""
+    """Connects to a process of cluster.json, with the client certificate in `folder`. If `folder` is None, presents no
+    certificate. `version` is the highest TLS version to offer; None connects without TLS."""
     host, port = process["address"].rsplit(":", 1)
     stream = socket.create_connection((host, int(port)), timeout=20)
     stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)

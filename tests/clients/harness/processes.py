@@ -1,4 +1,4 @@
-"""Starts processes under test, each in its own session with its own log file, and stops them by their process id."""
+"""Starts processes under test, each in its own Unix session with its own log file, and stops them by process id."""
 
 import os
 import random

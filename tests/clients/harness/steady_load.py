@@ -27,7 +27,7 @@ ANSWER_SECONDS = 60
 # The sizes of 100 writes, in order. Objects up to 16 KiB are stored with the metadata, larger ones on storage nodes.
 SMALL_SIZES = [KIB, 20 * KIB, 4 * KIB, 64 * KIB, 16 * KIB, 200 * KIB]
 SIZES = [size for large in (16 * MIB, MIB, 2 * MIB, MIB) for size in (*SMALL_SIZES * 2, large, *SMALL_SIZES * 2)]
-# pytest repeats the lines that begin with this text at the end of its report.
+# Printed lines that begin with this prefix are shown again at the end of pytest's report.
 COUNTS_PREFIX = "counts: "
 
 

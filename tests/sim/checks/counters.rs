@@ -8,7 +8,7 @@ use cairn_types::BucketId;
 use crate::cluster::{SimCluster, deadline};
 use crate::workload::{BUCKET, Bodies, ETag};
 
-/// Compares the counters of the run's bucket with `end`, the ETag that each key has after the run.
+/// Compares the counters of the workload's bucket with `end`, the ETag that each key has after the simulated run.
 pub(crate) async fn counters_equal_a_recount(
     cluster: &SimCluster,
     bodies: &Bodies,

@@ -20,7 +20,7 @@ pub(crate) fn is_healed(health: &Health) -> bool {
     endangered(health) == Some(0) && health.disks.iter().all(is_done)
 }
 
-/// Returns the number of blobs in danger; `None` if a shard did not answer.
+/// Returns the number of blobs below full redundancy ("in danger"); `None` if a shard did not answer.
 fn endangered(health: &Health) -> Option<u64> {
     match &health.redundancy {
         Redundancy::Known(blobs) => Some(blobs.unreadable + blobs.by_spare_fragments.values().sum::<u64>()),
@@ -39,7 +39,7 @@ pub(crate) fn blobs_of_missing_disks_count(health: &Health, lost: u64) -> Result
     }
 }
 
-/// Checks that no disk was removed except for those in `removed`.
+/// Checks that every removed disk is in `removed`, the disks that the test has removed by command.
 pub(crate) fn only_commands_remove_disks(health: &Health, removed: &BTreeSet<DiskId>) -> Result<(), String> {
     let is_wrong = |disk: &&DiskHealth| disk.state == DiskState::Removed && !removed.contains(&disk.disk);
     match health.disks.iter().find(is_wrong) {

@@ -60,7 +60,8 @@ impl Operation for Entry {
     }
 }
 
-/// Returns the state after an operation, or `None` if its answer contradicts `state`.
+/// Returns the key's state after an operation, or `None` if the operation's answer contradicts `state`. A state is the
+/// key's ETag, or `None` for an absent key.
 fn step(entry: &Entry, state: Option<&ETag>) -> Option<Option<ETag>> {
     let refused = entry.outcome == Outcome::Refused;
     let same = || state.cloned();

@@ -10,11 +10,11 @@ use crate::client::S3Client;
 use crate::cluster::{SimCluster, deadline};
 use crate::workload::{BUCKET, CONTESTED, KEYS};
 
-/// Maximum number of garbage collection rounds. Several are needed, because the blobs of an open session become
+/// Maximum number of passes of the garbage collector. Several are needed, because the blobs of an open session become
 /// deletable only after a delay.
 const ROUNDS_MAX: usize = 12;
 
-/// Deletes all objects and uploads of the run, then checks that collection empties every disk.
+/// Deletes all objects and uploads of the workload, then checks that garbage collection empties every disk.
 pub(crate) async fn nothing_is_left_when_all_is_deleted(cluster: &SimCluster, s3: &S3Client) -> Result<(), String> {
     for key in KEYS.iter().chain(CONTESTED) {
         let deleted = s3.delete(0, BUCKET, key).await.expect("healthy clusters answer");
@@ -35,7 +35,7 @@ pub(crate) async fn moved_copies_are_deleted(cluster: &SimCluster) -> Result<(),
 }
 
 /// Runs garbage collection until `count` finds no fragment on any storage node; returns an error if some are left after
-/// [`ROUNDS_MAX`] rounds.
+/// [`ROUNDS_MAX`] passes.
 async fn collect_until_none_is_left(
     cluster: &SimCluster,
     count: impl AsyncFn(&SimCluster) -> Vec<u64>,

@@ -1,7 +1,8 @@
 //! Checks invariant E2: each run (the blobs of one body) has exactly one holder. If a version or part refers to a run,
 //! the run's row must name that version or part as its holder, and vice versa.
 //!
-//! The rows of a single metadata node suffice, because each command changes them atomically.
+//! It is enough to read a single metadata node, even one that lags behind. Each command changes these rows atomically,
+//! so they must agree after every command.
 
 use std::collections::BTreeMap;
 
@@ -51,7 +52,8 @@ pub(crate) fn runs_have_one_holder(metadata: &SimNode) -> Result<(), String> {
     compare(&named, &held.collect())
 }
 
-/// Compares the holders that refer to each run (`named`) with the holder in the run's row (`held`).
+/// Checks that both maps are equal. For each run, `named` lists the versions and parts that refer to the run, and
+/// `held` has the holder that the run's own row names.
 fn compare(named: &BTreeMap<Place, Vec<Holder>>, held: &BTreeMap<Place, Vec<Holder>>) -> Result<(), String> {
     if let Some((place, holders)) = named.iter().find(|(place, holders)| held.get(place) != Some(holders)) {
         return Err(format!("run {place:?} is referred to by {holders:?}, but its row names {:?}", held.get(place)));

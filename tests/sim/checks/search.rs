@@ -1,10 +1,11 @@
 //! Decides whether a history is linearizable. Uses the Wing and Gong algorithm, with a cache of visited states.
 //!
 //! The search builds an order step by step. An operation may come next only if no other remaining operation ended
-//! before it began.
-//! When an answer contradicts the state, the search backtracks. An operation with unknown outcome may take effect at
-//! any time after it began, or never. As a shortcut, if an answered read or a refused write is consistent with the
-//! state and leaves it unchanged, the search takes it next and tries no alternatives.
+//! before it began. When an answer contradicts the state, the search backtracks. An operation with unknown outcome may
+//! take effect at any time after it began, or never.
+//!
+//! There is one shortcut. Answered reads and refused writes never change the state. So if one of them may come next and
+//! agrees with the state, the search takes it and tries no alternatives.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -34,7 +35,8 @@ pub(super) trait Operation {
     fn after(&self, state: &Self::State) -> Vec<Self::State>;
 }
 
-/// A bit set of the operations taken so far, and the state after them.
+/// A point in the search. The first field is a bit set of the operations that are already placed in the order
+/// ("taken"). The second is the state after these operations.
 type Reached<S> = (Vec<u64>, S);
 
 /// A search for an order that explains all answers.

@@ -35,7 +35,7 @@ const CONNECT_WAIT: Duration = Duration::from_secs(5);
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct NoAnswer(pub(crate) String);
 
-/// Sends S3 requests to the gateways of a cluster, from the simulated node on which the client was made.
+/// Sends S3 requests to the gateways of a cluster, from the simulated node that created this client.
 pub(crate) struct S3Client {
     context: Context,
     endpoints: Vec<SocketAddr>,

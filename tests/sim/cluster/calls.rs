@@ -15,7 +15,7 @@ use cairn_types::RequestNumber;
 use cairn_types::record::Record;
 use parking_lot::Mutex;
 
-/// Deadline of a released command, counted from its release.
+/// Time that a held command gets to finish after its release. Its original deadline may have passed while it was held.
 const RELEASED_WAIT: Duration = Duration::from_secs(10);
 
 /// The point at which a command is held.
@@ -137,7 +137,7 @@ impl Breakpoint {
     }
 
     /// Like [`Breakpoint::release`], but gives the held commands an unused request number, so that the shard does not
-    /// reject them as outdated requests.
+    /// refuse them merely because their session has stopped waiting for the old number.
     pub(crate) fn release_renumbered(&self) {
         self.0.released.send_replace(Release::Renumbered);
     }
@@ -190,7 +190,7 @@ impl Handler for ServiceWithBreakpoints {
         if let Some(breakpoint) = before {
             breakpoint.outcomes.send_modify(|outcomes| outcomes.push(outcome.clone()));
         }
-        // A follower refuses the command with an error. Only a leader's reply is worth holding.
+        // Hold only successful outcomes, which come from the leader. A follower answers the command with an error.
         if outcome.is_ok()
             && let Some(breakpoint) = self.breakpoints.find(Moment::BeforeReply, &head, &call)
         {

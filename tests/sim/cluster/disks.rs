@@ -53,7 +53,7 @@ impl SimCluster {
         disks.map(|disk| disk.disk).max().expect("the node has a disk")
     }
 
-    /// Waits for a fresh health summary, which the healer started computing after this function was called.
+    /// Waits for a health summary that the healer started computing after this function was called.
     pub(crate) async fn health(&self) -> Health {
         let clock = Context::current().clock;
         let called = clock.wall();

@@ -18,7 +18,7 @@ pub(crate) const ACCESS_KEY: &str = "AKIASIMULATEDCLUSTER";
 pub(crate) const SECRET_KEY: &str = "a simulated secret, forty characters long";
 pub(crate) const REGION: &str = "us-east-1";
 
-/// Secrets that every gateway gets: the cluster key.
+/// The cluster key, which every gateway gets.
 pub(super) struct Secrets {
     key: String,
 }

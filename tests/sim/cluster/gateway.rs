@@ -45,7 +45,7 @@ pub(super) async fn start(host: SimNode, metadata: Vec<SimNode>, secrets: Arc<Se
     context.tasks.spawn("s3", OnExit::Report, async move { gateway.serve(listener).await });
 }
 
-/// Settings with small blobs, so that even the short bodies of a run have many blobs.
+/// Settings with small blobs, so that even the short bodies of the simulated clients consist of many blobs.
 fn settings() -> Settings {
     Settings::small_for_tests(4 * KIB, 256 * KIB, 16 * MIB)
 }

@@ -13,7 +13,7 @@ use cairn_types::MIB;
 use super::calls::{Breakpoints, ServiceWithBreakpoints};
 use super::{Healing, METADATA_PORT, directory};
 
-/// Names of the simulated disk and of the engine that holds the rows.
+/// Names of the simulated disk, and of the key-value engine that holds the metadata rows.
 const DISK: &str = "metadata";
 const ROWS: &str = "rows";
 
@@ -36,7 +36,7 @@ pub(super) async fn start(
     let client = MetadataClient::new(context.clone(), directory.clone());
     let parts =
         NodeParts { context: context.clone(), disk: host.disk(DISK).mount(), kv: host.kv(ROWS).mount(), directory };
-    // Small log files, so that every run fills some and drops them.
+    // Use small files for the Raft log, so that every simulated run fills some and deletes them.
     let settings = NodeSettings { log_file_bytes: MIB, ..NodeSettings::default() };
     let node = MetadataNode::open(parts, settings).await.expect("the metadata node opens");
     if let Healing::After(rebuild_after) = healing {

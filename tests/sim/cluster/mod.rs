@@ -195,7 +195,7 @@ impl SimCluster {
         remove_member(&self.catalog, metadata_id(index), deadline()).await.expect("other nodes take over");
     }
 
-    /// Deletes, in one pass from the test's own node, the blobs that nothing references.
+    /// Runs one pass of the garbage collector on the test's own node. It deletes the blobs that nothing references.
     pub(crate) async fn collect(&self) {
         let collected = self.collector.collect_once(deadline()).await;
         log(format!("collected: {collected:?}"));
@@ -259,12 +259,12 @@ impl SimCluster {
         self.metadata.iter().position(|host| host.name() == name).expect("it is a metadata node")
     }
 
-    /// Holds the next command that matches `filter`.
+    /// Sets a breakpoint that pauses the next metadata command that matches `filter`, until it is released.
     pub(crate) fn hold_next(&self, moment: Moment, filter: impl Into<CommandFilter>) -> Breakpoint {
         self.breakpoints.add(moment, filter.into(), 1)
     }
 
-    /// Holds every command that matches `filter`, until released.
+    /// Sets a breakpoint that pauses every metadata command that matches `filter`, until it is released.
     pub(crate) fn hold_every(&self, moment: Moment, filter: impl Into<CommandFilter>) -> Breakpoint {
         self.breakpoints.add(moment, filter.into(), usize::MAX)
     }
@@ -285,7 +285,7 @@ fn metadata_id(index: usize) -> NodeId {
     NodeId(index as u64 + 1)
 }
 
-/// Returns a directory through which the node of `context` can call every metadata node.
+/// Returns the `Directory` (the table of node addresses) through which the node of `context` calls the metadata nodes.
 fn directory(context: &Context, metadata: &[SimNode]) -> Directory {
     let directory = Directory::new();
     let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone(), Security::NONE));

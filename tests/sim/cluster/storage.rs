@@ -21,13 +21,13 @@ use cairn_types::{DiskId, MIB, NodeId};
 
 use super::{Healing, STORAGE_PORT, deadline, directory, registration};
 
-/// Segment size. It is small, so that every run fills some segments.
+/// Segment size. It is small, so that every simulated run fills some segment files.
 const SEGMENT_BYTES: u64 = 8 * MIB;
 
 /// Maximum number of bytes that the disk may reserve for incoming fragments at any one time.
 const ROOM_BYTES: u64 = 32 * MIB;
 
-/// Names of the simulated disk and of the engine that holds its index.
+/// Names of the simulated disk, and of the key-value engine that holds the disk's index.
 const DISK: &str = "fragments";
 const INDEX: &str = "index";
 
@@ -58,7 +58,8 @@ pub(super) async fn start(host: SimNode, metadata: Vec<SimNode>, claim: String, 
     context.tasks.spawn("storage service", OnExit::Report, serve_http(context.clone(), listener, router));
 }
 
-/// Has the node sweep its disk. With healing, the node also reports to the healer and rebuilds what its disk lacks.
+/// Starts the task that looks for unreferenced fragments on the node's disk. Unless healing is off, also starts the
+/// `Filler`, which reports to the healer and rebuilds the fragments that the disk lacks.
 fn repair(context: &Context, client: MetadataClient, node: NodeId, local: &Arc<dyn FragmentService>, healing: Healing) {
     let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone(), Security::NONE));
     let services = StorageDirectory::new(context.clone(), transport, BTreeMap::from([(node, Arc::clone(local))]));
@@ -71,8 +72,8 @@ fn repair(context: &Context, client: MetadataClient, node: NodeId, local: &Arc<d
     }
 }
 
-/// Registers and opens the node's disk. `register` names the cluster, the node and the claim; the rest is read from the
-/// disk.
+/// Registers and opens the node's disk. The caller sets `cluster`, `node` and `claim` in `register`. This function
+/// fills in the disk's id, capacity and device.
 async fn mount(context: &Context, host: &SimNode, client: &MetadataClient, register: RegisterDisk) -> MountedDisk {
     let disk: Arc<dyn Disk> = host.disk(DISK).mount();
     let known = DiskIdentity::read(disk.as_ref()).await.expect("the identity can be read");

@@ -13,7 +13,8 @@ pub(super) struct Budget {
 /// Only one of the three metadata nodes may be down, so that a majority remains.
 const METADATA_MAX: usize = 1;
 
-/// Equals the number of parity fragments in 4+2. With more nodes down, acknowledged objects may be unreadable.
+/// Maximum number of broken storage nodes. It equals the number of parity fragments in 4+2. With more nodes down,
+/// acknowledged objects may be unreadable.
 const STORAGE_MAX: usize = 2;
 
 impl Budget {

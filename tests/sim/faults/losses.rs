@@ -39,7 +39,8 @@ impl<'a> Losses<'a> {
     }
 
     /// Destroys the disk of a storage node, and returns when the cluster has healed. The node comes back with an empty
-    /// disk: at once, or only after the cluster has healed without it.
+    /// disk, either at once or only after the cluster has healed without it. By random choice, a second storage node is
+    /// also down for a while, and a gateway is cut off from the metadata nodes.
     pub(crate) async fn destroy(&mut self, index: usize) {
         let (cluster, nodes) = (self.cluster, self.cluster.storage.len());
         let (disk, lost) = (cluster.disk_of(index).await, self.kept_blobs_of(index).await);
@@ -76,8 +77,8 @@ impl<'a> Losses<'a> {
         cluster.remove_disk(disk).await;
     }
 
-    /// Destroys one of the first metadata nodes and replaces it with a spare. Returns when every shard has three
-    /// voters.
+    /// Destroys one of the metadata nodes that the cluster began with, and replaces it with a spare node. Returns when
+    /// every shard has three voters.
     pub(crate) async fn destroy_metadata(&self, index: usize) {
         log(format!("loss of metadata node {index}"));
         self.cluster.destroy_metadata(index).await;
@@ -86,7 +87,7 @@ impl<'a> Losses<'a> {
         self.wait_until("has three voters in every shard", |health| health.fewest_voters == Some(3)).await;
     }
 
-    /// Cuts the power of a storage node until others have taken over its data. The node then returns with its old disk.
+    /// Cuts the power of a storage node until its data is rebuilt on other nodes. Then starts it with its old disk.
     pub(crate) async fn return_late(&mut self, index: usize) {
         let disk = self.cluster.disk_of(index).await;
         log(format!("{disk} returns after its data has moved"));

@@ -24,7 +24,8 @@ fn a_second_gateway_can_complete_an_upload_after_the_first_one_dies() {
             sleep(1).await;
         }
         sleep(5).await;
-        // The dead gateway's session is fenced, so its unpublished blobs are collected. The parts must survive.
+        // The dead gateway's session has ended, so the garbage collector may delete its unpublished blobs. The blobs of
+        // the uploaded parts must survive.
         fixture.cluster.collect().await;
         assert_eq!(status_of(fixture.s3.complete_upload(1, target, &etags).await), 200);
         assert!(fixture.read("whole").await == Some(parts.concat().into()));

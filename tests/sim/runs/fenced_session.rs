@@ -10,7 +10,8 @@ use super::{BUCKET, LARGE, SMALL, body, simulate, sleep, status_of};
 fn a_publish_that_arrives_after_its_session_was_fenced_is_refused_and_collected() {
     simulate(111, |fixture| async move {
         let cluster = &fixture.cluster;
-        // A new cluster spreads its leaders. Wait for that, so that the node that holds the command stays the leader.
+        // A new cluster moves the leaders of its shards, to spread them over the nodes. Wait until that is over, so
+        // that the leader does not change while it holds the command at the breakpoint.
         sleep(2 * LEADERS_SETTLE.as_secs()).await;
         assert_eq!(status_of(fixture.s3.put(0, BUCKET, "warm", body(1, SMALL)).await), 200);
         let breakpoint = cluster.hold_every(Moment::BeforeProposal, "delayed");

@@ -22,7 +22,7 @@ use crate::client::{Answer, NoAnswer, S3Client};
 use crate::cluster::{Shape, SimCluster};
 use crate::log_watch::LogWatch;
 
-/// The bucket of every run here.
+/// The bucket that all tests in this module use.
 const BUCKET: &str = "named-run";
 
 /// Body lengths. A `LARGE` body is stored as fragments; a `SMALL` body is stored inline in the metadata.

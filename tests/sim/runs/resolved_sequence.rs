@@ -34,8 +34,8 @@ fn a_publish_that_arrives_after_its_blobs_were_resolved_is_refused() {
         let breakpoint = delay_until_resolved(&fixture).await;
         breakpoint.release();
         let replies = breakpoint.replies(breakpoint.held()).await;
-        // The gateway has also retired the request number, so the shard refuses the command before it looks at the
-        // blobs.
+        // The gateway has also told the shard that it no longer waits for this request number. So the shard refuses the
+        // command because of its number, before it looks at the blobs.
         let refused = |reply: &Reply| matches!(reply, Reply::Refused(Refusal::BelowRequestFloor(_)));
         assert!(!replies.is_empty() && replies.iter().all(refused), "{replies:?}");
         leaves_no_trace(&fixture).await;

@@ -184,7 +184,7 @@ impl Actor {
             Ok(answer) if answer.is_unknown() => Outcome::Unknown,
             Ok(answer) if answer.status() == 412 => Outcome::Refused,
             Ok(answer) if answer.status() == 404 && matches!(act, Act::Replace(..)) => Outcome::Refused,
-            // Another write was under way, and this one had no effect.
+            // The request conflicted with another write and had no effect, so the history does not need it.
             Ok(answer) if answer.status() == 409 => return,
             Ok(answer) => panic!("{act:?} on {key:?}: {} {:?}", answer.status(), answer.code()),
             Err(_) => Outcome::Unknown,

@@ -24,7 +24,7 @@ impl Bodies {
         (self.keep(etag_of(&body), body.clone()), body)
     }
 
-    /// Makes the parts of a new multipart body; returns them with the ETag of the whole.
+    /// Makes the parts of a new multipart body; returns the ETag of the completed object, and the parts.
     pub(crate) fn draw_parts(&self, random: &mut Random, lens: &[usize]) -> (ETag, Vec<Bytes>) {
         let parts: Vec<Bytes> = lens.iter().map(|len| self.draw(random, *len).1).collect();
         let mut digests = Md5::new();

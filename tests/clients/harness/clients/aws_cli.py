@@ -12,7 +12,8 @@ WORKER = Path(__file__).with_name("aws_cli_worker.py")
 
 
 class AwsCli(CommandFace):
-    """awscli. Single commands go to one worker process, because starting awscli takes longer than most commands."""
+    """Adapter for awscli. Starting awscli takes longer than most of its commands, so all commands except `sync` run in
+    one long-lived worker process."""
 
     name = "awscli"
     command = "aws"

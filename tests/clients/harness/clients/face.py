@@ -29,12 +29,13 @@ class Face:
       listed before it completed the upload.
     - `versions` lists versions and delete markers as {"key", "version", "latest", "marker"}.
     - `enable_versioning`, `set_tags` and `tags` do what their names say.
-    - `presign` returns a URL for a GET or a PUT, `presign_post` the URL and the fields of a form for an upload.
+    - `presign` returns a URL for a GET or a PUT.
+    - `presign_post` returns the URL and the fields of a form for an upload.
     """
 
     name = "?"
 
-    # Object keys that the client itself alters or rejects. Maps the key's name in `harness.keys` to the reason.
+    # Object keys that the client itself alters or rejects. Maps a name from `harness.keys.AWKWARD_KEYS` to the reason.
     cannot_name = {}
 
     # Features that the client lacks, each with the reason.

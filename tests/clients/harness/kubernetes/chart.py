@@ -18,7 +18,7 @@ HEADER = "# Rendered from deploy/helm/cairn: see ../README.md.\n"
 
 
 def render(values, namespace="cairn"):
-    """Returns the manifests of the release `cairn` as text."""
+    """Returns the manifests of the Helm release `cairn` as text."""
     command = [BIN / "helm", "template", "cairn", CHART, "-n", namespace, "--kube-version", KUBERNETES, "-f", "-"]
     return run(command, input=json.dumps(values).encode()).stdout.decode()
 

@@ -29,11 +29,11 @@ class Installation(Deployment):
         return (done.stdout + done.stderr).decode()
 
     def follow(self, words, **options):
-        """Runs the block of the manual's section on Kubernetes that contains `words`."""
+        """Runs the code block that contains `words`, from the section "Kubernetes" of docs/operations.md."""
         return self.shell(manual.block("Kubernetes", words, **options))
 
     def connect(self):
-        """Reads the address and the root key pair."""
+        """Reads the S3 endpoint and the root key pair from Kubernetes, and keeps them for later clients."""
         printed = self.shell(manual.block("Kubernetes", "export AWS_ACCESS_KEY_ID") + "env | grep ^AWS_")
         self.variables.update(line.split("=", 1) for line in printed.splitlines())
         self.access_key, self.secret_key = self.variables["AWS_ACCESS_KEY_ID"], self.variables["AWS_SECRET_ACCESS_KEY"]
@@ -64,7 +64,7 @@ class Installation(Deployment):
 
 
 class SdkLoad(SteadyLoad):
-    """The steady load, sent by boto3 with its usual retries."""
+    """A `SteadyLoad` that sends its requests through boto3, with boto3's usual retries."""
 
     def __init__(self, store, bucket, title):
         super().__init__(store, bucket, title)
@@ -77,5 +77,6 @@ class SdkLoad(SteadyLoad):
         try:
             return answer["Body"].read()
         except S3_RETRYABLE_DOWNLOAD_ERRORS:
-            # `download_file` repeats a broken body like this, but needs too much processor time for the load.
+            # The body broke off, so download it again. boto3's `download_file` would do the same, but it needs too much
+            # processor time for this load.
             return self._s3.get_object(Bucket=self.bucket, Key=name)["Body"].read()

@@ -1,7 +1,8 @@
 """Runs a real Kubernetes on this machine. Each node has its own containerd, kubelet and /mnt.
 
 Everything runs in one network namespace and one process namespace, so the machine's own network stays untouched. The
-first process there ends when its input closes. The kernel then ends all others, even if the tests were killed.
+first process in the namespaces ends when its standard input closes, which also happens if the tests are killed. The
+kernel then ends all other processes in the namespaces.
 """
 
 import ctypes
@@ -282,7 +283,7 @@ def make_cgroup(name):
 
 
 def remove_cgroups():
-    """Removes the cgroups of this run, and those that killed runs have left behind."""
+    """Removes the cgroups of this test process, and those that killed test processes have left behind."""
     for group in (group for root in hierarchies() for group in root.glob(f"{CGROUP_PREFIX}*")):
         owner = int(group.name.removeprefix(CGROUP_PREFIX))
         if owner == os.getpid() or not pid_alive(owner):
@@ -292,7 +293,7 @@ def remove_cgroups():
 
 
 def pause_image():
-    """Returns an archive of the image whose process holds the namespaces of each pod."""
+    """Returns an archive of the "pause" image. Kubernetes runs it in each pod, to keep the pod's namespaces alive."""
     layer = tar_of({"pause": Path(shutil.which("catatonit")).read_bytes()})
     config = {
         "os": "linux",

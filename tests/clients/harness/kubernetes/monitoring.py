@@ -11,7 +11,8 @@ from .tools import BIN
 
 MONITORING = CHECKOUT / "deploy/monitoring"
 PORT = 9090
-# Writes a pod as a target, with the labels that the discovery of Prometheus would give it.
+# A template for kubectl that prints each pod as a scrape target of Prometheus. The labels are those that Prometheus
+# would set if it discovered the pod itself.
 TARGET = """{{range .items}}{{if .status.podIP}}
 - targets: ["{{.status.podIP}}:9002"]
   labels:

@@ -44,7 +44,8 @@ def install():
 
 
 def install_from_conda(runs_pods):
-    """Returns whether it succeeded. conda-forge lacks some packages for some processors."""
+    """Installs the programs from conda-forge, and returns whether that worked. It can fail because conda-forge lacks
+    some packages for some processors."""
     shutil.rmtree(TOOLS, ignore_errors=True)
     create = ["micromamba", "create", "--yes", "--quiet", "--prefix", TOOLS, "--override-channels", "-c", "conda-forge"]
     packages = [f"kubernetes-helm={HELM}", *(CONDA_PACKAGES if runs_pods else [])]
@@ -58,7 +59,8 @@ def build_from_go(runs_pods):
     if not runs_pods:
         return
     go("install", "github.com/coredns/coredns@v1.13.1")
-    # `go install` refuses Kubernetes, whose go.mod points to folders. Each of those is also published as a module.
+    # `go install` refuses Kubernetes, because its go.mod replaces some modules with local folders. These modules are
+    # also published, so write a go.mod that uses the published versions.
     original = Path(go_module(f"k8s.io/kubernetes@v{KUBERNETES}")["GoMod"]).read_text()
     lines = ["module tools", "go 1.24.0", f"require k8s.io/kubernetes v{KUBERNETES}"]
     lines += [f"replace {name} => {name} v0{KUBERNETES[1:]}" for name in re.findall(r"(\S+) => \./staging", original)]

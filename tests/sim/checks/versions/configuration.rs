@@ -22,7 +22,9 @@ pub(super) fn the_acknowledged_configuration_governs(
     Ok(())
 }
 
-/// Returns whether versioning may have been in the state `is_on` at some moment during the operation.
+/// Returns whether versioning may have been in the state `is_on` at some moment during the operation `entry`. The
+/// state may come from the last switch that was acknowledged before the operation, from a concurrent switch, or from an
+/// earlier switch whose outcome is unknown.
 fn may_be(switches: &[Switch], entry: &VersionEntry, is_on: bool) -> bool {
     let may_govern = |switch: &&Switch| {
         switch.outcome != VersionOutcome::Refused

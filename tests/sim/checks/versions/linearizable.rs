@@ -1,5 +1,6 @@
-//! Checks invariant C1 for versioned buckets: the operations on each key family (the keys that a rename can connect)
-//! are linearizable. Some sequential order of the operations must agree with real time and explain every answer.
+//! Checks invariant C1 for versioned buckets: the operations on each key family are linearizable. A family is a group
+//! of keys that one operation, such as a rename, may touch together. Some sequential order of the operations must agree
+//! with real time and explain every answer.
 //!
 //! Linearizability implies several rules. The latest version never goes back to an older one. Conditions are evaluated
 //! against the current state. A delete marker stays until it is deleted. A renamed object exists under either the old

@@ -131,8 +131,8 @@ impl Versions {
         after
     }
 
-    /// Compares a version with what a client saw; returns `None` if they differ. If the client saw an id that was
-    /// unknown until now, the returned state has that id.
+    /// Compares the version at index `place` of a key with what a client saw; returns `None` if they differ. If the
+    /// model did not know the version's id yet, the returned state has the id that the client saw.
     fn seen(&self, key: usize, place: usize, seen: &Seen) -> Option<Self> {
         let version = self.0[key].get(place)?;
         let name = seen.name().filter(|_| version.body.as_ref() == seen.body())?;

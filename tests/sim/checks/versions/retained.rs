@@ -1,7 +1,7 @@
-//! After an attempt to delete every version by its id, exactly the versions under retention are left.
+//! Tries to delete every version by its id, and checks that exactly the versions under retention are left.
 //!
 //! Clients put only small versions under retention. Their bodies are inline, so the disks must still be empty
-//! afterwards (D8).
+//! afterwards (invariant D8).
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use crate::workload::versions::{
     list_bucket,
 };
 
-/// Versions, by key and name.
+/// A set of versions, each as (object key, version id).
 type Names = BTreeSet<(String, VersionName)>;
 
 /// Lifts all legal holds and tries to delete every version. Checks that exactly the retained versions remain.

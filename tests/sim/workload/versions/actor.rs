@@ -20,13 +20,13 @@ use crate::client::{Answer, NoAnswer, S3Client};
 const PAUSE_MS: u64 = 800;
 
 /// Largest body that clients put under retention. Nobody can delete such a body, but all disks must be empty at the end
-/// of a run (D8). So the body must be small enough to be inline.
+/// of a run (invariant D8). So the body must be small enough to be stored inline, in the metadata.
 const RETAINED_MAX: usize = 4 * 1_024;
 
 /// A date after the end of every run.
 const AFTER_EVERY_RUN: &str = "2100-01-01T00:00:00Z";
 
-/// Index of a family in [`FAMILIES`], and of a key in the family.
+/// Identifies an object key: the index of its family in [`FAMILIES`], and the key's index in that family.
 type Place = (usize, usize);
 
 /// State that all clients of a run share.
@@ -254,7 +254,7 @@ impl VersionActor {
         self.note(place, VersionAct::Rename { to, name }, &answer, began);
     }
 
-    /// Returns the body that this client last saw under a key.
+    /// Returns the ETag of the body that this client last saw under a key.
     fn seen_body(&self, place: Place) -> Option<ETag> {
         let of_key = self.seen.iter().rev().filter(|(at, _)| *at == place);
         of_key.filter_map(|(_, seen)| seen.body().cloned()).next()
@@ -276,7 +276,7 @@ impl VersionActor {
             Ok(answer) if answer.status() == 403 => VersionOutcome::Locked,
             Ok(answer) if matches!(answer.status(), 404 | 412) => VersionOutcome::Refused,
             Ok(answer) if answer.code().as_deref() == Some("InvalidWriteOffset") => VersionOutcome::Refused,
-            // Another write was under way, and this one had no effect.
+            // The request conflicted with another write and had no effect, so the history does not need it.
             Ok(answer) if answer.status() == 409 => return,
             Ok(answer) => panic!("{act:?} on {place:?}: {} {:?}", answer.status(), answer.code()),
             Err(_) => VersionOutcome::Unknown,

@@ -11,7 +11,7 @@ use super::super::ETag;
 /// The version id by which clients know a version.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum VersionName {
-    /// The null version, which is the only version of a key in an unversioned bucket.
+    /// The null version. Writes create it while versioning is off or suspended.
     Null,
     Id(String),
     /// The version has an id other than `null`, but no client has seen that id yet.
@@ -64,9 +64,9 @@ impl Seen {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Condition {
     Unconditional,
-    /// There is no latest version.
+    /// The key has no version, or its latest version is a delete marker.
     Absent,
-    /// The latest version has this body.
+    /// The latest version has this ETag.
     Matches(ETag),
 }
 

@@ -14,7 +14,8 @@ pub(crate) struct ListedVersion {
     pub(crate) is_latest: bool,
 }
 
-/// A page size large enough for all versions of a bucket. Only a single page is a consistent snapshot.
+/// A page size large enough for all versions of a bucket. The checks need a consistent snapshot, and a listing is one
+/// only if it fits in a single page.
 const PAGE_MAX: usize = 1_000;
 
 /// Lists all versions of a bucket in one page, and records the result for each key family in the bucket.
@@ -39,7 +40,7 @@ pub(crate) async fn list_bucket(
     Some(listed)
 }
 
-/// Lists all versions of a bucket in pages of `max_keys`, and checks the size and order of the pages (C2).
+/// Lists all versions of a bucket in pages of `max_keys`, and checks their size and order (invariant C2).
 pub(crate) async fn list_by_pages(
     s3: &S3Client,
     gateway: usize,
