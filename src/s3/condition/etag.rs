@@ -59,7 +59,7 @@ impl ETagMatch {
         if text.trim() == "*" {
             return Ok(Self::Any);
         }
-        let tags: Vec<ETag> = text.split(',').take(CONDITION_ETAGS_MAX + 1).filter_map(ETag::parse).collect();
+        let tags: Vec<ETag> = text.split(',').filter_map(ETag::parse).take(CONDITION_ETAGS_MAX + 1).collect();
         if tags.len() > CONDITION_ETAGS_MAX {
             let message = format!("{name} lists too many entity tags");
             return Err(S3Error::invalid_argument(name, text, message));
@@ -97,5 +97,6 @@ mod tests {
     fn long_lists_are_refused() {
         let refused = ETagMatch::parse("If-Match", &"a,".repeat(4_000)).expect_err("long");
         assert_eq!(refused.code, S3ErrorCode::InvalidArgument);
+        assert!(ETagMatch::parse("If-Match", &",a".repeat(4_000)).is_err(), "an empty entry hides no others");
     }
 }

@@ -61,16 +61,16 @@ impl ObjectLockConfiguration {
     /// `MissingRequestBodyError`.
     pub fn parse(body: &[u8]) -> Result<Self, S3Error> {
         let mut document = Document::open(body, "ObjectLockConfiguration")?;
-        let (mut enabled, mut rule) = (false, None);
+        let (mut enabled, mut rule) = (None, None);
         while let Some(name) = document.next_child()? {
             match name.as_str() {
-                "ObjectLockEnabled" if !enabled => enabled = document.text()?.trim() == "Enabled",
+                "ObjectLockEnabled" if enabled.is_none() => enabled = Some(document.text()?.trim() == "Enabled"),
                 "Rule" if rule.is_none() => rule = Some(parse_rule(&mut document)?),
                 _ => return Err(malformed()),
             }
         }
         document.finish()?;
-        if enabled { Ok(Self { default_retention: rule }) } else { Err(malformed()) }
+        if enabled == Some(true) { Ok(Self { default_retention: rule }) } else { Err(malformed()) }
     }
 
     /// Writes the document.

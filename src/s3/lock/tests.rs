@@ -133,6 +133,8 @@ fn faulty_bucket_locks_have_exact_codes() {
     }
     for body in [
         "<ObjectLockConfiguration/>",
+        "<ObjectLockConfiguration><ObjectLockEnabled/><ObjectLockEnabled>Enabled</ObjectLockEnabled>\
+         </ObjectLockConfiguration>",
         "<ObjectLockConfiguration><ObjectLockEnabled>Disabled</ObjectLockEnabled></ObjectLockConfiguration>",
         "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule/></ObjectLockConfiguration>",
         "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><X/></ObjectLockConfiguration>",
