@@ -27,7 +27,7 @@ use parking_lot::{Mutex, RwLock};
 use crate::bandwidth::Bandwidth;
 use crate::error::StorageError;
 use crate::limits::SPACE_WAIT_MAX;
-use crate::probe::{DeviceState, Probe};
+use crate::probe::{DeviceProbe, DeviceState};
 use crate::service::{
     Cells, DiskStatus, FoundFragment, FragmentService, ListRange, PutFragment, ReadCells, Reservation, RoomGuard,
     Traffic,
@@ -59,7 +59,7 @@ struct Mounted {
     stall: Mutex<StallWatch>,
     /// Last known space of the device.
     space: Mutex<Space>,
-    probe: Mutex<Probe>,
+    probe: Mutex<DeviceProbe>,
     /// Whether the disk was last logged as full. Used to log only changes.
     is_full: AtomicBool,
 }

@@ -24,7 +24,7 @@ pub(crate) enum DeviceState {
 }
 
 #[derive(Default)]
-pub(crate) struct Probe {
+pub(crate) struct DeviceProbe {
     file: Arc<OnceLock<Arc<dyn File>>>,
     /// The probe read in progress, and its start time.
     reading: Option<(Instant, Reading)>,
@@ -37,7 +37,7 @@ pub(crate) struct Probe {
 /// A probe read. Resolves to `true` if the device responded without an error.
 type Reading = Shared<BoxFuture<'static, bool>>;
 
-impl Probe {
+impl DeviceProbe {
     /// Returns the probe read in progress, or begins a new one.
     pub(crate) fn read(&mut self, directory: &Arc<dyn Disk>, now: Instant) -> Reading {
         let (directory, known) = (Arc::clone(directory), Arc::clone(&self.file));
@@ -92,16 +92,16 @@ mod tests {
     use cairn_runtime::sim::SimDisk;
 
     use super::DeviceState::{self, Hanging, Unreadable, Working};
-    use super::{Instant, Probe};
+    use super::{DeviceProbe, Instant};
 
     struct Case {
-        probe: Probe,
+        probe: DeviceProbe,
         start: Instant,
     }
 
     impl Case {
         fn new() -> Self {
-            Self { probe: Probe::default(), start: Instant::now() }
+            Self { probe: DeviceProbe::default(), start: Instant::now() }
         }
 
         /// Uses the probe as a status call does.

@@ -22,7 +22,7 @@ use super::survey_cache::SurveyCache;
 const VERDICT_AGE_MAX: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Probe {
+pub(crate) enum HealthCheck {
     /// The process runs.
     Live,
     /// The process has started, and reaches the metadata.
@@ -35,8 +35,8 @@ pub(crate) enum Probe {
     Maintenance,
 }
 
-impl Probe {
-    /// Returns the probe that a request to the admin port asks for.
+impl HealthCheck {
+    /// Returns the check that a request to the admin port asks for.
     pub(super) fn of(uri: &Uri) -> Option<Self> {
         // Anything but `maintenance=false` selects `Maintenance`. Otherwise a typing error would select the weaker
         // check `Cluster`, which may pass although the node must not stop.
@@ -87,7 +87,7 @@ impl Readiness {
         self.0.metadata.get_or_init(|| client);
     }
 
-    /// Names the node that [`Probe::Maintenance`] asks about.
+    /// Names the node that [`HealthCheck::Maintenance`] asks about.
     pub(crate) fn set_node(&self, node: NodeId) {
         *self.0.node.lock() = Some(node);
     }
@@ -96,16 +96,18 @@ impl Readiness {
         self.0.cluster.get_or_init(|| (context.clone(), source));
     }
 
-    pub(crate) async fn answer(&self, probe: Probe) -> Response<Bytes> {
+    pub(crate) async fn answer(&self, check: HealthCheck) -> Response<Bytes> {
         let unavailable = |reason: Option<String>| reason.map_or(ClusterVerdict::Fine, ClusterVerdict::Unavailable);
         let node = *self.0.node.lock();
-        let verdict = match probe {
-            Probe::Live => ClusterVerdict::Fine,
-            Probe::Serving => unavailable(self.why_not_serving()),
-            Probe::Ready => unavailable(self.why_not_ready()),
-            Probe::Cluster => self.survey(&self.0.writes, None).await,
-            Probe::Maintenance if node.is_none() => unavailable(Some("the node has yet to join a cluster".to_owned())),
-            Probe::Maintenance => self.survey(&self.0.maintenance, node).await,
+        let verdict = match check {
+            HealthCheck::Live => ClusterVerdict::Fine,
+            HealthCheck::Serving => unavailable(self.why_not_serving()),
+            HealthCheck::Ready => unavailable(self.why_not_ready()),
+            HealthCheck::Cluster => self.survey(&self.0.writes, None).await,
+            HealthCheck::Maintenance if node.is_none() => {
+                unavailable(Some("the node has yet to join a cluster".to_owned()))
+            }
+            HealthCheck::Maintenance => self.survey(&self.0.maintenance, node).await,
         };
         match verdict {
             ClusterVerdict::Fine => text(StatusCode::OK, ""),
@@ -144,7 +146,7 @@ mod tests {
     use cairn_metadata::MetadataError;
     use cairn_runtime::sim::SimWorld;
 
-    use super::{Arc, ClusterVerdict, Context, Duration, Mutex, NodeId, Probe, Readiness, StatusSource};
+    use super::{Arc, ClusterVerdict, Context, Duration, HealthCheck, Mutex, NodeId, Readiness, StatusSource};
     use crate::admin::{HealPage, StatusPage};
 
     /// A fake cluster that counts how often it is surveyed. Each survey takes a second.
@@ -177,7 +179,7 @@ mod tests {
             readiness.set(true);
             let end = context.clock.now() + Duration::from_secs(5);
             while context.clock.now() < end {
-                let _ = context.clock.within(Duration::from_millis(5), readiness.answer(Probe::Cluster)).await;
+                let _ = context.clock.within(Duration::from_millis(5), readiness.answer(HealthCheck::Cluster)).await;
                 context.clock.sleep(Duration::from_millis(5)).await;
             }
             assert_eq!(*cluster.0.lock(), 3);

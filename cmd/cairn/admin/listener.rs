@@ -20,7 +20,7 @@ use http::{HeaderValue, Method, Request, Response, StatusCode, header};
 use tokio::sync::Mutex;
 
 use super::exposition::ClusterMetrics;
-use super::health::{Probe, Readiness};
+use super::health::{HealthCheck, Readiness};
 use super::status::{StatusPage, StatusSource};
 use crate::config::Common;
 use crate::telemetry;
@@ -98,8 +98,8 @@ impl Routes {
         if !matches!(*request.method(), Method::GET | Method::HEAD) {
             return self.administer(request).await;
         }
-        if let Some(probe) = Probe::of(request.uri()) {
-            return Ok(self.listener.readiness.answer(probe).await);
+        if let Some(check) = HealthCheck::of(request.uri()) {
+            return Ok(self.listener.readiness.answer(check).await);
         }
         match request.uri().path() {
             "/metrics" => Ok(text(StatusCode::OK, self.metrics().await)),

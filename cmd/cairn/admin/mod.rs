@@ -43,7 +43,7 @@ use signed_client::SignedClient;
 use crate::{config, roles};
 
 pub(crate) use heal::HealPage;
-pub(crate) use health::{Probe, Readiness};
+pub(crate) use health::{HealthCheck, Readiness};
 pub(crate) use http::SYSTEM_AUTHORITIES;
 pub(crate) use listener::{AdminListener, Job};
 pub(crate) use status::{

@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
 use super::status::ClusterStatus;
-use crate::admin::{DiskLine, NodeLine, Probe, Readiness, StatusSource};
+use crate::admin::{DiskLine, HealthCheck, NodeLine, Readiness, StatusSource};
 
 /// Longest time for the queries of `mc admin info`. Counting takes one query for each bucket.
 const INFO_WAIT_MAX: Duration = Duration::from_secs(10);
@@ -50,16 +50,16 @@ struct Totals {
 #[async_trait]
 impl MinioPages for ProcessPages {
     async fn page(&self, page: MinioPage) -> Response<Bytes> {
-        let probe = match page {
-            MinioPage::Live => Probe::Live,
-            MinioPage::Ready => Probe::Ready,
-            MinioPage::Cluster => Probe::Cluster,
-            MinioPage::Maintenance => Probe::Maintenance,
+        let check = match page {
+            MinioPage::Live => HealthCheck::Live,
+            MinioPage::Ready => HealthCheck::Ready,
+            MinioPage::Cluster => HealthCheck::Cluster,
+            MinioPage::Maintenance => HealthCheck::Maintenance,
             MinioPage::Info => return self.info_answer().await,
         };
         // Drop the body. It gives the reason for a failed check, which names nodes and disks, and the S3 port may be
         // public.
-        self.readiness.answer(probe).await.map(|_| Bytes::new())
+        self.readiness.answer(check).await.map(|_| Bytes::new())
     }
 }
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 use cairn_runtime::select::select;
 use cairn_runtime::{Context, OnExit};
 
-use crate::admin::{Probe, Readiness};
+use crate::admin::{HealthCheck, Readiness};
 
 /// Longest time between two reports. It keeps the line in `systemctl status` fresh.
 const REPORT_INTERVAL_MAX: Duration = Duration::from_secs(2);
@@ -64,7 +64,7 @@ impl Systemd {
             context.clock.sleep(interval).await;
         }
         loop {
-            let answer = readiness.answer(Probe::Ready).await;
+            let answer = readiness.answer(HealthCheck::Ready).await;
             let status = match answer.status().is_success() {
                 true => "ready".to_owned(),
                 false => format!("not ready: {}", String::from_utf8_lossy(answer.body()).trim().replace('\n', "; ")),

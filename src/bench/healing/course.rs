@@ -12,7 +12,7 @@ use crate::limits::{HEAL_TIMEOUT, START_TIMEOUT};
 use crate::server_process::ServerProcess;
 
 /// Pause between two polls of the server.
-const LOOK_INTERVAL: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Time for which the clients are measured without a rebuild.
 const HEALTHY_TIME: Duration = Duration::from_secs(15);
 /// Predictions that are made less than this many seconds before the end are ignored. They cannot be exact, because the
@@ -62,7 +62,7 @@ pub(super) fn wait_for_page(server: &ServerProcess, is_wanted: impl Fn(&Page) ->
             Err(error) if start.elapsed() > START_TIMEOUT => return Err(error),
             _ => ensure!(start.elapsed() < HEAL_TIMEOUT, "the server did not get on with its healing"),
         }
-        thread::sleep(LOOK_INTERVAL);
+        thread::sleep(POLL_INTERVAL);
     }
 }
 
@@ -73,7 +73,7 @@ pub(super) fn watch_healthy(server: &ServerProcess) -> Result<()> {
     while start.elapsed() < HEALTHY_TIME {
         Page::of(server)?;
         server.page("/metrics")?;
-        thread::sleep(LOOK_INTERVAL);
+        thread::sleep(POLL_INTERVAL);
     }
     Ok(())
 }
@@ -81,7 +81,7 @@ pub(super) fn watch_healthy(server: &ServerProcess) -> Result<()> {
 /// The progress of one rebuild or move of fragments over time.
 #[derive(Default)]
 pub(super) struct Course {
-    looks: Vec<Look>,
+    polls: Vec<Poll>,
     /// Bytes that were rebuilt on each disk or moved to it, by disk id.
     pub(super) received: BTreeMap<u64, u64>,
     /// Bytes on all disks at the beginning.
@@ -89,7 +89,7 @@ pub(super) struct Course {
 }
 
 /// The result of one poll of the server.
-struct Look {
+struct Poll {
     seconds: f64,
     /// Bytes that all disks have received so far.
     bytes: u64,
@@ -111,9 +111,9 @@ impl Course {
             course.received = page.disks.iter().map(|disk| (disk.disk, received(&metrics, disk.disk))).collect();
             let predicted = page.left_seconds.filter(|_| page.rebuilt_bytes != last.rebuilt_bytes);
             let bytes = course.received.values().sum();
-            course.looks.push(Look { seconds: start.elapsed().as_secs_f64(), bytes, predicted });
+            course.polls.push(Poll { seconds: start.elapsed().as_secs_f64(), bytes, predicted });
             last = page;
-            thread::sleep(LOOK_INTERVAL);
+            thread::sleep(POLL_INTERVAL);
         }
         ensure!(course.bytes() > 0, "no data has moved: pass a larger --objects");
         Ok(course)
@@ -127,16 +127,16 @@ impl Course {
     }
 
     pub(super) fn bytes(&self) -> u64 {
-        self.looks.last().map_or(0, |look| look.bytes)
+        self.polls.last().map_or(0, |poll| poll.bytes)
     }
 
     /// Returns the seconds between the first and the last byte that the disks received.
     pub(super) fn seconds(&self) -> f64 {
-        self.end() - self.looks.iter().rfind(|look| look.bytes == 0).map_or(0.0, |look| look.seconds)
+        self.end() - self.polls.iter().rfind(|poll| poll.bytes == 0).map_or(0.0, |poll| poll.seconds)
     }
 
     fn end(&self) -> f64 {
-        self.looks.iter().find(|look| look.bytes == self.bytes()).map_or(0.0, |look| look.seconds)
+        self.polls.iter().find(|poll| poll.bytes == self.bytes()).map_or(0.0, |poll| poll.seconds)
     }
 
     /// Returns the largest relative error of the predicted time left: 0.25 if 12 s were predicted and 16 s remained.
@@ -145,10 +145,10 @@ impl Course {
     pub(super) fn prediction_error(&self) -> Option<f64> {
         let end = self.end();
         let judged = self
-            .looks
+            .polls
             .iter()
-            .filter(|look| 10 * look.bytes >= self.bytes() && end - look.seconds >= JUDGED_SECONDS_MIN);
-        judged.filter_map(|look| Some((look.predicted? as f64 / (end - look.seconds) - 1.0).abs())).reduce(f64::max)
+            .filter(|poll| 10 * poll.bytes >= self.bytes() && end - poll.seconds >= JUDGED_SECONDS_MIN);
+        judged.filter_map(|poll| Some((poll.predicted? as f64 / (end - poll.seconds) - 1.0).abs())).reduce(f64::max)
     }
 }
 
@@ -159,14 +159,14 @@ fn received(metrics: &str, disk: u64) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use super::{Course, Look, received};
+    use super::{Course, Poll, received};
 
     #[test]
     fn predictions_are_judged_from_the_first_tenth_until_shortly_before_the_end() {
-        let looks = [(2, 0, 0), (3, 5, 99), (6, 20, 12), (12, 50, 11), (20, 90, 9), (22, 100, 1), (25, 100, 0)];
-        let looks =
-            looks.map(|(seconds, bytes, left)| Look { seconds: f64::from(seconds), bytes, predicted: Some(left) });
-        let course = Course { looks: looks.into(), ..Course::default() };
+        let polls = [(2, 0, 0), (3, 5, 99), (6, 20, 12), (12, 50, 11), (20, 90, 9), (22, 100, 1), (25, 100, 0)];
+        let polls =
+            polls.map(|(seconds, bytes, left)| Poll { seconds: f64::from(seconds), bytes, predicted: Some(left) });
+        let course = Course { polls: polls.into(), ..Course::default() };
         assert_eq!((course.seconds(), course.prediction_error()), (20.0, Some(0.25)));
     }
 
