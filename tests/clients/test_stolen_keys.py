@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 import test_certificates
+from harness.certificates import Authority
 from harness.deployment import Admin
 from harness.load import assert_all_read
 from harness.peer_calls import connect
@@ -229,3 +230,16 @@ def test_a_storage_node_needs_the_disks_that_belong_to_its_name(cluster, tmp_pat
 
     assert b"a node keeps its name" in refusal("--certificates", cluster.authority.issue("storage", "other"))
     assert b"the name storage-1 belongs to node" in refusal("--data", tmp_path, "--node-advertise", "127.0.0.9:7000")
+
+
+def test_revoke_refuses_the_directory_of_another_authority(cluster, tmp_path):
+    other = Authority(tmp_path / "other").create()
+    other.issue("storage", "storage-1")
+    for chosen in (["storage-1"], ["--serial", other.serials("current")["storage-1"]]):
+        done = cert_command(cluster, "revoke", "--dir", other.directory, *chosen, check=False)
+        assert done.returncode == 1 and b"not the authority of this cluster" in done.stderr, done
+    assert cert_command(cluster, "refused").stdout == b""
+
+    serial = cluster.authority.serials("current")["storage-1"]
+    cert_command(cluster, "revoke", "--dir", other.directory, "--serial", serial)
+    assert serial in cert_command(cluster, "refused").stdout.decode()

@@ -10,7 +10,7 @@ use cairn_catalog::limits::REVOKED_CERTIFICATES_MAX;
 use cairn_catalog::reply::Refusal;
 use cairn_metadata::{MetadataClient, MetadataError, Route, known_peers};
 use cairn_runtime::Instant;
-use cairn_tls::{CertificateFacts, CertificateOrder, Identity, Role, Serial};
+use cairn_tls::{AUTHORITIES_FILE, CertificateFacts, CertificateOrder, Identity, Role, Serial};
 use cairn_types::UnixMillis;
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 
@@ -177,6 +177,17 @@ fn revoke(matches: &ArgMatches) -> Result<()> {
     };
     let mut chosen = directory.as_ref().map(CertificateDirectory::issued).transpose()?.unwrap_or_default();
     chosen.retain(|facts| serial == Some(&facts.serial) || names.iter().any(|name| name == facts.identity.name()));
+    // Another authority may have issued the same names. Revoking its certificates would leave the real ones valid. A
+    // serial number that the directory does not list is independent of the directory.
+    if let Some(directory) = directory.as_ref().filter(|_| serial.is_none() || !chosen.is_empty()) {
+        ensure!(
+            directory.is_trusted_by(operator_folder(matches))?,
+            "nothing was revoked: the authority in {} is not in {}, so it is not the authority of this cluster. Name \
+             the cluster's directory with --dir",
+            path(matches).display(),
+            operator_folder(matches).join(AUTHORITIES_FILE).display()
+        );
+    }
     if let Some(name) = names.iter().find(|name| chosen.iter().all(|facts| facts.identity.name() != *name)) {
         return Err(unknown_name(name));
     }

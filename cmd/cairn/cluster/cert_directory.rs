@@ -101,6 +101,18 @@ impl CertificateDirectory {
         Ok(in_use)
     }
 
+    /// Returns whether the `ca.crt` in `folder` has an authority of this directory. During a rotation, the old and the
+    /// new authority both count, because `folder` may be a copy from an earlier step.
+    pub(super) fn is_trusted_by(&self, folder: &Path) -> Result<bool> {
+        let trusted = PemFile::read(&folder.join(AUTHORITIES_FILE))?.certificates()?;
+        for file in [PREVIOUS, CURRENT, NEXT].into_iter().filter(|file| self.has(file)) {
+            if PemFile::read(&self.path.join(file))?.certificates()?.iter().any(|own| trusted.contains(own)) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     pub(super) fn is_revoked(&self, serial: &Serial) -> bool {
         self.record_of(serial).with_extension("revoked").exists()
     }
@@ -227,7 +239,23 @@ fn create_private(folder: &Path) -> Result<()> {
 mod tests {
     use cairn_tls::Credentials;
 
-    use super::{CertificateDirectory, LIFETIME_DEFAULT, OPERATOR, Role};
+    use super::{AUTHORITIES_FILE, CertificateDirectory, LIFETIME_DEFAULT, OPERATOR, Role};
+
+    #[test]
+    fn a_copy_of_ca_crt_trusts_its_own_directory_until_a_rotation_has_replaced_the_authority() {
+        let temporary = tempfile::tempdir().unwrap();
+        let ours = CertificateDirectory::create(&temporary.path().join("ours")).unwrap();
+        let other = CertificateDirectory::create(&temporary.path().join("other")).unwrap();
+        let (operator, copy) = (ours.folder_of(OPERATOR), temporary.path());
+        std::fs::copy(operator.join(AUTHORITIES_FILE), copy.join(AUTHORITIES_FILE)).unwrap();
+        assert!(ours.is_trusted_by(copy).unwrap() && !other.is_trusted_by(copy).unwrap());
+
+        ours.begin_rotation().unwrap();
+        ours.reissue(LIFETIME_DEFAULT).unwrap();
+        assert!(ours.is_trusted_by(copy).unwrap());
+        ours.finish_rotation().unwrap();
+        assert!(ours.is_trusted_by(&operator).unwrap() && !ours.is_trusted_by(copy).unwrap());
+    }
 
     #[test]
     fn an_interrupted_rotation_is_completed_by_repeating_the_step_and_leaves_revoked_holders_out() {
