@@ -147,6 +147,15 @@ pub(crate) fn keep_refusals(directory: &Path, refusals: &Refusals) -> Result<()>
     credentials::write_private(&directory.join(REMOVED), &format!("{}\n{names}", refusals.node_changes))
 }
 
+/// Deletes the stored names of removed nodes. The caller must sync the directory.
+pub(crate) fn forget_removed(directory: &Path) -> Result<()> {
+    let path = directory.join(REMOVED);
+    match std::fs::remove_file(&path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+        deleted => deleted.with_context(|| format!("cannot delete {}", path.display())),
+    }
+}
+
 /// Adds `serials` to the file `revoked`. No entry is ever dropped from the file, because the root shard may lose
 /// revocations in a recovery.
 pub(crate) fn keep_revocations(directory: &Path, serials: &BTreeSet<Serial>) -> Result<()> {

@@ -290,6 +290,32 @@ def test_a_metadata_node_that_joined_after_the_backup_can_be_added_again(own_clu
     assert start_and_add() > unknown_to_the_backup
 
 
+def test_a_restore_under_a_wrong_name_is_reported_and_can_be_repeated(own_cluster):
+    own_cluster.storage_count = own_cluster.gateway_count = 1
+    cluster = own_cluster.start()
+    cluster.s3().create_bucket(Bucket=BUCKET)
+    backup = cluster.admin.command("metadata", "backup", "-").stdout
+    first = cluster.process("metadata-1")
+    removed = Path(first["data"][0], "removed")
+
+    def restore(name):
+        options = ["--data", first["data"][0], "--cluster-key-file", cluster.state / "cluster-key", "--name", name]
+        return run([cairn_binary(), "admin", "metadata", "restore", "-", "--replace", *options], input=backup).stdout
+
+    cluster.kill_processes(cluster.processes())
+    assert b"with the certificate of metdata-1" in restore("metdata-1")
+    cluster.start_processes([first], ready=False)
+    remedy = "--name metadata-1 --replace"
+    wait_until(lambda: remedy in cluster.admin_of(first).health("ready")[1], "the node names the remedy", 30)
+    wait_until(lambda: removed.exists() and "metadata-1" in removed.read_text(), "its real name counts as removed", 30)
+
+    cluster.kill_processes([cluster.process("metadata-1")])
+    restore("metadata-1")
+    assert not removed.exists()
+    cluster.start_processes([first, *cluster.processes("storage"), *cluster.processes("gateway")])
+    cluster.s3().head_bucket(Bucket=BUCKET)
+
+
 def test_bad_backups_are_refused_and_an_interrupted_restore_is_repeated(own_server):
     own_server.disk_count = 3
     server = own_server.start()

@@ -48,6 +48,7 @@ pub(super) fn run(matches: &ArgMatches, data: &[PathBuf]) -> Result<()> {
     };
     let backup = BackupReader::open(input, &source.read(&roles::entropy())?)?;
     let header = backup.header.clone();
+    let process = if header.is_server { "the server" } else { "this node" };
     let node = roles::run_client(async |context| {
         let (target, member) = choose_target(&context, &header, data, matches.get_one("name")).await?;
         std::fs::create_dir_all(&target).with_context(|| format!("cannot create {}", target.display()))?;
@@ -65,6 +66,9 @@ pub(super) fn run(matches: &ArgMatches, data: &[PathBuf]) -> Result<()> {
         for old in old_members(&header, data).await?.iter().chain([&target]) {
             directories::rename_metadata(old, &format!("before-restore-{}", node.0))?;
         }
+        // The list of removed nodes describes the old metadata, and may have the name of the restored node. The node
+        // would pass the list on at its start, and all other processes would then refuse the node.
+        directories::forget_removed(&target)?;
         // Move `METADATA` last. It holds the member's identity file, and the member counts as present as soon as that
         // file is there.
         for name in [ROWS, METADATA] {
@@ -76,8 +80,8 @@ pub(super) fn run(matches: &ArgMatches, data: &[PathBuf]) -> Result<()> {
     })?;
     println!("metadata member {} has the metadata of cluster {} as of {}", node.0, header.cluster, header.taken);
     println!("keys and certificates that were revoked after that time work again: revoke them again");
-    let process = if header.is_server { "the server" } else { "this node" };
-    println!("start {process}, then run `cairn admin metadata check-restore`");
+    let certificate = matches.get_one::<String>("name").map(|name| format!(" with the certificate of {name}"));
+    println!("start {process}{}, then run `cairn admin metadata check-restore`", certificate.unwrap_or_default());
     Ok(())
 }
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-use cairn_catalog::rows::NodeState;
+use cairn_catalog::rows::{NodeProfile, NodeState};
 use cairn_metadata::{MetadataClient, MetadataHandler, MetadataNode, NodeIdentity, SERVICE_NAME};
 use cairn_repair::{Healer, HealerSettings};
 use cairn_rpc::{Router, serve_grpc};
@@ -16,6 +16,7 @@ use cairn_runtime::select::{Either, select};
 use cairn_runtime::{Context, OnExit, Tasks};
 use cairn_tls::Role;
 use cairn_types::NodeId;
+use parking_lot::Mutex;
 
 use super::examine::in_directory;
 use super::frame::{Process, Stop};
@@ -56,7 +57,7 @@ pub(crate) async fn start(mut process: Process, config: MetadataConfig) -> Resul
     trust.recall_refusals(&config.data).await?;
     trust.follow_roster(client.clone(), Some(config.data.clone()));
     let stop_timeout = config.common.stop_timeout;
-    let role = MetadataRole { config, trust, opener, client, readiness: process.readiness };
+    let role = MetadataRole { config, trust, opener, client, readiness: process.readiness, wrong_name: Arc::default() };
     let served = role.serve().await?;
     let running = context.tasks.child();
     running.spawn("metadata node", OnExit::Abort, async move {
@@ -73,6 +74,8 @@ struct MetadataRole {
     opener: MemberOpener,
     client: MetadataClient,
     readiness: Readiness,
+    /// The message for the operator while the names in the node's row and in its certificate differ.
+    wrong_name: Arc<Mutex<Option<String>>>,
 }
 
 /// A node, and the tasks that end with it.
@@ -108,9 +111,11 @@ impl MetadataRole {
         let router = Router::new(self.trust.security.clone()).with(SERVICE_NAME, Arc::new(handler));
         context.tasks.spawn("metadata service", OnExit::Ignore, serve_grpc(context.clone(), listener, router));
         let in_need = ShardsInNeed::watch(&context, self.client.clone(), node.clone());
+        *self.wrong_name.lock() = None;
+        let wrong_name = Arc::clone(&self.wrong_name);
         self.readiness.wait_for(move || {
-            let status = node.status();
-            metadata_obstacle(&status).or_else(|| in_need.obstacle(&status))
+            let (status, wrong_name) = (node.status(), wrong_name.lock().clone());
+            wrong_name.or_else(|| metadata_obstacle(&status)).or_else(|| in_need.obstacle(&status))
         });
         Ok(ServedNode { member, tasks: context.tasks, healer })
     }
@@ -174,13 +179,32 @@ impl MetadataRole {
             return Ok(if is_needed { NodeState::Draining } else { NodeState::Removed });
         }
         let row = own.context("the node is not registered yet")?.row;
-        self.trust.check_name(&row.profile).inspect_err(|error| tracing::error!("{error}"))?;
+        self.check_name(&row.profile)?;
         let profile = register::profile(&self.trust.name(), self.config.advertise.to_string(), &["metadata"], "");
         if row.profile != profile {
             register::node(&self.client, identity.cluster, row.claim, profile, deadline).await?;
         }
         self.store_peers().await?;
         Ok(row.state)
+    }
+
+    /// Fails if the node is registered under another name than its certificate has. The other processes refuse such a
+    /// node, so it is not ready. The remedy is logged once.
+    fn check_name(&self, registered: &NodeProfile) -> Result<()> {
+        let checked = self.trust.check_name(registered);
+        let message = checked.as_ref().err().map(|error| {
+            format!(
+                "{error}. Start the node with the certificate of {}. If that name is a typing error in a restore, stop \
+                 all processes, repeat `cairn admin metadata restore` with `--name {} --replace`, and start them again",
+                registered.name,
+                self.trust.name()
+            )
+        });
+        let previous = std::mem::replace(&mut *self.wrong_name.lock(), message.clone());
+        if let (None, Some(message)) = (previous, message) {
+            tracing::error!("{message}");
+        }
+        checked
     }
 
     /// Stores the addresses of the other metadata nodes, which are first contacts at the next start.
