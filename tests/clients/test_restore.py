@@ -316,6 +316,19 @@ def test_a_restore_under_a_wrong_name_is_reported_and_can_be_repeated(own_cluste
     cluster.s3().head_bucket(Bucket=BUCKET)
 
 
+def test_a_server_without_any_metadata_points_to_the_restore(own_server):
+    own_server.disk_count = 1
+    server = own_server.start()
+    assert server.stop() == 0
+    lose_metadata(server.disks())
+    hint = "cairn admin metadata restore"
+    recover = run([cairn_binary(), "admin", "metadata", "recover", "--data", server.disks()[0]], check=False)
+    assert hint in recover.stderr.decode()
+    server.launch()
+    wait_until(lambda: hint in server.daemon.log_path.read_text(), "the log names the command", 30)
+    assert hint in server.admin.health("ready")[1]
+
+
 def test_bad_backups_are_refused_and_an_interrupted_restore_is_repeated(own_server):
     own_server.disk_count = 3
     server = own_server.start()

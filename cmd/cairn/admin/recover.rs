@@ -155,7 +155,10 @@ async fn members(context: &Context, data: &[PathBuf]) -> Result<Vec<Member>> {
         }
     }
     if members.is_empty() {
-        bail!("none of these directories contains a metadata member: name all directories of the server with --data");
+        bail!(
+            "none of these directories contains a metadata member: name all directories of the server with --data. \
+             If all members are lost for good, use a backup: `cairn admin metadata restore`"
+        );
     }
     Ok(members)
 }

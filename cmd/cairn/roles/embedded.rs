@@ -60,7 +60,8 @@ pub(crate) async fn start(process: Process, config: ServerConfig) -> Result<Stop
         let key = key_source.read(&context.entropy)?;
         let opener = MemberOpener::new(&context, config.members);
         let open = Box::pin(Members::open(opener, &data, &process.metadata));
-        let reason = "the server waits for a majority of its metadata members: its log names the missing directories\n";
+        let reason = "the server waits for a majority of its metadata members: its log names the missing \
+                      directories. If all members are lost for good, use a backup: `cairn admin metadata restore`\n";
         let (members, cluster) = AdminListener::refuse_during(&context, &listeners.admin, reason, open).await?;
         check_cluster_key(&cluster, &key)?;
         if data.iter().any(|one| one.cluster().is_none()) {

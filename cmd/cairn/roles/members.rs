@@ -197,7 +197,8 @@ impl Members {
                 tracing::error!(
                     "waiting for a majority of the metadata members. {troubles}Mount the missing disks: the server \
                      then starts by itself. Only if the members are lost for good, stop the server and run `cairn \
-                     admin metadata recover --data …`"
+                     admin metadata recover --data …`. If no member is left, use a backup: `cairn admin metadata \
+                     restore`"
                 );
             }
         }
