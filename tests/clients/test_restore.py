@@ -345,6 +345,7 @@ def test_bad_backups_are_refused_and_an_interrupted_restore_is_repeated(own_serv
         assert done.returncode == 1, done
         return done.stderr.decode()
 
+    assert b"no restore is under way" in server.admin.command("metadata", "finish-restore").stderr
     assert "another process" in refusal(backup)
     fill(server, "later")
     assert server.stop() == 0
@@ -379,7 +380,8 @@ def test_bad_backups_are_refused_and_an_interrupted_restore_is_repeated(own_serv
     assert server.s3().list_objects_v2(Bucket=BUCKET)["KeyCount"] == len(expected)
     assert "finish-restore" in server.admin.refusal("collect")
     assert sum(fragments_on(server).values()) == 2 * 33
-    server.admin.show("metadata", "finish-restore")
+    finished = server.admin.command("metadata", "finish-restore", "--json")
+    assert json.loads(finished.stdout)["lost"] == [] and b"the restore is finished" in finished.stderr
     collect_all(server)
     assert sum(fragments_on(server).values()) == 33
     assert_all_read(server, BUCKET, expected)

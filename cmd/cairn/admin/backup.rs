@@ -72,6 +72,12 @@ pub(crate) struct LostLine {
 #[derive(Serialize, Deserialize)]
 pub(crate) struct FinishRestore {}
 
+#[derive(Serialize, Deserialize)]
+pub(crate) struct FinishedRestore {
+    /// `false` if the cluster was never restored, or if its restore was already finished.
+    pub(crate) was_under_way: bool,
+}
+
 impl Operation for ReadBackup {
     const PATH: &'static str = "metadata/backup";
     type Answer = BackupBytes;
@@ -84,7 +90,7 @@ impl Operation for CheckRestore {
 
 impl Operation for FinishRestore {
     const PATH: &'static str = "metadata/finish-restore";
-    type Answer = Self;
+    type Answer = FinishedRestore;
 }
 
 pub(super) fn commands() -> [Command; 3] {
@@ -180,8 +186,11 @@ pub(super) fn finish(client: &SignedClient, output: OutputFormat, matches: &ArgM
         "{lost} objects are lost. If a disk or a storage node is missing, bring it back. Otherwise accept the loss \
          with --lose {lost}"
     );
-    client.call(&FinishRestore {})?;
-    eprintln!("the restore is finished: data that no object uses is deleted from now on");
+    if client.call(&FinishRestore {})?.was_under_way {
+        eprintln!("the restore is finished: data that no object uses is deleted from now on");
+    } else {
+        eprintln!("no restore is under way, so there is nothing to finish");
+    }
     Ok(())
 }
 

@@ -17,7 +17,9 @@ use cairn_runtime::Clock;
 use cairn_types::{ErrorKind, HasKind as _, Label, NodeId, ShardId};
 
 use crate::admin::Job;
-use crate::admin::backup::{BackupBytes, CheckRestore, FinishRestore, LostLine, ReadBackup, RestoreReport};
+use crate::admin::backup::{
+    BackupBytes, CheckRestore, FinishRestore, FinishedRestore, LostLine, ReadBackup, RestoreReport,
+};
 use crate::backup_file::BackupEncoder;
 
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(60);
@@ -103,10 +105,12 @@ impl BackupJobs {
         })
     }
 
-    async fn finish_restore(self: Arc<Self>, request: FinishRestore) -> Result<FinishRestore> {
+    async fn finish_restore(self: Arc<Self>, _: FinishRestore) -> Result<FinishedRestore> {
+        let cluster = self.client.cluster_row(self.clock.now() + ANSWER_WAIT_MAX).await?;
+        let was_under_way = cluster.is_some_and(|row| row.unfinished_restore().is_some());
         let finish = CommandBody::FinishRestore(Nothing::default());
         self.client.submit(Route::ROOT, finish, self.clock.now() + ANSWER_WAIT_MAX).await?;
-        Ok(request)
+        Ok(FinishedRestore { was_under_way })
     }
 }
 
