@@ -129,6 +129,9 @@ fn config_command(matches: &ArgMatches) -> Result<()> {
         print!("{}", config::print(role, &resolved));
         return Ok(());
     }
+    for warning in config::warnings() {
+        eprintln!("warning: {warning}");
+    }
     config::check(role, &resolved)?;
     println!("the configuration of {} is valid", role.name());
     Ok(())

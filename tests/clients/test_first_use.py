@@ -80,6 +80,17 @@ def test_the_error_for_an_unknown_key_suggests_the_nearest_one(tmp_path):
         assert misspelt in said and name in said.replace(misspelt, ""), said
 
 
+def test_a_misspelt_variable_gets_a_warning_in_config_check_and_at_the_start(tmp_path):
+    variables = {"CAIRN_ACESS_LOG": "stdout", "CAIRN_PORT": "tcp://10.0.0.1:9000"}
+    checked, said = config_command(tmp_path, minimal_configuration(tmp_path), "check", **variables)
+    assert checked.returncode == 0, said
+    # This gateway exits at once, because its certificate is missing.
+    command = [cairn_binary(), "gateway", "--metadata", "127.0.0.1:1", "--certificates", tmp_path]
+    started = run([*command, "--cluster-key-file", tmp_path / "key"], clean_environment(**variables), check=False)
+    for output in (said, (started.stdout + started.stderr).decode()):
+        assert "did you mean CAIRN_ACCESS_LOG?" in output and "CAIRN_PORT" not in output, output
+
+
 def test_all_unknown_keys_are_reported_at_once(tmp_path):
     text = minimal_configuration(tmp_path) + 'first_nonsense = 1\nsecond_nonsense = "x"\nthird_nonsense = [1]\n'
     done, said = config_command(tmp_path, text, "check")

@@ -431,6 +431,9 @@ wins over the environment, and the environment over the file. Secrets have no fl
 read the arguments of its processes. Put commas between the items of a list; in the file a list may also be an array.
 Sizes take the units B, KiB, MiB, GiB and TiB; durations take ms, s, min and h.
 
+An unknown key in the file is an error. An unknown `CAIRN_*` variable is ignored. If its name is close to that of a key,
+the process and `cairn config check` print a warning.
+
 The defaults of `connections-max` and of all keys that end in `-memory` are computed from `memory`: see
 [Sizing](operations.md#sizing). `cairn config print ROLE` shows the results.
 

@@ -15,6 +15,7 @@ mod print;
 mod resolve;
 mod typed;
 mod value;
+mod warnings;
 
 pub(crate) use budget::{MemoryBudget, Part};
 pub(crate) use key::Role;
@@ -26,3 +27,4 @@ pub(crate) use typed::{
     ServerConfig, StorageConfig, check, directories,
 };
 pub(crate) use value::duration;
+pub(crate) use warnings::warnings;

@@ -57,6 +57,9 @@ pub(crate) struct AlreadyLogged;
 /// Runs a role until a signal stops it. If the role fails, the reason is the last line of the log.
 pub(crate) fn run(role: config::Role, common: &Common, start: impl AsyncFnOnce(Process) -> Result<Stop>) -> Result<()> {
     telemetry::start(&common.log_level, common.log_json)?;
+    for warning in config::warnings() {
+        tracing::warn!("{warning}");
+    }
     raise_descriptor_limit();
     let runtime = ProductionRuntime::new(0).context("cannot start the process")?;
     let result = runtime.block_on(async { run_until_stopped(role, common, runtime.context(), start).await });

@@ -1,0 +1,87 @@
+//! Finds mistakes in the environment of a process that are worth a warning, but do not stop the start.
+
+use std::path::Path;
+
+use cairn_types::MIB;
+
+use super::budget::MEMORY_BYTES_MIN;
+use super::key::{Key, Role};
+use super::keys::keys_of;
+use super::memory;
+use super::nearest::distance;
+
+/// Most wrong letters in a variable that counts as a misspelt key. The limit is low because many `CAIRN_*` variables
+/// are correct without being keys: Kubernetes sets `CAIRN_METADATA_PORT`, and `cairn admin` reads
+/// `CAIRN_ADMIN_SECRET_KEY`.
+const WRONG_LETTERS_MAX: usize = 2;
+
+const PREFIX: &str = "CAIRN_";
+
+/// Returns the warnings that a role logs at its start, and that `cairn config check` prints.
+pub(crate) fn warnings() -> Vec<String> {
+    let variables = std::env::vars_os().filter_map(|(name, _)| misspelt_variable(name.to_str()?));
+    variables.chain(too_little_memory(memory::available_bytes(Path::new("/")))).collect()
+}
+
+/// Returns a warning if `name` is close to the variable of a key. The keys of all roles count, because several
+/// processes may share one environment.
+fn misspelt_variable(name: &str) -> Option<String> {
+    let upper_case = name.starts_with(PREFIX).then(|| name.to_uppercase())?;
+    let known = Role::ALL.into_iter().flat_map(keys_of).map(Key::variable);
+    let (wrong_letters, meant) = known.map(|known| (distance(&upper_case, &known), known)).min()?;
+    // A short key allows fewer wrong letters. Otherwise `CAIRN_HOME` would count as a misspelt `CAIRN_ZONE`.
+    let is_close = wrong_letters <= WRONG_LETTERS_MAX.min((meant.len() - PREFIX.len()) / 3);
+    (is_close && name != meant).then(|| format!("the variable {name} is unknown and ignored; did you mean {meant}?"))
+}
+
+fn too_little_memory(available_bytes: u64) -> Option<String> {
+    (available_bytes < MEMORY_BYTES_MIN).then(|| {
+        format!(
+            "this process may use only {}MiB of memory, but needs at least {}MiB. The system may kill it under load: \
+             raise the memory limit of its container or systemd unit",
+            available_bytes / MIB,
+            MEMORY_BYTES_MIN / MIB
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Command;
+
+    use super::{MIB, misspelt_variable, too_little_memory};
+
+    #[test]
+    fn a_misspelt_variable_gets_a_suggestion() {
+        for (name, meant) in [
+            ("CAIRN_ACESS_LOG", "CAIRN_ACCESS_LOG"),
+            ("CAIRN_ENCRYPT_AL", "CAIRN_ENCRYPT_ALL"),
+            ("CAIRN_LISTNE", "CAIRN_LISTEN"),
+            ("CAIRN_zone", "CAIRN_ZONE"),
+        ] {
+            assert!(misspelt_variable(name).unwrap().ends_with(&format!("did you mean {meant}?")));
+        }
+    }
+
+    #[test]
+    fn keys_and_the_variables_of_commands_and_of_kubernetes_get_no_warning() {
+        fn variables_of(command: &Command) -> Vec<String> {
+            let own = command.get_arguments().filter_map(|argument| Some(argument.get_env()?.to_str()?.to_owned()));
+            own.chain(command.get_subcommands().flat_map(variables_of)).collect()
+        }
+        let mut names = variables_of(&crate::cli::command());
+        for service in ["CAIRN", "CAIRN_METADATA", "CAIRN_ADMIN"] {
+            names.extend(["PORT", "SERVICE_HOST", "PORT_9000_TCP"].map(|suffix| format!("{service}_{suffix}")));
+        }
+        names.extend(["CAIRN_ACCESS_LOG", "CAIRN_ADMIN_SECRET_KEY", "CAIRN_HOME", "AIRN_DATA"].map(str::to_owned));
+        for name in names {
+            assert_eq!(misspelt_variable(&name), None);
+        }
+    }
+
+    #[test]
+    fn a_memory_limit_below_the_smallest_budget_gets_a_warning() {
+        assert!(too_little_memory(100 * MIB).unwrap().contains("only 100MiB of memory, but needs at least 256MiB"));
+        assert_eq!(too_little_memory(256 * MIB), None);
+    }
+}
