@@ -180,13 +180,32 @@ pub(crate) fn write_private(path: &Path, text: &str) -> Result<()> {
         let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or_else(|| Path::new("."));
         File::open(folder)?.sync_all()
     };
-    write().with_context(|| format!("cannot write {}", path.display()))
+    write().map_err(with_remedy).with_context(|| format!("cannot write {}", path.display()))
+}
+
+/// Adds the remedy to "Permission denied". The usual cause is a container's volume that belongs to another user.
+fn with_remedy(error: std::io::Error) -> anyhow::Error {
+    if error.kind() != std::io::ErrorKind::PermissionDenied {
+        return error.into();
+    }
+    let uid = rustix::process::geteuid().as_raw();
+    anyhow::anyhow!(
+        "{error}. This process runs as uid {uid}: give the directory to that user with `chown {uid} DIRECTORY`, or run \
+         the process as the directory's owner"
+    )
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{RootPair, RootPairSource, configured, read, write};
+    use super::{RootPair, RootPairSource, configured, read, with_remedy, write};
     use crate::config::Secret;
+
+    #[test]
+    fn only_a_denied_write_names_the_user_of_the_process() {
+        let chown = format!("chown {} ", rustix::process::geteuid().as_raw());
+        assert!(with_remedy(std::io::ErrorKind::PermissionDenied.into()).to_string().contains(&chown));
+        assert!(!with_remedy(std::io::ErrorKind::StorageFull.into()).to_string().contains(&chown));
+    }
 
     fn pair(access: Option<&str>, secret: Option<&str>) -> Result<bool, String> {
         let source = RootPairSource {

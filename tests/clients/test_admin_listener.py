@@ -92,6 +92,12 @@ def test_only_health_and_metrics_are_open(store):
     assert send(address_of(store.admin), forged).status == 403
 
 
+def test_an_unknown_health_check_gets_the_list_of_the_real_ones(store):
+    for path in ("/health", "/healthz", "/health/readyz"):
+        answer = send(address_of(store.admin), plain("GET", path, "admin"))
+        assert answer.status == 404 and b"/health/ready" in answer.body, path
+
+
 def test_only_a_valid_certificate_of_an_operator_replaces_the_signature(own_cluster, tmp_path):
     own_cluster.storage_count = own_cluster.gateway_count = 1
     cluster = own_cluster.start()

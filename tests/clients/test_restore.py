@@ -346,7 +346,7 @@ def test_bad_backups_are_refused_and_an_interrupted_restore_is_repeated(own_serv
         return done.stderr.decode()
 
     assert b"no restore is under way" in server.admin.command("metadata", "finish-restore").stderr
-    assert "another process" in refusal(backup)
+    assert "another process: stop the server first" in refusal(backup)
     fill(server, "later")
     assert server.stop() == 0
     other = Server(server.directory / "other", extra=["--cluster-key-file", key_file])

@@ -18,6 +18,7 @@ impl Operation for CollectNow {
 }
 
 pub(super) fn run(client: &SignedClient, output: OutputFormat) -> Result<()> {
+    eprintln!("collecting garbage: this may take a while");
     let lines = |counts: &Map<String, Value>| counts.iter().map(|(what, count)| format!("{what}: {count}\n")).collect();
     output.print(&client.call(&CollectNow {})?, lines)
 }

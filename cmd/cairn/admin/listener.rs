@@ -111,6 +111,10 @@ impl Routes {
                 self.authenticate(request).await?;
                 Ok(self.heal().await)
             }
+            path if path.starts_with("/health") => Ok(text(
+                StatusCode::NOT_FOUND,
+                "the health checks are /health/live, /health/serving, /health/ready and /health/cluster\n",
+            )),
             _ => self.administer(request).await,
         }
     }

@@ -9,9 +9,10 @@ use std::fs::File;
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use cairn_metadata::{BackupHeader, Restore, RestoredMember, read_identity};
 use cairn_runtime::Context;
+use cairn_runtime::production::OpenDiskError;
 use cairn_tls::{Identity, Role};
 use cairn_types::NodeId;
 use clap::{Arg, ArgAction, ArgMatches, Command};
@@ -77,6 +78,10 @@ pub(super) fn run(matches: &ArgMatches, data: &[PathBuf]) -> Result<()> {
         }
         std::fs::remove_dir_all(target.join(RESTORING))?;
         Ok(node)
+    });
+    let node = node.map_err(|error| match error.downcast_ref() {
+        Some(OpenDiskError::InUse { .. }) => anyhow!("{error:#}: stop {process} first"),
+        _ => error,
     })?;
     println!("metadata member {} has the metadata of cluster {} as of {}", node.0, header.cluster, header.taken);
     println!("keys and certificates that were revoked after that time work again: revoke them again");

@@ -39,7 +39,7 @@ pub(super) fn command() -> Command {
         .long("valid-for")
         .value_name("DURATION")
         .value_parser(|text: &str| config::duration(text, Duration::from_secs(1)))
-        .help("lifetime of new certificates, such as 720h [default: five years]");
+        .help("lifetime of new certificates, such as 365d [default: five years]");
     let host = Arg::new("host").long("host").value_name("HOST").action(ArgAction::Append);
     let serial = Arg::new("serial").long("serial").value_name("SERIAL").value_parser(str::parse::<Serial>);
     let again = Arg::new("again").long("again").action(ArgAction::SetTrue).conflicts_with_all(["name", "serial"]);

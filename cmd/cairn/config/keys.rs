@@ -429,7 +429,7 @@ This page is generated: `cairn config reference` prints it from the table in `cm
 Set a key with a flag (`--key`), an environment variable (`CAIRN_KEY`) or a line of the TOML file (`key = …`). The flag
 wins over the environment, and the environment over the file. Secrets have no flag, because every user of a machine can
 read the arguments of its processes. Put commas between the items of a list; in the file a list may also be an array.
-Sizes take the units B, KiB, MiB, GiB and TiB; durations take ms, s, min and h.
+Sizes take the units B, KiB, MiB, GiB and TiB; durations take ms, s, min, h and d (days).
 
 An unknown key in the file is an error. An unknown `CAIRN_*` variable is ignored. If its name is close to that of a key,
 the process and `cairn config check` print a warning.

@@ -6,6 +6,9 @@ use std::time::Duration;
 use cairn_types::{Address, GIB, KIB, MIB};
 use ipnet::IpNet;
 
+/// The units of sizes with their bytes, the largest first.
+const SIZE_UNITS: [(&str, u64); 5] = [("TiB", GIB * 1_024), ("GiB", GIB), ("MiB", MIB), ("KiB", KIB), ("B", 1)];
+
 pub(crate) fn address(text: &str) -> Result<SocketAddr, String> {
     text.parse().map_err(|_| format!("{text:?} is not an address with a port, such as 127.0.0.1:9000"))
 }
@@ -23,22 +26,29 @@ pub(crate) fn network(text: &str) -> Result<IpNet, String> {
 
 /// Parses a size such as `64MiB`, and returns bytes.
 pub(crate) fn size(text: &str, least: u64, most: u64) -> Result<u64, String> {
-    let units = [("TiB", GIB * 1_024), ("GiB", GIB), ("MiB", MIB), ("KiB", KIB), ("B", 1), ("", 1)];
-    let (number, unit) =
-        units.iter().find_map(|(name, unit)| Some((text.strip_suffix(name)?, *unit))).expect("the last unit is empty");
+    let with_unit = SIZE_UNITS.iter().find_map(|(name, unit)| Some((text.strip_suffix(name)?, *unit)));
+    let (number, unit) = with_unit.unwrap_or((text, 1));
     let number: u64 = number.trim().parse().map_err(|_| format!("{text:?} is not a size, such as 64MiB"))?;
     let bytes = number.checked_mul(unit).ok_or_else(|| format!("{text:?} is too large"))?;
-    if (least..=most).contains(&bytes) {
-        Ok(bytes)
+    if bytes < least {
+        Err(format!("{text} is too small: it must be at least {}", size_text(least)))
+    } else if bytes > most {
+        Err(format!("{text} is too large: it must be at most {}", size_text(most)))
     } else {
-        Err(format!("{text} is not between {least} and {most} bytes"))
+        Ok(bytes)
     }
+}
+
+/// Writes a size in the largest unit that divides it, such as `256MiB`.
+fn size_text(bytes: u64) -> String {
+    let (name, unit) = SIZE_UNITS.iter().find(|(_, unit)| bytes.is_multiple_of(*unit)).expect("the last unit is 1");
+    format!("{}{name}", bytes / unit)
 }
 
 /// Parses a duration such as `15s`.
 pub(crate) fn duration(text: &str, least: Duration) -> Result<Duration, String> {
-    let units = [("ms", 1), ("min", 60_000), ("h", 3_600_000), ("s", 1_000)];
-    let wrong = || format!("{text:?} is not a duration, such as 15s");
+    let units = [("ms", 1), ("min", 60_000), ("h", 3_600_000), ("d", 86_400_000), ("s", 1_000)];
+    let wrong = || format!("{text:?} is not a duration, such as 15s: the units are ms, s, min, h and d");
     let (number, unit) =
         units.iter().find_map(|(name, unit)| Some((text.strip_suffix(name)?, *unit))).ok_or_else(wrong)?;
     let number: u64 = number.trim().parse().map_err(|_| wrong())?;
@@ -84,12 +94,19 @@ mod tests {
     use super::{duration, size};
 
     #[test]
+    fn the_error_for_a_size_names_the_bound_with_a_unit() {
+        assert_eq!(size("100MiB", 256 << 20, u64::MAX).unwrap_err(), "100MiB is too small: it must be at least 256MiB");
+        assert_eq!(size("1MiB", 0, 64 << 10).unwrap_err(), "1MiB is too large: it must be at most 64KiB");
+    }
+
+    #[test]
     fn sizes_and_durations_take_units_and_refuse_nonsense() {
         assert_eq!(size("64MiB", 0, u64::MAX), Ok(64 << 20));
         assert_eq!(size("17", 0, u64::MAX), Ok(17));
         assert!(size("64MB", 0, u64::MAX).is_err());
         assert!(size("99999999999TiB", 0, u64::MAX).is_err());
         assert_eq!(duration("2min", Duration::ZERO), Ok(Duration::from_secs(120)));
+        assert_eq!(duration("365d", Duration::ZERO), duration("8760h", Duration::ZERO));
         assert!(duration("2", Duration::ZERO).is_err());
         assert!(duration("1ms", Duration::from_secs(1)).is_err());
     }

@@ -213,7 +213,7 @@ async fn admin(aliases: &Aliases, words: &[String]) -> Result<()> {
     let ["info", alias] = words[..] else {
         bail!(
             "only `mc admin info ALIAS` works. For users, keys and policies, run `cairn admin` in the server's \
-             container: docs/s3-compatibility.md names the commands"
+             container: see \"Coming from MinIO\" in docs/operations.md"
         );
     };
     // Without this user agent, Cairn reads the path as an object in the bucket `minio`.
