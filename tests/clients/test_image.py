@@ -80,6 +80,36 @@ def test_the_commands_of_the_manual_start_a_server_whose_data_outlives_the_conta
     podman("rm", "--force", "cairn")
 
 
+def test_the_commands_of_the_manual_restore_a_container_and_read_its_metrics(podman, tmp_path):
+    port, admin_port = free_port(), free_port()
+    (tmp_path / "cairn-amd64.tar").symlink_to(archive(CAIRN))
+    replace = {
+        "cairn:/data": "restored:/data",
+        "9000:9000": f"127.0.0.1:{port}:9000",
+        "9002:9002": f"127.0.0.1:{admin_port}:9002",
+        "localhost:9002/metrics": f"localhost:{admin_port}/metrics",
+    }
+    shell = {"environment": podman.environment(), "cwd": tmp_path, "replace": replace}
+    try:
+        manual.run(SECTION, "podman run", **shell)
+        server = Container(port).wait()
+        pair = (tmp_path / "cairn.env").read_text().split()
+        server.access_key, server.secret_key = (line.split("=")[1] for line in pair)
+        server.store()
+        manual.run("Backup and restore in a container", "metadata backup", **shell)
+        server.s3().create_bucket(Bucket="later")
+        manual.run("Backup and restore in a container", "metadata restore", **shell)
+        assert server.wait().read() == BODY
+        assert [bucket["Name"] for bucket in server.s3().list_buckets()["Buckets"]] == ["photos"]
+
+        manual.run("Metrics from a container", "openssl", **shell)
+        server.wait()
+        assert "cairn_limit_used" in manual.run("Metrics from a container", "curl", **shell)
+        podman("exec", "cairn", "cairn", "admin", "metadata", "finish-restore")
+    finally:
+        podman("rm", "--force", "--time=0", "cairn", check=False)
+
+
 def test_an_unknown_user_needs_to_write_only_to_the_volume(podman):
     port = free_port()
     options = ["--user=1000680000:0", "--passwd=false", "--read-only", "--read-only-tmpfs=false", "--cap-drop=all"]
