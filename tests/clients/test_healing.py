@@ -225,6 +225,8 @@ def test_a_wiped_metadata_node_is_replaced_under_load(own_cluster):
             return all(len(lag) == 3 and lag.get(new) is not None and lag[new] < 100 for lag in lags)
 
         wait_until(is_complete, "the new node is up to date in every shard", 120)
+        # A member that has caught up is still a learner for a moment. The manual tells operators to wait for this, too.
+        wait_until(lambda: cluster.admin.heal_status()["fewest_voters"] == 3, "the new node votes in every shard", 60)
         cluster.kill_processes([other])
         assert seconds_until_all_take_writes(s3, spread) <= LEADERLESS_SECONDS
     assert_all_read(cluster, bucket, load.acknowledged)
