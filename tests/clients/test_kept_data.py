@@ -10,6 +10,9 @@ from harness.waiting import wait_until
 pytestmark = pytest.mark.faults
 
 FORMATS = sorted(int(folder.name.removeprefix("format-")) for folder in FOLDER.iterdir())
+# The archived processes were killed. Their sessions name the old release, and prevent the end of an upgrade until they
+# expire, about 30 seconds after the start.
+OLD_SESSIONS_SECONDS = 90
 
 
 def assert_everything_works(s3, expected):
@@ -34,7 +37,7 @@ def test_the_server_of_every_earlier_release_is_read_back_whole(own_server, numb
     with running(release):
         own_server.start()
     newest = FORMATS[-1] + (release is STAND_IN)
-    wait_until(lambda: format_of(own_server.disks()[0]) == newest, f"the server has format {newest}", 30)
+    wait_until(lambda: format_of(own_server.disks()[0]) == newest, f"the server has format {newest}", OLD_SESSIONS_SECONDS)
     assert_everything_works(own_server.s3(), expected)
 
 
@@ -44,6 +47,11 @@ def test_the_cluster_of_the_previous_release_is_read_back_whole(own_cluster):
         expected = restore(own_cluster, FOLDER / f"format-{number}")
         own_cluster.start()
     assert describe(own_cluster.s3()) == expected
+
+    def old_processes():
+        return [process for process in upgrade_status(own_cluster)["processes"] if process["format"] <= number]
+
+    wait_until(lambda: not old_processes(), "the old gateway's session has expired", OLD_SESSIONS_SECONDS)
     upgrade_command(own_cluster, "finish")
     assert upgrade_status(own_cluster)["format"] == number + 1
     assert_everything_works(own_cluster.s3(), expected)
