@@ -94,7 +94,7 @@ def test_one_server_installs_with_kustomize_and_keeps_its_objects(lab, tmp_path)
     unmounted = disk.rename(disk.with_name("unmounted"))
     disk.mkdir()
     lab.kubectl("delete", "pod", "cairn-server-0")
-    lab.wait(lambda: any("disk1/data" in event["message"] for event in lab.items("events")), "the pod lacks its disk")
+    lab.wait(lambda: "disk1/data" in str([event.get("message") for event in lab.items("events")]), "a mount fails")
     unmounted.rename(disk)  # fails if the pod has written into the empty mount point
     lab.wait(lambda: ready_names(server.pods("server").values()) and http_status(server.endpoint), "a new pod serves")
     assert_all_read(server, "kept", stored)
