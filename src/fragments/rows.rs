@@ -149,8 +149,9 @@ record! {
 }
 
 /// Hashes a blob id for the sum in `GroupRow::set`. The fragment index is left out, so that disks of one group can
-/// compare their digests. A blob counts once for each of its fragments on the disk. So the digest differs from those of
-/// the other disks while the disk still holds old copies of another place in the group.
+/// compare their digests. A blob counts once for each of its fragments on the disk. If this disk still holds fragments
+/// from a place that it used to have in the group, those blobs count twice. Its sum then differs from the other disks'
+/// sums until the old fragments are swept.
 pub(crate) fn set_member(blob: BlobId) -> u128 {
     Digest128::of(0x6361_6972_6e20_7365, &blob.to_be_bytes()).0
 }

@@ -72,7 +72,8 @@ fn restricts_callers(statement: &Statement) -> bool {
     statement.conditions.iter().any(|condition| CALLER_KEYS.contains(&condition.key.name()) && is_fixed(condition))
 }
 
-/// Returns whether a request must have one of certain fixed values to meet the condition. Returns `false` if a request
+/// Returns whether the condition accepts only specific values: no wildcards, no negation and no very broad network.
+/// Returns `false` if a request
 /// without the condition key also meets the condition, because that restricts nobody.
 fn is_fixed(condition: &Condition) -> bool {
     let Test::Compare { operator, comparison } = &condition.test else { return false };

@@ -83,7 +83,7 @@ async fn whole_round(round: &Round) -> CollectionReport {
 }
 
 impl Core {
-    /// Calls `of` with this process's in-memory progress for `shard`.
+    /// Runs a function on this collector's in-memory progress for `shard`.
     pub(crate) fn progress<T>(&self, shard: ShardId, of: impl FnOnce(&mut Progress) -> T) -> T {
         of(self.progress.lock().entry(shard).or_default())
     }

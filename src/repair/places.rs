@@ -130,7 +130,8 @@ impl Places {
         self.map.read().disk(disk).is_some_and(|disk| disk.node == node)
     }
 
-    /// Returns the places whose fragments the disk must keep: it is their present disk, or a former one.
+    /// Returns the places that are assigned to `disk`, and those that have moved away from it but are not whole yet.
+    /// The disk must keep their fragments.
     pub(crate) fn places_on(&self, disk: DiskId) -> BTreeSet<(GroupId, FragmentIndex)> {
         let map = self.map.read();
         let mut places = BTreeSet::new();

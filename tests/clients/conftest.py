@@ -23,7 +23,7 @@ DEVICE_BYTES = 1536 * 1024 * 1024
 
 def pytest_addoption(parser):
     parser.addoption("--seed", type=int, default=None, help="seed of everything random in the suites")
-    parser.addoption("--full-form", action="store_true", help="run the long form of the tests of restarts under load")
+    parser.addoption("--full-form", action="store_true", help="run the long form of the tests that have one")
 
 
 def pytest_configure(config):
@@ -63,7 +63,8 @@ def pytest_report_header(config):
 
 
 def pytest_terminal_summary(terminalreporter):
-    """Shows the lines with `COUNTS_PREFIX` that passed tests have printed. pytest hides their other output."""
+    """Shows the printed lines that start with `COUNTS_PREFIX`. pytest hides the output of successful tests. pytest
+    hides their other output."""
     for report in terminalreporter.getreports("passed"):
         for line in report.capstdout.splitlines():
             if line.startswith(COUNTS_PREFIX):

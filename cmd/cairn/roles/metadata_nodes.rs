@@ -21,7 +21,7 @@ use crate::admin::Job;
 /// How long to wait for the answer of a new node.
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(5);
 
-/// Timeout for replacing the shard members of a removed node. It is long because each new member must copy all rows.
+/// Timeout for adding or removing a metadata node. It is long because each new member must copy all rows.
 const MOVE_WAIT_MAX: Duration = Duration::from_secs(3_000);
 
 #[derive(Deserialize)]
@@ -39,7 +39,8 @@ pub(super) fn jobs_of_gateway(context: &Context, client: &MetadataClient, trust:
     BTreeMap::from([("metadata/add", add), ("metadata/remove", remove)])
 }
 
-/// Returns the jobs of `cairn server`, which adds members by itself.
+/// Returns the jobs for `cairn server`. They refuse `metadata/add`, because a server creates metadata members on its
+/// own disks automatically.
 pub(super) fn jobs_of_server(context: &Context, client: &MetadataClient) -> BTreeMap<&'static str, Job> {
     let refuse: Job = Arc::new(|_| {
         Box::pin(async { bail!("`cairn server` keeps the metadata on its own disks: use `cairn admin disk add`") })
@@ -114,7 +115,8 @@ pub(crate) async fn add(context: &Context, client: &MetadataClient, trust: &Trus
     Ok(node)
 }
 
-/// Registers an empty node under a new id. An earlier node at this address may have voted, so its id is never reused.
+/// Registers an empty node under a new id. The node never inherits the id of an earlier node at this address: that node
+/// may have voted, and this one could then vote again in the same term.
 async fn register_new(
     context: &Context,
     client: &MetadataClient,

@@ -1,7 +1,7 @@
 //! Compares the bytes of every kind of row with the file `tests/golden/rows`.
 //!
-//! Rows that were ever stored must stay readable, so existing lines of that file never change. `CAIRN_REWRITE_GOLDEN=1`
-//! writes the file again, to add a new kind of row or a new field.
+//! Rows that were ever stored must stay readable, so existing lines of that file never change. To cover a new kind of
+//! row or a new field, add an example and run with `CAIRN_REWRITE_GOLDEN=1`. The diff must only add lines.
 #![allow(clippy::disallowed_methods, reason = "reads files of the repository; nothing is simulated here")]
 #![allow(clippy::wildcard_imports, reason = "every kind of row and key is named here")]
 
@@ -503,8 +503,8 @@ fn every_kind_of_row_encodes_to_its_golden_bytes() {
     formats(&mut golden);
     let lines = golden.0.iter().map(|(name, key, value)| format!("{name}\n  {}\n  {}\n", hex(key), hex(value)));
     let made: String = lines.collect();
-    // The path is relative to the package, where cargo runs tests. An absolute path from compile time could belong to
-    // another checkout.
+    // The path is relative to the package, where cargo runs tests. Do not use `CARGO_MANIFEST_DIR`: a cached test
+    // binary may have been compiled in another checkout.
     let path = Path::new("tests/golden/rows");
     if std::env::var_os("CAIRN_REWRITE_GOLDEN").is_some() {
         std::fs::write(path, &made).expect("the file is writable");

@@ -80,7 +80,7 @@ fn last_and_inner_segments_cannot_replace_each_other() {
 }
 
 #[test]
-fn a_body_decrypts_only_with_its_own_key_id_and_salt() {
+fn decryption_needs_the_same_key_and_encryption_id_and_salt() {
     let own = key(3, Layers::One);
     let stored = seal(&own, SALT, &body(100), 100).concat();
     assert!(open(&own, SALT, &stored, 100).is_ok());

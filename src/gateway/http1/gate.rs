@@ -133,8 +133,8 @@ impl<S> Gate<S> {
         self.passed.extend_from_slice(if bad.is_head { SUBSTITUTE_HEAD } else { SUBSTITUTE_GET });
     }
 
-    /// Records that `bytes` bytes arrived, and restarts the read timeout if that is enough progress. `is_first` matters
-    /// only while a head is incomplete: it says whether these were the first bytes of that head.
+    /// Records that `bytes` bytes arrived, and restarts the read timeout if that is enough progress. `is_first` is true
+    /// if these bytes begin a new head. Later pieces of an incomplete head do not restart the timeout.
     fn progress(&mut self, bytes: usize, is_first: bool) {
         self.since_progress += bytes as u64;
         let is_enough = match self.phase {

@@ -63,8 +63,8 @@ pub(super) struct Context<'a> {
     /// The namespace of the bucket that the decision is about.
     pub(super) namespace: &'a str,
     pub(super) version: Option<VersionId>,
-    /// The value for the condition key `s3:prefix`, if the right to list is checked for a request that is not a
-    /// listing.
+    /// Overrides the condition key `s3:prefix`. For example, a GET of a missing object checks whether the caller may
+    /// list that key, and passes the key as the prefix.
     pub(super) prefix: Option<&'a str>,
     /// The present tags of the object, if it was read.
     pub(super) object_tags: &'a [(String, String)],

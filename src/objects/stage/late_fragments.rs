@@ -1,4 +1,4 @@
-//! Fragments that become durable after their blob was staged without them.
+//! Handles fragments whose writes finish after the upload has stopped waiting for them.
 //!
 //! A blob may be published as soon as enough fragments are durable (the write floor). Its row then lists the other
 //! fragments as missing. When one of them becomes durable after all, this module removes it from that list. This is
@@ -43,8 +43,8 @@ impl LateFragments {
         }
     }
 
-    /// Clears the "missing" marks of the `durable` fragments in the catalog, once the body is published. The wait for
-    /// the publish may be long, but the body's buffers have been released by then.
+    /// Clears the "missing" marks of the `durable` fragments in the catalog, once the body is published. Unlike
+    /// `gather`, this may wait long, because it holds none of the body's buffers.
     pub(super) async fn note(&self, durable: Vec<FragmentIndex>, mut publish_signal: watch::Receiver<bool>) {
         // The wait fails if the upload was abandoned.
         if durable.is_empty() || publish_signal.wait_for(|published| *published).await.is_err() {

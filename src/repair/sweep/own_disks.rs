@@ -2,7 +2,7 @@
 //!
 //! Each disk is swept completely soon after the start, and then once in each sweep interval. In between, a disk may
 //! leave a placement group, because another disk has taken over its fragments. Then only the fragments of that group
-//! are swept. Otherwise the old copies would take up space until the next complete sweep.
+//! are swept. This extra sweep frees the space of the old copies long before the next complete sweep.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +22,7 @@ pub(crate) struct OwnDisks {
 struct Schedule {
     /// Time of the next complete sweep.
     due: Instant,
-    /// Places that the disk had at the last turn.
+    /// The disk's places at the previous call of `sweep`.
     places: BTreeSet<(GroupId, FragmentIndex)>,
 }
 
@@ -62,8 +62,8 @@ impl Schedule {
             }
         }
         // If the disk was down and listed nothing, keep its sweep due, so that it is swept as soon as it returns. A
-        // fenced disk does list its fragments, but cannot delete them. It waits for the normal interval, because trying
-        // again at once would only load the shards.
+        // disk that is fenced, but not marked so in the map, also counts as down. It lists its fragments but cannot
+        // delete them, so it waits for the normal interval: trying again at once would only load the shards.
         if disks.down().contains(&disk) && collected.fragments_swept == 0 {
             self.due = clock.now();
         }

@@ -18,8 +18,9 @@ const EXTRACT: &str = "snowball-auto-extract";
 
 /// Returns whether a name of user metadata (without `x-amz-meta-`) controls the unpacking.
 ///
-/// Such metadata must never be stored or copied. Tools copy an object together with its metadata, so a planted archive
-/// would be unpacked with the rights of the person who copies it.
+/// Such metadata must never be stored or copied. Otherwise an attacker could store an archive with this metadata. A
+/// tool that copies the object would send the metadata again, and the archive would be unpacked with the rights of that
+/// tool's user.
 pub fn controls_unpacking(name: &str) -> bool {
     name == EXTRACT || name.starts_with("minio-snowball-")
 }

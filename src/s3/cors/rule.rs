@@ -60,6 +60,7 @@ impl CorsConfiguration {
     pub fn preflight(&self, asked: &Preflight) -> Result<CorsHeaders, S3Error> {
         let answer = self.rules.iter().find_map(|rule| rule.answer(&asked.origin, asked.method, &asked.headers));
         answer.ok_or_else(|| {
+            // The wording is that of AWS, which clients may show or compare.
             let message = "CORSResponse: This CORS request is not allowed. This is usually because the evalution of \
                            Origin, request method / Access-Control-Request-Method or Access-Control-Request-Headers are \
                            not whitelisted by the resource's CORS spec.";

@@ -14,6 +14,7 @@ impl TagSet {
     /// `InvalidArgument` for text that cannot be decoded; the errors of [`TagSet::new`].
     pub fn parse_header(text: &str) -> Result<Self, S3Error> {
         let bad = || {
+            // The wording is that of AWS, which clients may show or compare.
             let message = "The header 'x-amz-tagging' shall be encoded as UTF-8 then URLEncoded URL query parameters \
                            without tag name duplicates.";
             S3Error::invalid_argument(NAME, text, message)

@@ -1,5 +1,5 @@
 //! A RocksDB snapshot for consistent reads. It keeps its database open.
-#![allow(unsafe_code, reason = "the engine's snapshot borrows the engine; the one place that ties both together")]
+#![allow(unsafe_code, reason = "`View` holds both a database and a snapshot that borrows it")]
 
 use std::io;
 use std::ops::Range;
