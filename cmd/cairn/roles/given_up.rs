@@ -72,9 +72,11 @@ async fn store_always(given_up: &GivenUp, credentials: &Credentials, disks: &Loc
                 continue;
             }
             let write = move |path: &Path| {
-                directories::keep_given_up(path, members.listed)
-                    .and(directories::keep_given_up_below(path, members.below))
-                    .and(directories::keep_revocations(path, &revoked))
+                // Each file is written even if another one fails.
+                let listed = directories::keep_given_up(path, members.listed);
+                let below = directories::keep_given_up_below(path, members.below);
+                let revocations = directories::keep_revocations(path, &revoked);
+                listed.and(below).and(revocations)
             };
             // After the timeout, a slow write still goes on in its thread. It counts as failed, and is repeated later.
             let written = clock.within(STORE_INTERVAL, in_directory(&directory.path, write)).await;

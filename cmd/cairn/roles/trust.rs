@@ -102,7 +102,7 @@ impl Trust {
         let trust = self.clone();
         self.context.tasks.spawn("follow the roster", OnExit::Report, async move {
             let work = select3(
-                trust.read_roster_always(&client),
+                Box::pin(trust.read_roster_always(&client)),
                 trust.store_refusals_always(data.as_deref()),
                 trust.warn_of_expiry(),
             );
