@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cairn_types::{DiskId, FragmentIndex, GroupId};
+use cairn_types::{DiskId, Epoch, FragmentIndex, GroupId};
 
 use crate::cluster_map::{ClusterMap, FailureDomain, Filling, PlacementGroup};
 
@@ -58,7 +58,13 @@ impl ClusterMap {
     ///
     /// The map then no longer shows that fragments may be lost, so the caller must record the missing fragments of each
     /// blob. The places are still filled as usual.
+    ///
+    /// Does nothing in a cluster that was never restored. There, the map knows where all fragments are, and admitting
+    /// a removed disk again may still save the group's other blobs.
     pub fn mend_broken_group(&mut self, id: GroupId) {
+        if self.restored_epoch == Epoch::default() {
+            return;
+        }
         let Some(mut group) = self.group(id).filter(|group| self.is_broken(group)).cloned() else { return };
         for filling in &mut group.filling {
             filling.former.retain(|disk| !self.is_gone(*disk));
