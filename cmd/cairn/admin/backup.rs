@@ -66,6 +66,9 @@ pub(crate) struct LostLine {
     pub(crate) key: String,
     pub(crate) version: Option<String>,
     pub(crate) upload: Option<String>,
+    /// Set only for a renamed object whose present key is unknown, so that each such object counts for `--lose`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) run: Option<String>,
 }
 
 /// Finishes a restore. Between the restore and this request, the cluster deletes no fragments.

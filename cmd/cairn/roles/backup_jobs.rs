@@ -138,5 +138,6 @@ fn line(lost: LostObject) -> LostLine {
         key: lost.key.as_str().to_owned(),
         version: lost.version.map(|id| id.to_string()),
         upload: lost.upload.map(|id| id.to_string()),
+        run: lost.run.map(|run| run.0.to_string()),
     }
 }

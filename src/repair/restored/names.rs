@@ -16,7 +16,7 @@ use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::Holder;
 use cairn_metadata::{MetadataError, Route};
 use cairn_runtime::Instant;
-use cairn_types::{BlobId, BucketId, ConfigVersion, Label, ObjectKey, ShardId, UploadId, VersionId};
+use cairn_types::{BlobId, BucketId, ConfigVersion, Label, ObjectKey, RunId, ShardId, UploadId, VersionId};
 
 use super::RunBlob;
 use crate::error::{CollectError, ShardStep};
@@ -38,6 +38,8 @@ pub struct LostObject {
     pub version: Option<VersionId>,
     /// Set instead of `version` if the blob belongs to a part of an open upload.
     pub upload: Option<UploadId>,
+    /// Set only for a renamed object whose present key is unknown. It tells apart objects with the same earlier key.
+    pub run: Option<RunId>,
 }
 
 /// Returns the objects that use these blobs. Objects that were deleted meanwhile are left out.
@@ -94,7 +96,8 @@ impl BucketSearch<'_> {
         while !self.runs.is_empty() {
             if only.is_none() && self.is_time_up() {
                 let labels = std::mem::take(&mut self.runs).into_iter();
-                self.lost.extend(labels.map(|label| LostObject { key: label.key, ..LostObject::default() }));
+                let renamed = |Label { key, run, .. }| LostObject { key, run: Some(run), ..LostObject::default() };
+                self.lost.extend(labels.map(renamed));
                 break;
             }
             let query = Query::ListVersions(ListVersions { list: list.clone(), ..ListVersions::default() });

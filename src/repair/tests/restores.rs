@@ -6,7 +6,7 @@ use cairn_catalog::rows::{BlobPlace, DiskState, GarbageId};
 use cairn_metadata::{EndangeredBlobs, MetadataError, Route};
 use cairn_placement::ClusterMap;
 use cairn_storage::FragmentService;
-use cairn_types::{ClusterId, DiskId, Label};
+use cairn_types::{ClusterId, DiskId, Epoch, Label};
 
 use super::faulty::Behavior;
 use super::healing::{MINUTE, node_of};
@@ -53,7 +53,7 @@ impl Cluster {
             let register = CommandBody::RegisterDisk(Box::new(disk));
             self.client.submit(Route::ROOT, register, self.deadline(10)).await.unwrap();
         }
-        self.edit_map(|map| map.groups[0].disks = OLD_DISKS.to_vec()).await;
+        self.edit_map(|map| (map.groups[0].disks, map.restored_epoch) = (OLD_DISKS.to_vec(), map.epoch)).await;
     }
 
     async fn remove_old_disks(&self) {
@@ -144,6 +144,21 @@ fn a_group_whose_disks_were_all_replaced_heals_if_they_are_removed_before_the_ch
 }
 
 #[test]
+fn the_check_keeps_the_removed_disks_of_a_broken_group_in_a_cluster_that_was_never_restored() {
+    on_cluster(68, |cluster| async move {
+        cluster.put("kept", 3).await;
+        cluster.go_back_to_old_disks().await;
+        cluster.edit_map(|map| map.restored_epoch = Epoch::default()).await;
+        cluster.check_restore(60 * MINUTE).await;
+        cluster.remove_old_disks().await;
+        cluster.sleep(MINUTE).await;
+        cluster.check_restore(60 * MINUTE).await;
+        let former: Vec<_> = cluster.group().await.filling.into_iter().flat_map(|filling| filling.former).collect();
+        assert!(OLD_DISKS.iter().all(|disk| former.contains(disk)), "{former:?}");
+    });
+}
+
+#[test]
 fn the_check_skips_the_parts_of_an_upload_that_was_deleted_a_moment_ago() {
     on_cluster(65, |cluster| async move {
         abort_an_upload(&cluster, "deleted").await;
@@ -164,6 +179,19 @@ fn a_renamed_object_is_reported_under_its_earlier_key_if_the_search_has_no_time_
             let lost: Vec<_> = lost.into_iter().map(|lost| (lost.key, lost.version.is_some())).collect();
             assert_eq!(lost, [(key(name), has_version)]);
         }
+    });
+}
+
+#[test]
+fn objects_that_were_renamed_from_the_same_key_can_be_told_apart() {
+    on_cluster(69, |cluster| async move {
+        for name in ["first", "second"] {
+            cluster.put("temporary", 1).await;
+            rename(&cluster, "temporary", name).await;
+        }
+        cluster.lose_all_fragments().await;
+        let lost = cluster.check_restore(MINUTE).await.lost;
+        assert!(matches!(&lost[..], [one, other] if one.run != other.run), "{lost:?}");
     });
 }
 
