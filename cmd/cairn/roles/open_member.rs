@@ -74,9 +74,11 @@ impl MemberOpener {
             anyhow::ensure!(
                 directories::has_metadata(path)? || !path.join(directories::RESTORING).exists(),
                 "a restore into {} was interrupted: run `cairn admin metadata restore` again. If the cluster needs no \
-                 restore any more, delete the folder {} instead",
+                 restore any more, delete the folders `{}` and `{}` in that directory instead",
                 path.display(),
-                path.join(directories::RESTORING).display()
+                // The restore may already have moved the backup's rows into place. A new member must not start on them.
+                directories::ROWS,
+                directories::RESTORING
             );
             let disk = directories::open(path, directories::METADATA)?;
             let rows = directories::engine(path, directories::ROWS);
