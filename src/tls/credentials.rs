@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use cairn_runtime::net::BoxStream;
@@ -41,6 +41,7 @@ struct Shared {
     files: Followed<Loaded>,
     peers: RwLock<KnownPeers>,
     reported_revocations: RwLock<BTreeSet<Serial>>,
+    has_fresh_roster: AtomicBool,
     /// Counts the events after which a server may no longer be trusted: revocations, removals and expiries.
     refusal_changes: AtomicU64,
     /// The earliest expiry among the certificates of connected servers, in seconds since 1970.
@@ -83,6 +84,7 @@ impl Credentials {
             files,
             peers: RwLock::default(),
             reported_revocations: RwLock::default(),
+            has_fresh_roster: AtomicBool::new(false),
             refusal_changes: AtomicU64::new(0),
             next_server_expiry: AtomicU64::new(u64::MAX),
         })))
@@ -155,6 +157,16 @@ impl Credentials {
             peers.refusals.revoked.append(&mut known.refusals.revoked);
             *known = peers;
         });
+    }
+
+    /// Notes whether the latest periodic read of the roster has succeeded. Call [`Self::learn`] first.
+    pub fn set_has_fresh_roster(&self, is_fresh: bool) {
+        self.0.has_fresh_roster.store(is_fresh, Ordering::Release);
+    }
+
+    /// Returns whether [`Self::refusals`] includes all that the root shard refused a few seconds ago.
+    pub fn has_fresh_roster(&self) -> bool {
+        self.0.has_fresh_roster.load(Ordering::Acquire)
     }
 
     /// Adds revoked certificates and removed names from a source that may be out of date, such as a file or a single

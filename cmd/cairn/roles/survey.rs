@@ -125,13 +125,15 @@ fn credible(mut answers: Vec<Answer>, reported: BTreeSet<Serial>) -> BTreeMap<Ad
 
 /// Returns the certificates of the nodes that most answering nodes, and at least two, accept as members.
 ///
-/// A node has a say only if it has caught up with a leader, because it may have missed a revocation otherwise. A node
-/// that was given up has no say either, because the survivor of a recovery must prevail over the old majority.
+/// A node has a say only if it has caught up with a leader and has just read the roster, because it may have missed a
+/// revocation otherwise. The first condition alone is too weak: a node that is cut off does not know that it is behind.
+/// A node that was given up has no say either, because the survivor of a recovery must prevail over the old majority.
 fn confirmed_members(answers: &[Answer]) -> Vec<CertificateFacts> {
     let working = || answers.iter().map(|answer| &answer.status).filter(|status| status.quarantine.is_empty());
     let is_given_up = |node| working().any(|other| node < other.given_up_below || other.given_up.contains(&node));
     let has_say = |status: &&NodeStatus| {
-        status.shards.iter().any(|shard| shard.failure.is_empty() && !shard.is_behind) && !is_given_up(status.node)
+        let has_caught_up = status.shards.iter().any(|shard| shard.failure.is_empty() && !shard.is_behind);
+        has_caught_up && status.has_fresh_roster && !is_given_up(status.node)
     };
     let judges: Vec<_> = working().filter(has_say).map(|status| (status, status.refusals())).collect();
     let names: BTreeSet<&String> = working().map(|status| &status.name).collect();
@@ -173,7 +175,8 @@ mod tests {
     use super::{Answer, CertificateFacts, NodeId, NodeStatus, credible};
 
     /// Parses answers such as `a:bc`, in which node a says that b and c are revoked. A node with a capital letter has
-    /// caught up with a leader. The nodes have the ids 1, 2 and so on, and all know each other's addresses.
+    /// caught up with a leader and has just read the roster. The nodes have the ids 1, 2 and so on, and all know each
+    /// other's addresses.
     fn parse(answers: &str) -> Vec<Answer> {
         let addresses: Vec<String> = (1..=answers.split(' ').count()).map(|port| format!("host:{port}")).collect();
         let answer = |(index, text): (usize, &str)| {
@@ -191,6 +194,7 @@ mod tests {
                 name: name.clone(),
                 revoked: revoked.chars().map(String::from).collect(),
                 shards: vec![ShardStatus { is_behind: letter == name.as_str(), ..ShardStatus::default() }],
+                has_fresh_roster: letter != name.as_str(),
                 peers: addresses.clone(),
                 ..NodeStatus::default()
             };
@@ -231,6 +235,13 @@ mod tests {
         let mut answers = parse("A:f B: C: F:");
         answers.iter_mut().for_each(|answer| answer.status.peers.truncate(3));
         assert_eq!(believed_after("", answers), "abc");
+    }
+
+    #[test]
+    fn a_thief_is_not_confirmed_by_a_node_that_was_cut_off_before_the_revocation() {
+        let mut answers = parse("A:f B: F:");
+        answers[1].status.has_fresh_roster = false;
+        assert_eq!(believed_after("", answers), "ab");
     }
 
     #[test]

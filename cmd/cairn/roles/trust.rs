@@ -115,6 +115,7 @@ impl Trust {
         loop {
             let next = self.context.clock.now() + ROSTER_INTERVAL;
             let read = self.read_roster(client, next).await;
+            self.credentials.set_has_fresh_roster(read.is_ok());
             if read.is_ok() || next >= warn_at {
                 warn_at = next + ROSTER_WARNING_INTERVAL;
                 if let Err(error) = &read {

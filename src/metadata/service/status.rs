@@ -99,6 +99,8 @@ record! {
         31 => pub removed: Vec<String>,
         /// See [`Refusals::node_changes`].
         32 => pub node_changes: u64,
+        /// Whether the node has read the roster from the root shard's leader in the last few seconds.
+        33 => pub has_fresh_roster: bool,
     }
 }
 
