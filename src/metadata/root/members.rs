@@ -128,10 +128,19 @@ fn hosts(map: &ShardMap, registered: &Registered, statuses: &[NodeStatus], wall:
             is_wanted: row.is_none_or(|row| row.state == NodeState::Active),
             is_up: statuses.iter().any(|status| status.node == *node && status.is_started && !status.is_full),
             is_held: row.is_some_and(|row| row.held_until > wall),
+            is_stuck: statuses.iter().any(|status| status.node == *node && is_stuck(status)),
         };
         (*node, host)
     };
     map.hosts.iter().map(host).collect()
+}
+
+/// Returns whether a node is stalled, or has not finished starting or deleting a member. A node whose engine hangs is
+/// no longer stalled once its members have been removed, but it cannot delete them. On a healthy node this state ends
+/// soon, because the planner has the node delete every member that does not start.
+fn is_stuck(status: &NodeStatus) -> bool {
+    let is_reported = |hosted: &ShardId| status.shards.iter().any(|shard| shard.shard == *hosted);
+    status.is_stalled() || !status.hosted.iter().all(is_reported)
 }
 
 /// Describes a shard, based on the status of its leader. If two members claim to lead, uses the one with the higher

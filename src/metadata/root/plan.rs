@@ -38,6 +38,8 @@ pub(super) struct Host {
     pub(super) is_up: bool,
     /// Whether the node is under planned maintenance, during which its voters are not replaced for being silent.
     pub(super) is_held: bool,
+    /// Whether the node's key-value engine seems to hang, so that a new member on the node could not work.
+    pub(super) is_stuck: bool,
 }
 
 /// A shard, as its leader describes it.
@@ -213,8 +215,9 @@ impl Survey {
 
     /// Returns the node that should get the next member of a shard: the one that holds the fewest.
     fn free_node(&self, shard: &ShardView, seats: &BTreeMap<NodeId, usize>) -> Option<NodeId> {
-        let is_free =
-            |(node, host): &(&NodeId, &Host)| host.is_wanted && host.is_up && !shard.members.contains_key(*node);
+        let is_free = |(node, host): &(&NodeId, &Host)| {
+            host.is_wanted && host.is_up && !host.is_stuck && !shard.members.contains_key(*node)
+        };
         let free = self.hosts.iter().filter(is_free).map(|(node, _)| *node);
         free.min_by_key(|node| seats.get(node).copied().unwrap_or_default())
     }

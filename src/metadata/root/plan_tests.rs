@@ -10,7 +10,7 @@ use super::plan::{Host, Member, ShardView, Step, Survey, VoterLack, lacking_vote
 use crate::limits::{LEADERS_SETTLE, MEMBER_SILENCE_MAX, REPLACE_AFTER, VOTER_LAG_MAX};
 use crate::service::{MemberChange, Nothing, VoterChange};
 
-const UP: Host = Host { is_wanted: true, is_up: true, is_held: false };
+const UP: Host = Host { is_wanted: true, is_up: true, is_held: false, is_stuck: false };
 const VOTER: Member = Member { is_voter: true, lag: 0, silence: Duration::ZERO, is_unfit_to_lead: false };
 
 fn shard(id: u32, voters: &[u64]) -> ShardView {
@@ -123,6 +123,16 @@ fn a_voter_is_lacking_as_soon_as_its_node_is_down_and_a_free_directory_counts_as
     let mut survey = Survey { has_free_directory: true, ..survey(3, &[&[1, 2, 3]]) };
     silence(&mut survey, 3, Duration::ZERO);
     assert_eq!(lacking_voters(&survey), [VoterLack { shard: ShardId::ROOT, live: Some(2), has_free_node: true }]);
+}
+
+#[test]
+fn a_node_whose_engine_hangs_gets_no_new_member() {
+    let mut survey = survey(4, &[&[1, 2]]);
+    survey.hosts.insert(NodeId(3), Host { is_stuck: true, ..UP });
+    assert_eq!(changes(&survey), [MemberChange::Add(NodeId(4))]);
+    survey.hosts.remove(&NodeId(4));
+    assert_eq!(changes(&survey), []);
+    assert_eq!(lacking_voters(&survey), [VoterLack { shard: ShardId::ROOT, live: Some(2), has_free_node: false }]);
 }
 
 #[test]
