@@ -38,11 +38,12 @@ impl Copies {
         self.0.lock().insert(member, Copy { rows, last_after_rows: None, received: 0, last_heard: now });
     }
 
-    /// Notes that the member has received some rows.
-    pub(crate) fn proceed(&self, member: NodeId, now: Instant) {
-        if let Some(copy) = self.0.lock().get_mut(&member) {
-            copy.last_heard = now;
-        }
+    /// Notes that the member has received some rows. Returns whether the log is still kept for this copy.
+    pub(crate) fn proceed(&self, member: NodeId, now: Instant) -> bool {
+        let mut copies = self.0.lock();
+        let Some(copy) = copies.get_mut(&member) else { return false };
+        copy.last_heard = now;
+        true
     }
 
     /// Notes that the member has all rows. `last` is the last entry of the log.
@@ -80,7 +81,7 @@ impl Copies {
         self.0.lock().values().any(|copy| now < copy.last_heard + MEMBER_SILENCE_MAX)
     }
 
-    /// Stops keeping the log for the present copies. Raft then has to copy the rows again.
+    /// Stops keeping the log for the present copies. They end after their next piece, and Raft copies the rows again.
     pub(crate) fn give_up(&self) {
         self.0.lock().clear();
     }
@@ -146,6 +147,15 @@ mod tests {
             copies.entries_sent(MEMBER, matched, last, now);
         }
         assert!(last - matched <= 1_000, "the log was released too early");
+    }
+
+    #[test]
+    fn a_copy_that_was_given_up_does_not_proceed() {
+        let (copies, now) = (Copies::default(), Instant::now());
+        copies.begin(MEMBER, rows(1_000), now);
+        assert!(copies.proceed(MEMBER, now));
+        copies.give_up();
+        assert!(!copies.proceed(MEMBER, now));
     }
 
     #[test]

@@ -59,10 +59,16 @@ impl Peer {
                 call.digest = std::mem::replace(&mut digest, DigestBuilder::new(0)).finish();
             }
             let answer = self.send_piece(&call).await.map_err(|error| StreamingError::from(rpc_error(&error)))?;
-            self.parts.copies.proceed(self.target, self.parts.clock.now());
+            let is_log_kept = self.parts.copies.proceed(self.target, self.parts.clock.now());
             let theirs = answer.vote.to_vote();
             if call.last || theirs > vote {
                 return Ok(SnapshotResponse::new(theirs));
+            }
+            // Without the entries after the rows, the member would need a second copy anyway. A snapshot that has no
+            // last entry is never tracked.
+            if !is_log_kept && meta.last_log_id.is_some() {
+                let error = io::Error::other("the log is no longer kept for this copy of the rows");
+                return Err(StreamingError::Network(NetworkError::new(&error)));
             }
             call.piece += 1;
         }
