@@ -7,7 +7,8 @@ use cairn_types::{KIB, MIB};
 /// Bytes of entries in one AppendEntries call: large enough to fill a link, small enough not to delay heartbeats.
 pub const APPEND_BYTES_MAX: usize = MIB as usize;
 
-/// Slowest link on which a member still catches up. An AppendEntries call gets four more seconds for each MiB of
+/// Lowest rate at which a member still catches up. The rate is for each shard: shards that catch up at the same time
+/// share the link, so it must be that many times faster. An AppendEntries call gets four more seconds for each MiB of
 /// commands. A lower rate would delay the retry of a call that was lost.
 pub const APPEND_BYTES_PER_SECOND_MIN: u64 = 256 * KIB;
 
