@@ -24,6 +24,17 @@ use crate::limits::{BUFFER_BYTES_MAX, BUFFER_BYTES_MIN};
 
 const CLASS_COUNT: usize = (BUFFER_BYTES_MAX / BUFFER_BYTES_MIN).trailing_zeros() as usize + 1;
 
+/// Returns `len` zero bytes for a caller that overwrites them all. Use this instead of `vec![0; len]` for payload.
+///
+/// That macro asks the allocator for zeroed memory. From 16 KiB on, jemalloc zeroes memory by giving its pages back to
+/// the kernel, and each page then faults when it is written. That took two fifths of the processor time of a download.
+pub fn scratch(len: usize) -> Vec<u8> {
+    // Without `black_box`, the compiler may merge these two steps into a request for zeroed memory.
+    let mut bytes = std::hint::black_box(Vec::with_capacity(len));
+    bytes.resize(len, 0);
+    bytes
+}
+
 /// A bounded pool of free buffers. Cheap to clone; clones share the buffers.
 #[derive(Clone)]
 pub struct BufferPool(Arc<Shared>);

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use cairn_erasure::{BlobLayout, CellSlice, StripeNumber, cell_digest, codec};
+use cairn_runtime::buffers::scratch;
 use cairn_storage::Cells;
 use cairn_types::{BlobId, FragmentIndex};
 
@@ -96,7 +97,7 @@ impl WindowCells {
 
     fn compute(&mut self, stripe: StripeNumber, lost: &[FragmentIndex]) -> bool {
         let len = self.layout.cell_len(stripe);
-        let mut computed: Vec<(FragmentIndex, Vec<u8>)> = lost.iter().map(|index| (*index, vec![0; len])).collect();
+        let mut computed: Vec<(FragmentIndex, Vec<u8>)> = lost.iter().map(|index| (*index, scratch(len))).collect();
         let have: Vec<(FragmentIndex, &[u8])> = self.of_stripe(stripe).collect();
         let mut want: Vec<(FragmentIndex, &mut [u8])> =
             computed.iter_mut().map(|(index, cell)| (*index, cell.as_mut_slice())).collect();

@@ -10,6 +10,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use cairn_erasure::{BlobLayout, StripeNumber, cell_digest, codec};
+use cairn_runtime::buffers::scratch;
 use cairn_storage::{PutFragment, ReadCells, StorageError, Traffic};
 use cairn_types::planted::Bug;
 use cairn_types::{Digest128, DiskId, Epoch, FragmentIndex, GroupId};
@@ -104,7 +105,7 @@ impl Restore<'_> {
         let mut cells = Vec::new();
         for (position, stripe) in stripes.map(StripeNumber).enumerate() {
             let of_stripe: Vec<_> = have.iter().map(|(index, cells)| (*index, &cells[position][..])).collect();
-            let mut cell = vec![0; layout.cell_len(stripe)];
+            let mut cell = scratch(layout.cell_len(stripe));
             let computed = codec.reconstruct(&of_stripe, &mut [(self.index, &mut cell)]);
             computed.map_err(|_| self.too_few(of_stripe.len() as u8))?;
             cells.push(cell.into());

@@ -11,6 +11,7 @@ use rustix::fs::{FallocateFlags, Mode, OFlags};
 use rustix::io::{Errno, ReadWriteFlags};
 
 use super::{Inner, direct};
+use crate::buffers::scratch;
 use crate::disk::{File, ReadMode, SECTOR_BYTES};
 
 #[derive(Clone)]
@@ -114,7 +115,7 @@ impl Handles {
 
     fn read_cached(&self, offset: u64, len: usize) -> io::Result<Bytes> {
         self.check_end(offset, len)?;
-        let mut buffer = vec![0; len];
+        let mut buffer = scratch(len);
         if direct::read_full(&self.cached, &mut buffer, offset)? < len {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
@@ -164,7 +165,7 @@ impl File for RealFile {
     }
 
     fn try_read_at(&self, offset: u64, len: usize) -> io::Result<Option<Bytes>> {
-        let mut buffer = vec![0; len];
+        let mut buffer = scratch(len);
         let slices = &mut [IoSliceMut::new(&mut buffer)];
         match rustix::io::preadv2(&self.0.cached, slices, offset, ReadWriteFlags::NOWAIT) {
             // Either only part of the range is cached, or the file ends within it. A blocking read will find out which.
