@@ -138,6 +138,10 @@ pub const FRAGMENT_READ_MAX: Duration = Duration::from_secs(10);
 /// cost more than they save.
 pub const HEDGE_MIN: Duration = Duration::from_millis(10);
 
+/// Time for which a read may go on after a hedge has made it unnecessary. Long enough for a busy disk to answer, and
+/// short enough that a hanging disk does not collect many such reads.
+pub const SURPLUS_READ_MAX: Duration = Duration::from_millis(250);
+
 /// Maximum delay before a slow read is hedged.
 pub const HEDGE_MAX: Duration = Duration::from_secs(1);
 

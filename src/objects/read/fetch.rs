@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cairn_placement::PlacementGroup;
+use cairn_runtime::OnExit;
 use cairn_runtime::select::{Either, select};
 use cairn_storage::{Cells, FragmentService, ReadCells, StorageError, Traffic};
 use cairn_types::{DiskId, FragmentIndex, Label};
@@ -20,7 +21,7 @@ use super::cells::{Stripes, WindowCells};
 use super::lost::Suspect;
 use super::walk::{BlobWindow, VersionReader, Window, window_of};
 use crate::error::ReadError;
-use crate::limits::FRAGMENT_READ_MAX;
+use crate::limits::{FRAGMENT_READ_MAX, SURPLUS_READ_MAX};
 use crate::objects::Core;
 use crate::stage::report_disk;
 
@@ -133,7 +134,27 @@ impl<'a> Fetch<'a> {
             self.ask_for_reconstruction();
         }
         self.finish().await?;
+        self.let_surplus_reads_end();
         self.cells.pieces().ok_or_else(|| self.failed(ReadError::Manifest))
+    }
+
+    /// Gives the reads that lost against a hedge a little time to end in the background.
+    ///
+    /// Dropping a read closes its connection to the storage node, and the next read then needs a TLS handshake. The
+    /// durations of these slow reads also belong in the latencies, or else reads would be hedged earlier and earlier.
+    fn let_surplus_reads_end(&mut self) {
+        if self.reads.is_empty() {
+            return;
+        }
+        let (mut reads, core) = (std::mem::take(&mut self.reads), Arc::clone(self.core));
+        self.core.context.tasks.spawn("surplus reads", OnExit::Ignore, async move {
+            let deadline = core.context.clock.now() + SURPLUS_READ_MAX;
+            while let Ok(Some(end)) = core.context.clock.until(deadline, reads.next()).await {
+                if end.result.is_ok() {
+                    core.latencies.note(end.read.disk, end.took);
+                }
+            }
+        });
     }
 
     /// Waits until the wanted cells have arrived or can be computed, or until too few fragments are left. Once the

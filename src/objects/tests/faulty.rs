@@ -52,6 +52,8 @@ impl RoomGuard for NotReserved {
 pub(super) struct Calls {
     pub(super) puts: u64,
     pub(super) reads: u64,
+    /// Reads that ran to their end, instead of being dropped by the caller.
+    pub(super) finished_reads: u64,
     pub(super) cells: u64,
     pub(super) verifies: u64,
 }
@@ -117,6 +119,7 @@ impl FragmentService for Faulty {
         }
         self.clock.sleep(faults.read_delay).await;
         let mut read = self.inner.read_cells(disk, cells, deadline).await?;
+        self.calls.lock().finished_reads += 1;
         if faults.corrupts_reads || faults.damaged {
             read.payload = with_a_flipped_bit(&read.payload);
         }

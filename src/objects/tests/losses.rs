@@ -74,6 +74,28 @@ fn a_slow_disk_is_hedged() {
 }
 
 #[test]
+fn a_read_that_loses_against_a_hedge_may_end_unless_its_disk_hangs() {
+    on_cluster(6, |cluster| async move {
+        cluster.put("key", &body(BLOB, 11)).await;
+        for _ in 0..64 {
+            cluster.get("key").await.unwrap();
+        }
+        for (delay, is_dropped) in [(Duration::from_millis(150), false), (Duration::from_secs(5), true)] {
+            for slow in &cluster.nodes {
+                slow.faults.lock().read_delay = delay;
+                let began = cluster.context.clock.now();
+                cluster.get("key").await.unwrap();
+                assert!(cluster.context.clock.now() - began < delay, "the client does not wait for the slow disk");
+                slow.faults.lock().read_delay = Duration::ZERO;
+            }
+            cluster.context.clock.sleep(Duration::from_secs(6)).await;
+            let mut calls = cluster.nodes.iter().map(|node| *node.calls.lock());
+            assert_eq!(calls.any(|calls| calls.finished_reads < calls.reads), is_dropped, "{delay:?}");
+        }
+    });
+}
+
+#[test]
 fn m_slow_disks_do_not_fail_a_read() {
     on_cluster(6, |cluster| async move {
         let body = body(BLOB + 7, 12);
