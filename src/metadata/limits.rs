@@ -7,9 +7,11 @@ use cairn_types::{KIB, MIB};
 /// Bytes of entries in one AppendEntries call: large enough to fill a link, small enough not to delay heartbeats.
 pub const APPEND_BYTES_MAX: usize = MIB as usize;
 
-/// Lowest rate at which a member still catches up. The rate is for each shard: shards that catch up at the same time
-/// share the link, so it must be that many times faster. An AppendEntries call gets four more seconds for each MiB of
-/// commands. A lower rate would delay the retry of a call that was lost.
+/// Slowest transfer of commands at which a member can still catch up. The timeout of an AppendEntries call grows by the
+/// time that its commands take at this rate: four seconds per MiB. A lower value would delay the retry of a lost call.
+///
+/// The rate applies to each shard. If three shards catch up at once over one link, the link must be three times as
+/// fast.
 pub const APPEND_BYTES_PER_SECOND_MIN: u64 = 256 * KIB;
 
 /// Entries in one AppendEntries call.
@@ -44,8 +46,9 @@ pub const ENTRIES_KEPT: u64 = 1_000;
 /// over, so that entries can be purged.
 pub const LOG_BYTES_BEFORE_FLUSH: u64 = 128 * MIB;
 
-/// The entries that are kept for copies of the rows have a budget of their own, as large as [`LOG_BYTES_BEFORE_FLUSH`].
-/// Above the budget, only commands that add no data are accepted. Above this many budgets, a copy is given up.
+/// A copy of the rows is given up when the log entries that are kept for copies take more than this many times their
+/// memory budget. That budget is separate from the log's, and has the same size: by default [`LOG_BYTES_BEFORE_FLUSH`].
+/// Once it is exceeded, a shard that is being copied accepts only commands that add no data.
 pub const COPY_BUDGETS_MAX: u64 = 2;
 
 /// Bytes of one shard's entries that stay in memory while the log is opened. Older entries are read from disk when they

@@ -4,8 +4,8 @@
 //! fragment each, until this task has replaced them. Not every change makes blobs outdated: blobs in 4+2 stay as they
 //! are when the target geometry becomes 8+4.
 //!
-//! Like all moving of data, the task pauses while more than a third of the disks are missing. During an
-//! unfinished restore, it only spreads blobs over both nodes of a two-node cluster.
+//! Like all moving of data, the task pauses while more than a third of the disks are missing. It also pauses during an
+//! unfinished restore, with one exception: in a two-node cluster, it still spreads blobs over both nodes.
 //!
 //! # Crash
 //! No progress is stored. Each pass starts with the first blob that is still outdated.
@@ -52,8 +52,8 @@ impl Objects {
         if outdated.is_empty() || !self.session().is_oldest(deadline).await? {
             return Ok(());
         }
-        // Do not re-encode while a restore is unfinished. The old blobs are not deleted during that time, so each new
-        // blob would take extra space that the restore may need.
+        // While a restore is unfinished, re-encode only the urgent groups. The old blobs are not deleted during that
+        // time, so each new blob would take extra space that the restore may need.
         if self.metadata().has_unfinished_restore(deadline).await? {
             outdated = urgent_groups(map);
         }

@@ -53,8 +53,9 @@ impl StrayFragments {
 }
 
 impl ClusterMap {
-    /// Makes a [broken](Self::is_broken) group forget its former disks that are gone. Call this for a group that
-    /// turned out to have readable blobs: its data left those disks after the backup.
+    /// Drops the disks that are gone from the former disks of a [broken](Self::is_broken) group. Call this if the group
+    /// has readable blobs although the map calls it broken. That shows that its data was moved off those disks after
+    /// the backup.
     ///
     /// The map then no longer shows that fragments may be lost, so the caller must record the missing fragments of each
     /// blob. The places are still filled as usual.

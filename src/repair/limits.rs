@@ -143,8 +143,8 @@ pub const UNREADABLE_BYTES_PER_STEP_MAX: u64 = 16 << 30;
 /// Time after which a step of the check after a restore stops looking at further runs.
 pub const CHECK_STEP_TIME: Duration = Duration::from_secs(600);
 
-/// Longest search of whole buckets for renamed objects, in a step of that check. The search also leaves this much time
-/// for the rest of the step.
+/// Longest time that one step of the check after a restore searches whole buckets for renamed objects. The search also
+/// ends when only this much time is left until the step's deadline.
 pub const RENAMED_SEARCH_TIME: Duration = Duration::from_secs(300);
 
 /// Maximum number of failures that a report lists. Further failures are only counted.

@@ -23,7 +23,7 @@ pub(crate) const ACCEPT_PAUSE: Duration = Duration::from_millis(20);
 pub const CONNECTIONS_FOR_CONTROL_MAX: usize = 32;
 
 /// Connections of a process to one peer for each of its disks; further calls wait in line. Enough to keep a disk busy.
-/// The key `disk-calls-max` sets another number.
+/// This is the default: the key `disk-calls-max` overrides it.
 pub const CONNECTIONS_PER_DISK_MAX: usize = 16;
 
 /// Maximum total size of the incoming calls that a process holds in memory. Further calls wait unread in the kernel's

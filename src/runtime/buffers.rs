@@ -24,7 +24,8 @@ use crate::limits::{BUFFER_BYTES_MAX, BUFFER_BYTES_MIN};
 
 const CLASS_COUNT: usize = (BUFFER_BYTES_MAX / BUFFER_BYTES_MIN).trailing_zeros() as usize + 1;
 
-/// Returns `len` zero bytes for a caller that overwrites them all. Use this instead of `vec![0; len]` for payload.
+/// Returns a plain vector of `len` zero bytes, neither pooled nor aligned. Use this instead of `vec![0; len]` for a
+/// payload buffer that is about to be overwritten.
 ///
 /// That macro asks the allocator for zeroed memory. From 16 KiB on, jemalloc zeroes memory by giving its pages back to
 /// the kernel, and each page then faults when it is written. That took two fifths of the processor time of a download.

@@ -15,8 +15,8 @@ pub struct Joiner {
 }
 
 impl Joiner {
-    /// Creates an empty body. The second piece allocates `expected_bytes`, so the caller must limit this number. It is
-    /// only a hint, and may be 0.
+    /// Creates an empty body. When a second piece arrives, `expected_bytes` are allocated, so the caller must limit
+    /// this number. The number is only a hint, and may be 0.
     pub fn new(expected_bytes: usize) -> Self {
         Self { expected_bytes, only: Bytes::new(), copied: Vec::new() }
     }

@@ -64,7 +64,8 @@ pub enum ExpectedName {
     Any,
     /// Any name, even that of a removed node. Used for a node that an administrator is adding to the cluster.
     AnyEvenRemoved,
-    /// Like `Any`, but ignores the revocations that other nodes report. For the calls that check these reports.
+    /// Like `Any`, but ignores the revocations that other nodes report. Used for the status calls that find out whether
+    /// these reports are true.
     AnyEvenReported,
 }
 
@@ -164,7 +165,7 @@ impl Credentials {
         self.0.has_fresh_roster.store(is_fresh, Ordering::Release);
     }
 
-    /// Returns whether [`Self::refusals`] includes all that the root shard refused a few seconds ago.
+    /// Returns whether [`Self::refusals`] is up to date: the latest periodic read of the roster has succeeded.
     pub fn has_fresh_roster(&self) -> bool {
         self.0.has_fresh_roster.load(Ordering::Acquire)
     }

@@ -66,7 +66,8 @@ pub(crate) struct LostLine {
     pub(crate) key: String,
     pub(crate) version: Option<String>,
     pub(crate) upload: Option<String>,
-    /// Set only for a renamed object whose present key is unknown, so that each such object counts for `--lose`.
+    /// Set only for a renamed object whose present key is unknown. Without it, two such objects with the same earlier
+    /// key would be equal lines, and `--lose` would count them once.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) run: Option<String>,
 }

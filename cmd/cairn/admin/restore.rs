@@ -2,8 +2,8 @@
 //!
 //! # Crash
 //! The member is built in the folder `restoring`, and moves to its place only when the whole backup has proved good.
-//! After a crash, run the command again. Until then, no empty member starts in that directory. If the old
-//! member starts there instead, it deletes the folder.
+//! After a crash, run the command again. Until then, no empty member starts in that directory. If the member from
+//! before the restore starts there again, it deletes `restoring`.
 
 use std::fs::File;
 use std::io::{BufRead, BufReader};
@@ -67,8 +67,8 @@ pub(super) fn run(matches: &ArgMatches, data: &[PathBuf]) -> Result<()> {
         for old in old_members(&header, data).await?.iter().chain([&target]) {
             directories::rename_metadata(old, &format!("before-restore-{}", node.0))?;
         }
-        // The list of removed nodes describes the old metadata, and may have the name of the restored node. The node
-        // would pass the list on at its start, and all other processes would then refuse the node.
+        // The stored list of removed nodes belongs to the old metadata, and may contain the restored node's own name.
+        // The node would pass that list on at its start, and all other processes would then refuse the node.
         directories::forget_removed(&target)?;
         // Move `METADATA` last. It holds the member's identity file, and the member counts as present as soon as that
         // file is there.

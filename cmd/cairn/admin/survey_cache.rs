@@ -1,4 +1,5 @@
-//! Shares the result of a survey of the cluster. Anybody may ask for health and metrics, and a survey is expensive.
+//! Lets callers share the result of one survey, which asks every node for its state. A survey is expensive, and anybody
+//! may request the health checks and metrics that need one.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +21,8 @@ impl<T: Clone + Send + 'static> SurveyCache<T> {
     /// process stops.
     ///
     /// # Cancel safety
-    /// A survey goes on in a task of its own. Otherwise callers who hang up could start any number of surveys.
+    /// The survey runs in its own task, so it goes on if the caller is dropped. Otherwise a client could start any
+    /// number of surveys by hanging up after each request.
     pub(super) async fn get(
         &self,
         context: &Context,

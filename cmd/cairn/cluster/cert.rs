@@ -177,8 +177,9 @@ fn revoke(matches: &ArgMatches) -> Result<()> {
     };
     let mut chosen = directory.as_ref().map(CertificateDirectory::issued).transpose()?.unwrap_or_default();
     chosen.retain(|facts| serial == Some(&facts.serial) || names.iter().any(|name| name == facts.identity.name()));
-    // Another authority may have issued the same names. Revoking its certificates would leave the real ones valid. A
-    // serial number that the directory does not list is independent of the directory.
+    // The directory may belong to another authority that has issued the same names. Revoking its certificates would
+    // leave the cluster's own ones valid. The check is skipped for a `--serial` that the directory does not list,
+    // because nothing is then taken from the directory.
     if let Some(directory) = directory.as_ref().filter(|_| serial.is_none() || !chosen.is_empty()) {
         ensure!(
             directory.is_trusted_by(operator_folder(matches))?,

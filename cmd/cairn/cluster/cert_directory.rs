@@ -101,8 +101,8 @@ impl CertificateDirectory {
         Ok(in_use)
     }
 
-    /// Returns whether the `ca.crt` in `folder` has an authority of this directory. During a rotation, the old and the
-    /// new authority both count, because `folder` may be a copy from an earlier step.
+    /// Returns whether the `ca.crt` in `folder` contains one of this directory's authorities. During a rotation, the
+    /// old and the new authority both count, because `folder` may be a copy from an earlier step.
     pub(super) fn is_trusted_by(&self, folder: &Path) -> Result<bool> {
         let trusted = PemFile::read(&folder.join(AUTHORITIES_FILE))?.certificates()?;
         for file in [PREVIOUS, CURRENT, NEXT].into_iter().filter(|file| self.has(file)) {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use cairn_types::{Address, GIB, KIB, MIB};
 use ipnet::IpNet;
 
-/// The units of sizes with their bytes, the largest first.
+/// The name of each unit and its size in bytes, the largest first.
 const SIZE_UNITS: [(&str, u64); 5] = [("TiB", GIB * 1_024), ("GiB", GIB), ("MiB", MIB), ("KiB", KIB), ("B", 1)];
 
 pub(crate) fn address(text: &str) -> Result<SocketAddr, String> {

@@ -10,8 +10,8 @@ use super::keys::keys_of;
 use super::memory;
 use super::nearest::distance;
 
-/// Most wrong letters in a variable that counts as a misspelt key. The limit is low because many `CAIRN_*` variables
-/// are correct without being keys: Kubernetes sets `CAIRN_METADATA_PORT`, and `cairn admin` reads
+/// A variable counts as a misspelt key if at most this many letters are wrong. The limit is low because many valid
+/// `CAIRN_*` variables are not keys: Kubernetes sets `CAIRN_METADATA_PORT`, and `cairn admin` reads
 /// `CAIRN_ADMIN_SECRET_KEY`.
 const WRONG_LETTERS_MAX: usize = 2;
 

@@ -25,7 +25,8 @@ use crate::roles::{self, Trust, register};
 /// Pause between two searches for new pods, and the longest wait for one answer.
 const SEARCH_INTERVAL: Duration = Duration::from_secs(3);
 
-/// Pause after a node could not be added. It doubles with each failure, because each attempt may register another id.
+/// Pause after a node could not be added. It doubles with each failure, because each failed attempt may leave another
+/// unused node id in the cluster.
 const FAILURE_PAUSE_MIN: Duration = Duration::from_secs(30);
 const FAILURE_PAUSE_MAX: Duration = Duration::from_secs(6 * 3_600);
 
@@ -73,7 +74,7 @@ struct Joiner {
 /// The next attempt to add a node.
 struct Retry {
     at: Instant,
-    /// The pause that ends with this attempt.
+    /// The pause between the last failure and `at`.
     pause: Duration,
 }
 
@@ -100,7 +101,8 @@ impl Joiner {
             let node = RemoteMetadata::new(Arc::clone(&self.transport), Peer::contact(address.parse()?));
             let status = node.probe(clock.now() + SEARCH_INTERVAL).await.ok();
             if status.as_ref().is_some_and(|status| register::keeps_metadata(&map, status.node)) {
-                // An operator may have finished the addition. A late retry could undo a later removal.
+                // The node is added by now, perhaps by an operator. Cancel the retry: if the node is removed before the
+                // retry is due, the retry would add it again.
                 self.unfinished.remove(&address);
             }
             if self.unfinished.get(&address).is_some_and(|retry| clock.now() < retry.at) {
@@ -124,7 +126,7 @@ impl Joiner {
                 (None, None) => break,
                 (Some(_), state) if state != Some(NodeState::Removed) => {
                     let Some(added) = self.add(address).await else { continue };
-                    // The old volume may only be unmounted, so an operator must decide.
+                    // Do not remove the pod's old ids: their volume may merely be unmounted. An operator decides.
                     for NodeId(old) in other_ids(&roster.nodes, &name, added) {
                         println!(
                             "{name} was node {old} before. Unless its old volume will return, run \
@@ -157,7 +159,7 @@ impl Joiner {
     }
 }
 
-/// Returns the pause after a failure. `last` is the pause after the failure before, if any.
+/// Returns the pause after a failure. `last` is the previous pause; `None` after the first failure.
 fn next_pause(last: Option<Duration>) -> Duration {
     last.map_or(FAILURE_PAUSE_MIN, |last| (2 * last).min(FAILURE_PAUSE_MAX))
 }

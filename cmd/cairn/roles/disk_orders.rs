@@ -262,8 +262,9 @@ impl LockedDirectory<'_> {
         .await
     }
 
-    /// Calls `write` with the directory of each other open disk and the list of added directories. Fails unless that
-    /// succeeds on a configured disk. Does nothing if this directory is configured itself.
+    /// Calls `write` for each other open disk, with that disk's directory and the list of added directories. Fails
+    /// unless `write` succeeds in at least one configured directory. Does nothing if this directory is a configured
+    /// one.
     async fn on_other_disks(&self, write: fn(&Path, &[PathBuf]) -> Result<()>) -> Result<()> {
         if self.directory.examined.lock().origin == Origin::Configured {
             return Ok(());

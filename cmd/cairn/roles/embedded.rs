@@ -253,7 +253,7 @@ async fn settle_root_pairs(
     let stored = root_key::stored_pairs(client, key, &cluster.root_account, deadline(context)).await?;
     let has_other_weak_pair = stored.active.iter().any(|other| Some(other) != given && other.weakness().is_some());
     match (config.root_pair_use, given) {
-        // The access key is left out, because it may be the secret too (X5).
+        // The message does not name the access key, which may equal the secret. No secret may reach a log (X5).
         (RootPairUse::EveryStart, Some(pair)) if stored.disabled.contains(pair) => bail!(
             "the configured root key pair was disabled, and a start never enables it again. Set MINIO_ROOT_USER and \
              MINIO_ROOT_PASSWORD to an active key pair of the root account, or choose a new password"

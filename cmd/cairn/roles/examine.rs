@@ -31,7 +31,8 @@ const STRAGGLER_WAIT_FACTOR: u32 = 5;
 const STRAGGLER_WAIT_MIN: Duration = Duration::from_millis(500);
 const STRAGGLER_WAIT_MAX: Duration = Duration::from_secs(1);
 
-/// Longest wait for a new disk before the next one is begun. A new disk usually opens in a tenth of this time.
+/// Longest wait for a new disk to open. After that, the process begins to open the next one. A new disk usually opens
+/// in a tenth of this time.
 const NEW_DISK_WAIT_MAX: Duration = Duration::from_secs(3);
 
 /// Directories that a thread is reading. They are skipped, so that a hanging directory blocks only one thread.
@@ -199,8 +200,8 @@ pub(super) async fn join_until<F: Future>(
     results
 }
 
-/// Like [`join_until`], but takes the next future only when the one before it is done, or has taken
-/// [`NEW_DISK_WAIT_MAX`].
+/// Like [`join_until`], but starts the futures one after the other. Each starts when the previous one has finished or
+/// has run for [`NEW_DISK_WAIT_MAX`].
 pub(super) async fn join_in_order<F: Future>(
     futures: impl IntoIterator<Item = F>,
     are_enough: impl Fn(&[Option<F::Output>]) -> bool,

@@ -107,8 +107,8 @@ impl LocalDisks {
         let (known, new): (Vec<_>, Vec<_>) = all.iter().partition(|one| one.examined.lock().cluster().is_some());
         let half_are_done = |results: &[Option<_>]| 2 * results.iter().flatten().count() >= results.len();
         let mut results = join_until(known.into_iter().map(begin), half_are_done).await;
-        // One after the other, so that the ids of new disks follow the order of the configuration.
         let has_known = !results.is_empty();
+        // Open new disks one after the other, so that their ids follow the order of the configuration.
         let new = join_in_order(new.into_iter().map(begin), |new| has_known || half_are_done(new)).await;
         results.extend(new);
         let has_none = results.iter().all(Option::is_some) && disks.storage.stores().is_empty();

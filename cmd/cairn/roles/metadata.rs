@@ -74,7 +74,7 @@ struct MetadataRole {
     opener: MemberOpener,
     client: MetadataClient,
     readiness: Readiness,
-    /// The message for the operator while the names in the node's row and in its certificate differ.
+    /// The message for the operator if the node's row and its certificate have different names; otherwise `None`.
     wrong_name: Arc<Mutex<Option<String>>>,
 }
 
@@ -172,7 +172,8 @@ impl MetadataRole {
         let deadline = self.opener.context.clock.now() + CHECK_INTERVAL;
         let registered = register::members(&self.client, deadline).await?;
         let own = registered.nodes.into_iter().find(|member| member.node == identity.node);
-        // A quarantined node has no row if it joined after the backup from which the cluster was restored.
+        // Check the quarantine before requiring a row. After a restore, a quarantined node has no row if it joined
+        // after the backup was taken.
         if node.quarantine().is_some() || own.as_ref().is_some_and(|own| own.row.state == NodeState::Removed) {
             let map = self.client.refresh_shard_map(deadline).await?;
             let is_needed = register::keeps_metadata(&map, identity.node);
@@ -188,7 +189,7 @@ impl MetadataRole {
         Ok(row.state)
     }
 
-    /// Fails if the node is registered under another name than its certificate has. The other processes refuse such a
+    /// Fails if the node's registered name differs from the name in its certificate. The other processes refuse such a
     /// node, so it is not ready. The remedy is logged once.
     fn check_name(&self, registered: &NodeProfile) -> Result<()> {
         let checked = self.trust.check_name(registered);

@@ -148,7 +148,8 @@ pub(super) async fn set_aside(path: &Path, member: NodeId) -> Result<()> {
     Ok(())
 }
 
-/// Deletes the files of an interrupted restore. They would keep an empty member from starting here later.
+/// Deletes the files of an interrupted restore. If they stayed, `open` would later refuse to start an empty member in
+/// this directory.
 fn delete_abandoned_restore(path: &Path) -> Result<()> {
     let staging = path.join(directories::RESTORING);
     if !staging.exists() {

@@ -86,7 +86,8 @@ impl Survey {
 
     /// Returns `None` unless a member of a cluster answers under its own name and id.
     async fn ask(&self, address: &Address) -> Option<Answer> {
-        // A report may be wrong. The process could never find that out if it stopped asking the reported nodes.
+        // Also ask a node that others have reported as revoked. The report may be false, and only that node's answer
+        // lets the process find this out.
         let peer = Peer { address: address.clone(), name: ExpectedName::AnyEvenReported };
         let node = RemoteMetadata::new(Arc::<GrpcTransport>::clone(&self.transport), peer.clone());
         let status = node.probe(self.context.clock.now() + ANSWER_WAIT_MAX).await.ok()?;
@@ -108,8 +109,9 @@ pub(super) fn refusals_of(status: &NodeStatus) -> Refusals {
 
 /// Returns the answers to believe. `reported` are the revocations that the process has taken from earlier answers.
 ///
-/// A node that refuses a confirmed member is deceived or lies, so its refusals are erased from its answer. Likewise,
-/// `reported` applies only to unconfirmed nodes.
+/// Confirmed members (see `confirmed_members`) are always believed. A node that refuses one of them is deceived or
+/// lies, so all refusals are erased from its answer. An answer whose certificate is in `reported` is dropped, unless it
+/// comes from a confirmed member.
 fn credible(mut answers: Vec<Answer>, reported: BTreeSet<Serial>) -> BTreeMap<Address, NodeStatus> {
     let confirmed = confirmed_members(&answers);
     for Answer { status, .. } in &mut answers {
@@ -123,11 +125,13 @@ fn credible(mut answers: Vec<Answer>, reported: BTreeSet<Serial>) -> BTreeMap<Ad
     drop_refused(answers)
 }
 
-/// Returns the certificates of the nodes that most answering nodes, and at least two, accept as members.
+/// Returns the certificates of the confirmed members. A node is confirmed if more than half of the answering nodes, and
+/// at least two, vote for it. A node votes for itself and for the peers that it knows, unless it refuses their
+/// certificate. Quarantined nodes are not counted.
 ///
-/// A node has a say only if it has caught up with a leader and has just read the roster, because it may have missed a
-/// revocation otherwise. The first condition alone is too weak: a node that is cut off does not know that it is behind.
-/// A node that was given up has no say either, because the survivor of a recovery must prevail over the old majority.
+/// A node may vote only if it has caught up with a leader and has just read the roster. Otherwise it may have missed a
+/// revocation. Having caught up is not enough, because a node that is cut off does not know that it is behind. A node
+/// that was given up may not vote, so that the old majority cannot outvote the survivor of a recovery.
 fn confirmed_members(answers: &[Answer]) -> Vec<CertificateFacts> {
     let working = || answers.iter().map(|answer| &answer.status).filter(|status| status.quarantine.is_empty());
     let is_given_up = |node| working().any(|other| node < other.given_up_below || other.given_up.contains(&node));

@@ -51,7 +51,8 @@ impl Destination {
 
 #[derive(Debug)]
 pub(crate) struct BufferedLog {
-    /// Each MiB holds about 2,500 lines. The thread holds a second buffer while it writes.
+    /// Limit on the bytes of the waiting lines; a MiB holds about 2,500 lines. While the thread writes, it holds a
+    /// second buffer of up to this size.
     buffer_bytes_max: usize,
     waiting: Mutex<Waiting>,
     changed: Condvar,

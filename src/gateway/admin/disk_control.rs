@@ -42,7 +42,8 @@ pub enum DiskAction {
     Add,
     /// Checks that this disk is there and can be written.
     CheckPresent(u64),
-    /// Checks everything that `Admit` needs: as `CheckPresent`, and the node can store the name of the directory.
+    /// Checks everything that `Admit` needs: the disk is there and can be written, and the node can store the name of
+    /// the directory.
     Test(u64),
     /// Opens this disk. If the disk was fenced after a failed write, it takes writes again.
     Admit(u64),

@@ -93,8 +93,8 @@ impl Administrator {
     }
 
     /// Refuses to drain the disks in `leaving` if the other disks have too little free space or too few failure
-    /// domains. With `narrower`, the failure domains only need to be enough for some geometry, not for the present one.
-    /// `owner` is the disk or node that the error message names.
+    /// domains. Missing and fenced disks do not count. With `narrower`, the failure domains only need to be enough for
+    /// some geometry, not for the present one. `owner` is the disk or node that the error message names.
     pub(super) async fn check_drain(
         &self,
         owner: &Entity,
@@ -115,7 +115,8 @@ impl Administrator {
         if let Some(reason) = reason {
             return Err(AdminError::Refused(reason));
         }
-        // A silent shard must not keep a failing disk in use. Without counts, only the room of all disks is checked.
+        // Go on without the counts if a shard is silent, so that a failing disk can still be drained. The check of the
+        // room then ignores failure domains.
         let counts = self.gateway.metadata().all_group_counts(self.deadline()).await.unwrap_or_default();
         let reason = missing_room(owner, leaving, &health.disks, &map, &counts);
         reason.map_or(Ok(()), |reason| Err(AdminError::Refused(reason)))
@@ -237,7 +238,8 @@ fn missing_room(
     let others = || loads.iter().filter(|(disk, load)| load.takes_writes && map.takes_writes(**disk));
     let held: u64 = leaving.iter().map(|disk| disk.used_bytes).sum();
     let mut room: u64 = others().map(|(_, load)| load.room_bytes()).sum();
-    // Failure domains may rule out most of these disks. The healer's planner knows how much would be left over.
+    // Failure domains may rule out most of these disks. So plan the drain as the healer would, and count the bytes for
+    // which no disk has room.
     let is_ours = |stuck: &&StuckPlace| {
         let disk = map.group(stuck.group).map(|group| group.disks[usize::from(stuck.index.get())]);
         stuck.reason == StuckReason::NeedsRoom && leaving.iter().any(|line| Some(line.disk) == disk)
@@ -259,7 +261,8 @@ fn missing_room(
     })
 }
 
-/// Returns the loads of the disks that are there. Files of other programs reduce a disk's capacity.
+/// Returns the loads of the disks that are neither missing nor removed. The capacity is the used plus the free bytes,
+/// so it leaves out the space that files of other programs take.
 fn loads(all: &[DiskHealth]) -> BTreeMap<DiskId, DiskLoad> {
     let load = |disk: &DiskHealth| DiskLoad {
         capacity_bytes: disk.used_bytes + disk.free_bytes,

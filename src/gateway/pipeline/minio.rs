@@ -85,7 +85,8 @@ impl MinioCall {
             if let Some(notes) = notes {
                 notes.resolved.get_or_init(|| ResolvedCaller { caller: caller.clone(), namespace: caller.namespace() });
             }
-            // Such a URL was signed for an object in the bucket `minio`, and its holder chooses the `User-Agent`.
+            // A presigned URL with this path was meant for an object in the bucket `minio`. Its holder must not be able
+            // to turn it into an admin call by choosing the `User-Agent`.
             if signature.is_some_and(|facts| facts.scheme.is_presigned()) {
                 let message = "An admin call must be signed in its Authorization header, not in its URL";
                 return Err(S3Error::with_message(S3ErrorCode::AccessDenied, message));

@@ -81,7 +81,8 @@ impl Copies {
         self.0.lock().values().any(|copy| now < copy.last_heard + MEMBER_SILENCE_MAX)
     }
 
-    /// Stops keeping the log for the present copies. They end after their next piece, and Raft copies the rows again.
+    /// Stops keeping log entries for all copies in progress. A copy that is still sending rows ends after its next
+    /// piece, and Raft starts a new one.
     pub(crate) fn give_up(&self) {
         self.0.lock().clear();
     }

@@ -149,7 +149,7 @@ pub(super) fn rpc_error(error: &ServiceError) -> RPCError<RaftTypes> {
     }
 }
 
-/// Returns the time that the commands of `entries` need on the slowest link.
+/// Returns the time that the commands of `entries` take to send at `APPEND_BYTES_PER_SECOND_MIN`.
 fn sending_time(entries: &[Entry]) -> Duration {
     let command_bytes = |entry: &Entry| match &entry.payload {
         EntryPayload::Normal(proposal) => proposal.0.len() as u64,
@@ -195,7 +195,8 @@ impl RaftNetworkV2<RaftTypes> for Peer {
         }
         let sent = request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id);
         let call = self.append_call(&request);
-        // Raft suggests the same time for every call, whatever its size. It enforces that time only for heartbeats.
+        // Raft suggests the same timeout for every call, whatever its size. A call with entries may take longer,
+        // because Raft enforces its timeout only for heartbeats.
         let limit = option.soft_ttl() + sending_time(&request.entries);
         let answer = self.call(limit, |peer, until| async move { peer.append(call, until).await }).await;
         if let Ok(answer) = &answer {

@@ -64,8 +64,8 @@ impl Peer {
             if call.last || theirs > vote {
                 return Ok(SnapshotResponse::new(theirs));
             }
-            // Without the entries after the rows, the member would need a second copy anyway. A snapshot that has no
-            // last entry is never tracked.
+            // Stop if the log is no longer kept: the member could not catch up after this copy, and would need another
+            // one. The exception is a snapshot without a last entry, for which the log was never kept.
             if !is_log_kept && meta.last_log_id.is_some() {
                 let error = io::Error::other("the log is no longer kept for this copy of the rows");
                 return Err(StreamingError::Network(NetworkError::new(&error)));

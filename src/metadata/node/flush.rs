@@ -1,5 +1,5 @@
 //! Flushes the rows of a node, so that the log can be purged. Also detects a failed log, failed shards and low disk
-//! space.
+//! space, and limits the memory of the log entries that are kept for copies of the rows.
 
 use std::sync::Arc;
 
@@ -75,7 +75,8 @@ impl Node {
         self.all_shards().iter().map(|shard| shard.bytes_kept_for_copies()).sum()
     }
 
-    /// Gives up the copies of the shard that keeps the most entries, if even deletes have no memory left.
+    /// Gives up the copies of the shard that keeps the most entries, if the kept entries take more than
+    /// `COPY_BUDGETS_MAX` times their budget. They can grow that far because deletes are accepted above the budget.
     fn limit_copies(&self) {
         if self.bytes_kept_for_copies() > self.settings.log_bytes_before_flush.saturating_mul(COPY_BUDGETS_MAX)
             && let Some(shard) = self.all_shards().into_iter().max_by_key(|shard| shard.bytes_kept_for_copies())

@@ -1,5 +1,7 @@
 //! Lets a node restart without a pause for clients. Before the node stops, it lets other voters take over the shards
 //! that it leads. After the restart, it reports when it has caught up.
+//!
+//! The module `step_down` uses the same hand-over while the node keeps running.
 
 use std::sync::Arc;
 

@@ -52,7 +52,8 @@ impl Shard {
         better.retain(|next| next.host.space() > own.space());
         // Without a majority that has more space, a new leader would have to refuse the same commands.
         let is_majority = 2 * better.len() > self.membership().voter_ids().count();
-        // A new leader would start a copy of the rows again. So the copy goes on while deletes still have room.
+        // A new leader would have to restart a running copy of the rows. So keep leading during a copy, unless the
+        // device is full.
         let finishes_copy = !own.is_full && self.copies.oldest(self.clock().now()).is_some();
         if is_majority && !finishes_copy { better } else { Vec::new() }
     }

@@ -135,9 +135,12 @@ fn hosts(map: &ShardMap, registered: &Registered, statuses: &[NodeStatus], wall:
     map.hosts.iter().map(host).collect()
 }
 
-/// Returns whether a node is stalled, or has not finished starting or deleting a member. A node whose engine hangs is
-/// no longer stalled once its members have been removed, but it cannot delete them. On a healthy node this state ends
-/// soon, because the planner has the node delete every member that does not start.
+/// Returns whether a node's key-value engine seems to hang. There are two signs: a member is stalled, or the node holds
+/// a member for which it reports no status.
+///
+/// The second sign remains after the stalled members were removed from their shards, because the node cannot delete
+/// them. A healthy node shows it only briefly, while it starts or deletes a member. If a member does not start, the
+/// planner tells the node to delete it.
 fn is_stuck(status: &NodeStatus) -> bool {
     let is_reported = |hosted: &ShardId| status.shards.iter().any(|shard| shard.shard == *hosted);
     status.is_stalled() || !status.hosted.iter().all(is_reported)

@@ -81,7 +81,8 @@ impl MetadataHandler {
         let mut status = self.service.status(deadline).await;
         if let (Ok(status), Some(credentials)) = (&mut status, &self.credentials) {
             status.name = credentials.certificate().identity.name().to_owned();
-            // Read the flag first, so that the refusals are at least as new as it says.
+            // Read the flag before the refusals. In the other order, the status could combine old refusals with a flag
+            // that calls them fresh.
             status.has_fresh_roster = credentials.has_fresh_roster();
             status.set_refusals(&credentials.refusals());
         }

@@ -121,7 +121,8 @@ impl NodeStatus {
         }
     }
 
-    /// Returns whether any member on the node is stalled. The others will follow, because they share the engine.
+    /// Returns whether any member on the node is stalled. The node's other members will stall too, because all share
+    /// one key-value engine.
     pub(crate) fn is_stalled(&self) -> bool {
         self.shards.iter().any(|shard| shard.is_stalled)
     }

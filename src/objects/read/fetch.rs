@@ -138,10 +138,11 @@ impl<'a> Fetch<'a> {
         self.cells.pieces().ok_or_else(|| self.failed(ReadError::Manifest))
     }
 
-    /// Gives the reads that lost against a hedge a little time to end in the background.
+    /// Gives the reads that a hedge has made unnecessary a little time to end in the background.
     ///
-    /// Dropping a read closes its connection to the storage node, and the next read then needs a TLS handshake. The
-    /// durations of these slow reads also belong in the latencies, or else reads would be hedged earlier and earlier.
+    /// Dropping a read closes its connection to the storage node, and the next read then needs a TLS handshake. Also,
+    /// the durations of these slow reads must be recorded. If only fast reads were recorded, the delay before a hedge
+    /// would keep shrinking.
     fn let_surplus_reads_end(&mut self) {
         if self.reads.is_empty() {
             return;

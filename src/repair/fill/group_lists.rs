@@ -75,8 +75,9 @@ struct Cursor {
 }
 
 impl Cursor {
-    /// Returns whether the next page may hold fragments of the next blob. A disk lists two fragments of one blob if it
-    /// still has the old copies of another place, and a page may end between the two.
+    /// Returns whether another page must be read before the next blob is taken. That is so if the list goes on, and the
+    /// fragments in memory belong to at most one blob. A disk lists two fragments of one blob if it still has the old
+    /// copies of another place, and a page may end between the two.
     fn needs_page(&self) -> bool {
         !self.is_at_end && self.page.front().map(|found| found.blob) == self.page.back().map(|found| found.blob)
     }

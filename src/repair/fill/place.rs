@@ -54,7 +54,7 @@ struct Lacking {
 enum Note {
     /// The catalog lists the fragment as missing.
     Missing,
-    /// The catalog takes the fragment for present.
+    /// The catalog believes that the fragment is present.
     Present,
     /// The blob's shard did not answer.
     Unknown,
@@ -241,8 +241,8 @@ impl Place<'_> {
     }
 
     /// Takes out the blobs that have too few fragments left, and records their loss in the catalog. Otherwise one such
-    /// blob would keep the place from becoming whole, and the group could not replace further disks. Blobs of
-    /// silent shards stay in, because their loss cannot be recorded.
+    /// blob would keep the place from becoming whole, and the group could not replace further disks. Blobs of silent
+    /// shards are never taken out, because their loss cannot be recorded.
     async fn without_lost_blobs(&self, lacking: Vec<Lacking>, pass: &mut Pass) -> Result<Vec<Lacking>, MetadataError> {
         let needed = self.group.geometry.data();
         let is_lost = |one: &Lacking| {
@@ -280,8 +280,9 @@ impl Place<'_> {
 
     /// Filters out the blobs that nothing will ever reference. Their fragments do not need to be rebuilt.
     ///
-    /// All blobs of a silent shard are wanted. When the shard is back, the sweep deletes the needless fragments, and
-    /// the collector corrects the rows that still list a rebuilt fragment as missing.
+    /// A silent shard cannot say which blobs those are, so all its blobs are rebuilt. When the shard is back, the sweep
+    /// deletes the needless fragments, and the collector corrects the rows that still list a rebuilt fragment as
+    /// missing.
     async fn wanted(&self, blobs: Vec<GroupBlob>, pass: &mut Pass) -> Result<Vec<Lacking>, MetadataError> {
         let mut by_shard: BTreeMap<ShardId, Vec<GroupBlob>> = BTreeMap::new();
         let map = self.client.shard_map(self.deadline()).await?;

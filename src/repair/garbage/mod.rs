@@ -38,7 +38,8 @@ use crate::round::{Round, unexpected_answer};
 /// The collector's progress in one shard. It is kept only in memory: if it is lost, some work is simply repeated.
 #[derive(Default)]
 pub(crate) struct Progress {
-    /// Names the last restore before this progress was made. Another restore brings old garbage rows back.
+    /// The map's `restored_epoch` when this progress began. A later restore brings old garbage rows back, so the
+    /// progress is then reset.
     restored_epoch: Epoch,
     /// All garbage rows up to this id are unrolled, which means that each holds a single run.
     pub(crate) unrolled_to: GarbageId,

@@ -51,7 +51,8 @@ async fn unroll_shard(
             }
             after = entry.id;
             core.progress(shard, |progress| {
-                // A round that began before a restore has skipped the rows of the backup.
+                // If the epochs differ, a restore happened during this round. The round has not seen the garbage rows
+                // that the restore brought back, so it must not mark them as unrolled.
                 if progress.restored_epoch == restored_epoch {
                     progress.unrolled_to = progress.unrolled_to.max(entry.id);
                 }

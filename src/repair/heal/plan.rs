@@ -31,7 +31,7 @@ pub(super) struct Plan {
     pub(super) danger: Option<Danger>,
     /// Places that should move to another disk, but cannot.
     pub(super) stuck: Vec<StuckPlace>,
-    /// Bytes that still fit on the disks that are too full for the stuck places.
+    /// Bytes that still fit on the disks that could take a stuck place if they had more room.
     pub(super) room_bytes: u64,
 }
 
@@ -114,7 +114,8 @@ fn estimated_evacuation(
 ) -> Evacuation {
     let mut estimated = counts.estimated(map, disks);
     let exposed = exposed_groups(map, disks, &estimated);
-    // The planner skips outdated groups without blobs. A silent shard may have blobs there, so each gets one.
+    // The planner skips outdated groups without blobs. A silent shard may have blobs there, so pretend that each such
+    // group has one blob.
     let live = map.live_groups(&estimated);
     let doubtful = map.groups.iter().filter(|group| !live.contains(&group.id) && !map.is_broken(group));
     estimated.extend(doubtful.map(|group| GroupCount { group: group.id, blobs: 1, ..GroupCount::default() }));
@@ -168,7 +169,8 @@ pub(super) fn work(
     let from_counts = |counts: &[GroupCount]| cairn_placement::danger(map, &|disk| disks.is_missing(disk), counts);
     let places = match danger {
         Some(danger) => danger.places.clone(),
-        // If the counts name a group that the map lacks, only the places that are being filled are known.
+        // The counts are unusable if they name a group that the map lacks. Without them, the result has only the places
+        // that are being filled.
         None => from_counts(known).or_else(|| from_counts(&[])).map(|danger| danger.places).unwrap_or_default(),
     };
     let mut work: BTreeMap<NodeId, Vec<PlaceName>> = BTreeMap::new();

@@ -71,7 +71,8 @@ pub struct RestoreCheck {
     pub not_stored: Vec<LostObject>,
     /// The reason for `not_stored`.
     pub store_failure: Option<String>,
-    /// Disks that did not answer. The report counts their fragments as lost, but the catalog does not.
+    /// Disks that did not answer. The report counts their fragments as lost, but the check does not record them as
+    /// missing in the catalog.
     pub disks_down: BTreeSet<DiskId>,
     /// Where the next step continues. `None` after the last step.
     pub next: Option<CheckPosition>,

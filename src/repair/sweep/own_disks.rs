@@ -1,8 +1,8 @@
 //! Decides which fragments a storage node sweeps on its own disks.
 //!
 //! Each disk is swept completely soon after the start, and then once in each sweep interval. In between, a disk may
-//! leave a placement group, because another disk has taken over its fragments. Then only the fragments of that group
-//! are swept. This extra sweep frees the space of the old copies long before the next complete sweep.
+//! lose a place in a placement group, because another disk has taken over its fragments. Then only the fragments of
+//! that group are swept. This extra sweep frees the space of the old copies long before the next complete sweep.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -116,7 +116,7 @@ struct Parts<'a> {
     /// The full buffers of a long payload.
     payload: Vec<Bytes>,
     payload_missing: usize,
-    /// `None` if the payload is long enough for buffers of the pool.
+    /// Collects a short payload. `None` for a long payload, which is copied into buffers of the pool.
     short_payload: Option<Joiner>,
     /// The buffer that is being filled, and the number of bytes in it.
     filling: Option<(AlignedBuffer, usize)>,

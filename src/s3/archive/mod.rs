@@ -31,7 +31,8 @@ pub struct Unpacking {
     /// The text that is put before each entry's path to form the object key. It is empty or ends with a slash.
     prefix: Vec<u8>,
     skips_directories: bool,
-    /// The user metadata of the request. It is stored with each entry that has no user metadata of its own.
+    /// The user metadata of the request. It is used for each entry that has no user metadata of its own. It still
+    /// contains the options for unpacking, which the gateway leaves out when it stores an object.
     user_metadata: UserMetadata,
 }
 

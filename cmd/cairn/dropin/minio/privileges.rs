@@ -63,15 +63,16 @@ pub(super) fn drop_root(config: &mut ServerConfig) -> Result<Vec<String>> {
     Ok(warnings)
 }
 
-/// Opens a data directory, and creates it if it is missing. Refuses a path that leads through a link of an ordinary
-/// user: with a link to `/usr/bin`, that user would become the owner of `/usr/bin`.
+/// Opens a data directory, and creates it if it is missing. Refuses a path that leads through a symbolic link that root
+/// does not own. The directory is handed to an ordinary user afterwards, so with a link to `/usr/bin`, that user could
+/// become the owner of `/usr/bin`.
 fn open_data(path: &Path) -> io::Result<File> {
     let found = walk(File::open("/")?, &std::path::absolute(path)?, 0)?;
     Ok(openat(found, ".", OFlags::DIRECTORY | OFlags::CLOEXEC, Mode::empty())?.into())
 }
 
-/// Follows `path` from `folder`, one name at a time, so that nobody can swap a link in after the check. Creates missing
-/// folders, except in the target of a link: that target may be on a disk that is not mounted.
+/// Follows `path` from `folder`, one name at a time, so that nobody can replace a checked folder with a link. Creates
+/// missing folders, except in the target of a link: that target may be on a disk that is not mounted.
 fn walk(mut folder: File, path: &Path, link_depth: u32) -> io::Result<File> {
     if link_depth > LINK_DEPTH_MAX {
         return Err(Errno::LOOP.into());

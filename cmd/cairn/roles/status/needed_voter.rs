@@ -1,7 +1,8 @@
-//! Keeps a starting metadata node unready while a shard lacks working voters and does not have this node as a voter.
+//! Keeps a starting metadata node unready while some shard needs it as a voter. A shard needs the node if it has too
+//! few working voters, and the node is not a voter yet.
 //!
-//! A node that replaces a wiped one holds nothing at first. If it were ready, a disruption budget would let a second
-//! voter stop (docs/decisions/950-ready-means-caught-up.md).
+//! A node that replaces a wiped one holds nothing at first. If it were ready, Kubernetes' disruption budget would let a
+//! second voter stop (docs/decisions/950-ready-means-caught-up.md).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -25,8 +26,8 @@ const CHECK_PAUSE: Duration = Duration::from_secs(1);
 /// A node that is silent for this long counts as down.
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(2);
 
-/// The shards that may need this node as a voter; `None` until the shard map is known. A shard never returns to the
-/// list. Otherwise the restart of one node would make other nodes unready.
+/// The shards that may need this node as a voter; `None` until the shard map is known. Shards only leave this set, and
+/// are never added again. Otherwise the restart of one node would make other nodes unready.
 #[derive(Clone, Default)]
 pub(crate) struct ShardsInNeed(Arc<Mutex<Option<BTreeSet<ShardId>>>>);
 
@@ -75,7 +76,8 @@ impl ShardsInNeed {
     }
 }
 
-/// Returns whether a shard may need `node` as another voter. That is unknown while the shard has no leader.
+/// Returns whether a shard may need `node` as another voter. Returns `true` if no leader of the shard has answered,
+/// because its voters are unknown then.
 fn may_need(responses: &Responses, shard: ShardId, node: NodeId) -> bool {
     let Some(voters) = responses.voters(shard) else { return true };
     !voters.contains(&node) && voters.iter().filter(|voter| responses.can_store(**voter, shard)).count() < VOTERS_MAX
