@@ -1,1 +1,3 @@
-//! Placeholder for replication to another region, which is not implemented yet.
+//! Replication between buckets, in one cluster or in two linked regions.
+
+pub mod limits;

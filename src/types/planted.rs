@@ -51,10 +51,30 @@ pub enum Bug {
     /// While a member is receiving a snapshot of the shard, the leader removes log entries that the member needs
     /// afterwards.
     LogCutDuringCopy,
+    /// A replicator moves its cursor past a change before the destination has acknowledged the change.
+    CursorBeforeAck,
+    /// A feed is trimmed up to its fastest reader instead of its slowest.
+    FeedTrimmedTooFar,
+    /// A version that arrives from another region is stored although it was removed by its id.
+    LatePutAfterDelete,
+    /// A replica is replicated like a version that a client wrote.
+    ReplicaShippedBack,
+    /// A version that arrives from another region becomes the latest, even if a newer version exists.
+    ArrivalDecidesLatest,
+    /// Tags that arrive from another region replace newer tags.
+    OlderTagsWin,
+    /// A shard accepts arrivals from a replicator whose work was given to another one.
+    OldReplicatorAccepted,
+    /// PutBucketReplication answers before the shards record the bucket's changes.
+    WriteMissedAfterEnable,
+    /// The readers of a feed are not told that it was cut.
+    CutFeedReadOn,
+    /// A comparison removes a version that only the destination has, although the source never removed it.
+    ResyncRemovesUnsent,
 }
 
 impl Bug {
-    pub const ALL: [Self; 17] = [
+    pub const ALL: [Self; 27] = [
         Self::LockIgnored,
         Self::OrderByClock,
         Self::MarkerLost,
@@ -72,6 +92,16 @@ impl Bug {
         Self::SwappedIntoGarbage,
         Self::JointConfigurationKept,
         Self::LogCutDuringCopy,
+        Self::CursorBeforeAck,
+        Self::FeedTrimmedTooFar,
+        Self::LatePutAfterDelete,
+        Self::ReplicaShippedBack,
+        Self::ArrivalDecidesLatest,
+        Self::OlderTagsWin,
+        Self::OldReplicatorAccepted,
+        Self::WriteMissedAfterEnable,
+        Self::CutFeedReadOn,
+        Self::ResyncRemovesUnsent,
     ];
 
     /// Returns whether this bug is active on this thread.

@@ -5,6 +5,7 @@
 //! never reused. When an older build rewrites a row, it preserves the fields that only newer builds know.
 
 mod bucket;
+mod bucket_address;
 mod checksum;
 mod cluster;
 mod degraded;
@@ -36,6 +37,7 @@ pub use bucket::{
     BucketDocumentRow, BucketNameRow, BucketRow, BucketSettings, BucketState, DeletedBucketRow, ForgottenBucketsRow,
     Ownership, VersioningMode,
 };
+pub use bucket_address::BucketAddress;
 pub use cairn_types::{FragmentSet, GroupCount};
 pub use checksum::{Checksum, ChecksumAlgorithm, ChecksumForm, ChecksumKind, ChecksumOrigin, SecretChecksums};
 pub use cluster::{ClusterRestore, ClusterRow, DiskRow, DiskState, MapKind, MapRow, NodeProfile, NodeRow, NodeState};
