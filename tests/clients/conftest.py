@@ -13,6 +13,7 @@ import pytest
 from harness.deployment import Cluster, Server, start_deployment
 from harness.files import real_tree
 from harness.images import Podman, obstacle_to_containers
+from harness.regions import two_regions
 from harness.steady_load import COUNTS_PREFIX, SteadyLoad
 
 HERE = Path(__file__).parent
@@ -154,6 +155,13 @@ def own_cluster(request, work_directory):
 def own_server(request, work_directory):
     """A server for this test alone, not started yet."""
     yield from closed_after_test(request, Server(Path(tempfile.mkdtemp(prefix="own-", dir=work_directory))))
+
+
+@pytest.fixture
+def own_regions(request, work_directory):
+    """Two servers for this test alone, as the regions east and west. They are not linked yet."""
+    with two_regions(work_directory, request.config.stash[DEPLOYMENTS]) as regions:
+        yield regions
 
 
 def closed_after_test(request, deployment):

@@ -1,0 +1,132 @@
+"""Two clusters replicate in both directions while the network between them fails and their processes are killed."""
+
+import time
+from datetime import datetime
+from email.utils import parsedate_to_datetime
+
+import pytest
+
+from conftest import DEPLOYMENTS
+from harness.deployment import Cluster
+from harness.load import Load, put_all, read_all
+from harness.regions import administer, two_regions, versions_of
+from harness.steady_load import COUNTS_PREFIX
+from harness.waiting import wait_until
+
+pytestmark = [pytest.mark.faults, pytest.mark.timeout(1500)]
+
+BUCKET = "photos"
+SIZES = (0, 100, 5_000, 16_385, 70_000, 4_000, 300_000)
+# A version that is written less than this many seconds after the end of a cut may wait for the backlog of the cut.
+CATCH_UP_SECONDS = 10
+
+
+class SmallCluster(Cluster):
+    storage_count = 4
+    gateway_count = 1
+
+
+class Mischief:
+    """The faults of one run, and the times at which the regions were cut off from each other."""
+
+    def __init__(self, regions, loads, random):
+        self.regions, self.loads, self.random, self.cuts = regions, loads, random, []
+
+    def let_writes_pass(self, seconds):
+        """Lets the load run for `seconds`, and until both regions have acknowledged a write after that."""
+        moment = time.monotonic() + seconds
+        wait_until(lambda: all(load.acknowledged_after(moment) for load in self.loads), "writes go on", seconds + 60)
+
+    def kill(self, role):
+        """Kills one process of the role in each region, and starts it again."""
+        for store in (self.regions.east, self.regions.west):
+            victims = [self.random.choice(store.processes(role))]
+            store.kill_processes(victims)
+            store.start_processes(victims)
+
+    def cut(self, seconds):
+        began = time.time()
+        self.regions.cut()
+        self.let_writes_pass(seconds)
+        self.regions.restore()
+        self.cuts.append((began, time.time()))
+
+    def corrupt(self):
+        self.random.choice(self.regions.wires).corrupt(3)
+
+
+def lags_outside(cuts, store, prefix):
+    """Returns the sorted seconds between write and arrival, for the replicas whose way no cut has blocked."""
+    s3, lags = store.s3(retries=3), []
+    for key, version, _, written, *_ in versions_of(store, BUCKET):
+        if key.startswith(prefix):
+            headers = s3.head_object(Bucket=BUCKET, Key=key, VersionId=version)["ResponseMetadata"]["HTTPHeaders"]
+            arrived = time_of(headers["x-cairn-replicated-at"])
+            if not any(arrived > began and written.timestamp() < ended + CATCH_UP_SECONDS for began, ended in cuts):
+                lags.append(arrived - written.timestamp())
+    return sorted(lags)
+
+
+def time_of(header):
+    return (datetime.fromisoformat(header) if header[0].isdigit() else parsedate_to_datetime(header)).timestamp()
+
+
+def test_two_clusters_agree_after_cuts_and_kills(request, work_directory, seeded_random, full_form):
+    with two_regions(work_directory, request.config.stash[DEPLOYMENTS], SmallCluster, SmallCluster) as regions:
+        regions.link().replicate(BUCKET, "--two-way")
+        regions.set_round_trip(0.1)
+        east, west = (
+            Load(store, BUCKET, writers=2, prefix=name, sizes=SIZES, retries=3, pause=0.1)
+            for name, store in (("east", regions.east), ("west", regions.west))
+        )
+        mischief = Mischief(regions, [east, west], seeded_random)
+        with east, west:
+            # One round takes about 100 s in the full form.
+            for _ in range(6 if full_form else 1):
+                for role in ["metadata", "storage", *([None] * 3 if full_form else [])]:
+                    mischief.let_writes_pass(10 if full_form else 2)
+                    mischief.kill("replicator")
+                    mischief.kill(role) if role else mischief.corrupt()
+                mischief.cut(seeded_random.uniform(5, 60) if full_form else 3)
+                mischief.corrupt()
+        regions.assert_equal(BUCKET, 180)
+        for load, other in ((east, regions.west), (west, regions.east)):
+            assert read_all(other, BUCKET, list(load.acknowledged)) == load.acknowledged
+        lags = sorted(lags_outside(mischief.cuts, regions.west, "east") + lags_outside(mischief.cuts, regions.east, "west"))
+    median, p99 = lags[len(lags) // 2], lags[len(lags) * 99 // 100]
+    print(
+        f"{COUNTS_PREFIX}two regions: {east.count() + west.count()} versions, none lost; lag outside of "
+        f"{len(mischief.cuts)} cuts: median {median:.2f} s, p99 {p99:.2f} s, longest {lags[-1]:.2f} s"
+    )
+    # The short form shares the processors with other tests, so only the full form checks the promised times.
+    assert not full_form or (p99 < 5 and lags[-1] < 60)
+
+
+def test_a_backlog_survives_a_crash_of_both_regions(own_regions):
+    regions = own_regions.link()
+    regions.replicate(BUCKET)
+    regions.cut()
+    written = put_all(regions.east, BUCKET, [(f"key/{number}", SIZES[number % len(SIZES)]) for number in range(300)])
+    for store in (regions.east, regions.west):
+        store.kill()
+        store.start()
+    assert regions.route(BUCKET)["lag_versions"] == 300
+    regions.restore()
+    regions.assert_equal(BUCKET)
+    assert read_all(regions.west, BUCKET, list(written)) == written
+
+
+def test_a_comparison_takes_over_when_an_outage_outlasts_the_feed(own_regions):
+    regions = own_regions
+    assert regions.east.stop() == 0
+    regions.east.settings["CAIRN_FEED_SPACE"] = "64KiB"
+    regions.east.start()
+    regions.link().replicate(BUCKET)
+    regions.wait_in_step(BUCKET)
+    regions.cut()
+    put_all(regions.east, BUCKET, [(f"key/{number}", 10) for number in range(1_000)])
+    wait_until(lambda: regions.route(BUCKET)["lag_versions"] < 1_000, "the feed is cut", 60)
+    assert regions.route(BUCKET)["state"] != "in-step"
+    regions.restore()
+    regions.assert_equal(BUCKET, 120)
+    assert administer(regions.east, "replication", "failures", BUCKET)["failures"] == []
