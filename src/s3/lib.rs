@@ -36,6 +36,7 @@ pub mod operation;
 pub mod payload;
 mod query;
 pub mod range;
+pub mod replication;
 pub mod response;
 pub mod tagging;
 pub mod xml;

@@ -49,7 +49,15 @@ pub const TAR_EXTENSION_BYTES_MAX: u64 = 64 * KIB;
 pub const ACL_GRANTS_MAX: usize = 100;
 /// Rules of a CORS configuration (S3's limit).
 pub const CORS_RULES_MAX: usize = 100;
-/// Length of a CORS rule's id, in characters (S3's limit).
+/// Rules of a replication configuration (S3's limit).
+pub const REPLICATION_RULES_MAX: usize = 1_000;
+/// Destinations of a replication configuration (S3's limit).
+pub const REPLICATION_DESTINATIONS_MAX: usize = 28;
+/// Prefixes and tags that one replication rule excludes. Every replicated version is compared with all of them.
+pub const REPLICATION_EXCLUSIONS_MAX: usize = 100;
+/// The only time that `ReplicationTime` and `Metrics` may name, in minutes (S3's rule).
+pub const REPLICATION_MINUTES: u32 = 15;
+/// Length of the id of a CORS or replication rule, in characters (S3's limit).
 pub const RULE_ID_CHARS_MAX: usize = 255;
 /// Origins, methods or headers of one CORS rule. Without this limit a document could hold thousands, and every request
 /// would be matched against all of them.
@@ -86,7 +94,9 @@ pub const DELETE_OBJECTS_BODY_BYTES_MAX: usize = 2 * MIB as usize;
 /// Size of the XML body of `CompleteMultipartUpload`: 10,000 parts of about 300 bytes each, with checksum and
 /// indentation.
 pub const COMPLETE_BODY_BYTES_MAX: usize = 4 * MIB as usize;
-/// Size of the XML or JSON body of a configuration. The longest is a bucket's policy.
+/// Size of the XML body of `PutBucketReplication`: 1,000 rules of 1 KiB each.
+pub const REPLICATION_BODY_BYTES_MAX: usize = MIB as usize;
+/// Size of the XML or JSON body of any other configuration. The longest is a bucket's policy.
 pub const CONFIGURATION_BODY_BYTES_MAX: usize = 64 * KIB as usize;
 /// Size of the URL-encoded body of a request to STS (AWS's Security Token Service).
 pub const STS_BODY_BYTES_MAX: usize = 8 * KIB as usize;

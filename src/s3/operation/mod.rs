@@ -379,6 +379,9 @@ impl Operation {
         match self {
             Self::PutObject(_) | Self::UploadPart(_) => RequestBody::Payload,
             Self::Sts => RequestBody::Document { bytes_max: limits::STS_BODY_BYTES_MAX },
+            Self::PutBucketConfiguration(put) if put.kind == BucketConfiguration::Replication => {
+                RequestBody::Document { bytes_max: limits::REPLICATION_BODY_BYTES_MAX }
+            }
             Self::CreateBucket(_)
             | Self::PutBucketConfiguration(_)
             | Self::PutBucketAcl(_)

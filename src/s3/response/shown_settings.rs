@@ -6,6 +6,7 @@ use super::ResponseHead;
 use crate::encryption::ShownEncryption;
 use crate::header::{StorageClass, WebsiteRedirect};
 use crate::lock::{LegalHold, Retention};
+use crate::replication::ShownReplication;
 
 /// Settings of a version. No header is sent for a setting that has its default value.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
@@ -21,6 +22,7 @@ pub struct ShownSettings {
     pub legal_hold: Option<LegalHold>,
     /// Number of tags, or 0 if the caller lacks permission to read them. The header is omitted for 0.
     pub tag_count: usize,
+    pub replication: ShownReplication,
 }
 
 impl ShownSettings {
@@ -41,6 +43,8 @@ impl ShownSettings {
         }
         head.optional("x-amz-object-lock-legal-hold", self.legal_hold.map(|hold| hold.as_str().to_owned()));
         head.optional("x-amz-tagging-count", Some(self.tag_count).filter(|count| *count > 0).map(|n| n.to_string()));
+        head.optional("x-amz-replication-status", self.replication.status.map(|status| status.as_str().to_owned()));
+        head.optional("x-cairn-replicated-at", self.replication.arrived.map(|time| time.to_string()));
     }
 }
 
@@ -73,6 +77,7 @@ mod tests {
 
     use super::{LegalHold, ResponseHead, Retention, ShownEncryption, ShownSettings, StorageClass, WebsiteRedirect};
     use crate::lock::RetentionMode;
+    use crate::replication::{ReplicationStatus, ShownReplication};
 
     #[test]
     fn only_non_default_settings_get_headers() {
@@ -87,6 +92,7 @@ mod tests {
             retention: Some(Retention { mode: RetentionMode::Governance, until: UnixMillis(0) }),
             legal_hold: Some(LegalHold::Off),
             tag_count: 2,
+            replication: ShownReplication { status: Some(ReplicationStatus::Replica), arrived: Some(UnixMillis(5)) },
         };
         settings.write(&mut head);
         head.show_object_size(7);
@@ -100,6 +106,8 @@ mod tests {
             ("x-amz-object-lock-retain-until-date", "1970-01-01T00:00:00.000Z"),
             ("x-amz-object-lock-legal-hold", "OFF"),
             ("x-amz-tagging-count", "2"),
+            ("x-amz-replication-status", "REPLICA"),
+            ("x-cairn-replicated-at", "1970-01-01T00:00:00.005Z"),
             ("x-amz-object-size", "7"),
             ("x-amz-request-charged", "requester"),
             ("x-amz-version-id", "null"),

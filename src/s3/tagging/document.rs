@@ -64,7 +64,7 @@ pub(crate) fn parse_tags(document: &mut Document<'_>) -> Result<Vec<(String, Str
     Ok(pairs)
 }
 
-fn parse_tag(document: &mut Document<'_>) -> Result<(String, String), S3Error> {
+pub(crate) fn parse_tag(document: &mut Document<'_>) -> Result<(String, String), S3Error> {
     let (mut key, mut value) = (None, None);
     while let Some(name) = document.next_child()? {
         match name.as_str() {

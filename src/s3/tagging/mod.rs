@@ -8,7 +8,7 @@ mod document;
 mod header;
 mod tag_set;
 
-pub(crate) use document::parse_tags;
+pub(crate) use document::{parse_tag, parse_tags};
 pub use tag_set::{TagHolder, TagSet};
 
 #[cfg(test)]

@@ -1,0 +1,29 @@
+//! The `?replication` document of a bucket: which versions are copied to which other buckets.
+//!
+//! S3 has two schemas. In the first, a rule has a `Prefix`. In the second, it has a `Filter`, a `Priority` and
+//! `DeleteMarkerReplication`.
+//!
+//! # Invariants
+//!
+//! A configuration is written back with exactly the elements that it was read with, because Terraform compares the two.
+//! There is one exception: a rule without an id gets an id, as on AWS.
+//!
+//! # Not here
+//!
+//! This module does not know whether a destination exists. `cairn-replication` stores the rules and applies them.
+
+mod arn;
+mod check;
+mod filter;
+mod read;
+mod rule;
+mod status;
+mod write;
+
+pub use arn::BucketArn;
+pub use filter::{Conditions, Exclusion, Filter, RuleScope, Tag};
+pub use rule::{Destination, ReplicationConfiguration, ReplicationRule, SourceSelection, Switch, TimedSwitch};
+pub use status::{ReplicationStatus, ShownReplication};
+
+#[cfg(test)]
+mod tests;

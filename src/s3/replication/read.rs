@@ -1,0 +1,188 @@
+//! Reads a replication configuration from XML.
+
+use std::collections::BTreeSet;
+
+use super::{
+    BucketArn, Destination, Filter, ReplicationConfiguration, ReplicationRule, RuleScope, SourceSelection, Switch,
+    TimedSwitch,
+};
+use crate::error::{S3Error, S3ErrorCode};
+use crate::header::StorageClass;
+use crate::limits::{REPLICATION_MINUTES, REPLICATION_RULES_MAX};
+use crate::xml::{Document, malformed};
+
+impl ReplicationConfiguration {
+    /// Reads the body of `PutBucketReplication`.
+    ///
+    /// # Errors
+    ///
+    /// `MalformedXML` for an unknown, repeated or missing element. `InvalidArgument` for a malformed ARN, and for a
+    /// time other than 15 minutes. The errors of [`Self::check`].
+    pub fn parse(body: &[u8]) -> Result<Self, S3Error> {
+        let mut document = Document::open(body, "ReplicationConfiguration")?;
+        let (mut role, mut rules) = (None, Vec::new());
+        while let Some(name) = document.next_child()? {
+            match name.as_str() {
+                "Role" if role.is_none() => role = Some(document.text()?),
+                "Rule" if rules.len() == REPLICATION_RULES_MAX => {
+                    let message = format!("A configuration can have at most {REPLICATION_RULES_MAX} rules.");
+                    return Err(S3Error::with_message(S3ErrorCode::InvalidRequest, message));
+                }
+                "Rule" => rules.push(read_rule(&mut document)?),
+                _ => return Err(malformed()),
+            }
+        }
+        document.finish()?;
+        name_rules(&mut rules);
+        let configuration = Self { role: role.ok_or_else(malformed)?, rules };
+        configuration.check()?;
+        Ok(configuration)
+    }
+}
+
+/// Gives each rule without an id the first unused id of `rule-1`, `rule-2` and so on.
+fn name_rules(rules: &mut [ReplicationRule]) {
+    let taken: BTreeSet<String> = rules.iter().map(|rule| rule.id.clone()).collect();
+    let unused = (1..=REPLICATION_RULES_MAX).map(|number| format!("rule-{number}")).filter(|id| !taken.contains(id));
+    for (rule, id) in rules.iter_mut().filter(|rule| rule.id.is_empty()).zip(unused) {
+        rule.id = id;
+    }
+}
+
+fn read_rule(document: &mut Document<'_>) -> Result<ReplicationRule, S3Error> {
+    let (mut id, mut priority, mut status, mut scope, mut destination) = (None, None, None, None, None);
+    let (mut source_selection, mut existing_objects, mut delete_markers) = (None, None, None);
+    while let Some(name) = document.next_child()? {
+        match name.as_str() {
+            "ID" if id.is_none() => id = Some(document.text()?),
+            "Priority" if priority.is_none() => priority = Some(read_number(document, "Priority")?),
+            "Status" if status.is_none() => status = Some(read_status(document)?),
+            "Prefix" if scope.is_none() => scope = Some(RuleScope::Prefix(Some(document.text()?))),
+            "Filter" if scope.is_none() => scope = Some(RuleScope::Filter(Filter::read(document)?)),
+            "SourceSelectionCriteria" if source_selection.is_none() => {
+                source_selection = Some(read_source_selection(document)?);
+            }
+            "ExistingObjectReplication" if existing_objects.is_none() => {
+                existing_objects = Some(read_switch(document)?);
+            }
+            "DeleteMarkerReplication" if delete_markers.is_none() => delete_markers = Some(read_switch(document)?),
+            "Destination" if destination.is_none() => destination = Some(read_destination(document)?),
+            _ => return Err(malformed()),
+        }
+    }
+    Ok(ReplicationRule {
+        id: id.unwrap_or_default(),
+        priority,
+        status: status.ok_or_else(malformed)?,
+        scope: scope.unwrap_or(RuleScope::Prefix(None)),
+        source_selection,
+        existing_objects,
+        delete_markers,
+        destination: destination.ok_or_else(malformed)?,
+    })
+}
+
+fn read_source_selection(document: &mut Document<'_>) -> Result<SourceSelection, S3Error> {
+    let mut selection = SourceSelection::default();
+    while let Some(name) = document.next_child()? {
+        let switch = match name.as_str() {
+            "SseKmsEncryptedObjects" => &mut selection.kms_objects,
+            "ReplicaModifications" => &mut selection.replica_modifications,
+            _ => return Err(malformed()),
+        };
+        if switch.replace(read_switch(document)?).is_some() {
+            return Err(malformed());
+        }
+    }
+    Ok(selection)
+}
+
+fn read_destination(document: &mut Document<'_>) -> Result<Destination, S3Error> {
+    let (mut bucket, mut account, mut class, mut kms_key) = (None, None, None, None);
+    let (mut translates_owner, mut replication_time, mut metrics) = (false, None, None);
+    while let Some(name) = document.next_child()? {
+        match name.as_str() {
+            "Bucket" if bucket.is_none() => bucket = Some(BucketArn::parse(document.text()?.trim())?),
+            "Account" if account.is_none() => account = Some(document.text()?),
+            "StorageClass" if class.is_none() => {
+                class = Some(StorageClass::parse(document.text()?.trim()).map_err(|_| malformed())?);
+            }
+            "AccessControlTranslation" if !translates_owner => {
+                if read_only_child(document, "Owner", Document::text)?.trim() != "Destination" {
+                    return Err(malformed());
+                }
+                translates_owner = true;
+            }
+            "EncryptionConfiguration" if kms_key.is_none() => {
+                kms_key = Some(read_optional_child(document, "ReplicaKmsKeyID", Document::text)?);
+            }
+            "ReplicationTime" if replication_time.is_none() => {
+                let time = read_timed_switch(document, "Time")?;
+                replication_time = Some(time.has_minutes.then_some(time).ok_or_else(malformed)?);
+            }
+            "Metrics" if metrics.is_none() => metrics = Some(read_timed_switch(document, "EventThreshold")?),
+            _ => return Err(malformed()),
+        }
+    }
+    let (bucket, kms_key) = (bucket.ok_or_else(malformed)?, kms_key.flatten());
+    Ok(Destination { bucket, account, class, translates_owner, kms_key, replication_time, metrics })
+}
+
+/// Reads an element with a `Status` and, in the optional child `time_element`, a number of minutes.
+fn read_timed_switch(document: &mut Document<'_>, time_element: &str) -> Result<TimedSwitch, S3Error> {
+    let (mut status, mut has_minutes) = (None, false);
+    while let Some(name) = document.next_child()? {
+        match name.as_str() {
+            "Status" if status.is_none() => status = Some(read_status(document)?),
+            name if name == time_element && !has_minutes => {
+                let minutes = read_only_child(document, "Minutes", |document| read_number(document, "Minutes"))?;
+                if minutes != REPLICATION_MINUTES {
+                    let message = format!("Minutes must be {REPLICATION_MINUTES}");
+                    return Err(S3Error::invalid_argument("Minutes", minutes.to_string(), message));
+                }
+                has_minutes = true;
+            }
+            _ => return Err(malformed()),
+        }
+    }
+    Ok(TimedSwitch { status: status.ok_or_else(malformed)?, has_minutes })
+}
+
+/// Reads an element whose only child is `Status`.
+fn read_switch(document: &mut Document<'_>) -> Result<Switch, S3Error> {
+    read_only_child(document, "Status", read_status)
+}
+
+fn read_status(document: &mut Document<'_>) -> Result<Switch, S3Error> {
+    let text = document.text()?;
+    [Switch::Enabled, Switch::Disabled].into_iter().find(|known| known.as_str() == text.trim()).ok_or_else(malformed)
+}
+
+/// Reads an integer of 32 bits, which must be zero or more.
+fn read_number(document: &mut Document<'_>, element: &'static str) -> Result<u32, S3Error> {
+    let text = document.text()?;
+    let number: i32 = text.trim().parse().map_err(|_| malformed())?;
+    u32::try_from(number).map_err(|_| S3Error::invalid_argument(element, text, format!("{element} is negative")))
+}
+
+fn read_only_child<'a, T>(
+    document: &mut Document<'a>,
+    name: &str,
+    read: impl FnOnce(&mut Document<'a>) -> Result<T, S3Error>,
+) -> Result<T, S3Error> {
+    read_optional_child(document, name, read)?.ok_or_else(malformed)
+}
+
+/// Reads an element that is empty or has the one child `name`.
+fn read_optional_child<'a, T>(
+    document: &mut Document<'a>,
+    name: &str,
+    read: impl FnOnce(&mut Document<'a>) -> Result<T, S3Error>,
+) -> Result<Option<T>, S3Error> {
+    let value = match document.next_child()? {
+        None => return Ok(None),
+        Some(child) if child == name => read(document)?,
+        Some(_) => return Err(malformed()),
+    };
+    if document.next_child()?.is_some() { Err(malformed()) } else { Ok(Some(value)) }
+}

@@ -1,0 +1,115 @@
+//! The values of a replication configuration. `None` always means that the element is absent.
+
+use super::{BucketArn, RuleScope};
+use crate::header::StorageClass;
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct ReplicationConfiguration {
+    /// The role that AWS would assume to replicate. Cairn stores it and does not use it.
+    pub role: String,
+    pub rules: Vec<ReplicationRule>,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct ReplicationRule {
+    pub id: String,
+    /// If several rules with one destination apply to an object, the rule with the highest number decides.
+    pub priority: Option<u32>,
+    pub status: Switch,
+    pub scope: RuleScope,
+    pub source_selection: Option<SourceSelection>,
+    /// `ExistingObjectReplication`: whether versions that are older than the rule are replicated too.
+    pub existing_objects: Option<Switch>,
+    pub delete_markers: Option<Switch>,
+    pub destination: Destination,
+}
+
+/// The value of an element `Status`.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Switch {
+    Enabled,
+    Disabled,
+}
+
+/// `SourceSelectionCriteria`.
+#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
+pub struct SourceSelection {
+    /// Whether objects that are encrypted with a KMS key are replicated.
+    pub kms_objects: Option<Switch>,
+    /// Whether changes to the tags, ACL and locks of a replica are sent back to its source.
+    pub replica_modifications: Option<Switch>,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Destination {
+    pub bucket: BucketArn,
+    /// The account that owns the destination bucket.
+    pub account: Option<String>,
+    /// The class of the replicas. By default a replica has the class of its original.
+    pub class: Option<StorageClass>,
+    /// `AccessControlTranslation`: whether replicas belong to the owner of the destination bucket.
+    pub translates_owner: bool,
+    /// `ReplicaKmsKeyID`: the KMS key for the replicas of objects that are encrypted with a KMS key.
+    pub kms_key: Option<String>,
+    pub replication_time: Option<TimedSwitch>,
+    pub metrics: Option<TimedSwitch>,
+}
+
+/// `ReplicationTime` or `Metrics`. Both are only stored: Cairn keeps the same promise and metrics for every rule.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct TimedSwitch {
+    pub status: Switch,
+    /// Whether the element gives a time. S3 allows only one value, 15 minutes.
+    pub has_minutes: bool,
+}
+
+impl Switch {
+    pub fn of(is_enabled: bool) -> Self {
+        if is_enabled { Self::Enabled } else { Self::Disabled }
+    }
+
+    pub(super) fn as_str(self) -> &'static str {
+        match self {
+            Self::Enabled => "Enabled",
+            Self::Disabled => "Disabled",
+        }
+    }
+}
+
+impl Destination {
+    /// Returns a destination whose replicas are like their originals.
+    pub fn plain(bucket: BucketArn) -> Self {
+        Self {
+            bucket,
+            account: None,
+            class: None,
+            translates_owner: false,
+            kms_key: None,
+            replication_time: None,
+            metrics: None,
+        }
+    }
+}
+
+impl ReplicationRule {
+    pub fn is_enabled(&self) -> bool {
+        self.status == Switch::Enabled
+    }
+
+    /// Returns whether delete markers are replicated. In the first schema they always are.
+    pub fn selects_markers(&self) -> bool {
+        self.scope.is_first_schema() || self.delete_markers == Some(Switch::Enabled)
+    }
+
+    pub fn selects_existing(&self) -> bool {
+        self.existing_objects == Some(Switch::Enabled)
+    }
+
+    pub fn selects_kms_objects(&self) -> bool {
+        self.source_selection.is_some_and(|selection| selection.kms_objects == Some(Switch::Enabled))
+    }
+
+    pub fn selects_replica_modifications(&self) -> bool {
+        self.source_selection.is_some_and(|selection| selection.replica_modifications == Some(Switch::Enabled))
+    }
+}
