@@ -8,6 +8,7 @@ use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose,
     SerialNumber,
 };
+use rustls::pki_types::CertificateDer;
 use time::OffsetDateTime;
 use zeroize::Zeroizing;
 
@@ -103,6 +104,20 @@ impl Authority {
         let certificate = parameters.signed_by(&*key, &self.issuer()?)?;
         let facts = CertificateFacts::parse(certificate.der())?;
         Ok(Issued { facts, certificate_pem: certificate.pem(), key_pem: Zeroizing::new(key.serialize_pem()) })
+    }
+
+    /// Issues a certificate for a server with these host names, and returns it with its new private key. The
+    /// certificate has no [`Identity`], and lasts as long as an authority.
+    pub(crate) fn issue_for_server(
+        &self,
+        hosts: Vec<String>,
+    ) -> Result<(CertificateDer<'static>, Zeroizing<KeyPair>), IssueError> {
+        let mut parameters = parameters(hosts, AUTHORITY_LIFETIME)?;
+        parameters.use_authority_key_identifier_extension = true;
+        parameters.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+        parameters.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
+        let key = Zeroizing::new(KeyPair::generate()?);
+        Ok((parameters.signed_by(&*key, &self.issuer()?)?.into(), key))
     }
 }
 

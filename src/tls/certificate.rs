@@ -147,6 +147,13 @@ pub(crate) fn expiry_of(der: &[u8]) -> Option<UnixMillis> {
     Some(millis(certificate.validity().not_after))
 }
 
+/// Returns the host names and IP addresses in a DER-encoded certificate. Does not verify its signature.
+pub(crate) fn hosts_of(der: &[u8]) -> Vec<String> {
+    let Ok((_, certificate)) = x509_parser::parse_x509_certificate(der) else { return Vec::new() };
+    let names = certificate.subject_alternative_name().ok().flatten();
+    names.iter().flat_map(|all| &all.value.general_names).filter_map(host).collect()
+}
+
 fn millis(time: ASN1Time) -> UnixMillis {
     UnixMillis(u64::try_from(time.timestamp()).unwrap_or(0) * 1_000)
 }

@@ -14,10 +14,9 @@ use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::server::{ClientHello, ParsedCertificate, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use rustls::{ClientConfig, DigitallySignedStruct, DistinguishedName, RootCertStore, ServerConfig, SignatureScheme};
-use tokio_rustls::TlsAcceptor;
 
 use crate::certificate::expiry_of;
-use crate::{Credentials, Followed, Identity, PemFile, TlsError, Untrusted, provider};
+use crate::{Credentials, Followed, Greeted, Identity, PemFile, TlsError, Untrusted, provider};
 
 /// A special TLS server name (SNI) that operators send. For this name, an admin port shows the certificate of its
 /// process, which the cluster's CA has issued, instead of a configured HTTPS certificate.
@@ -107,7 +106,12 @@ impl HttpsAcceptor {
 
     /// Performs the TLS handshake. There is no timeout here; the caller must set one.
     pub async fn accept(&self, stream: BoxStream) -> io::Result<HttpsConnection> {
-        let stream = TlsAcceptor::from(Arc::clone(&self.config)).accept(stream).await?;
+        self.finish(Greeted::read(stream).await?).await
+    }
+
+    /// As [`HttpsAcceptor::accept`], after the client's first message has been read.
+    pub async fn finish(&self, greeted: Greeted) -> io::Result<HttpsConnection> {
+        let stream = greeted.into_handshake().into_stream(Arc::clone(&self.config)).await?;
         let (_, session) = stream.get_ref();
         let version = session.protocol_version().expect("a finished handshake has a version").into();
         let shown = session.peer_certificates().zip(self.certificates.credentials.clone());

@@ -16,6 +16,7 @@ mod credentials;
 mod files;
 mod https;
 pub mod limits;
+mod link;
 mod refusals;
 #[cfg(test)]
 mod tests;
@@ -35,6 +36,9 @@ pub use credentials::{
 pub use files::{Followed, PemFile, TlsError};
 pub use https::{
     ADMIN_HOST_NAME, CertificateFiles, ClientCertificate, HttpsAcceptor, HttpsConnection, https_client_config,
+};
+pub use link::{
+    Greeted, HandshakeError, LINK_HOST_NAME, LinkAcceptor, LinkConnector, NotAuthorities, certificates_in_pem,
 };
 pub use refusals::Refusals;
 pub use verify::Untrusted;
