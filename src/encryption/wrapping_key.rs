@@ -48,6 +48,12 @@ impl WrappingKey {
         Self::new(derive(self.key.as_slice(), b"", &[b"cairn purpose ", purpose.as_bytes()]))
     }
 
+    /// Derives a secret from this key and `seed`. The same seed always gives the same secret, and the secret reveals
+    /// nothing about this key.
+    pub fn derive_secret(&self, seed: &[u8]) -> Zeroizing<[u8; KEY_BYTES]> {
+        derive(self.key.as_slice(), b"", &[b"cairn secret ", seed])
+    }
+
     /// Encrypts `secret`. `context` says what the secret belongs to, for example an object's encryption id. Decryption
     /// needs the same `context`. `nonce` must be random.
     pub fn wrap(&self, context: &[&[u8]], nonce: [u8; WRAP_NONCE_BYTES], secret: &[u8]) -> Bytes {
