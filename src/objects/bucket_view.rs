@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use cairn_catalog::command::{BucketScope, KeyScope};
-use cairn_catalog::rows::VersioningMode;
+use cairn_catalog::rows::{Requester, VersioningMode};
 use cairn_s3::configuration::VersioningExclusions;
 use cairn_types::{BucketId, ConfigVersion, ObjectKey};
 
@@ -17,6 +17,8 @@ pub struct BucketView {
     pub versioning: VersioningMode,
     pub exclusions: Option<Arc<VersioningExclusions>>,
     pub object_lock: bool,
+    /// The request, for the rows of the bucket's feed. Set only if the bucket has a feed.
+    pub requester: Option<Box<Requester>>,
 }
 
 impl BucketView {
@@ -34,6 +36,11 @@ impl BucketView {
     }
 
     pub(crate) fn key_scope(&self, key: &ObjectKey) -> KeyScope {
-        KeyScope { bucket: self.id, key: key.clone(), config_version: self.config_version }
+        KeyScope {
+            bucket: self.id,
+            key: key.clone(),
+            config_version: self.config_version,
+            requester: self.requester.clone(),
+        }
     }
 }

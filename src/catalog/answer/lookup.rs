@@ -1,7 +1,7 @@
 //! Answers lookups of one version.
 
-use super::body;
 use super::entry::enter_key;
+use super::{body, feed};
 use crate::apply::{Halt, find_by_id, find_head, refuse};
 use crate::keys::{ShardContext, version_key};
 use crate::query::{Answer, LookupVersion, VersionFound, VersionTarget};
@@ -12,10 +12,11 @@ use cairn_types::VersionOrder;
 
 /// Returns a version, and where the requested bytes of its body are stored.
 pub(super) fn lookup<S: CatalogRead>(state: &S, shard: &ShardContext, query: &LookupVersion) -> Result<Answer, Halt> {
-    enter_key(state, shard, &query.scope)?;
+    let share = enter_key(state, shard, &query.scope)?;
     let (version, latest) = find(state, query)?;
     let (stretches, stored_length) = body::stretches(state, &query.scope, &version, &query.body)?;
-    let found = VersionFound { version, latest, stretches, stored_length, ..VersionFound::default() };
+    let deliveries = feed::deliveries(state, shard, &query.scope, &share, &version)?;
+    let found = VersionFound { version, latest, stretches, stored_length, deliveries, ..VersionFound::default() };
     Ok(Answer::Version(Box::new(found)))
 }
 

@@ -8,13 +8,17 @@
 //! back. The shard remembers the most recent deletion whose seal it has removed. It accepts an unknown bucket only if
 //! the sender found the bucket in the root shard after that deletion.
 
-use cairn_types::LogIndex;
+use cairn_types::{BucketId, LogIndex};
 
 use super::draft::Draft;
 use super::halt::{Halt, refuse};
+use super::removal;
 use super::share::check_share;
-use crate::command::{BucketScope, ForgetBuckets, RecordConfiguration, SealBucket};
-use crate::keys::{deleted_bucket_key, feed_prefix, forgotten_key, prefix_range, share_key};
+use crate::command::{ForgetBuckets, RecordConfiguration, SealBucket};
+use crate::keys::{
+    Table, deleted_bucket_key, feed_prefix, forgotten_key, news_key, object_range, prefix_range, readers_prefix,
+    share_key,
+};
 use crate::limits::BUCKETS_FORGOTTEN_MAX;
 use crate::reply::{Refusal, Reply};
 use crate::rows::{BucketGarbage, ForgottenBucketsRow, GarbageRow, ShareRow, ShareState};
@@ -23,10 +27,8 @@ use crate::state::CatalogRead;
 /// Records a bucket's configuration version. Creates the share if the shard does not know the bucket.
 pub(super) fn record<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RecordConfiguration) -> Result<Reply, Halt> {
     let scope = command.scope;
-    let mut row = match read_share(draft, scope)? {
-        Some(row) => check_share(Some(row), scope.bucket, scope.config_version)?,
-        None => new_share(draft, command.known_at)?,
-    };
+    let row = share_or_new(draft, scope.bucket, command.known_at)?;
+    let mut row = check_share(Some(row), scope.bucket, scope.config_version)?;
     row.config_version = scope.config_version;
     draft.put(share_key(draft.shard.shard, scope.bucket), &row);
     Ok(Reply::done())
@@ -37,10 +39,7 @@ pub(super) fn record<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RecordC
 /// configuration version, and is refused.
 pub(super) fn seal<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SealBucket) -> Result<Reply, Halt> {
     let scope = command.scope;
-    let mut row = match read_share(draft, scope)? {
-        Some(row) => row,
-        None => new_share(draft, command.known_at)?,
-    };
+    let mut row = share_or_new(draft, scope.bucket, command.known_at)?;
     if scope.config_version < row.config_version {
         return Err(Refusal::StaleConfiguration(row.config_version).into());
     }
@@ -79,15 +78,27 @@ pub(super) fn forget<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ForgetB
             // This bucket is not deleted. Skip it and go on: the seals of the other buckets must still be removed.
             continue;
         }
-        if row.feed.is_some() {
-            draft.delete_range(prefix_range(feed_prefix(shard, *bucket)));
-        }
+        delete_feed(draft, *bucket, &row);
         draft.delete(key);
     }
     if command.deleted > forgotten(draft)? {
         draft.put(forgotten_key(shard), &ForgottenBucketsRow { deleted: command.deleted });
     }
     Ok(Reply::done())
+}
+
+/// Deletes the feed of a deleted bucket with its readers, whether or not the destinations have got the changes.
+fn delete_feed<S: CatalogRead>(draft: &mut Draft<'_, S>, bucket: BucketId, share: &ShareRow) {
+    let shard = draft.shard.shard;
+    let keys = draft.shard.range.clone().within(bucket);
+    removal::forget_bucket(draft, bucket, share);
+    let Some(feed) = share.feed.as_ref().filter(|feed| feed.is_on()) else { return };
+    draft.delete_range(prefix_range(feed_prefix(shard, bucket)));
+    draft.delete_range(prefix_range(readers_prefix(shard, bucket)));
+    draft.delete(news_key(shard, bucket));
+    if feed.set_aside > 0 {
+        draft.delete_range(object_range(Table::SetAside, &keys));
+    }
 }
 
 /// Creates the share of a bucket that the shard does not know. Refuses if the bucket may have been deleted and
@@ -106,9 +117,17 @@ fn forgotten<S: CatalogRead>(draft: &Draft<'_, S>) -> Result<LogIndex, Halt> {
     Ok(row.map(|row| row.deleted).unwrap_or_default())
 }
 
-fn read_share<S: CatalogRead>(draft: &Draft<'_, S>, scope: BucketScope) -> Result<Option<ShareRow>, Halt> {
-    if !draft.shard.range.overlaps(scope.bucket) {
+/// Reads the share of a bucket, or creates it. `known_at` is as in [`RecordConfiguration`].
+pub(super) fn share_or_new<S: CatalogRead>(
+    draft: &Draft<'_, S>,
+    bucket: BucketId,
+    known_at: LogIndex,
+) -> Result<ShareRow, Halt> {
+    if !draft.shard.range.overlaps(bucket) {
         return refuse(Refusal::WrongShard);
     }
-    Ok(draft.get(&share_key(draft.shard.shard, scope.bucket))?)
+    match draft.get(&share_key(draft.shard.shard, bucket))? {
+        Some(row) => Ok(row),
+        None => new_share(draft, known_at),
+    }
 }

@@ -27,7 +27,6 @@ pub(super) struct Draft<'a, S> {
     pub(super) session_row: SessionRow,
     writes: Vec<Write>,
     garbage_rows: u32,
-    feed_rows: u32,
     /// Number of blobs that this command has subtracted from the placement group counts.
     pub(super) blobs_uncounted: usize,
     /// The placement group counts that this command has changed, by row key.
@@ -46,7 +45,6 @@ impl<'a, S: CatalogRead> Draft<'a, S> {
             session_row: SessionRow::default(),
             writes: Vec::with_capacity(12),
             garbage_rows: 0,
-            feed_rows: 0,
             blobs_uncounted: 0,
             group_counts: BTreeMap::new(),
         }
@@ -93,12 +91,6 @@ impl<'a, S: CatalogRead> Draft<'a, S> {
         self.garbage_rows += 1;
         self.put(garbage_key(self.shard.shard, id), row);
         id
-    }
-
-    /// Returns the number of the next feed row of this command.
-    pub(super) fn next_feed_ordinal(&mut self) -> u32 {
-        self.feed_rows += 1;
-        self.feed_rows - 1
     }
 
     /// Adds a newly referenced blob to its placement group's count.

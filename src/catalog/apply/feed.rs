@@ -1,50 +1,194 @@
-//! Switches change feeds on and off, and trims them. A feed is the list of a bucket's changes in one shard, and its
-//! readers are called followers.
+//! Moves the cursors of a feed's readers, and removes the rows that no reader needs. `Share::feed` writes the rows.
+//!
+//! # Invariants
+//! E9: a feed has a row for every change after its slowest cursor. A cursor passes a change only if the reader has
+//! delivered the change or set it aside, or if the reader gets a gap.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+
+use bytes::Bytes;
+use cairn_types::planted::Bug;
+use cairn_types::{BucketId, ConfigVersion, ShardId};
 
 use super::draft::Draft;
 use super::halt::{Halt, refuse};
-use crate::command::{SetFeed, TrimFeed};
-use crate::keys::{feed_key, share_key};
-use crate::limits::FEED_TRIM_STEP;
-use crate::reply::{FeedSet, Refusal, Reply, Stepped};
-use crate::rows::{FeedPosition, FeedState, ShareRow};
-use crate::state::{CatalogRead, contradiction};
+use super::readers::{ReaderEdit, count_set_aside, uncount_set_aside};
+use super::share::Share;
+use crate::command::{AdvanceReader, CutFeed};
+use crate::keys::{feed_key, set_aside_key};
+use crate::limits::{
+    FAILURE_REASON_BYTES_MAX, FEED_ROW_DELETES_MAX, LANES, SET_ASIDE_PER_COMMAND_MAX, SET_ASIDE_PER_READER_MAX,
+};
+use crate::reply::{Refusal, Reply};
+use crate::rows::{Cursor, FeedPosition, FeedRow, FeedTotals, Gap, GapCause, ReaderRow, SetAsideReason, SetAsideRow};
+use crate::state::{CatalogRead, ReadError, required_row};
 
-/// Switches a feed on or off. Changes that were recorded earlier stay until they are trimmed, and count against
-/// `FEED_ROWS_MAX`.
-pub(super) fn set<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SetFeed) -> Result<Reply, Halt> {
-    let key = share_key(draft.shard.shard, command.bucket);
-    let Some(mut row) = draft.get::<ShareRow>(&key)? else {
-        return refuse(Refusal::UnknownBucket);
-    };
-    let rows = row.feed.map_or(0, |feed| feed.rows);
-    // A feed that is switched off but still has rows is marked as broken: it gets no new rows, and can be trimmed.
-    row.feed = (command.on || rows > 0).then_some(FeedState { from: draft.index, rows, broken: !command.on });
-    draft.put(key, &row);
-    Ok(Reply::FeedSet(FeedSet { at: draft.index, ..FeedSet::default() }))
+/// Moves cursors, writes and removes set-aside rows, and trims the feed.
+pub(super) fn advance<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &AdvanceReader) -> Result<Reply, Halt> {
+    let entries = command.set_aside.len() + command.cleared.len();
+    if entries > SET_ASIDE_PER_COMMAND_MAX || command.cursors.len() > usize::from(LANES) {
+        return refuse(Refusal::OutOfBounds);
+    }
+    let mut share = Share::open(draft, command.bucket)?;
+    let mut reader = ReaderEdit::read(draft, &share, command.reader)?;
+    let head = share.feed_state().head;
+    for moved in &command.cursors {
+        let Some(cursor) = reader.row.cursors.get_mut(usize::from(moved.lane)) else {
+            return refuse(Refusal::OutOfBounds);
+        };
+        if moved.to.sequence <= cursor.position.sequence {
+            continue;
+        }
+        if moved.to.sequence > head.sequence {
+            return refuse(Refusal::UnknownFeedPosition);
+        }
+        let row = feed_row(draft.state, draft.shard.shard, command.bucket, moved.to.sequence)?;
+        if row.time != moved.to.time {
+            return refuse(Refusal::UnknownFeedPosition);
+        }
+        *cursor = cursor_at(moved.to, &row.totals, moved.lane);
+    }
+    if !edit_set_aside(draft, command, &mut reader.row)? {
+        let gap = Gap { cause: GapCause::Overflow, last: head.sequence, ..Gap::default() };
+        reader.open_gap(draft, gap);
+    }
+    let mut slowest = reader.row.slowest();
+    for other in ReaderEdit::read_others(draft, &share, command.reader)? {
+        slowest = match Bug::FeedTrimmedTooFar.is_planted() {
+            false => slowest.min(other.row.slowest()),
+            true => slowest.max(other.row.slowest()),
+        };
+    }
+    trim(draft, &mut share, slowest)?;
+    reader.store(draft, &mut share);
+    share.store(draft);
+    Ok(Reply::done())
 }
 
-/// Removes the changes before `command.below`, which every follower has read. One command removes at most
-/// `FEED_TRIM_STEP` changes.
-pub(super) fn trim<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &TrimFeed) -> Result<Reply, Halt> {
-    let shard = draft.shard.shard;
-    let key = share_key(shard, command.bucket);
-    let Some(mut row) = draft.get::<ShareRow>(&key)? else {
-        return refuse(Refusal::UnknownBucket);
+/// Removes the oldest rows, whether or not the readers have passed them. A reader that loses a change gets a gap. The
+/// feed goes on recording.
+pub(super) fn cut<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &CutFeed) -> Result<Reply, Halt> {
+    let mut share = Share::read(draft, command.bucket)?;
+    let feed = share.feed_state();
+    let sequence = command.through.min(feed.head.sequence);
+    if sequence <= feed.trimmed.sequence {
+        return Ok(Reply::done());
+    }
+    let row = feed_row(draft.state, draft.shard.shard, command.bucket, sequence)?;
+    let through = FeedPosition { sequence, time: row.time };
+    for mut reader in ReaderEdit::read_all(draft, &share)? {
+        let mut first_lost = None;
+        for (lane, cursor) in (0..).zip(&mut reader.row.cursors).filter(|(_, at)| at.position.sequence < sequence) {
+            if cursor.changes < row.totals.changes_of(lane) {
+                first_lost = Some(first_lost.unwrap_or(u64::MAX).min(cursor.position.sequence + 1));
+            }
+            *cursor = cursor_at(through, &row.totals, lane);
+        }
+        if let Some(first) = first_lost.filter(|_| !Bug::CutFeedReadOn.is_planted()) {
+            let after_config = ConfigVersion::default();
+            reader.open_gap(draft, Gap { cause: GapCause::Cut, after_config, first, last: sequence, ..Gap::default() });
+        }
+        reader.store(draft, &mut share);
+    }
+    trim(draft, &mut share, through)?;
+    share.store(draft);
+    Ok(Reply::done())
+}
+
+/// Removes the feed's rows up to and including `through`.
+pub(super) fn trim<S: CatalogRead>(
+    draft: &mut Draft<'_, S>,
+    share: &mut Share,
+    through: FeedPosition,
+) -> Result<(), ReadError> {
+    let (shard, bucket) = (draft.shard.shard, share.bucket);
+    let feed = share.feed_state();
+    if through.sequence <= feed.trimmed.sequence {
+        return Ok(());
+    }
+    let removed = feed.trimmed.sequence + 1..through.sequence + 1;
+    feed.trimmed = through;
+    feed.trimmed_bytes = match through == feed.head {
+        true => feed.written_bytes,
+        false => feed_row(draft.state, shard, bucket, removed.end)?.written_before,
     };
-    let Some(mut feed) = row.feed else { return Ok(Reply::Stepped(Stepped::default())) };
-    let start = feed_key(shard, command.bucket, FeedPosition::default());
-    let end = feed_key(shard, command.bucket, command.below);
-    let mut rows: Vec<_> = draft.state.scan(&start[..]..&end[..]).take(FEED_TRIM_STEP + 1).collect::<Result<_, _>>()?;
-    let more = rows.len() > FEED_TRIM_STEP;
-    rows.truncate(FEED_TRIM_STEP);
-    let trimmed = rows.len() as u64;
-    rows.into_iter().for_each(|(key, _)| draft.delete(key));
-    feed.rows = feed
-        .rows
-        .checked_sub(trimmed)
-        .ok_or_else(|| contradiction(&key, "the share counts fewer changes than its feed has"))?;
-    row.feed = Some(feed);
-    draft.put(key, &row);
-    Ok(Reply::Stepped(Stepped { more, ..Stepped::default() }))
+    if removed.end - removed.start <= FEED_ROW_DELETES_MAX {
+        removed.for_each(|sequence| draft.delete(feed_key(shard, bucket, sequence)));
+    } else {
+        draft.delete_range(feed_key(shard, bucket, removed.start)..feed_key(shard, bucket, removed.end));
+    }
+    Ok(())
+}
+
+/// Reads a feed row that lies after the trimmed rows and not after the head.
+pub(crate) fn feed_row(
+    state: &impl CatalogRead,
+    shard: ShardId,
+    bucket: BucketId,
+    sequence: u64,
+) -> Result<FeedRow, ReadError> {
+    required_row(state, &feed_key(shard, bucket, sequence))
+}
+
+/// Returns the cursor of a lane at `position`, where the feed has `totals`.
+pub(super) fn cursor_at(position: FeedPosition, totals: &FeedTotals, lane: u8) -> Cursor {
+    Cursor { position, changes: totals.changes_of(lane), bytes: totals.bytes_of(lane) }
+}
+
+/// Removes and writes the set-aside rows that the command names. Returns whether there was room for all new rows.
+fn edit_set_aside<S: CatalogRead>(
+    draft: &mut Draft<'_, S>,
+    command: &AdvanceReader,
+    reader: &mut ReaderRow,
+) -> Result<bool, Halt> {
+    // A handler does not see its own writes, and the command may name a version twice.
+    let mut rows: BTreeMap<Bytes, Option<SetAsideRow>> = BTreeMap::new();
+    let cleared = command.cleared.iter().map(|change| (&change.key, change.order, change.sequence, None));
+    let added =
+        command.set_aside.iter().map(|change| (&change.key, change.order, change.row.sequence, Some(&change.row)));
+    let mut had_room = true;
+    for (key, order, sequence, new) in cleared.chain(added) {
+        if key.as_bytes().is_empty() {
+            return refuse(Refusal::OutOfBounds);
+        }
+        if !draft.shard.range.contains(command.bucket, key.as_bytes()) {
+            return refuse(Refusal::WrongShard);
+        }
+        let stored = match rows.entry(set_aside_key(command.bucket, key, order, command.reader)) {
+            Entry::Occupied(entry) => entry.into_mut(),
+            Entry::Vacant(entry) => {
+                let row = draft.get(entry.key())?;
+                entry.insert(row)
+            }
+        };
+        if stored.as_ref().is_some_and(|stored| stored.sequence > sequence) {
+            continue;
+        }
+        if let Some(old) = stored.take() {
+            uncount_set_aside(reader, &old);
+        }
+        match new {
+            Some(_) if reader.set_aside >= SET_ASIDE_PER_READER_MAX => had_room = false,
+            Some(new) => count_set_aside(reader, stored.insert(with_short_reason(new))),
+            None => {}
+        }
+    }
+    for (key, row) in rows {
+        match row {
+            Some(row) => draft.put(key, &row),
+            None => draft.delete(key),
+        }
+    }
+    Ok(had_room)
+}
+
+/// Copies a row, and shortens its reason. The reason may come from another region.
+fn with_short_reason(row: &SetAsideRow) -> SetAsideRow {
+    let mut row = row.clone();
+    if let SetAsideReason::Failed(reason) = &mut row.reason {
+        let end = (0..=FAILURE_REASON_BYTES_MAX).rev().find(|end| reason.is_char_boundary(*end));
+        reason.truncate(end.unwrap_or(0));
+    }
+    row
 }

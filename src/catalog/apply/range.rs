@@ -1,45 +1,60 @@
-//! The range of object keys that a shard owns. The range is stored as a row in the shard, so all members agree on it at
-//! every log index.
+//! The range of object keys that a shard owns, and the number of its region. Both are stored in a row of the shard, so
+//! all members agree on them at every log index.
 
 use cairn_types::{RegionNumber, ShardId};
 
 use super::draft::Draft;
 use super::halt::{Halt, refuse};
 use crate::format::Release;
-use crate::keys::{ShardContext, range_key};
+use crate::keys::{ShardContext, cluster_key, shard_key};
 use crate::reply::{Refusal, Reply};
-use crate::rows::RangeRow;
+use crate::rows::{ClusterRow, RangeRow, ShardRow};
 use crate::state::{CatalogRead, ReadError, contradiction, read_row};
 
 /// Gives a new shard its range. Refuses if the shard already has a different range.
 pub(super) fn set<S: CatalogRead>(draft: &mut Draft<'_, S>, range: &RangeRow) -> Result<Reply, Halt> {
-    let key = range_key(draft.shard.shard);
-    match draft.get::<RangeRow>(&key)? {
-        Some(known) if known == *range => Ok(Reply::done()),
+    let row = shard_row(draft.state, draft.shard.shard)?;
+    match &row.range {
+        Some(known) if known == range => Ok(Reply::done()),
         None if range.key_range().is_some() => {
-            draft.put(key, range);
+            draft.put(shard_key(draft.shard.shard), &ShardRow { range: Some(range.clone()), ..row });
             Ok(Reply::done())
         }
         _ => refuse(Refusal::OutOfBounds),
     }
 }
 
-/// Reads a shard's key range. Returns the empty range if none has been set.
-pub fn range_of(state: &impl CatalogRead, shard: ShardId) -> Result<RangeRow, ReadError> {
-    if shard == ShardId::ROOT {
-        return Ok(RangeRow::none());
+/// Sets the region number that new versions get. The root shard stores no versions, and keeps the number in the row of
+/// the cluster.
+pub(super) fn set_region<S: CatalogRead>(draft: &mut Draft<'_, S>, region: RegionNumber) -> Result<Reply, Halt> {
+    if region == RegionNumber(0) {
+        return refuse(Refusal::OutOfBounds);
     }
-    Ok(read_row(state, &range_key(shard))?.unwrap_or_else(RangeRow::none))
+    if draft.shard.is_root() {
+        let Some(row) = draft.get::<ClusterRow>(&cluster_key())? else { return refuse(Refusal::ForeignCluster) };
+        draft.put(cluster_key(), &ClusterRow { region, ..row });
+    } else {
+        let row = shard_row(draft.state, draft.shard.shard)?;
+        draft.put(shard_key(draft.shard.shard), &ShardRow { region, ..row });
+    }
+    Ok(Reply::done())
 }
 
-/// Builds the `ShardContext` of a shard. The key range in it is read from `state`.
-pub fn context_of(
-    state: &impl CatalogRead,
-    shard: ShardId,
-    region: RegionNumber,
-    release: Release,
-) -> Result<ShardContext, ReadError> {
-    let range = range_of(state, shard)?.key_range();
-    let range = range.ok_or_else(|| contradiction(&range_key(shard), "a position of the range is too short"))?;
-    Ok(ShardContext { shard, range, region, release })
+/// Reads a shard's row about itself. A new shard has the default row.
+pub(crate) fn shard_row(state: &impl CatalogRead, shard: ShardId) -> Result<ShardRow, ReadError> {
+    Ok(read_row(state, &shard_key(shard))?.unwrap_or_default())
+}
+
+/// Reads a shard's key range. Returns the empty range if none has been set.
+pub fn range_of(state: &impl CatalogRead, shard: ShardId) -> Result<RangeRow, ReadError> {
+    Ok(shard_row(state, shard)?.range.unwrap_or_else(RangeRow::none))
+}
+
+/// Builds the `ShardContext` of a shard from `state`. It stays valid until a command for which
+/// [`CommandBody::changes_context`](crate::command::CommandBody::changes_context) holds.
+pub fn context_of(state: &impl CatalogRead, shard: ShardId, release: Release) -> Result<ShardContext, ReadError> {
+    let row = if shard == ShardId::ROOT { ShardRow::default() } else { shard_row(state, shard)? };
+    let range = row.range.unwrap_or_else(RangeRow::none).key_range();
+    let range = range.ok_or_else(|| contradiction(&shard_key(shard), "a position of the range is too short"))?;
+    Ok(ShardContext { shard, range, region: row.region, release })
 }

@@ -11,16 +11,22 @@ use cairn_types::{BucketId, ConfigVersion, ObjectKey};
 use super::draft::Draft;
 use super::halt::{Halt, refuse};
 use crate::command::{BucketScope, KeyScope};
-use crate::keys::{feed_key, share_key};
-use crate::limits::FEED_ROWS_MAX;
+use crate::keys::{feed_key, news_key, share_key};
 use crate::reply::{Refusal, SealedBy};
-use crate::rows::{FeedEvent, FeedPosition, FeedRow, ShareRow, ShareState, VersionRow};
+use crate::rows::{
+    BucketAddress, FeedEvent, FeedMark, FeedPosition, FeedRow, FeedState, Nothing, Requester, Row, ShareRow,
+    ShareState, VersionRow, lane_of,
+};
 use crate::state::{CatalogRead, ReadError, contradiction};
 
 /// A share. It is read at the start of a command and written at its end.
 pub(super) struct Share {
-    bucket: BucketId,
+    pub(super) bucket: BucketId,
     key: Bytes,
+    /// Whether the bucket had a row in the table `News` before the command.
+    had_news: bool,
+    /// The request that the command belongs to; kept only while the feed is on.
+    requester: Option<Box<Requester>>,
     pub(super) row: ShareRow,
 }
 
@@ -38,10 +44,41 @@ impl Share {
         let row = draft.get(&key)?;
         let mut row = check_share(row, scope.bucket, scope.config_version)?;
         row.config_version = scope.config_version;
-        Ok(Self { bucket: scope.bucket, key, row })
+        let requester = if row.readers().is_empty() { None } else { scope.requester.clone() };
+        Ok(Self { bucket: scope.bucket, key, had_news: has_news(&row), requester, row })
     }
 
+    /// Begins to edit `row`, for a command that concerns no single key.
+    pub(super) fn of<S: CatalogRead>(draft: &Draft<'_, S>, bucket: BucketId, row: ShareRow) -> Self {
+        Self { bucket, key: share_key(draft.shard.shard, bucket), had_news: has_news(&row), requester: None, row }
+    }
+
+    /// Reads the share of a bucket. Refuses if the shard does not know the bucket.
+    pub(super) fn read<S: CatalogRead>(draft: &Draft<'_, S>, bucket: BucketId) -> Result<Self, Halt> {
+        match draft.get(&share_key(draft.shard.shard, bucket))? {
+            Some(row) => Ok(Self::of(draft, bucket, row)),
+            None => refuse(Refusal::UnknownBucket),
+        }
+    }
+
+    /// Does the same as `read`, and also refuses if the bucket is sealed.
+    pub(super) fn open<S: CatalogRead>(draft: &Draft<'_, S>, bucket: BucketId) -> Result<Self, Halt> {
+        Self::read(draft, bucket)?.if_open()
+    }
+
+    /// Refuses if the bucket is sealed.
+    pub(super) fn if_open(self) -> Result<Self, Halt> {
+        let config_version = self.row.config_version;
+        Ok(Self { row: check_share(Some(self.row), self.bucket, config_version)?, ..self })
+    }
+
+    /// Writes the share, and adds the bucket to the table `News` or removes it from there.
     pub(super) fn store<S: CatalogRead>(self, draft: &mut Draft<'_, S>) {
+        match (self.had_news, has_news(&self.row)) {
+            (false, true) => draft.put(news_key(draft.shard.shard, self.bucket), &Nothing::default()),
+            (true, false) => draft.delete(news_key(draft.shard.shard, self.bucket)),
+            (true, true) | (false, false) => {}
+        }
         draft.put(self.key, &self.row);
     }
 
@@ -95,25 +132,85 @@ impl Share {
         Ok(())
     }
 
-    /// Adds a change to the bucket's feed, if the feed is enabled. A feed that reaches its limit is marked as broken
-    /// and stops recording. E9: a feed has no gap.
+    /// Returns whether the bucket's feed is on.
+    pub(super) fn has_readers(&self) -> bool {
+        !self.row.readers().is_empty()
+    }
+
+    /// Returns the state of the bucket's feed, for a command that changes it.
+    pub(super) fn feed_state(&mut self) -> &mut FeedState {
+        self.row.feed.get_or_insert_with(FeedState::default)
+    }
+
+    /// Adds a change that a client of this bucket made to the feed, if the feed is on. Returns the mark with which the
+    /// version must be stored. A version that this command creates never inherits the mark of another version.
     pub(super) fn feed<S: CatalogRead>(
         &mut self,
         draft: &mut Draft<'_, S>,
         key: &ObjectKey,
         version: &VersionRow,
         event: FeedEvent,
-    ) {
-        let Some(feed) = self.row.feed.as_mut().filter(|feed| !feed.broken) else { return };
-        if feed.rows >= FEED_ROWS_MAX {
-            feed.broken = true;
-            return;
+    ) -> Option<FeedMark> {
+        let has_new_order = version.order.index == draft.index.0 && version.order.region == draft.shard.region;
+        let is_new = event == FeedEvent::Published || has_new_order;
+        if !self.has_readers() {
+            return version.feed.filter(|_| !is_new);
         }
-        feed.rows += 1;
-        let at = FeedPosition { index: draft.index, ordinal: draft.next_feed_ordinal() };
-        let VersionRow { order, null, reserved_id, .. } = *version;
-        let row = FeedRow { key: key.clone(), order, null, reserved_id, event, ..FeedRow::default() };
-        draft.put(feed_key(draft.shard.shard, self.bucket, at), &row);
+        let written_under =
+            if is_new { self.row.config_version } else { version.feed.unwrap_or_default().written_under };
+        let row = FeedRow { requester: self.requester.clone(), ..describe(key, version, event) };
+        Some(FeedMark { written_under, sequence: self.append(draft, row) })
+    }
+
+    /// Adds a change that arrived from the bucket `origin` to the feed, if a reader wants such changes.
+    pub(super) fn feed_arrival<S: CatalogRead>(
+        &mut self,
+        draft: &mut Draft<'_, S>,
+        key: &ObjectKey,
+        version: &VersionRow,
+        event: FeedEvent,
+        origin: &BucketAddress,
+    ) {
+        if self.row.feed.as_ref().is_some_and(|feed| feed.arrival_readers > 0) {
+            self.append(draft, FeedRow { origin: Some(origin.clone()), ..describe(key, version, event) });
+        }
+    }
+
+    /// Completes a feed row and writes it. Returns its sequence number.
+    fn append<S: CatalogRead>(&mut self, draft: &mut Draft<'_, S>, mut row: FeedRow) -> u64 {
+        row.time = draft.now;
+        row.config_version = self.row.config_version;
+        let bucket = self.bucket;
+        let feed = self.feed_state();
+        feed.head = FeedPosition { sequence: feed.head.sequence + 1, time: row.time };
+        feed.totals.add(lane_of(&row.key), if row.event == FeedEvent::Published { row.size } else { 0 });
+        row.written_before = feed.written_bytes;
+        // The row borrows the totals, which saves a copy in every PUT.
+        row.totals = std::mem::take(&mut feed.totals);
+        let (key, value) = (feed_key(draft.shard.shard, bucket, feed.head.sequence), row.to_value());
+        feed.totals = row.totals;
+        feed.written_bytes += (key.len() + value.len()) as u64;
+        draft.put_bytes(key, value);
+        feed.head.sequence
+    }
+}
+
+fn has_news(row: &ShareRow) -> bool {
+    row.feed.as_ref().is_some_and(FeedState::has_news)
+}
+
+/// Returns a feed row with the fields that describe the version.
+fn describe(key: &ObjectKey, version: &VersionRow, event: FeedEvent) -> FeedRow {
+    FeedRow {
+        key: key.clone(),
+        order: version.order,
+        null: version.null,
+        event,
+        reserved_id: version.reserved_id,
+        marker: version.is_marker(),
+        size: version.facts.size,
+        etag: version.facts.etag.clone(),
+        ..FeedRow::default()
     }
 }
 

@@ -1,28 +1,146 @@
-//! Change feeds of buckets.
+//! Commands on the feed of a bucket in one shard, and on the feed's readers. All of them may be repeated, so they need
+//! no session.
 
-use cairn_types::BucketId;
-use cairn_types::record::record;
+use bytes::Bytes;
+use cairn_types::record::{record, record_choice};
+use cairn_types::{BucketId, ConfigVersion, LogIndex, ObjectKey, UnixMillis, VersionOrder};
 
-use crate::rows::FeedPosition;
+use crate::rows::{BucketAddress, FeedPosition, GapCause, ReaderId, RecoveryMarks, SetAsideRow};
 
 record! {
-    /// Switches the change feed of a bucket on or off in this shard. Switching on begins a new feed, even if the old
-    /// feed had stopped recording. The reply gives the log index at which the new feed begins. Switching off keeps the
-    /// recorded changes until [`TrimFeed`] removes them.
-    #[derive(Copy, Eq)]
-    pub struct SetFeed without unknown {
+    /// Adds the reader for a destination. Its cursors begin at the newest change. A reader that exists already keeps
+    /// its cursors. The first reader switches the feed on.
+    #[derive(Eq)]
+    pub struct AddReader {
         1 => pub bucket: BucketId,
-        2 => pub on: bool,
+        2 => pub destination: BucketAddress,
+        /// The bucket's configuration version that the sender read, before it stores the rule that needs the reader.
+        3 => pub added_under: ConfigVersion,
+        /// Opens a gap, which only a comparison under a version above `added_under` closes.
+        4 => pub gap: Option<GapCause>,
+        /// Whether a new reader wants rows for changes that arrive from other buckets.
+        5 => pub wants_arrivals: bool,
+        /// As in [`RecordConfiguration`](super::RecordConfiguration).
+        6 => pub known_at: LogIndex,
     }
 }
 
 record! {
-    /// Removes changes that every reader of the feed has read, a bounded number at a time. The reply says whether more
-    /// are left.
+    /// Removes a reader with its set-aside rows, a bounded number at a time. The reply says whether the command must be
+    /// sent again. Removing the last reader switches the feed off.
     #[derive(Copy, Eq)]
-    pub struct TrimFeed without unknown {
+    pub struct RemoveReader without unknown {
         1 => pub bucket: BucketId,
-        /// Position of the feed's slowest reader. Changes before it are removed.
-        2 => pub below: FeedPosition,
+        2 => pub reader: ReaderId,
+        /// A configuration version in which no rule needs the reader. The command is refused unless this version is
+        /// above the reader's `added_under`, because the reader's rule may be just about to be stored.
+        3 => pub unused_in: ConfigVersion,
+    }
+}
+
+record! {
+    /// Opens a gap, or gives an open gap a new id. A comparison that is running must begin again.
+    #[derive(Copy, Eq)]
+    pub struct OpenGap without unknown {
+        1 => pub bucket: BucketId,
+        2 => pub reader: ReaderId,
+        3 => pub cause: GapCause,
+        /// Only a comparison under a higher configuration version closes the gap.
+        4 => pub after_config: ConfigVersion,
+    }
+}
+
+record! {
+    /// The end of a comparison that has delivered or set aside every difference.
+    #[derive(Copy, Eq)]
+    pub struct Mended without unknown {
+        /// The configuration version whose rules the comparison used.
+        1 => pub config_version: ConfigVersion,
+        /// The recovery marks at the start of the comparison.
+        2 => pub marks: RecoveryMarks,
+        /// Whether both buckets were found equal.
+        3 => pub equal: bool,
+    }
+}
+
+record_choice! {
+    #[derive(Eq)]
+    pub enum ComparisonNote {
+        /// The comparison is running. Holds the place from which it goes on after a restart.
+        1 => Reached(Bytes),
+        /// The comparison has ended. Closes the gap.
+        2 => Mended(Mended),
+        /// A comparison that changes nothing found both buckets equal at this time. A gap stays open.
+        3 => ProvenEqual(UnixMillis),
+    }
+}
+
+record! {
+    /// Records the progress or the result of a comparison.
+    #[derive(Eq)]
+    pub struct NoteComparison {
+        1 => pub bucket: BucketId,
+        2 => pub reader: ReaderId,
+        /// Id of the reader's gap at the start of the comparison; 0 if there was none. `Reached` and `Mended` are
+        /// refused if the reader now has another gap.
+        3 => pub gap: u64,
+        4 => pub note: ComparisonNote,
+    }
+}
+
+record! {
+    /// A new position for the cursor of one lane.
+    #[derive(Copy, Eq)]
+    pub struct CursorMove without unknown {
+        1 => pub lane: u8,
+        /// Position of a change of any lane. The cursor stays where it is if it has passed this position already.
+        2 => pub to: FeedPosition,
+    }
+}
+
+record! {
+    /// A version with its set-aside row.
+    #[derive(Eq)]
+    pub struct SetAsideChange without unknown {
+        1 => pub key: ObjectKey,
+        2 => pub order: VersionOrder,
+        3 => pub row: SetAsideRow,
+    }
+}
+
+record! {
+    /// A change that was set aside, and needs no further attempt.
+    #[derive(Eq)]
+    pub struct ClearedChange without unknown {
+        1 => pub key: ObjectKey,
+        2 => pub order: VersionOrder,
+        /// Sequence number of the change. A set-aside row for a later change of the version stays.
+        3 => pub sequence: u64,
+    }
+}
+
+record! {
+    /// Records a reader's progress, and removes the feed rows that every reader has passed.
+    #[derive(Eq)]
+    pub struct AdvanceReader {
+        1 => pub bucket: BucketId,
+        2 => pub reader: ReaderId,
+        /// The whole command is refused if a cursor would move to a position that the feed does not have.
+        3 => pub cursors: Vec<CursorMove>,
+        /// Each entry replaces the version's set-aside row, unless that row is for a later change. If the reader has
+        /// too many rows, it gets a gap instead of a new row.
+        4 => pub set_aside: Vec<SetAsideChange>,
+        /// These rows are removed before those of `set_aside` are written.
+        5 => pub cleared: Vec<ClearedChange>,
+    }
+}
+
+record! {
+    /// Removes the oldest rows of a feed that takes too much space. Readers that lose rows get a gap.
+    #[derive(Copy, Eq)]
+    pub struct CutFeed without unknown {
+        1 => pub bucket: BucketId,
+        /// Sequence number of the last row to remove.
+        2 => pub through: u64,
     }
 }

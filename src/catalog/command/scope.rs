@@ -3,6 +3,8 @@
 use cairn_types::record::record;
 use cairn_types::{BucketId, ConfigVersion, ObjectKey};
 
+use crate::rows::Requester;
+
 record! {
     /// A key, and the configuration version under which the request was authorised.
     #[derive(Eq)]
@@ -12,5 +14,7 @@ record! {
         /// The bucket's configuration version at the time the gateway authorised the request. A shard that has recorded
         /// a newer version refuses the request.
         3 => pub config_version: ConfigVersion,
+        /// The request, for the bucket's feed. Gateways set it only for buckets whose feed has readers.
+        4 => pub requester: Option<Box<Requester>>,
     }
 }

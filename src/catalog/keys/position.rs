@@ -98,7 +98,7 @@ pub struct ShardContext {
     pub shard: ShardId,
     /// The shard's object keys; empty for the root shard.
     pub range: KeyRange,
-    /// Number of the cluster's region.
+    /// The region number in the `VersionOrder` of new versions; 0 in the root shard.
     pub region: RegionNumber,
     /// The release of this member.
     pub release: Release,

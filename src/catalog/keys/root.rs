@@ -118,3 +118,11 @@ pub fn owned_buckets_prefix(owner: &CanonicalId, namespace: &str) -> Vec<u8> {
 pub fn owner_prefix(owner: &CanonicalId) -> Vec<u8> {
     root_key(Table::OwnedBucket, &[owner.digits.as_bytes(), &[0]]).to_vec()
 }
+
+pub fn replicators_key() -> Bytes {
+    root_key(Table::Replicators, &[])
+}
+
+pub fn region_document_key(name: &str) -> Bytes {
+    root_key(Table::RegionDocument, &[name.as_bytes()])
+}

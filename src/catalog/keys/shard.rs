@@ -1,11 +1,13 @@
 //! Keys of rows that belong to a shard and not to an object key.
 
 use bytes::Bytes;
-use cairn_types::{BlobId, BucketId, GroupId, Label, NodeId, ObjectKey, RequestNumber, RunId, SessionId, ShardId};
+use cairn_types::{
+    BlobId, BucketId, ClusterId, GroupId, Label, NodeId, ObjectKey, RequestNumber, RunId, SessionId, ShardId,
+};
 
 use super::table::Table;
 use crate::limits::GROUPS_PER_COUNTS_ROW;
-use crate::rows::{FeedPosition, GarbageId};
+use crate::rows::{GarbageId, ReaderId};
 
 /// Returns the prefix of all rows of a shard in a table.
 pub fn shard_prefix(table: Table, shard: ShardId) -> Vec<u8> {
@@ -75,9 +77,9 @@ pub fn forgotten_key(shard: ShardId) -> Bytes {
     with_suffix(Table::ForgottenBuckets, shard, &[])
 }
 
-/// Key of the row with the range of the shard's object keys.
-pub fn range_key(shard: ShardId) -> Bytes {
-    with_suffix(Table::Range, shard, &[])
+/// Key of the shard's row about itself.
+pub fn shard_key(shard: ShardId) -> Bytes {
+    with_suffix(Table::Shard, shard, &[])
 }
 
 /// Returns the prefix of all rows of a bucket's change feed.
@@ -87,14 +89,37 @@ pub fn feed_prefix(shard: ShardId, bucket: BucketId) -> Vec<u8> {
     raw
 }
 
-pub fn feed_key(shard: ShardId, bucket: BucketId, at: FeedPosition) -> Bytes {
-    let place = [&bucket.to_be_bytes()[..], &at.index.to_be_bytes(), &at.ordinal.to_be_bytes()];
-    with_suffix(Table::Feed, shard, &place)
+pub fn feed_key(shard: ShardId, bucket: BucketId, sequence: u64) -> Bytes {
+    with_suffix(Table::Feed, shard, &[&bucket.to_be_bytes(), &sequence.to_be_bytes()])
+}
+
+pub fn reader_key(shard: ShardId, bucket: BucketId, reader: ReaderId) -> Bytes {
+    with_suffix(Table::Reader, shard, &[&bucket.to_be_bytes(), &reader.0.to_be_bytes()])
+}
+
+/// Returns the prefix of all readers of a bucket's feed.
+pub fn readers_prefix(shard: ShardId, bucket: BucketId) -> Vec<u8> {
+    with_suffix(Table::Reader, shard, &[&bucket.to_be_bytes()]).to_vec()
+}
+
+/// Parses the bucket id from a key built by [`reader_key`].
+pub fn bucket_of_reader_key(raw: &[u8]) -> Option<BucketId> {
+    Some(BucketId(u64::from_be_bytes(raw.get(5..13)?.try_into().ok()?)))
+}
+
+/// Key of the row that says that the readers of a bucket have work to do.
+pub fn news_key(shard: ShardId, bucket: BucketId) -> Bytes {
+    with_suffix(Table::News, shard, &[&bucket.to_be_bytes()])
 }
 
 /// Key of the row with a member's last recorded start.
 pub fn generation_key(shard: ShardId, node: NodeId) -> Bytes {
     with_suffix(Table::Generation, shard, &[&node.to_be_bytes()])
+}
+
+/// Key of the row with the highest epoch of a cluster's replicators.
+pub fn sender_epoch_key(shard: ShardId, cluster: ClusterId) -> Bytes {
+    with_suffix(Table::SenderEpoch, shard, &[&cluster.0])
 }
 
 pub fn digest_key(shard: ShardId) -> Bytes {

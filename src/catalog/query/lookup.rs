@@ -4,6 +4,7 @@ use bytes::Bytes;
 use cairn_types::record::{record, record_choice};
 use cairn_types::{ObjectKey, RunId, VersionOrder};
 
+use super::feed::Delivery;
 use crate::command::KeyScope;
 use crate::rows::{BlobPlace, Nothing, VersionRow};
 
@@ -79,5 +80,7 @@ record! {
         3 => pub stretches: Vec<BodyStretch>,
         /// Stored length of the whole body in bytes.
         4 => pub stored_length: u64,
+        /// How far each reader of the bucket's feed has got with the version.
+        5 => pub deliveries: Vec<Delivery>,
     }
 }

@@ -1,9 +1,9 @@
-//! Queries about sessions, shares of buckets and change feeds.
+//! Queries about sessions and shares of buckets.
 
 use cairn_types::record::record;
 use cairn_types::{BucketId, SessionId};
 
-use crate::rows::{FeedPosition, FeedRow, SessionRow, ShareRow};
+use crate::rows::{SessionRow, ShareRow};
 
 record! {
     /// Asks for the state of a session in the shard.
@@ -39,37 +39,5 @@ record! {
     pub struct ShareFound {
         /// The share; absent if the shard does not know the bucket.
         1 => pub share: Option<ShareRow>,
-    }
-}
-
-record! {
-    /// Asks for changes from the change feed of a bucket.
-    #[derive(Copy, Eq)]
-    pub struct FollowFeed without unknown {
-        1 => pub bucket: BucketId,
-        /// Returns changes after this position.
-        2 => pub after: FeedPosition,
-        /// Maximum number of changes.
-        3 => pub max: u32,
-    }
-}
-
-record! {
-    #[derive(Eq)]
-    pub struct FollowedChange {
-        1 => pub position: FeedPosition,
-        2 => pub row: FeedRow,
-    }
-}
-
-record! {
-    /// A page of a change feed.
-    #[derive(Eq)]
-    pub struct FeedPage {
-        /// Changes in order.
-        1 => pub changes: Vec<FollowedChange>,
-        2 => pub more: bool,
-        /// Whether the feed has overflowed or is switched off. If so, the caller must read the whole bucket again.
-        3 => pub broken: bool,
     }
 }

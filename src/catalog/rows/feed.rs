@@ -1,7 +1,18 @@
-//! The change feed of a bucket.
+//! The change feed of a bucket: the list of the bucket's changes in one shard.
 
 use cairn_types::record::{record, record_enum};
-use cairn_types::{LogIndex, ObjectKey, VersionOrder};
+use cairn_types::{ConfigVersion, Digest128, ObjectKey, UnixMillis, VersionOrder};
+
+use super::bucket_address::BucketAddress;
+use super::etag::ETag;
+use super::reader::ReaderId;
+use crate::limits::LANES;
+
+/// Returns the lane of an object key, a number below [`LANES`]. A reader has one cursor for each lane, so several
+/// processes can share its work. All changes of one key are in one lane.
+pub fn lane_of(key: &ObjectKey) -> u8 {
+    (Digest128::of(0, key.as_bytes()).0 % u128::from(LANES)) as u8
+}
 
 record_enum! {
     pub enum FeedEvent {
@@ -15,18 +26,75 @@ record_enum! {
 }
 
 record! {
-    /// Position of a change in a feed. Later changes have higher positions.
+    /// Position of a change in a feed. The default value is the position before the first change.
     #[derive(Copy, Eq, PartialOrd, Ord, Hash)]
     pub struct FeedPosition without unknown {
-        /// Log index of the command that made the change.
-        1 => pub index: LogIndex,
-        /// Number of the change within the command, starting at 0.
-        2 => pub ordinal: u32,
+        /// Number of the change. The changes of a share are numbered from 1, without holes.
+        1 => pub sequence: u64,
+        /// Time of the change. A recovery of the metadata can lose changes, and new changes then get the same numbers.
+        /// The time tells the lost change from the new one.
+        2 => pub time: UnixMillis,
     }
 }
 
 record! {
-    /// One change of a version.
+    /// Links a version to its bucket's feed.
+    #[derive(Copy, Eq)]
+    pub struct FeedMark without unknown {
+        /// The bucket's configuration version when the version was created; 0 if the feed was off at that time.
+        1 => pub written_under: ConfigVersion,
+        /// Sequence number of the last change that a client of this bucket made to the version.
+        2 => pub sequence: u64,
+    }
+}
+
+record! {
+    /// The request that caused a change.
+    #[derive(Eq)]
+    pub struct Requester {
+        /// Name of the S3 operation, such as `PutObject`.
+        1 => pub operation: String,
+        /// The account or user that signed the request; empty for an anonymous request.
+        2 => pub principal: String,
+        /// IP address of the client.
+        3 => pub address: String,
+        4 => pub request_id: String,
+    }
+}
+
+record! {
+    /// Running totals of a feed, for each lane. The difference of two totals is the work between two positions.
+    #[derive(Eq)]
+    pub struct FeedTotals without unknown {
+        /// Number of changes, by lane. Missing entries are 0.
+        1 => pub changes: Vec<u64>,
+        /// Size of the published versions in bytes, by lane. Missing entries are 0. The sums wrap around.
+        2 => pub bytes: Vec<u64>,
+    }
+}
+
+impl FeedTotals {
+    pub fn changes_of(&self, lane: u8) -> u64 {
+        self.changes.get(usize::from(lane)).copied().unwrap_or(0)
+    }
+
+    pub fn bytes_of(&self, lane: u8) -> u64 {
+        self.bytes.get(usize::from(lane)).copied().unwrap_or(0)
+    }
+
+    /// Counts one change that concerns `bytes` bytes.
+    pub(crate) fn add(&mut self, lane: u8, bytes: u64) {
+        let lane = usize::from(lane);
+        self.changes.resize(LANES.into(), 0);
+        self.bytes.resize(LANES.into(), 0);
+        self.changes[lane] += 1;
+        self.bytes[lane] = self.bytes[lane].wrapping_add(bytes);
+    }
+}
+
+record! {
+    /// One change of a version. The row describes the change completely, because the version may be gone when a reader
+    /// gets to the row.
     #[derive(Eq)]
     pub struct FeedRow {
         1 => pub key: ObjectKey,
@@ -36,5 +104,67 @@ record! {
         4 => pub event: FeedEvent,
         /// The version id, if a multipart upload reserved it. Otherwise the id is made from `order`.
         5 => pub reserved_id: Option<VersionOrder>,
+        /// Whether the version is a delete marker.
+        6 => pub marker: bool,
+        /// When the change was made in this bucket.
+        7 => pub time: UnixMillis,
+        /// The bucket from which the change arrived; absent if a client of this bucket made the change.
+        8 => pub origin: Option<BucketAddress>,
+        /// Size of the version in bytes.
+        9 => pub size: u64,
+        10 => pub etag: ETag,
+        /// The bucket's configuration version at the time of the change.
+        11 => pub config_version: ConfigVersion,
+        /// The totals of the feed, including this change.
+        12 => pub totals: FeedTotals,
+        /// `FeedState::written_bytes` before this row was written.
+        13 => pub written_before: u64,
+        14 => pub requester: Option<Box<Requester>>,
+    }
+}
+
+record! {
+    /// State of a bucket's feed in a shard. The feed is on, and records changes, while it has a reader.
+    #[derive(Eq)]
+    pub struct FeedState {
+        /// The readers, in ascending order. Each has a `ReaderRow`.
+        1 => pub readers: Vec<ReaderId>,
+        /// Position of the newest change.
+        2 => pub head: FeedPosition,
+        /// Position of the newest change whose row was removed. The feed has a row for every later change.
+        3 => pub trimmed: FeedPosition,
+        /// The totals at `head`.
+        4 => pub totals: FeedTotals,
+        /// Size in bytes of all rows that the feed has ever written.
+        5 => pub written_bytes: u64,
+        /// Size in bytes of the rows that were removed.
+        6 => pub trimmed_bytes: u64,
+        /// Number of readers that have a gap.
+        7 => pub gaps: u32,
+        /// Number of set-aside rows of all readers.
+        8 => pub set_aside: u64,
+        /// Number of readers that want rows for changes that arrive from other buckets.
+        9 => pub arrival_readers: u32,
+    }
+}
+
+impl FeedState {
+    pub fn is_on(&self) -> bool {
+        !self.readers.is_empty()
+    }
+
+    /// Returns the number of stored rows.
+    pub fn rows(&self) -> u64 {
+        self.head.sequence.saturating_sub(self.trimmed.sequence)
+    }
+
+    /// Returns the size of the stored rows in bytes, before the engine compresses them.
+    pub fn stored_bytes(&self) -> u64 {
+        self.written_bytes.saturating_sub(self.trimmed_bytes)
+    }
+
+    /// Returns whether a reader has work to do. Exactly then the bucket has a row in the table `News`.
+    pub fn has_news(&self) -> bool {
+        self.rows() > 0 || self.gaps > 0 || self.set_aside > 0
     }
 }

@@ -1,10 +1,23 @@
-//! The range of object keys that a shard owns.
+//! A shard's row about itself, with the range of object keys that the shard owns.
 
 use bytes::Bytes;
-use cairn_types::BucketId;
 use cairn_types::record::record;
+use cairn_types::{BucketId, RegionNumber};
 
 use crate::keys::{KeyPosition, KeyRange};
+
+record! {
+    /// A shard's row about itself. Every command needs these facts, so they share one row.
+    #[derive(Eq)]
+    pub struct ShardRow {
+        /// The shard's object keys; absent in the root shard, and in a shard whose range is not set yet.
+        1 => pub range: Option<RangeRow>,
+        /// The region number in the `VersionOrder` of new versions. The root shard has its number in `ClusterRow`.
+        2 => pub region: RegionNumber,
+        /// A new number after each recovery or restore of the shard, which may have lost commands; 0 before the first.
+        3 => pub recovery_mark: u64,
+    }
+}
 
 record! {
     /// The range of a shard's object keys. A position is a bucket id (8 bytes) followed by the bytes of an object key.

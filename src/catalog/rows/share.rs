@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use cairn_types::record::{record, record_enum};
 use cairn_types::{ConfigVersion, LogIndex};
 
+use super::feed::FeedState;
+use super::reader::ReaderId;
 use super::storage_class::StorageClass;
 
 record_enum! {
@@ -34,21 +36,6 @@ record! {
 }
 
 record! {
-    /// State of a bucket's change feed in a shard.
-    #[derive(Copy, Eq)]
-    pub struct FeedState without unknown {
-        /// Log index at which the feed was last switched on or off. Unless the feed is broken, it has recorded every
-        /// change after that.
-        1 => pub from: LogIndex,
-        /// Number of stored changes.
-        2 => pub rows: u64,
-        /// Whether the feed has stopped recording, because it reached `FEED_ROWS_MAX` or was switched off. If so, the
-        /// feed's readers must read the whole bucket again.
-        3 => pub broken: bool,
-    }
-}
-
-record! {
     /// A shard's share of a bucket. The row is created when the new bucket's configuration is first recorded in the
     /// shard. Without the row, the shard refuses commands for the bucket.
     #[derive(Eq)]
@@ -60,7 +47,18 @@ record! {
         /// Log index of the last command that sealed this share. Uploads that began before this index are closed and
         /// wait to be deleted.
         4 => pub uploads_cut: LogIndex,
-        /// State of the change feed, if the bucket has one.
+        /// State of the change feed, if the bucket has ever had a reader.
         5 => pub feed: Option<FeedState>,
+        /// Number of removal rows.
+        6 => pub removals: u64,
+        /// Number of uploads in which versions arrive from other buckets. `usage` does not count them.
+        7 => pub arriving_uploads: u64,
+    }
+}
+
+impl ShareRow {
+    /// Returns the readers of the bucket's feed.
+    pub fn readers(&self) -> &[ReaderId] {
+        self.feed.as_ref().map_or(&[], |feed| &feed.readers)
     }
 }

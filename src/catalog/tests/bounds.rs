@@ -152,22 +152,6 @@ fn too_many_exceptions_rows_or_blobs_in_one_message_are_refused() {
 }
 
 #[test]
-fn a_full_feed_stops_recording_and_is_reported_as_broken() {
-    let mut shard = Shard::with_bucket();
-    shard.send(1, 2, CommandBody::SetFeed(SetFeed { bucket: BUCKET, on: true }));
-    // Sets the feed's row counter to the limit, instead of writing that many rows.
-    let raw = cairn_catalog::keys::share_key(shard.context.shard, BUCKET);
-    let mut share = shard.usage();
-    share.feed = share.feed.map(|feed| FeedState { rows: FEED_ROWS_MAX, ..feed });
-    shard.state.write(&[cairn_catalog::state::Write::Put(raw, share.to_value())]);
-    let reply = shard.send(1, 3, publish(put("k", VersioningMode::Off, "e", inline("x"))));
-    assert!(matches!(reply, Reply::Published(_)));
-    let follow = FollowFeed { bucket: BUCKET, max: 10, ..FollowFeed::default() };
-    let Answer::Feed(page) = shard.ask(Query::FollowFeed(follow)) else { panic!("refused") };
-    assert!(page.broken && page.changes.is_empty());
-}
-
-#[test]
 fn long_parts_unroll_one_by_one() {
     let mut shard = Shard::with_bucket();
     let (scope, upload) = (scope("k"), upload(1));

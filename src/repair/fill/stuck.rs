@@ -25,8 +25,12 @@ impl Names<'_> {
         let label = &stuck.label;
         let find = Query::FindBucket(FindBucket { bucket: label.bucket, ..FindBucket::default() });
         let Answer::Bucket(bucket) = self.ask(Route::ROOT, find).await? else { return None };
-        let scope =
-            KeyScope { bucket: label.bucket, key: label.key.clone(), config_version: bucket.row.config_version };
+        let scope = KeyScope {
+            bucket: label.bucket,
+            key: label.key.clone(),
+            config_version: bucket.row.config_version,
+            requester: None,
+        };
         let version = match self.holder(label).await? {
             Holder::Version(order) => self.version(&scope, order).await,
             Holder::Part(part) => self.version_of_upload(&scope, part.upload).await,

@@ -180,7 +180,7 @@ impl BucketSearch<'_> {
     }
 
     fn scope(&self, key: &ObjectKey) -> KeyScope {
-        KeyScope { bucket: self.bucket, key: key.clone(), config_version: ANY_CONFIGURATION }
+        KeyScope { bucket: self.bucket, key: key.clone(), config_version: ANY_CONFIGURATION, requester: None }
     }
 
     async fn ask_about(&self, key: &[u8], query: Query) -> Result<Option<Answer>, CollectError> {

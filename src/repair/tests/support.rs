@@ -139,7 +139,12 @@ impl Cluster {
     }
 
     pub(super) fn scope(&self, name: &str) -> KeyScope {
-        KeyScope { bucket: self.bucket.bucket, key: key(name), config_version: self.bucket.config_version }
+        KeyScope {
+            bucket: self.bucket.bucket,
+            key: key(name),
+            config_version: self.bucket.config_version,
+            requester: None,
+        }
     }
 
     pub(super) fn label(&self, name: &str, run: BlobId) -> Label {

@@ -1,0 +1,232 @@
+//! Answers queries about feeds and their readers.
+
+use std::ops::Range;
+
+use bytes::Bytes;
+use cairn_types::{BucketId, ObjectKey, UnixMillis};
+
+use super::entry::{page, rest_of, rows, trailing_id};
+use crate::apply::{Halt, check_share, feed_row, refuse, set_aside_range};
+use crate::command::{KeyScope, SetAsideChange};
+use crate::keys::{
+    ObjectRowKey, ShardContext, Table, bucket_of_reader_key, feed_key, news_key, prefix_range, reader_key,
+    readers_prefix, set_aside_key, shard_prefix, share_key,
+};
+use crate::limits::{ENTRIES_PER_QUERY_MAX, LAG_ROWS_MAX, LANES, READERS_PER_ANSWER_MAX, ROWS_PER_QUERY_MAX};
+use crate::query::{
+    Answer, BucketNews, Delivery, DeliveryState, FeedPage, FollowFeed, FollowedChange, Lag, ListNews, ListReaders,
+    ListSetAside, ListUntidyShares, ListedReader, ListedShare, NewsPage, ReaderPage, SetAsidePage, SharePage,
+};
+use crate::reply::Refusal;
+use crate::rows::{
+    FeedMark, FeedPosition, FeedRow, FeedState, Gap, Nothing, ReaderId, ReaderRow, SetAsideRow, ShareRow, ShareState,
+    VersionRow, lane_of,
+};
+use crate::state::{CatalogRead, ReadError, contradiction, decode_row, read_row, required_row};
+
+/// Returns the changes of some lanes after a position. Refuses a position that was trimmed away, or that a recovery has
+/// lost: going on from there would skip changes.
+pub(super) fn follow<S: CatalogRead>(state: &S, shard: &ShardContext, query: &FollowFeed) -> Result<Answer, Halt> {
+    let share = open_share(state, shard, query.bucket)?;
+    let Some(feed) = share.feed.filter(FeedState::is_on) else { return refuse(Refusal::NoSuchReader) };
+    let after = query.after;
+    let is_known = after == feed.trimmed
+        || after == feed.head
+        || (feed.trimmed.sequence < after.sequence
+            && after.sequence < feed.head.sequence
+            && feed_row(state, shard.shard, query.bucket, after.sequence)?.time == after.time);
+    if !is_known {
+        return refuse(Refusal::UnknownFeedPosition);
+    }
+    let mut page = FeedPage { reached: after, config_version: share.config_version, ..FeedPage::default() };
+    if after != feed.head {
+        let max = (query.max as usize).clamp(1, ENTRIES_PER_QUERY_MAX);
+        let key = |sequence| feed_key(shard.shard, query.bucket, sequence);
+        let range = key(after.sequence + 1)..key(feed.head.sequence + 1);
+        for row in rows::<FeedRow, _>(state, &range).take(ROWS_PER_QUERY_MAX) {
+            let (_, row) = row?;
+            page.reached = FeedPosition { sequence: page.reached.sequence + 1, time: row.time };
+            if query.lanes.contains(&lane_of(&row.key)) {
+                page.changes.push(FollowedChange { position: page.reached, row, ..FollowedChange::default() });
+            }
+            if page.changes.len() == max {
+                break;
+            }
+        }
+    }
+    Ok(Answer::Feed(FeedPage { more: page.reached != feed.head, head: feed.head, totals: feed.totals, ..page }))
+}
+
+/// Returns the buckets whose readers have work to do.
+pub(super) fn news<S: CatalogRead>(state: &S, shard: &ShardContext, query: ListNews) -> Result<Answer, Halt> {
+    let after = query.after.map(|bucket| news_key(shard.shard, bucket)).unwrap_or_default();
+    let range = rest_of(table_range(Table::News, shard), &after);
+    let (found, more) = page::<Nothing, _>(state, &range, ENTRIES_PER_QUERY_MAX)?;
+    let mut buckets = Vec::with_capacity(found.len());
+    for (key, _) in found {
+        let bucket = BucketId(trailing_id(&key)?);
+        let share: ShareRow = required_row(state, &share_key(shard.shard, bucket))?;
+        buckets.push(BucketNews {
+            bucket,
+            config_version: share.config_version,
+            feed: share.feed.unwrap_or_default(),
+            sealed: share.state == ShareState::Sealed,
+            ..BucketNews::default()
+        });
+    }
+    let next = buckets.last().map(|news| news.bucket).filter(|_| more);
+    Ok(Answer::News(NewsPage { buckets, next, ..NewsPage::default() }))
+}
+
+/// Returns the readers of one bucket or of all buckets, with their lag.
+pub(super) fn readers<S: CatalogRead>(state: &S, shard: &ShardContext, query: &ListReaders) -> Result<Answer, Halt> {
+    let range = match query.bucket {
+        Some(bucket) => prefix_range(readers_prefix(shard.shard, bucket)),
+        None => table_range(Table::Reader, shard),
+    };
+    let (found, more) = page::<ReaderRow, _>(state, &rest_of(range, &query.after), READERS_PER_ANSWER_MAX)?;
+    let next = found.last().map(|(key, _)| key.clone()).filter(|_| more);
+    let mut readers = Vec::with_capacity(found.len());
+    for (key, row) in found {
+        let bucket = bucket_of_reader_key(&key).ok_or_else(|| contradiction(&key, "the key names no bucket"))?;
+        let share: ShareRow = required_row(state, &share_key(shard.shard, bucket))?;
+        let Some(feed) = share.feed.filter(|_| share.state == ShareState::Open) else { continue };
+        readers.push(ListedReader {
+            bucket,
+            id: ReaderId::of(&row.destination),
+            lag: lag(&row, &feed, |sequence| feed_row(state, shard.shard, bucket, sequence))?,
+            row,
+            head: feed.head,
+            config_version: share.config_version,
+            ..ListedReader::default()
+        });
+    }
+    Ok(Answer::Readers(ReaderPage { readers, next, ..ReaderPage::default() }))
+}
+
+/// Computes a reader's lag by subtracting the totals at its cursors from the totals at the head.
+fn lag(
+    reader: &ReaderRow,
+    feed: &FeedState,
+    row_at: impl Fn(u64) -> Result<FeedRow, ReadError>,
+) -> Result<Lag, ReadError> {
+    let mut lag = Lag::default();
+    let mut slowest = feed.head.sequence;
+    for (lane, cursor) in (0..LANES).zip(&reader.cursors) {
+        let changes = feed.totals.changes_of(lane).saturating_sub(cursor.changes);
+        lag.changes += changes;
+        lag.bytes = lag.bytes.saturating_add(feed.totals.bytes_of(lane).wrapping_sub(cursor.bytes));
+        if changes > 0 {
+            slowest = slowest.min(cursor.position.sequence);
+        }
+    }
+    // The rows right after the slowest cursor may belong to other lanes, whose cursors have passed them.
+    let mut oldest: Option<UnixMillis> = None;
+    for sequence in (slowest.max(feed.trimmed.sequence) + 1..=feed.head.sequence).take(LAG_ROWS_MAX) {
+        let row = row_at(sequence)?;
+        oldest = Some(row.time);
+        if reader.cursor(lane_of(&row.key)).sequence < sequence {
+            break;
+        }
+    }
+    Ok(Lag { oldest, ..lag })
+}
+
+/// Returns the set-aside rows of a reader.
+pub(super) fn set_aside<S: CatalogRead>(state: &S, shard: &ShardContext, query: &ListSetAside) -> Result<Answer, Halt> {
+    if !shard.range.overlaps(query.bucket) {
+        return refuse(Refusal::WrongShard);
+    }
+    let range = rest_of(set_aside_range(shard, query.bucket), &query.after);
+    let max = (query.max as usize).clamp(1, ENTRIES_PER_QUERY_MAX);
+    let mut page = SetAsidePage::default();
+    let mut last = Bytes::new();
+    for (examined, row) in state.scan(&range.start[..]..&range.end[..]).enumerate() {
+        let (key, value) = row?;
+        if page.changes.len() == max || examined == ROWS_PER_QUERY_MAX {
+            page.next = Some(last);
+            break;
+        }
+        let damaged = || contradiction(&key, "the key is not that of a set-aside row");
+        let parsed = ObjectRowKey::parse(&key).ok_or_else(damaged)?;
+        if parsed.reader() == Some(query.reader) {
+            page.changes.push(SetAsideChange {
+                key: ObjectKey::parse(parsed.key.to_vec()).map_err(|_| damaged())?,
+                order: parsed.order_before_reader().ok_or_else(damaged)?,
+                row: decode_row(&key, value)?,
+            });
+        }
+        last = key;
+    }
+    Ok(Answer::SetAside(page))
+}
+
+/// Returns the shares that have removal rows or arriving uploads.
+pub(super) fn untidy_shares<S: CatalogRead>(
+    state: &S,
+    shard: &ShardContext,
+    query: ListUntidyShares,
+) -> Result<Answer, Halt> {
+    let after = query.after.map(|bucket| share_key(shard.shard, bucket)).unwrap_or_default();
+    let range = rest_of(table_range(Table::Share, shard), &after);
+    let (found, more) = page::<ShareRow, _>(state, &range, ENTRIES_PER_QUERY_MAX)?;
+    let mut page = SharePage::default();
+    for (key, row) in found {
+        let bucket = BucketId(trailing_id(&key)?);
+        page.next = more.then_some(bucket);
+        if row.state == ShareState::Open && (row.removals > 0 || row.arriving_uploads > 0) {
+            page.shares.push(ListedShare { bucket, row, ..ListedShare::default() });
+        }
+    }
+    Ok(Answer::Shares(page))
+}
+
+/// Returns how far each reader of the bucket has got with a version. While the readers keep up, the share alone gives
+/// the answer.
+pub(super) fn deliveries<S: CatalogRead>(
+    state: &S,
+    shard: &ShardContext,
+    scope: &KeyScope,
+    share: &ShareRow,
+    version: &VersionRow,
+) -> Result<Vec<Delivery>, ReadError> {
+    let Some(feed) = &share.feed else { return Ok(Vec::new()) };
+    let mark = version.feed.unwrap_or_default();
+    let state_of = |id: ReaderId| {
+        if mark.sequence <= feed.trimmed.sequence && feed.gaps == 0 && feed.set_aside == 0 {
+            return Ok(DeliveryState::Completed);
+        }
+        let reader: ReaderRow = required_row(state, &reader_key(shard.shard, scope.bucket, id))?;
+        if reader.cursor(lane_of(&scope.key)).sequence < mark.sequence {
+            return Ok(DeliveryState::Pending);
+        }
+        let set_aside: Option<SetAsideRow> = match reader.set_aside {
+            0 => None,
+            _ => read_row(state, &set_aside_key(scope.bucket, &scope.key, version.order, id))?,
+        };
+        Ok(match set_aside {
+            Some(row) if row.has_failed() => DeliveryState::Failed,
+            Some(_) => DeliveryState::Pending,
+            None if reader.gap.is_some_and(|gap| may_include(gap, mark)) => DeliveryState::Pending,
+            None => DeliveryState::Completed,
+        })
+    };
+    feed.readers.iter().map(|id| Ok(Delivery { reader: *id, state: state_of(*id)? })).collect()
+}
+
+/// Returns whether a gap may include the version with this mark. A gap for a new rule also includes the versions that
+/// were written after the gap was opened, but before the rule was stored.
+fn may_include(gap: Gap, mark: FeedMark) -> bool {
+    (gap.first..=gap.last).contains(&mark.sequence) || (gap.first == 0 && mark.written_under <= gap.after_config)
+}
+
+/// Reads a share. Refuses if the shard does not know the bucket, or the bucket is sealed.
+fn open_share<S: CatalogRead>(state: &S, shard: &ShardContext, bucket: BucketId) -> Result<ShareRow, Halt> {
+    let row: Option<ShareRow> = read_row(state, &share_key(shard.shard, bucket))?;
+    let version = row.as_ref().map(|row| row.config_version).unwrap_or_default();
+    Ok(check_share(row, bucket, version)?)
+}
+
+fn table_range(table: Table, shard: &ShardContext) -> Range<Bytes> {
+    prefix_range(shard_prefix(table, shard.shard))
+}

@@ -1,0 +1,194 @@
+//! Queries about feeds and their readers.
+
+use bytes::Bytes;
+use cairn_types::record::{record, record_enum};
+use cairn_types::{BucketId, ConfigVersion, UnixMillis};
+
+use crate::command::SetAsideChange;
+use crate::rows::{FeedPosition, FeedRow, FeedState, FeedTotals, ReaderId, ReaderRow, ShareRow};
+
+record! {
+    /// Asks for changes from the feed of a bucket. The query is refused if the feed does not have the position `after`.
+    /// The caller must then read the reader's cursors again.
+    #[derive(Eq)]
+    pub struct FollowFeed without unknown {
+        1 => pub bucket: BucketId,
+        /// Returns changes after this position.
+        2 => pub after: FeedPosition,
+        /// Maximum number of changes.
+        3 => pub max: u32,
+        /// Returns only changes of these lanes.
+        4 => pub lanes: Vec<u8>,
+    }
+}
+
+record! {
+    #[derive(Eq)]
+    pub struct FollowedChange {
+        1 => pub position: FeedPosition,
+        2 => pub row: FeedRow,
+    }
+}
+
+record! {
+    /// A page of a feed.
+    #[derive(Eq)]
+    pub struct FeedPage {
+        /// Changes in order.
+        1 => pub changes: Vec<FollowedChange>,
+        /// Whether the feed has rows after `reached`.
+        2 => pub more: bool,
+        /// The page has all changes of the wanted lanes up to this position. The next page begins after it.
+        3 => pub reached: FeedPosition,
+        /// Position of the feed's newest change.
+        4 => pub head: FeedPosition,
+        /// The totals at `head`.
+        5 => pub totals: FeedTotals,
+        /// The newest configuration version of the bucket that the shard knows.
+        6 => pub config_version: ConfigVersion,
+    }
+}
+
+record! {
+    /// Asks for the buckets whose feeds have rows, gaps or set-aside rows. Other buckets add nothing to the cost.
+    #[derive(Copy, Eq)]
+    pub struct ListNews without unknown {
+        /// Returns buckets with higher ids.
+        1 => pub after: Option<BucketId>,
+    }
+}
+
+record! {
+    #[derive(Eq)]
+    pub struct BucketNews {
+        1 => pub bucket: BucketId,
+        /// The newest configuration version of the bucket that the shard knows.
+        2 => pub config_version: ConfigVersion,
+        3 => pub feed: FeedState,
+        /// Whether the bucket is being deleted, or is deleted. Its feed takes space, but cannot be read.
+        4 => pub sealed: bool,
+    }
+}
+
+record! {
+    #[derive(Eq)]
+    pub struct NewsPage {
+        1 => pub buckets: Vec<BucketNews>,
+        /// The value of `after` for the next page; absent on the last page.
+        2 => pub next: Option<BucketId>,
+    }
+}
+
+record! {
+    /// Asks for readers with their lag. Readers of buckets that are being deleted are left out.
+    #[derive(Eq)]
+    pub struct ListReaders without unknown {
+        /// Returns the readers of this bucket, which fit in one page. If absent, returns the readers of all buckets.
+        1 => pub bucket: Option<BucketId>,
+        /// `next` of the previous page; empty for the first page.
+        2 => pub after: Bytes,
+    }
+}
+
+record! {
+    /// The changes that a reader's cursors have not passed yet. Set-aside changes and gaps are not included.
+    #[derive(Copy, Eq)]
+    pub struct Lag without unknown {
+        1 => pub changes: u64,
+        2 => pub bytes: u64,
+        /// Time of the oldest of these changes, or a little earlier; absent if there are none.
+        3 => pub oldest: Option<UnixMillis>,
+    }
+}
+
+record! {
+    #[derive(Eq)]
+    pub struct ListedReader {
+        1 => pub bucket: BucketId,
+        2 => pub id: ReaderId,
+        3 => pub row: ReaderRow,
+        4 => pub lag: Lag,
+        /// Position of the feed's newest change.
+        5 => pub head: FeedPosition,
+        /// The newest configuration version of the bucket that the shard knows.
+        6 => pub config_version: ConfigVersion,
+    }
+}
+
+record! {
+    #[derive(Eq)]
+    pub struct ReaderPage {
+        1 => pub readers: Vec<ListedReader>,
+        /// The value of `after` for the next page; absent on the last page.
+        2 => pub next: Option<Bytes>,
+    }
+}
+
+record! {
+    /// Asks for a reader's set-aside rows, in the order of their object keys.
+    #[derive(Eq)]
+    pub struct ListSetAside without unknown {
+        1 => pub bucket: BucketId,
+        2 => pub reader: ReaderId,
+        /// `next` of the previous page; empty for the first page.
+        3 => pub after: Bytes,
+        /// Maximum number of rows.
+        4 => pub max: u32,
+    }
+}
+
+record! {
+    #[derive(Eq)]
+    pub struct SetAsidePage {
+        1 => pub changes: Vec<SetAsideChange>,
+        /// The value of `after` for the next page; absent on the last page. A page before the last may be empty.
+        2 => pub next: Option<Bytes>,
+    }
+}
+
+record! {
+    /// Asks for the shares that have removal rows or arriving uploads.
+    #[derive(Copy, Eq)]
+    pub struct ListUntidyShares without unknown {
+        /// Returns buckets with higher ids.
+        1 => pub after: Option<BucketId>,
+    }
+}
+
+record! {
+    #[derive(Eq)]
+    pub struct ListedShare {
+        1 => pub bucket: BucketId,
+        2 => pub row: ShareRow,
+    }
+}
+
+record! {
+    #[derive(Eq)]
+    pub struct SharePage {
+        1 => pub shares: Vec<ListedShare>,
+        /// The value of `after` for the next page; absent on the last page. A page before the last may be empty.
+        2 => pub next: Option<BucketId>,
+    }
+}
+
+record_enum! {
+    /// How far a reader has got with one version.
+    pub enum DeliveryState {
+        /// The reader has not passed the version's last change, has set the change aside as slow, or has a gap that may
+        /// include the change.
+        1 => Pending,
+        /// The reader has nothing left to do. It has delivered the version, if a rule selects the version.
+        2 => Completed,
+        /// The destination refused the version.
+        3 => Failed,
+    }
+}
+
+record! {
+    #[derive(Copy, Eq)]
+    pub struct Delivery without unknown {
+        1 => pub reader: ReaderId,
+        2 => pub state: DeliveryState,
+    }
+}
