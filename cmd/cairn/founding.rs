@@ -9,11 +9,13 @@ use cairn_catalog::command::InitCluster;
 use cairn_catalog::query::{ListGarbage, Query};
 use cairn_catalog::rows::{AccessKeyRow, AccessKeyState, AccountRow, ClusterRow, NodeProfile};
 use cairn_gateway::{ClusterKey, SecretOwner};
-use cairn_metadata::{Founder, MetadataClient, NewCluster, Route, create_cluster, limits::DATA_SHARDS};
+use cairn_metadata::{
+    Founder, MetadataClient, NewCluster, Route, create_cluster, draw_region_number, limits::DATA_SHARDS,
+};
 use cairn_placement::ShardInfo;
 use cairn_runtime::{Context, Entropy, Instant};
 use cairn_s3::auth::SecretKey;
-use cairn_types::{AccountId, CanonicalId, ClusterId, NodeId, RegionNumber};
+use cairn_types::{AccountId, CanonicalId, ClusterId, NodeId};
 use clap::{Arg, ArgMatches, value_parser};
 
 use crate::config::Secret;
@@ -21,10 +23,6 @@ use crate::credentials::{self, RootPair};
 use crate::directories::hex;
 use crate::roles::register;
 use crate::root_key;
-
-/// The number that identifies the region. It decides the order of versions that two regions wrote in the same
-/// millisecond.
-const REGION_NUMBER: RegionNumber = RegionNumber(1);
 
 /// One of the first metadata nodes of a new cluster.
 pub(crate) struct FounderNode {
@@ -115,7 +113,7 @@ fn init_command(context: &Context, founding: &Founding<'_>) -> InitCluster {
     };
     InitCluster {
         cluster: founding.cluster,
-        region: REGION_NUMBER,
+        region: draw_region_number(context),
         region_name: founding.region.clone(),
         root_account,
         account,

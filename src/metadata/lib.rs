@@ -39,8 +39,8 @@ mod state;
 pub use buckets::{NewBucket, create_bucket, delete_bucket, record_configuration, set_bucket_document};
 pub use client::{BackupHeader, BackupPiece, BackupSource, MetadataClient, Route};
 pub use cluster::{
-    CreateClusterError, Founder, MemberError, NewCluster, add_member, create_cluster, remove_member,
-    remove_member_keeping, shards_of,
+    CreateClusterError, Founder, MemberError, NewCluster, add_member, create_cluster, draw_region_number,
+    remove_member, remove_member_keeping, renumber_region, shards_of,
 };
 pub use error::MetadataError;
 pub use log::OpenLogError;

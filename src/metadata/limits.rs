@@ -293,3 +293,12 @@ const _: () = assert!(
 );
 const _: () = assert!(LEASE.as_secs() >= 3 * RENEW_INTERVAL.as_secs());
 const _: () = assert!(SILENCE_MAX.as_millis() > 2 * REPORT_INTERVAL.as_millis());
+
+/// By default, the feeds of a node may take its disk's size divided by this number.
+pub(crate) const FEED_SHARE_OF_DISK: u64 = 10;
+
+/// Time between two checks of the space that feeds take. At 50,000 writes a second, they grow by about 15 MB a second.
+pub(crate) const FEED_CHECK_INTERVAL: Duration = Duration::from_secs(2);
+
+/// The least space that an operator may give the feeds of a node, in bytes. It holds about 200 changes.
+pub const FEED_BYTES_MIN: u64 = 64 * 1_024;

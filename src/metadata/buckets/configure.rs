@@ -72,7 +72,11 @@ async fn record_in_shards(
     Ok(())
 }
 
-async fn look_up(client: &MetadataClient, bucket: BucketId, deadline: Instant) -> Result<BucketLookup, MetadataError> {
+pub(super) async fn look_up(
+    client: &MetadataClient,
+    bucket: BucketId,
+    deadline: Instant,
+) -> Result<BucketLookup, MetadataError> {
     let query = Query::FindBucket(FindBucket { bucket, ..FindBucket::default() });
     let answered = client.query_at(Route::ROOT, query, deadline).await?;
     match answered.answer {

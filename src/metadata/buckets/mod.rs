@@ -13,6 +13,7 @@
 mod configure;
 mod create;
 mod delete;
+mod readers;
 mod submitter;
 
 use cairn_catalog::command::BucketScope;

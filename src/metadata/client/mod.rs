@@ -10,7 +10,9 @@
 mod attempts;
 mod backup;
 mod counts;
+mod feeds;
 mod leaders;
+mod regions;
 mod route;
 
 use std::collections::BTreeMap;
@@ -248,7 +250,7 @@ impl MetadataClient {
         if other == shard { Err(MetadataError::Refused(refusal)) } else { Ok(other) }
     }
 
-    pub(crate) fn context(&self) -> &Context {
+    pub fn context(&self) -> &Context {
         &self.0.context
     }
 

@@ -97,7 +97,10 @@ pub async fn create_cluster(
     for founder in &new.founders {
         register(client, &new, founder, deadline).await?;
     }
+    // An earlier attempt may have stored another number than that of `new`.
+    let region = client.cluster_row(deadline).await?.map_or(new.init.region, |cluster| cluster.region);
     for shard in &map.shards {
+        client.submit(Route::Shard(shard.id), CommandBody::SetRegionNumber(region), deadline).await?;
         let range = RangeRow { start: shard.range.start.clone(), end: shard.range.end.clone() };
         client.submit(Route::Shard(shard.id), CommandBody::SetRange(range), deadline).await?;
     }
@@ -120,7 +123,7 @@ async fn join(
 ) -> Result<(), CreateClusterError> {
     let failed = |source| CreateClusterError::Join { node, source };
     let service = client.directory().get(node).ok_or(ServiceError::Unreachable).map_err(failed)?;
-    let mut call = JoinCall { cluster: new.init.cluster, node, region: new.init.region, ..JoinCall::default() };
+    let mut call = JoinCall { cluster: new.init.cluster, node, ..JoinCall::default() };
     if map.root_members.contains(&node) {
         call.shards = std::iter::once(ShardId::ROOT).chain(map.shards.iter().map(|shard| shard.id)).collect();
         call.founders = map.root_members.clone();

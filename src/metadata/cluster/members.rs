@@ -51,8 +51,7 @@ pub async fn add_member(client: &MetadataClient, node: NodeId, deadline: Instant
     let failed = |source| MemberError::Join { node, source };
     let service = client.directory().get(node).ok_or(ServiceError::Unreachable).map_err(failed)?;
     let given_up_below = cluster.restore.map(|restore| restore.node).unwrap_or_default();
-    let call =
-        JoinCall { cluster: cluster.cluster, node, region: cluster.region, given_up_below, ..JoinCall::default() };
+    let call = JoinCall { cluster: cluster.cluster, node, given_up_below, ..JoinCall::default() };
     service.join(call, deadline).await.map_err(failed)?;
     change_hosts(client, deadline, |hosts| {
         if !hosts.contains(&node) {

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cairn_runtime::disk::{Disk, read_file, replace_file};
 use cairn_types::record::{Record, record};
-use cairn_types::{ClusterId, Digest128, Generation, NodeId, RegionNumber, ShardId};
+use cairn_types::{ClusterId, Digest128, Generation, NodeId, ShardId};
 
 use crate::raft::{LogId, LogIdRecord};
 
@@ -27,7 +27,6 @@ pub struct NodeIdentity {
     pub node: NodeId,
     /// Generation of the running process.
     pub generation: Generation,
-    pub region: RegionNumber,
 }
 
 record! {
@@ -49,7 +48,6 @@ record! {
         2 => pub node: NodeId,
         /// Generation of the last start.
         3 => pub generation: Generation,
-        4 => pub region: RegionNumber,
         /// Shards of which the node holds a member.
         5 => pub shards: Vec<HostedShard>,
         /// The first voters of the cluster, also called its founders. Empty if this node is not a founder.
@@ -96,7 +94,7 @@ impl IdentityRecord {
     }
 
     pub(crate) fn identity(&self) -> NodeIdentity {
-        NodeIdentity { cluster: self.cluster, node: self.node, generation: self.generation, region: self.region }
+        NodeIdentity { cluster: self.cluster, node: self.node, generation: self.generation }
     }
 }
 

@@ -33,7 +33,6 @@ impl Node {
         let identity = IdentityRecord {
             cluster: call.cluster,
             node: call.node,
-            region: call.region,
             shards: call.shards.into_iter().map(|shard| HostedShard { shard, since: None }).collect(),
             founders: call.founders,
             given_up_below: call.given_up_below,
@@ -108,5 +107,5 @@ impl Node {
 
 /// Collects the parts of a shard's state on this node.
 pub(super) fn state_parts(identity: &IdentityRecord, shard: ShardId, kv: &Arc<dyn Kv>, release: Release) -> StateParts {
-    StateParts { cluster: identity.cluster, shard, region: identity.region, release, kv: Arc::clone(kv) }
+    StateParts { cluster: identity.cluster, shard, release, kv: Arc::clone(kv) }
 }

@@ -13,6 +13,7 @@
 mod compare;
 mod errors;
 mod export;
+mod feed_space;
 mod flush;
 mod heartbeats;
 mod hosting;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use cairn_catalog::keys::ShardContext;
 use cairn_runtime::Instant;
 use cairn_runtime::kv::Replace;
-use cairn_types::{Digest128, DigestBuilder, Generation, NodeId, ShardId};
+use cairn_types::{Digest128, DigestBuilder, Generation, NodeId, RegionNumber, ShardId};
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest, VoteResponse};
 use openraft::storage::Snapshot;
@@ -152,7 +152,8 @@ impl Node {
             let context = ShardContext {
                 shard: shard.id,
                 range,
-                region: shard.state.parts.region,
+                // The ranges of a shard's rows do not depend on the region.
+                region: RegionNumber::default(),
                 release: self.settings.release,
             };
             let replace = shard.state.parts.kv.begin_replace(row_ranges(&context)).await;

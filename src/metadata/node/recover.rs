@@ -18,7 +18,7 @@ use cairn_journal::OnFence;
 use cairn_runtime::Context;
 use cairn_runtime::disk::Disk;
 use cairn_runtime::kv::Kv;
-use cairn_types::{ClusterId, ErrorKind, HasKind, LogIndex, NodeId, ShardId};
+use cairn_types::{ClusterId, ErrorKind, HasKind, LogIndex, NodeId, ShardId, UnixMillis};
 use openraft::vote::leader_id_std::CommittedLeaderId;
 
 use super::identity::{IdentityRecord, read_identity, write_identity};
@@ -107,7 +107,7 @@ pub async fn recover(
         survivors.push(Survivor::examine(&opened.store, &identity, hosted.shard, &kv, release).await?);
     }
     for survivor in &survivors {
-        survivor.continue_alone(&opened.store, identity.node).await?;
+        survivor.continue_alone(&opened.store, identity.node, context.clock.wall()).await?;
     }
     kv.flush().await.map_err(RecoverError::Rows)?;
     opened.store.discard_old_files().await.map_err(RecoverError::Write)?;
@@ -161,9 +161,14 @@ impl Survivor {
     }
 
     /// Applies the rest of the log, and makes `node` the only member. Then skips [`RECOVERY_GAP`] log indexes:
-    /// sessions, garbage and feeds are numbered by log index, and the lost members may have used some of those indexes.
-    /// In the root shard, the counters for ids and versions are advanced as well.
-    pub(super) async fn continue_alone(&self, store: &LogStore, node: NodeId) -> Result<(), RecoverError> {
+    /// sessions, garbage and versions are numbered by log index, and the lost members may have used some of those
+    /// indexes. In the root shard, the counters for ids and versions are advanced as well.
+    pub(super) async fn continue_alone(
+        &self,
+        store: &LogStore,
+        node: NodeId,
+        now: UnixMillis,
+    ) -> Result<(), RecoverError> {
         let last = self.log.last();
         let next = next_index(self.state.applied());
         self.state
@@ -174,8 +179,7 @@ impl Survivor {
         let term = voted.max(last.map_or(0, |id| **id.committed_leader_id())) + 1;
         let at = LogId::new(CommittedLeaderId::new(term), next_index(last) + RECOVERY_GAP);
         let members = Membership::new_with_defaults(vec![[node].into()], [node]);
-        let is_root = self.report.shard == ShardId::ROOT;
-        let raised = if is_root { raised_numbers(self.state.parts.kv.as_ref()).await } else { Ok(Vec::new()) };
+        let raised = raised_numbers(self.state.parts.kv.as_ref(), self.report.shard, now).await;
         let raised = raised.map_err(RecoverError::Rows)?;
         self.state.continue_from(at, members, raised).await.map_err(RecoverError::Rows)?;
         self.log.forget_up_to(Some(at));

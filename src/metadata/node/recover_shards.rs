@@ -58,7 +58,7 @@ pub async fn recover_shards(context: &Context, survivors: Vec<MemberFiles>) -> R
     }
     for node in &nodes {
         for alone in recovered.alone.get(&node.id).into_iter().flatten() {
-            node.shards[&alone.shard].continue_alone(&node.log, node.id).await?;
+            node.shards[&alone.shard].continue_alone(&node.log, node.id, context.clock.wall()).await?;
         }
         // These two steps also finish an earlier recovery that crashed between them.
         node.files.kv.flush().await.map_err(RecoverError::Rows)?;

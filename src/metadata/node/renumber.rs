@@ -1,5 +1,5 @@
 //! Advances the root shard's counters (ids, epochs and configuration versions) when one surviving member continues
-//! alone.
+//! alone, and gives each recovered shard a new recovery mark.
 //!
 //! The lost members may have allocated numbers that the survivor never saw, and these must not be reused. Shards and
 //! gateways remember the highest version they have seen of each bucket configuration and map, and they refuse or ignore
@@ -7,19 +7,22 @@
 
 use std::io;
 
-use cairn_catalog::keys::{Table, cluster_key, map_key, prefix_range, root_prefix};
-use cairn_catalog::rows::{BucketRow, ClusterRow, MapKind, MapRow, Row};
+use cairn_catalog::keys::{Table, cluster_key, map_key, prefix_range, root_prefix, shard_key};
+use cairn_catalog::rows::{BucketRow, ClusterRow, MapKind, MapRow, Row, ShardRow};
 use cairn_placement::{ClusterMap, ShardMap};
 use cairn_runtime::kv::{self, Kv, KvRead, KvWrite};
 use cairn_types::record::Record;
-use cairn_types::{ConfigVersion, DiskId, Epoch, NodeId};
+use cairn_types::{ConfigVersion, DiskId, Epoch, NodeId, ShardId, UnixMillis};
 
 use crate::limits::{RECOVERY_ID_GAP, RECOVERY_VERSION_GAP};
 
 /// Returns the writes that advance each counter past any value that the lost members may have allocated.
-pub(super) async fn raised_numbers(kv: &dyn Kv) -> io::Result<Vec<KvWrite>> {
-    kv::read(kv, |view| {
-        let mut writes = Vec::new();
+pub(super) async fn raised_numbers(kv: &dyn Kv, shard: ShardId, now: UnixMillis) -> io::Result<Vec<KvWrite>> {
+    kv::read(kv, move |view| {
+        let mut writes = vec![new_recovery_mark(view, shard, now)?];
+        if shard != ShardId::ROOT {
+            return Ok(writes);
+        }
         raise_ids(view, &mut writes)?;
         raise_configurations(view, &mut writes)?;
         raise_map(view, MapKind::Groups, &mut writes, |map: &mut ClusterMap, epoch| {
@@ -32,6 +35,15 @@ pub(super) async fn raised_numbers(kv: &dyn Kv) -> io::Result<Vec<KvWrite>> {
         Ok(writes)
     })
     .await?
+}
+
+/// Returns the write that raises a shard's recovery mark to at least the present time. So the new mark also differs
+/// from a mark that was lost with the other members, or that an earlier restore of the same backup has set.
+pub(super) fn new_recovery_mark(view: &dyn KvRead, shard: ShardId, now: UnixMillis) -> io::Result<KvWrite> {
+    let row = view.get(&shard_key(shard))?.map(ShardRow::from_value).transpose().map_err(io::Error::other)?;
+    let mut row = row.unwrap_or_default();
+    row.recovery_mark = now.0.max(row.recovery_mark + 1);
+    Ok(KvWrite::Put(shard_key(shard), row.to_value()))
 }
 
 fn raise_ids(view: &dyn KvRead, writes: &mut Vec<KvWrite>) -> io::Result<()> {

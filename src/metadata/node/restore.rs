@@ -88,8 +88,7 @@ impl Restore {
         let cluster = kv::read(kv.as_ref(), cluster_row).await??;
         let shards =
             self.header.sources.iter().map(|source| HostedShard { shard: source.shard, since: None }).collect();
-        let identity =
-            IdentityRecord { cluster: cluster.cluster, region: cluster.region, shards, ..IdentityRecord::default() };
+        let identity = IdentityRecord { cluster: cluster.cluster, shards, ..IdentityRecord::default() };
         let mut states = Vec::new();
         for hosted in &identity.shards {
             states.push(ShardState::open(join::state_parts(&identity, hosted.shard, &kv, release)).await?);

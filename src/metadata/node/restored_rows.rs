@@ -10,8 +10,8 @@ use cairn_catalog::keys::{
     Table, bucket_key, cluster_key, horizon_key, identity_document_key, map_key, node_key, prefix_range, shard_prefix,
 };
 use cairn_catalog::rows::{
-    BucketRow, BucketState, ClusterRestore, ClusterRow, FeedState, HorizonRow, IdentityDocumentRow, KMS_KEY_KIND,
-    KmsKey, MapKind, MapRow, NodeRow, NodeState, Row, ShareRow, ShareState,
+    BucketRow, BucketState, ClusterRestore, ClusterRow, HorizonRow, IdentityDocumentRow, KMS_KEY_KIND, KmsKey, MapKind,
+    MapRow, NodeRow, NodeState, Row, ShareRow, ShareState,
 };
 use cairn_placement::{ClusterMap, ShardMap};
 use cairn_runtime::kv::{KvRead, KvWrite};
@@ -19,6 +19,7 @@ use cairn_types::record::Record;
 use cairn_types::{BucketId, ConfigVersion, DiskId, Epoch, NodeId, SessionId, ShardId, UnixMillis};
 
 use super::RestoredMember;
+use super::renumber::new_recovery_mark;
 use crate::limits::RESTORED_KEYS_KEPT;
 
 /// The point from which a restored cluster continues.
@@ -36,6 +37,7 @@ impl NewStart {
     /// Returns the changes for one shard. `view` has the rows of all shards.
     pub(super) fn changes(&self, view: &dyn KvRead, shard: ShardId) -> io::Result<Vec<KvWrite>> {
         let mut writes = self.fence_all_sessions(shard);
+        writes.push(new_recovery_mark(view, shard, self.now)?);
         if shard == ShardId::ROOT {
             self.replace_metadata_nodes(view, &mut writes)?;
             self.renew_maps(view, &mut writes)?;
@@ -113,10 +115,7 @@ impl NewStart {
                 Some(BucketState::Deleting) => share.state,
                 None => ShareState::Sealed,
             };
-            // Readers of the bucket's feed have seen changes that the restore undoes. Marking the feed as broken makes
-            // them read the whole bucket again.
-            let feed = share.feed.map(|feed| FeedState { broken: true, ..feed });
-            writes.push(put(key, &ShareRow { config_version: ConfigVersion(self.number), state, feed, ..share }));
+            writes.push(put(key, &ShareRow { config_version: ConfigVersion(self.number), state, ..share }));
         }
         Ok(())
     }

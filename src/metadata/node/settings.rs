@@ -21,6 +21,8 @@ pub struct NodeSettings {
     pub proposed_bytes_max: u64,
     /// Commands that add data are refused when the log has fewer free bytes than this.
     pub log_reserve_bytes: u64,
+    /// Space for the feeds of all shards of the node. `None` means a tenth of the node's disk.
+    pub feed_bytes_max: Option<u64>,
     /// Time between two heartbeats of a leader.
     pub heartbeat: Duration,
     /// Time without a renewal after which a session is fenced.
@@ -40,6 +42,7 @@ impl Default for NodeSettings {
             entries_kept: crate::limits::ENTRIES_KEPT,
             proposed_bytes_max: PROPOSED_BYTES_MAX,
             log_reserve_bytes: crate::limits::LOG_RESERVE_BYTES,
+            feed_bytes_max: None,
             heartbeat: HEARTBEAT,
             lease: LEASE,
             replace_after: REPLACE_AFTER,

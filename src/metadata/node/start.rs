@@ -14,7 +14,7 @@ use cairn_runtime::select::{Either, select};
 use cairn_types::{NodeId, ShardId};
 
 use super::identity::{HostedShard, IdentityRecord, write_identity};
-use super::{Node, Shard, compare, flush, step_down};
+use super::{Node, Shard, compare, feed_space, flush, step_down};
 use crate::limits::{HELLO_PAUSE, HELLO_TIMEOUT, LATE_HELLO_PAUSE};
 use crate::log::GenerationRecord;
 use crate::root;
@@ -55,6 +55,7 @@ async fn try_start(node: &Arc<Node>) -> io::Result<bool> {
     tasks.spawn("metadata flusher", OnExit::Report, flush::run(node.me()));
     tasks.spawn("digest comparison", OnExit::Report, compare::run(node.me()));
     tasks.spawn("fitness to lead", OnExit::Report, node.me().run_until_leaving(step_down::run(node.me())));
+    tasks.spawn("space of feeds", OnExit::Report, node.me().run_until_leaving(feed_space::run(node.me())));
     tasks.spawn("root duties", OnExit::Report, node.me().run_until_leaving(root::run(node.me())));
     tasks.spawn("members of shards", OnExit::Report, node.me().run_until_leaving(root::run_members(node.me())));
     let mut announcement = Announcement::new(&identity, start, &waiting);

@@ -7,7 +7,7 @@ use cairn_catalog::command::Command;
 use cairn_catalog::query::{Answer, Query};
 use cairn_catalog::rows::RangeRow;
 use cairn_types::record::{record, record_choice};
-use cairn_types::{ClusterId, Digest128, Generation, LogIndex, NodeId, RegionNumber, SessionId, ShardId};
+use cairn_types::{ClusterId, Digest128, Generation, LogIndex, NodeId, SessionId, ShardId};
 
 use crate::raft::{LogIdRecord, StoredMembershipRecord, VoteRecord};
 
@@ -97,7 +97,6 @@ record! {
         1 => pub cluster: ClusterId,
         /// The id that the node gets.
         2 => pub node: NodeId,
-        3 => pub region: RegionNumber,
         /// Shards that the node creates together with the other founders.
         4 => pub shards: Vec<ShardId>,
         /// The first voters of a new cluster, including this node; empty if the node joins an existing cluster.

@@ -25,6 +25,7 @@ fn senders_of_command(body: &CommandBody) -> &'static [Role] {
         | Body::RecordGeneration(_)
         | Body::ForgetBuckets(_)
         | Body::NoteDisks(_)
+        | Body::CutFeed(_)
         | Body::FenceSessions(_) => &[Metadata],
         // The leader of the root shard finishes the deletion of a bucket if a gateway has crashed in the middle.
         Body::RecordConfiguration(_) | Body::SealBucket(_) | Body::SetBucketState(_) | Body::FinishDeleteBucket(_) => {
@@ -40,10 +41,21 @@ fn senders_of_command(body: &CommandBody) -> &'static [Role] {
         | Body::PublishPart(_)
         | Body::CompleteUpload(_)
         | Body::AbortUpload(_)
+        | Body::Arrive(_)
+        | Body::ArriveRemoval(_)
+        | Body::BeginArrivingUpload(_)
+        | Body::ArrivePart(_)
+        | Body::AbortArrivingUpload(_)
+        | Body::ForgetRemoval(_)
         | Body::GarbageDone(_)
         | Body::UnrollGarbage(_)
-        | Body::SetFeed(_)
-        | Body::TrimFeed(_)
+        | Body::AddReader(_)
+        | Body::RemoveReader(_)
+        | Body::OpenGap(_)
+        | Body::NoteComparison(_)
+        | Body::AdvanceReader(_)
+        | Body::ReportReplicator(_)
+        | Body::PutRegionDocument(_)
         | Body::ReplaceBlob(_)
         | Body::SetNodeState(_)
         | Body::SetDiskState(_)
@@ -66,6 +78,8 @@ fn senders_of_command(body: &CommandBody) -> &'static [Role] {
         | Body::DeleteAccessKey(_) => &[Gateway, Operator],
         Body::MarkDegraded(_) | Body::ClearDegraded(_) => &[Storage, Gateway],
         Body::RegisterDisk(_) => &[Storage],
+        // An operator founds the cluster, and a gateway links it to a region that has the same number.
+        Body::SetRegionNumber(_) => &[Gateway, Operator],
         Body::RegisterNode(_) => &Role::ALL,
         Body::SetMaps(_) => &[Metadata, Gateway, Operator],
         Body::InitCluster(_)
@@ -97,6 +111,7 @@ fn senders_of_query(query: &Query) -> &'static [Role] {
         | Query::LookupVersion(_) => &[Storage, Gateway],
         Query::FindBucket(_) => &[Metadata, Storage, Gateway],
         Query::DeletedBuckets(_) => &[Metadata],
+        Query::ListNews(_) => &[Metadata, Gateway],
         Query::FindAccessKey(_) | Query::ListAccessKeys(_) => &[Gateway, Operator],
         Query::Session(_)
         | Query::PartRows(_)
@@ -104,8 +119,20 @@ fn senders_of_query(query: &Query) -> &'static [Role] {
         | Query::ListParts(_)
         | Query::ListObjects(_)
         | Query::ListUploads(_)
+        | Query::ExportVersions(_)
+        | Query::DigestVersions(_)
+        | Query::ListFingerprints(_)
+        | Query::ListRemovals(_)
+        | Query::ListArrivingUploads(_)
         | Query::BucketUsage(_)
         | Query::FollowFeed(_)
+        | Query::ListReaders(_)
+        | Query::ListSetAside(_)
+        | Query::ListUntidyShares(_)
+        | Query::Shard(_)
+        | Query::Replicators(_)
+        | Query::FindRegionDocument(_)
+        | Query::ListRegionDocuments(_)
         | Query::ListBuckets(_)
         | Query::FindAccount(_)
         | Query::ListAccounts(_)

@@ -4,6 +4,7 @@ mod clusters;
 mod deletions;
 mod directories;
 mod faults;
+mod feeds;
 mod full_disks;
 mod health;
 mod members;

@@ -58,6 +58,7 @@ fn two_restores_of_one_backup_refuse_old_sessions_and_repeat_no_id() {
         for _ in 0..2 {
             session = cluster.session().await;
             let old_session = session.id();
+            let old_mark = cluster.client.recovery_mark(cluster.deadline(60)).await.unwrap();
             let node = restore(&mut cluster, &header, &pieces).await.unwrap();
             assert!(node > std::mem::replace(&mut last_node, node));
             let Err(MetadataError::Refused(Refusal::StaleConfiguration(config_version))) =
@@ -70,6 +71,7 @@ fn two_restores_of_one_backup_refuse_old_sessions_and_repeat_no_id() {
             assert_eq!(late.unwrap_err(), MetadataError::SessionLost { session: old_session });
             assert_eq!(cluster.get(bucket, "key").await.unwrap(), "in the backup");
             assert!(cluster.session().await.id() > old_session);
+            assert_ne!(cluster.client.recovery_mark(cluster.deadline(60)).await.unwrap(), old_mark);
             assert!(cluster.client.has_unfinished_restore(cluster.deadline(60)).await.unwrap());
         }
     });

@@ -6,7 +6,7 @@ use cairn_catalog::format::Release;
 use cairn_journal::OnFence;
 use cairn_runtime::sim::{self, SimDisk, SimKv};
 use cairn_runtime::{Context, sim::Random};
-use cairn_types::{ClusterId, MIB, RegionNumber, ShardId};
+use cairn_types::{ClusterId, MIB, ShardId};
 use openraft::StorageError;
 use openraft::testing::log::{StoreBuilder, Suite};
 use parking_lot::Mutex;
@@ -28,13 +28,7 @@ impl StoreBuilder<RaftTypes, ShardLogStorage, ShardMachine, (SimDisk, SimKv)> fo
         let opened = open_log(&self.context, disk.mount(), MIB, OnFence::Keep).await.unwrap();
         let shard = ShardId(1);
         let kv = engine.mount();
-        let parts = StateParts {
-            cluster: ClusterId([1; 16]),
-            shard,
-            region: RegionNumber(1),
-            release: Release::Current,
-            kv: Arc::clone(&kv),
-        };
+        let parts = StateParts { cluster: ClusterId([1; 16]), shard, release: Release::Current, kv: Arc::clone(&kv) };
         let state = Arc::new(ShardState::open(parts).await.unwrap());
         let flushes = Rounds::new(self.context.tasks.clone(), move || {
             let kv = Arc::clone(&kv);

@@ -270,6 +270,7 @@ pub(super) fn new_bucket(name: &str) -> NewBucket {
 
 pub(super) fn scope(bucket: BucketScope, key: &str) -> KeyScope {
     KeyScope {
+        requester: None,
         bucket: bucket.bucket,
         key: ObjectKey::parse(key.as_bytes().to_vec()).unwrap(),
         config_version: bucket.config_version,

@@ -3,10 +3,11 @@
 use std::io;
 
 use cairn_catalog::apply::apply;
-use cairn_catalog::command::{Command, CommandBody};
+use cairn_catalog::command::Command;
+use cairn_catalog::keys::ShardContext;
 use cairn_catalog::reply::Reply;
 use cairn_catalog::rows::DigestRow;
-use cairn_catalog::state::{CatalogRead, Overlay, ReadError, running_digest};
+use cairn_catalog::state::{Applied, CatalogRead, Overlay, ReadError, running_digest};
 use cairn_runtime::kv::{self, KvRead, KvWrite};
 use cairn_types::LogIndex;
 use cairn_types::record::Record;
@@ -98,10 +99,7 @@ fn run(
 ) -> (Outcome, Option<ReadError>) {
     let mut overlay = Overlay::new(below);
     let mut outcome = Outcome { batch: Vec::new(), replies: Vec::new(), progress, digests: Vec::new() };
-    let mut context = match parts.context(&overlay) {
-        Ok(context) => context,
-        Err(error) => return (outcome, Some(error)),
-    };
+    let mut context = None;
     for step in steps {
         let index = step.log_id.index();
         let reply = match &step.work {
@@ -110,15 +108,10 @@ fn run(
                 outcome.progress.membership = StoredMembership::new(Some(step.log_id), membership.clone());
                 Reply::done()
             }
-            Work::Command(command) => match apply(&overlay, &context, LogIndex(index), command) {
+            Work::Command(command) => match apply_in(&overlay, parts, &mut context, LogIndex(index), command) {
                 Ok(applied) => {
                     outcome.progress.digest = running_digest(outcome.progress.digest, LogIndex(index), &applied.writes);
                     overlay.push(&applied.writes);
-                    if let CommandBody::SetRange(range) = &command.body
-                        && !matches!(applied.reply, Reply::Refused(_))
-                    {
-                        context.range = range.key_range().unwrap_or(context.range);
-                    }
                     outcome.batch.extend(applied.writes.into_iter().map(kv_write));
                     applied.reply
                 }
@@ -130,6 +123,23 @@ fn run(
         outcome.digests.push((index, outcome.progress.digest));
     }
     (outcome, None)
+}
+
+/// Applies one command. `context` keeps the shard's context from one command to the next, until a command changes it.
+fn apply_in(
+    rows: &impl CatalogRead,
+    parts: &StateParts,
+    context: &mut Option<ShardContext>,
+    index: LogIndex,
+    command: &Command,
+) -> Result<Applied, ReadError> {
+    let shard = match context.take() {
+        Some(shard) => shard,
+        None => parts.context(rows)?,
+    };
+    let applied = apply(rows, &shard, index, command);
+    *context = Some(shard).filter(|_| !command.body.changes_context());
+    applied
 }
 
 /// Writes the outcome to the engine, and then adds its replies to `replies`.

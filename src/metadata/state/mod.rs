@@ -29,3 +29,4 @@ pub(crate) use machine::{FlushRounds, ShardMachine};
 pub(crate) use rows::row_ranges;
 pub(crate) use shard_state::{ShardState, StateParts};
 pub(crate) use snapshot::{ShardSnapshot, SnapshotReader, rows_digest};
+pub(crate) use view::Blocking;

@@ -13,7 +13,7 @@ use cairn_catalog::state::{CatalogRead, ReadError};
 use cairn_runtime::kv::{self, Kv, KvRead, KvWrite, Replace};
 use cairn_runtime::select::{Either, select};
 use cairn_runtime::{Context, Instant, watch};
-use cairn_types::{ClusterId, RegionNumber, ShardId};
+use cairn_types::{ClusterId, ShardId};
 use parking_lot::Mutex;
 
 use super::rows::{AppliedRow, applied_key, row_ranges};
@@ -27,7 +27,6 @@ use crate::service::DigestAt;
 pub(crate) struct StateParts {
     pub(crate) cluster: ClusterId,
     pub(crate) shard: ShardId,
-    pub(crate) region: RegionNumber,
     pub(crate) release: Release,
     /// The engine that all shards of the node share.
     pub(crate) kv: Arc<dyn Kv>,
@@ -36,7 +35,7 @@ pub(crate) struct StateParts {
 impl StateParts {
     /// Returns the properties of the shard, as of `view`.
     pub(crate) fn context(&self, view: &impl CatalogRead) -> Result<ShardContext, ReadError> {
-        context_of(view, self.shard, self.region, self.release)
+        context_of(view, self.shard, self.release)
     }
 }
 

@@ -1,0 +1,67 @@
+//! Adds, removes and lists the readers of a bucket's feed, in every shard of the bucket. Each call may be repeated
+//! after a failure.
+
+use cairn_catalog::command::{AddReader, CommandBody, OpenGap, RemoveReader};
+use cairn_catalog::query::ListedReader;
+use cairn_catalog::reply::{Refusal, Reply};
+use cairn_runtime::Instant;
+use cairn_types::{BucketId, ShardId};
+
+use super::configure::look_up;
+use crate::client::{MetadataClient, Route};
+use crate::error::MetadataError;
+
+impl MetadataClient {
+    /// Adds a reader. When the call returns, every later change of the bucket is recorded for the reader. The field
+    /// `known_at` of `add` is ignored.
+    pub async fn add_reader(&self, mut add: AddReader, deadline: Instant) -> Result<(), MetadataError> {
+        add.known_at = look_up(self, add.bucket, deadline).await?.at;
+        for shard in self.shards_of_bucket(add.bucket, deadline).await? {
+            loop {
+                match self.submit(Route::Shard(shard), CommandBody::AddReader(Box::new(add.clone())), deadline).await {
+                    Ok(_) => break,
+                    Err(MetadataError::Refused(Refusal::LookupTooOld(_))) => {
+                        add.known_at = look_up(self, add.bucket, deadline).await?.at;
+                    }
+                    Err(error) => return Err(error),
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Removes a reader with its set-aside rows. A missing reader is no error.
+    pub async fn remove_reader(&self, remove: RemoveReader, deadline: Instant) -> Result<(), MetadataError> {
+        for shard in self.shards_of_bucket(remove.bucket, deadline).await? {
+            loop {
+                match self.submit(Route::Shard(shard), CommandBody::RemoveReader(remove), deadline).await {
+                    Ok(Reply::Stepped(step)) if step.more => {}
+                    Ok(_) | Err(MetadataError::Refused(Refusal::NoSuchReader(_) | Refusal::UnknownBucket(_))) => break,
+                    Err(error) => return Err(error),
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Records that a reader needs a comparison.
+    pub async fn open_gap(&self, open: OpenGap, deadline: Instant) -> Result<(), MetadataError> {
+        for shard in self.shards_of_bucket(open.bucket, deadline).await? {
+            self.submit(Route::Shard(shard), CommandBody::OpenGap(open), deadline).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns the readers of a bucket. A reader appears once for each shard of the bucket.
+    pub async fn readers_of(
+        &self,
+        bucket: BucketId,
+        deadline: Instant,
+    ) -> Result<Vec<(ShardId, ListedReader)>, MetadataError> {
+        let mut readers = Vec::new();
+        for shard in self.shards_of_bucket(bucket, deadline).await? {
+            readers.extend(self.readers_in(shard, Some(bucket), deadline).await?.into_iter().map(|row| (shard, row)));
+        }
+        Ok(readers)
+    }
+}

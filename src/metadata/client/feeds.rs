@@ -1,0 +1,115 @@
+//! Calls about the feeds of buckets and their readers, each to one shard.
+
+use bytes::Bytes;
+use cairn_catalog::command::{AdvanceReader, CommandBody, NoteComparison};
+use cairn_catalog::query::{
+    Answer, BucketNews, FeedPage, FollowFeed, ListNews, ListReaders, ListSetAside, ListUntidyShares, ListedReader,
+    ListedShare, Query, SetAsidePage,
+};
+use cairn_runtime::Instant;
+use cairn_types::{BucketId, ShardId};
+
+use super::{MetadataClient, Route};
+use crate::error::MetadataError;
+
+impl MetadataClient {
+    /// Returns all shards except the root shard.
+    pub async fn data_shards(&self, deadline: Instant) -> Result<Vec<ShardId>, MetadataError> {
+        Ok(self.shard_map(deadline).await?.shards.iter().map(|shard| shard.id).collect())
+    }
+
+    /// Returns the shards that may hold keys of a bucket.
+    pub async fn shards_of_bucket(&self, bucket: BucketId, deadline: Instant) -> Result<Vec<ShardId>, MetadataError> {
+        Ok(self.shard_map(deadline).await?.shards_of(bucket).into_iter().map(|shard| shard.id).collect())
+    }
+
+    /// Returns the buckets of a shard whose readers have work to do.
+    pub async fn news(&self, shard: ShardId, deadline: Instant) -> Result<Vec<BucketNews>, MetadataError> {
+        let (mut buckets, mut after) = (Vec::new(), None);
+        loop {
+            let answer = self.query(Route::Shard(shard), Query::ListNews(ListNews { after }), deadline).await?;
+            let Answer::News(page) = answer else { return Err(MetadataError::UnexpectedAnswer { shard }) };
+            buckets.extend(page.buckets);
+            after = page.next;
+            if after.is_none() {
+                return Ok(buckets);
+            }
+        }
+    }
+
+    pub async fn follow_feed(
+        &self,
+        shard: ShardId,
+        follow: FollowFeed,
+        deadline: Instant,
+    ) -> Result<FeedPage, MetadataError> {
+        match self.query(Route::Shard(shard), Query::FollowFeed(follow), deadline).await? {
+            Answer::Feed(page) => Ok(page),
+            _ => Err(MetadataError::UnexpectedAnswer { shard }),
+        }
+    }
+
+    /// Returns the readers that a shard has for one bucket, or for all buckets.
+    pub async fn readers_in(
+        &self,
+        shard: ShardId,
+        bucket: Option<BucketId>,
+        deadline: Instant,
+    ) -> Result<Vec<ListedReader>, MetadataError> {
+        let (mut readers, mut after) = (Vec::new(), Bytes::new());
+        loop {
+            let query = Query::ListReaders(ListReaders { bucket, after });
+            let answer = self.query(Route::Shard(shard), query, deadline).await?;
+            let Answer::Readers(page) = answer else { return Err(MetadataError::UnexpectedAnswer { shard }) };
+            readers.extend(page.readers);
+            let Some(next) = page.next else { return Ok(readers) };
+            after = next;
+        }
+    }
+
+    pub async fn advance_reader(
+        &self,
+        shard: ShardId,
+        advance: AdvanceReader,
+        deadline: Instant,
+    ) -> Result<(), MetadataError> {
+        self.submit(Route::Shard(shard), CommandBody::AdvanceReader(Box::new(advance)), deadline).await.map(drop)
+    }
+
+    pub async fn note_comparison(
+        &self,
+        shard: ShardId,
+        note: NoteComparison,
+        deadline: Instant,
+    ) -> Result<(), MetadataError> {
+        self.submit(Route::Shard(shard), CommandBody::NoteComparison(note), deadline).await.map(drop)
+    }
+
+    /// Returns a page of the changes that a reader has set aside.
+    pub async fn set_aside(
+        &self,
+        shard: ShardId,
+        list: ListSetAside,
+        deadline: Instant,
+    ) -> Result<SetAsidePage, MetadataError> {
+        match self.query(Route::Shard(shard), Query::ListSetAside(list), deadline).await? {
+            Answer::SetAside(page) => Ok(page),
+            _ => Err(MetadataError::UnexpectedAnswer { shard }),
+        }
+    }
+
+    /// Returns the shares of a shard that have removal rows or arriving uploads.
+    pub async fn untidy_shares(&self, shard: ShardId, deadline: Instant) -> Result<Vec<ListedShare>, MetadataError> {
+        let (mut shares, mut after) = (Vec::new(), None);
+        loop {
+            let query = Query::ListUntidyShares(ListUntidyShares { after });
+            let answer = self.query(Route::Shard(shard), query, deadline).await?;
+            let Answer::Shares(page) = answer else { return Err(MetadataError::UnexpectedAnswer { shard }) };
+            shares.extend(page.shares);
+            after = page.next;
+            if after.is_none() {
+                return Ok(shares);
+            }
+        }
+    }
+}
