@@ -71,14 +71,49 @@ pub const UNROLL_STEP: usize = 64;
 /// blobs. The limit is needed because the step reads every blob's entry to update the placement group counts.
 pub const UNROLL_STEP_BLOBS: usize = BLOBS_PER_RUN_MAX;
 
-/// Maximum number of feed rows that one `TrimFeed` command removes.
-pub const FEED_TRIM_STEP: usize = 256;
+/// Number of lanes of a feed. Up to this many replicators can share the work on one bucket in one shard. Each lane adds
+/// about 10 bytes to every feed row.
+pub const LANES: u8 = 8;
 
-/// Maximum number of feed rows for one bucket in one shard. A feed that reaches this limit is marked as broken, and its
-/// readers must read the whole bucket again.
-pub const FEED_ROWS_MAX: u64 = 1_000_000;
+/// Maximum number of readers of one feed, which is the number of destinations of one bucket. AWS allows 28.
+pub const READERS_PER_BUCKET_MAX: usize = 32;
 
-/// Maximum number of deleted buckets in one `ForgetBuckets` command. Each bucket takes up to three writes.
+/// A command deletes up to this many feed rows one by one, and more rows as one range. Ranges must stay rare, because
+/// each deleted range slows the engine's reads down until the next flush.
+pub const FEED_ROW_DELETES_MAX: u64 = 3_072;
+
+/// Maximum number of set-aside rows of one reader in one shard, about 20 MB. A reader that needs more gets a gap.
+pub const SET_ASIDE_PER_READER_MAX: u64 = 100_000;
+
+/// Maximum number of set-aside rows that one command writes or removes.
+pub const SET_ASIDE_PER_COMMAND_MAX: usize = 1_024;
+
+/// Longest failure reason in a set-aside row, in bytes. A longer reason is shortened.
+pub const FAILURE_REASON_BYTES_MAX: usize = 256;
+
+/// Longest place from which a comparison goes on, in bytes. The place holds an object key and a few numbers.
+pub const COMPARISON_RESUME_BYTES_MAX: usize = 8_192;
+
+/// Maximum number of readers in one answer. Each may cost [`LAG_ROWS_MAX`] reads.
+pub const READERS_PER_ANSWER_MAX: usize = 256;
+
+/// Number of feed rows that are searched for a reader's oldest undelivered change. If that change comes later, the time
+/// of the last searched row stands in for its time.
+pub const LAG_ROWS_MAX: usize = 32;
+
+/// Maximum number of running replicators. Each one rewrites the roster once a second.
+pub const REPLICATORS_MAX: usize = 256;
+
+/// A replicator is dropped from the roster after this many milliseconds without a report. It reports once a second.
+pub const REPLICATOR_SILENCE_MILLIS: u64 = 3_000;
+
+/// Longest region document, in bytes.
+pub const REGION_DOCUMENT_BYTES_MAX: usize = MIB as usize;
+
+/// Longest name of a region document, in bytes. A name may contain several ids and bucket names.
+pub const REGION_DOCUMENT_NAME_BYTES_MAX: usize = 1_024;
+
+/// Maximum number of deleted buckets in one `ForgetBuckets` command. Each bucket takes up to eight writes.
 pub const BUCKETS_FORGOTTEN_MAX: usize = 512;
 
 /// Maximum number of disks in one [`NoteDisks`](crate::command::NoteDisks).
@@ -115,6 +150,32 @@ pub const STRETCHES_PER_ANSWER_MAX: usize = 16;
 /// Maximum number of blobs in one [`CheckBlobs`](crate::query::CheckBlobs).
 pub const BLOBS_PER_CHECK_MAX: usize = 1_024;
 
+/// A version or change from another bucket may be this many milliseconds ahead of the shard's clock. A later one waits.
+pub const ARRIVAL_AHEAD_MAX_MS: u64 = 60_000;
+
+/// An arrival is refused if its sender read the version more than this many milliseconds ago. This bounds the time for
+/// which a removal row is needed after the sender has removed its copy.
+pub const ARRIVAL_AGE_MAX_MS: u64 = 10 * 60_000;
+
+/// Milliseconds for which a removal row is kept after it was marked as unneeded. Well above twice
+/// [`ARRIVAL_AGE_MAX_MS`], because the sender's clock may be ahead by that much.
+pub const REMOVAL_KEPT_MS: u64 = 60 * 60_000;
+
+/// Limit on the namespace and name of an arrival's source together, in bytes. Every replica stores both. Real names are
+/// far shorter.
+pub const SOURCE_NAME_BYTES_MAX: usize = 512;
+
+/// Limit on the encoded metadata of an arriving version, in bytes. The headers, tags and ACL that S3 accepts are far
+/// smaller.
+pub const ARRIVING_METADATA_BYTES_MAX: usize = 128 * 1_024;
+
+/// Limit on the encoded ETag, checksums and salt of an arriving part, in bytes. They take about 300 bytes.
+pub const ARRIVING_PART_METADATA_BYTES_MAX: usize = 2_048;
+
+/// An export, or a list of removal rows, takes no further entry once it has this many bytes. With one more entry, the
+/// answer still fits in one message.
+pub const EXPORT_BYTES_MAX: usize = 2 * MIB as usize;
+
 /// Longest document in the root shard, in bytes. The placement maps are the largest.
 pub const DOCUMENT_BYTES_MAX: usize = 4 * MIB as usize;
 
@@ -125,3 +186,8 @@ const _: () = assert!(
 const _: () = assert!(3 * SESSIONS_MAX + REPLIES_PER_SESSION_MAX <= WRITES_PER_COMMAND_MAX);
 const _: () = assert!(BLOBS_PER_RUN_MAX.is_multiple_of(BLOBS_PER_PAGE));
 const _: () = assert!(APPENDS_MAX <= (u16::MAX - PART_NUMBER_MAX) as u32);
+const _: () = assert!(
+    FEED_ROW_DELETES_MAX as usize + SET_ASIDE_PER_COMMAND_MAX + REPLIES_PER_SESSION_MAX + 64 <= WRITES_PER_COMMAND_MAX
+);
+const _: () = assert!(8 * BUCKETS_FORGOTTEN_MAX + REPLIES_PER_SESSION_MAX + 64 <= WRITES_PER_COMMAND_MAX);
+const _: () = assert!(READERS_PER_BUCKET_MAX <= READERS_PER_ANSWER_MAX);

@@ -6,7 +6,7 @@ use crate::command::KeyScope;
 use crate::keys::{inline_key, part_inline_key, part_key, run_key, run_page_key};
 use crate::limits::STRETCHES_PER_ANSWER_MAX;
 use crate::query::{BodyRange, BodyStretch};
-use crate::rows::{BodyPlace, PartIndex, PartRow, RunPageRow, RunRow, UploadPlace, VersionRow};
+use crate::rows::{BodyPlace, PartRow, RunPageRow, RunRow, UploadPlace, VersionRow};
 use crate::state::{CatalogRead, ReadError, contradiction, required_row};
 
 /// Returns where the bytes that `range` asks for are stored, as at most `STRETCHES_PER_ANSWER_MAX` stretches. A stretch
@@ -18,7 +18,7 @@ pub(super) fn stretches<S: CatalogRead>(
     version: &VersionRow,
     range: &BodyRange,
 ) -> Result<(Vec<BodyStretch>, u64), ReadError> {
-    let length = stored_length(&version.body);
+    let length = version.body.stored_length();
     let Some(from) = first_byte(&version.body, range, length) else { return Ok((Vec::new(), length)) };
     let home = version.body.home(&scope.key);
     let mut gather = Gather { state, bucket: scope.bucket, own: &scope.key, home, from, stretches: Vec::new() };
@@ -41,24 +41,15 @@ pub(super) fn stretches<S: CatalogRead>(
     Ok((gather.stretches, length))
 }
 
-fn stored_length(body: &BodyPlace) -> u64 {
-    match body {
-        BodyPlace::Absent(_) => 0,
-        BodyPlace::Inline(place) => place.length,
-        BodyPlace::Runs(places) => places.runs.iter().map(|run| run.length).sum(),
-        BodyPlace::Upload(place) => place.parts.bytes(),
-    }
-}
-
 /// Returns the offset of the first requested byte; `None` if no bytes are requested.
 fn first_byte(body: &BodyPlace, range: &BodyRange, length: u64) -> Option<u64> {
     match range {
         BodyRange::Nothing(_) => None,
         BodyRange::From(offset) => Some(*offset),
         BodyRange::Tail(bytes) => Some(length - length.min(*bytes)),
-        BodyRange::FromPart(ordinal) => match body {
-            BodyPlace::Upload(place) => PartIndex::at(&place.parts, *ordinal).map(|part| part.offset),
-            BodyPlace::Absent(_) | BodyPlace::Inline(_) | BodyPlace::Runs(_) => (*ordinal == 0).then_some(0),
+        BodyRange::FromPart(ordinal) => match body.parts() {
+            Some(parts) => parts.at(*ordinal).map(|part| part.offset),
+            None => (*ordinal == 0).then_some(0),
         },
     }
 }

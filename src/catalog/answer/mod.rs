@@ -7,17 +7,20 @@
 mod blobs;
 mod body;
 mod buckets;
+mod comparison;
 mod entry;
+mod feed;
 mod garbage;
 mod identity;
 mod list;
 mod lookup;
 mod members;
 mod parts;
+mod region;
 mod shard;
 mod walk;
 
-use crate::apply::{Halt, refuse};
+use crate::apply::{Halt, refuse, shard_row};
 use crate::format::format_of;
 use crate::keys::ShardContext;
 use crate::query::{Answer, Query};
@@ -42,6 +45,7 @@ fn of_data<S: CatalogRead>(state: &S, shard: &ShardContext, query: &Query) -> Re
     match query {
         Query::Session(query) => shard::session(state, shard, query),
         Query::Format(_) => Ok(Answer::Format(format_of(state, shard.shard)?)),
+        Query::Shard(_) => Ok(Answer::Shard(shard_row(state, shard.shard)?)),
         Query::LookupVersion(query) => lookup::lookup(state, shard, query),
         Query::RunBlobs(query) => blobs::run_blobs(state, shard, query),
         Query::PartRows(query) => parts::part_rows(state, shard, query),
@@ -50,12 +54,21 @@ fn of_data<S: CatalogRead>(state: &S, shard: &ShardContext, query: &Query) -> Re
         Query::ListObjects(query) => list::objects(state, shard, &query.list),
         Query::ListVersions(query) => list::versions(state, shard, &query.list),
         Query::ListUploads(query) => list::uploads(state, shard, &query.list),
+        Query::ExportVersions(query) => comparison::export(state, shard, query),
+        Query::DigestVersions(query) => comparison::digests(state, shard, query),
+        Query::ListFingerprints(query) => comparison::fingerprints(state, shard, query),
+        Query::ListRemovals(query) => comparison::removals(state, shard, query),
+        Query::ListArrivingUploads(query) => comparison::arriving_uploads(state, shard, query),
         Query::CheckBlobs(query) => blobs::check(state, shard, query),
         Query::ListGarbage(query) => garbage::list(state, shard, query),
         Query::GroupCounts(query) => garbage::group_counts(state, shard, query),
         Query::ListDegraded(query) => garbage::degraded(state, shard, query),
         Query::BucketUsage(query) => shard::usage(state, shard, query),
-        Query::FollowFeed(query) => shard::feed(state, shard, query),
+        Query::FollowFeed(query) => feed::follow(state, shard, query),
+        Query::ListReaders(query) => feed::readers(state, shard, query),
+        Query::ListSetAside(query) => feed::set_aside(state, shard, query),
+        Query::ListUntidyShares(query) => feed::untidy_shares(state, shard, *query),
+        Query::ListNews(query) => feed::news(state, shard, *query),
         Query::ListRuns(query) => blobs::list_runs(state, shard, query),
         _ => refuse(Refusal::WrongShard),
     }
@@ -65,6 +78,7 @@ fn of_root<S: CatalogRead>(state: &S, shard: &ShardContext, query: &Query) -> Re
     match query {
         Query::Session(query) => shard::session(state, shard, query),
         Query::Format(_) => Ok(Answer::Format(format_of(state, shard.shard)?)),
+        Query::Shard(_) => Ok(Answer::Shard(shard_row(state, shard.shard)?)),
         Query::FindBucket(query) => buckets::find(state, query),
         Query::ListBuckets(query) => buckets::list(state, query),
         Query::DeletedBuckets(query) => buckets::deleted(state, *query),
@@ -73,6 +87,9 @@ fn of_root<S: CatalogRead>(state: &S, shard: &ShardContext, query: &Query) -> Re
         Query::Members(_) => members::members(state),
         Query::Roster(_) => members::roster(state),
         Query::OpenSessions(_) => members::sessions(state, shard),
+        Query::Replicators(_) => region::replicators(state),
+        Query::FindRegionDocument(name) => region::document(state, name),
+        Query::ListRegionDocuments(query) => region::documents(state, query),
         Query::FindAccessKey(query) => identity::access_key(state, query),
         Query::FindAccount(query) => identity::account(state, query),
         Query::FindUser(query) => identity::user(state, query),

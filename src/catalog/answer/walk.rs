@@ -11,7 +11,7 @@ use crate::keys::{ObjectRowKey, Table};
 use crate::state::{CatalogRead, ReadError, Rows, contradiction};
 
 /// Offset of the object key in a row's key: it follows the table and the bucket id.
-const KEY_AT: usize = 9;
+pub(super) const KEY_AT: usize = 9;
 
 /// A row or a common prefix.
 pub(super) enum Step {

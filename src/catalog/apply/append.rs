@@ -51,7 +51,7 @@ pub(super) fn append_object<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &
         return refuse(Refusal::SourceChanged);
     }
     let order = edit.next_order(draft);
-    let version = match source {
+    let mut version = match source {
         Some(source) => VersionRow { order, ..with_appended_part(draft, command, source)? },
         None => VersionRow {
             order,
@@ -64,7 +64,7 @@ pub(super) fn append_object<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &
             ..VersionRow::default()
         },
     };
-    edit.publish(draft, &mut share, &version, (FeedEvent::Published, OldBody::Moved))?;
+    edit.publish(draft, &mut share, &mut version, (FeedEvent::Published, OldBody::Moved))?;
     edit.store(draft, &mut share)?;
     share.store(draft);
     Ok(published(&version))

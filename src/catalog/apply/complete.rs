@@ -34,7 +34,7 @@ pub(super) fn complete_upload<S: CatalogRead>(
     };
     let parts = verify_parts(draft, command)?;
     check_precondition(&command.precondition, edit.current())?;
-    let version = VersionRow {
+    let mut version = VersionRow {
         order: edit.next_order(draft),
         null: command.versioning != VersioningMode::Enabled,
         reserved_id: Some(upload.reserved_id)
@@ -49,7 +49,7 @@ pub(super) fn complete_upload<S: CatalogRead>(
     };
     let numbers = command.parts.iter().map(|part| u64::from(part.number)).collect();
     end_upload(draft, &mut share, scope, (command.upload, &upload), numbers)?;
-    edit.publish(draft, &mut share, &version, (FeedEvent::Published, OldBody::Discard))?;
+    edit.publish(draft, &mut share, &mut version, (FeedEvent::Published, OldBody::Discard))?;
     edit.store(draft, &mut share)?;
     share.store(draft);
     Ok(completed(&version))

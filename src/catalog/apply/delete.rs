@@ -80,9 +80,9 @@ fn mark<S: CatalogRead>(
     share: &mut Share,
     edit: &mut KeyEdit,
 ) -> Result<Deleted, Halt> {
-    let marker = marker(draft, edit, (&command.scope, command.versioning), &command.owner);
+    let mut marker = marker(draft, edit, (&command.scope, command.versioning), &command.owner);
     if !(Bug::MarkerLost.is_planted() && command.conditions.etag.is_some()) {
-        edit.publish(draft, share, &marker, (FeedEvent::Published, OldBody::Discard))?;
+        edit.publish(draft, share, &mut marker, (FeedEvent::Published, OldBody::Discard))?;
     }
     Ok(Deleted { version: Some(version_name(&marker)), marker: true, written: true, ..Deleted::default() })
 }

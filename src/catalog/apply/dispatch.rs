@@ -3,8 +3,9 @@
 use super::draft::Draft;
 use super::halt::{Halt, refuse};
 use super::{
-    access_key, account, append, buckets, cluster, complete, configuration, delete, feed, fence, format, garbage,
-    identity, members, multipart, publish, range, redundancy, registry, rename, replace, stand_in, unroll, update,
+    access_key, account, append, arrival, arriving_upload, buckets, cluster, complete, configuration, delete, feed,
+    fence, format, garbage, identity, members, multipart, publish, range, readers, redundancy, region, registry,
+    removal, rename, replace, stand_in, unroll, update,
 };
 use crate::command::CommandBody;
 use crate::reply::{Refusal, Reply};
@@ -45,6 +46,12 @@ fn run_data<S: CatalogRead>(draft: &mut Draft<'_, S>, body: &CommandBody) -> Res
         CommandBody::PublishPart(command) => multipart::publish_part(draft, command),
         CommandBody::CompleteUpload(command) => complete::complete_upload(draft, command),
         CommandBody::AbortUpload(command) => multipart::abort_upload(draft, command),
+        CommandBody::Arrive(command) => arrival::arrive(draft, command),
+        CommandBody::ArriveRemoval(command) => arrival::arrive_removal(draft, command),
+        CommandBody::BeginArrivingUpload(command) => arriving_upload::begin(draft, command),
+        CommandBody::ArrivePart(command) => arriving_upload::add_part(draft, command),
+        CommandBody::AbortArrivingUpload(command) => arriving_upload::abort(draft, command),
+        CommandBody::ForgetRemoval(command) => removal::forget(draft, command),
         CommandBody::RecordConfiguration(command) => configuration::record(draft, command),
         CommandBody::SealBucket(command) => configuration::seal(draft, command),
         CommandBody::ForgetBuckets(command) => configuration::forget(draft, command),
@@ -54,8 +61,13 @@ fn run_data<S: CatalogRead>(draft: &mut Draft<'_, S>, body: &CommandBody) -> Res
         CommandBody::ClearDegraded(note) => redundancy::clear(draft, note),
         CommandBody::MarkDegraded(note) => redundancy::mark(draft, note),
         CommandBody::ReplaceBlob(command) => replace::replace_blob(draft, command),
-        CommandBody::SetFeed(command) => feed::set(draft, command),
-        CommandBody::TrimFeed(command) => feed::trim(draft, command),
+        CommandBody::SetRegionNumber(region) => range::set_region(draft, *region),
+        CommandBody::AddReader(command) => readers::add(draft, command),
+        CommandBody::RemoveReader(command) => readers::remove(draft, command),
+        CommandBody::OpenGap(command) => readers::open_gap(draft, command),
+        CommandBody::NoteComparison(command) => readers::note_comparison(draft, command),
+        CommandBody::AdvanceReader(command) => feed::advance(draft, command),
+        CommandBody::CutFeed(command) => feed::cut(draft, command),
         _ => refuse(Refusal::WrongShard),
     }
 }
@@ -77,6 +89,8 @@ fn run_root<S: CatalogRead>(draft: &mut Draft<'_, S>, body: &CommandBody) -> Res
         CommandBody::RenewSession(command) => registry::renew(draft, command),
         CommandBody::CloseSession(command) => registry::close(draft, command),
         CommandBody::FenceSessions(command) => registry::fence(draft, command),
+        CommandBody::ReportReplicator(command) => region::report_replicator(draft, command),
+        CommandBody::PutRegionDocument(command) => region::put_document(draft, command),
         CommandBody::CreateBucket(command) => buckets::create(draft, command),
         CommandBody::SetBucketDocument(command) => buckets::set_document(draft, command),
         CommandBody::SetBucketState(command) => buckets::set_state(draft, command),
@@ -98,6 +112,7 @@ fn applied_by(body: &CommandBody) -> AppliedBy {
         | CommandBody::RecordGeneration(_)
         | CommandBody::ResolveBlobs(_)
         | CommandBody::RaiseFormat(_)
+        | CommandBody::SetRegionNumber(_)
         | CommandBody::StandIn(_)
         | CommandBody::ForgetBuckets(_) => AppliedBy::Any,
         CommandBody::Fence(_)
@@ -111,6 +126,12 @@ fn applied_by(body: &CommandBody) -> AppliedBy {
         | CommandBody::PublishPart(_)
         | CommandBody::CompleteUpload(_)
         | CommandBody::AbortUpload(_)
+        | CommandBody::Arrive(_)
+        | CommandBody::ArriveRemoval(_)
+        | CommandBody::BeginArrivingUpload(_)
+        | CommandBody::ArrivePart(_)
+        | CommandBody::AbortArrivingUpload(_)
+        | CommandBody::ForgetRemoval(_)
         | CommandBody::RecordConfiguration(_)
         | CommandBody::SealBucket(_)
         | CommandBody::SetRange(_)
@@ -119,8 +140,12 @@ fn applied_by(body: &CommandBody) -> AppliedBy {
         | CommandBody::ClearDegraded(_)
         | CommandBody::MarkDegraded(_)
         | CommandBody::ReplaceBlob(_)
-        | CommandBody::SetFeed(_)
-        | CommandBody::TrimFeed(_) => AppliedBy::Data,
+        | CommandBody::AddReader(_)
+        | CommandBody::RemoveReader(_)
+        | CommandBody::OpenGap(_)
+        | CommandBody::NoteComparison(_)
+        | CommandBody::AdvanceReader(_)
+        | CommandBody::CutFeed(_) => AppliedBy::Data,
         CommandBody::InitCluster(_)
         | CommandBody::RegisterNode(_)
         | CommandBody::SetNodeState(_)
@@ -136,6 +161,8 @@ fn applied_by(body: &CommandBody) -> AppliedBy {
         | CommandBody::RenewSession(_)
         | CommandBody::CloseSession(_)
         | CommandBody::FenceSessions(_)
+        | CommandBody::ReportReplicator(_)
+        | CommandBody::PutRegionDocument(_)
         | CommandBody::CreateBucket(_)
         | CommandBody::SetBucketDocument(_)
         | CommandBody::SetBucketState(_)

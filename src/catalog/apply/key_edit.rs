@@ -2,8 +2,9 @@
 //! date.
 //!
 //! # Invariants
-//! C3: a new version has a higher `VersionOrder` than the latest one. Every key that has a version has one head row. If
-//! the latest version is a delete marker, that row is stored in the table `MarkedHead`, which LIST does not read.
+//! C3: a version that is written here has a higher `VersionOrder` than the latest one. A version from another bucket
+//! becomes the latest only if it has the highest order. Every key that has a version has one head row. If the latest
+//! version is a delete marker, that row is stored in the table `MarkedHead`, which LIST does not read.
 
 use bytes::Bytes;
 use cairn_types::planted::Bug;
@@ -13,11 +14,12 @@ use super::conditions::CurrentVersion;
 use super::draft::Draft;
 use super::halt::Halt;
 use super::lock::{Bypass, check_removable};
-use super::runs;
 use super::share::Share;
+use super::{removal, runs};
 use crate::command::KeyScope;
 use crate::keys::{
-    Table, head_key, inline_key, marked_head_key, object_prefix, prefix_range, reserved_id_key, version_key,
+    Table, head_key, inline_key, marked_head_key, object_prefix, prefix_range, removal_key, reserved_id_key,
+    version_key,
 };
 use crate::rows::{
     BodyPlace, FeedEvent, GarbageRow, HeadRow, HeadSummary, Holder, NumberSet, ReservedIdRow, UploadGarbage,
@@ -38,6 +40,7 @@ pub(super) enum OldBody {
 pub(super) struct KeyEdit {
     bucket: BucketId,
     key: ObjectKey,
+    versioning: VersioningMode,
     /// The head before the command.
     before: Option<HeadRow>,
     /// The head with the command's changes.
@@ -58,7 +61,7 @@ impl KeyEdit {
                 find_head(draft.state, scope.bucket, &scope.key)?
             }
         };
-        Ok(Self { bucket: scope.bucket, key: scope.key.clone(), before: head.clone(), head })
+        Ok(Self { bucket: scope.bucket, key: scope.key.clone(), versioning, before: head.clone(), head })
     }
 
     /// Returns the properties of the latest version that preconditions are checked against.
@@ -86,26 +89,57 @@ impl KeyEdit {
     }
 
     /// Writes a version as the latest. A null version replaces the old null version. Refuses if object lock protects
-    /// the old null version.
+    /// the old null version. The new version is this bucket's own, even if its row was copied from a replica.
     pub(super) fn publish<S: CatalogRead>(
         &mut self,
         draft: &mut Draft<'_, S>,
         share: &mut Share,
-        version: &VersionRow,
+        version: &mut VersionRow,
         (event, old_body): (FeedEvent, OldBody),
     ) -> Result<(), Halt> {
         let replaced = self.head.as_ref().and_then(|head| head.null).filter(|_| version.null);
+        (version.replica, version.stamps) = (None, None);
+        version.unversioned = self.versioning == VersioningMode::Excluded;
+        version.feed = share.feed(draft, &self.key, version, event);
         self.insert(draft, share, version);
-        share.feed(draft, &self.key, version, event);
+        self.make_latest(version);
         if let Some(order) = replaced {
             let row: VersionRow = draft.required(&version_key(self.bucket, &self.key, order))?;
             check_removable(&row, draft.now, Bypass::No)?;
             self.take_out(draft, share, &row, old_body)?;
+            self.remember_removal(draft, share, &row)?;
         }
         Ok(())
     }
 
-    /// Removes a version from the key.
+    /// Writes a version that comes from another bucket, at the place of its order. Of two null versions, the newer
+    /// keeps that name, and the older stays under the id of its order.
+    pub(super) fn insert_arrived<S: CatalogRead>(
+        &mut self,
+        draft: &mut Draft<'_, S>,
+        share: &mut Share,
+        version: &mut VersionRow,
+    ) -> Result<(), ReadError> {
+        let is_newest = self.head.as_ref().is_none_or(|head| head.latest < version.order);
+        match self.head.as_ref().and_then(|head| head.null).filter(|_| version.null) {
+            Some(null) if null > version.order => version.null = false,
+            Some(null) => {
+                // The head's summary stays right: the old null version is older than the new one, so it is not the
+                // latest after this command.
+                let key = version_key(self.bucket, &self.key, null);
+                let older = VersionRow { null: false, ..draft.required(&key)? };
+                draft.put(key, &older);
+            }
+            None => {}
+        }
+        self.insert(draft, share, version);
+        if is_newest || Bug::ArrivalDecidesLatest.is_planted() {
+            self.make_latest(version);
+        }
+        Ok(())
+    }
+
+    /// Removes a version from the key, for a client of this bucket.
     pub(super) fn remove<S: CatalogRead>(
         &mut self,
         draft: &mut Draft<'_, S>,
@@ -113,7 +147,18 @@ impl KeyEdit {
         (version, old_body): (&VersionRow, OldBody),
     ) -> Result<(), ReadError> {
         share.feed(draft, &self.key, version, FeedEvent::Removed);
-        self.take_out(draft, share, version, old_body)
+        self.take_out(draft, share, version, old_body)?;
+        self.remember_removal(draft, share, version)
+    }
+
+    /// Removes a version that another bucket has removed. The caller writes the feed row and the removal row.
+    pub(super) fn remove_arrived<S: CatalogRead>(
+        &mut self,
+        draft: &mut Draft<'_, S>,
+        share: &mut Share,
+        version: &VersionRow,
+    ) -> Result<(), ReadError> {
+        self.take_out(draft, share, version, OldBody::Discard)
     }
 
     /// Returns the latest version; `None` if it is a delete marker or the key has no version.
@@ -150,11 +195,29 @@ impl KeyEdit {
         share.add(version);
         let head = self.head.get_or_insert_with(HeadRow::default);
         head.versions += 1;
-        head.latest = version.order;
-        head.summary = HeadSummary::of(version);
         if version.null {
             head.null = Some(version.order);
         }
+    }
+
+    fn make_latest(&mut self, version: &VersionRow) {
+        let head = self.head.get_or_insert_with(HeadRow::default);
+        head.latest = version.order;
+        head.summary = HeadSummary::of(version);
+    }
+
+    /// Writes a removal row if another bucket may hold a copy of the version.
+    fn remember_removal<S: CatalogRead>(
+        &self,
+        draft: &mut Draft<'_, S>,
+        share: &mut Share,
+        version: &VersionRow,
+    ) -> Result<(), ReadError> {
+        if version.replica.is_none() && (version.unversioned || !share.has_readers()) {
+            return Ok(());
+        }
+        let row = removal::row_of(version, draft.now);
+        removal::record(draft, share, removal_key(self.bucket, &self.key, version.order), &row)
     }
 
     /// Removes a version's row, and makes the next older version the latest if needed.

@@ -46,6 +46,12 @@ pub(super) fn set_retention(lock: &mut ObjectLock, change: &RetentionChange, now
     Ok(())
 }
 
+/// Returns whether `lock` has an active compliance retention that is stronger than `new`.
+pub(super) fn weakens_compliance(lock: &ObjectLock, new: Option<Retention>, now: UnixMillis) -> bool {
+    let active = active_retention(lock, now).filter(|active| active.mode == RetentionMode::Compliance);
+    active.is_some_and(|active| new.is_none_or(|new| new.mode != active.mode || new.until < active.until))
+}
+
 /// Returns the retention if it has not ended.
 fn active_retention(lock: &ObjectLock, now: UnixMillis) -> Option<Retention> {
     lock.retention.filter(|retention| retention.until > now)

@@ -73,6 +73,25 @@ pub(super) fn publish_part<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &P
     let Some(mut upload) = open_upload(draft.state, &share.row, scope, command.upload)? else {
         return refuse(Refusal::NoSuchUpload);
     };
+    let WrittenPart { part, replaced: before } = write_part(draft, command)?;
+    let size_before = before.as_ref().map_or(0, |part| part.size);
+    upload.parts += u32::from(before.is_none());
+    upload.part_bytes = (upload.part_bytes - size_before).saturating_add(part.size);
+    share.replace_part(size_before, part.size)?;
+    draft.put(upload_key(scope.bucket, &scope.key, command.upload), &upload);
+    share.store(draft);
+    Ok(Reply::PartPublished(PartPublished { attempt: part.attempt, modified: part.modified, ..Default::default() }))
+}
+
+/// The row of a new part, and the row that it has replaced.
+pub(super) struct WrittenPart {
+    pub(super) part: PartRow,
+    pub(super) replaced: Option<PartRow>,
+}
+
+/// Writes the row and the body of a part. The body of an earlier part with the same number becomes garbage.
+pub(super) fn write_part<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &PublishPart) -> Result<WrittenPart, Halt> {
+    let scope = &command.scope;
     let key = part_key(scope.bucket, &scope.key, command.upload, command.number);
     let before: Option<PartRow> = draft.get(&key)?;
     let body = place_part(draft, command)?;
@@ -92,14 +111,8 @@ pub(super) fn publish_part<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &P
         encryption_salt: command.encryption_salt.clone(),
         ..PartRow::default()
     };
-    let size_before = before.as_ref().map_or(0, |part| part.size);
-    upload.parts += u32::from(before.is_none());
-    upload.part_bytes = (upload.part_bytes - size_before).saturating_add(part.size);
-    share.replace_part(size_before, part.size)?;
     draft.put(key, &part);
-    draft.put(upload_key(scope.bucket, &scope.key, command.upload), &upload);
-    share.store(draft);
-    Ok(Reply::PartPublished(PartPublished { attempt: part.attempt, modified: part.modified, ..Default::default() }))
+    Ok(WrittenPart { part, replaced: before })
 }
 
 /// Ends an upload without making a version.

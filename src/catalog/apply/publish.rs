@@ -38,7 +38,7 @@ pub(super) fn publish_version<S: CatalogRead>(
         ..VersionRow::default()
     };
     stand_in::add_field(draft, &mut version)?;
-    edit.publish(draft, &mut share, &version, (FeedEvent::Published, OldBody::Discard))?;
+    edit.publish(draft, &mut share, &mut version, (FeedEvent::Published, OldBody::Discard))?;
     edit.store(draft, &mut share)?;
     share.store(draft);
     Ok(published(&version))
@@ -64,9 +64,9 @@ pub(super) fn replace_metadata<S: CatalogRead>(
     let source: VersionRow = draft.required(&version_key(scope.bucket, &scope.key, command.source))?;
     let order = edit.next_order(draft);
     let body = move_body(draft, scope.bucket, (&scope.key, &source), (&scope.key, order))?;
-    let version =
+    let mut version =
         VersionRow { order, meta: command.meta.clone(), body, config_version: scope.config_version, ..source };
-    edit.publish(draft, &mut share, &version, (FeedEvent::Changed, OldBody::Moved))?;
+    edit.publish(draft, &mut share, &mut version, (FeedEvent::Changed, OldBody::Moved))?;
     edit.store(draft, &mut share)?;
     share.store(draft);
     Ok(published(&version))

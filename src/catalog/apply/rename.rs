@@ -39,7 +39,7 @@ pub(super) fn rename_object<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &
     check_http(&command.conditions, target.current())?;
     check_removable(&before, draft.now, Bypass::No)?;
     let order = target.next_order(draft);
-    let version = VersionRow {
+    let mut version = VersionRow {
         order,
         null: command.versioning != VersioningMode::Enabled,
         body: move_body(draft, scope.bucket, (&from.key, &before), (&scope.key, order))?,
@@ -54,10 +54,10 @@ pub(super) fn rename_object<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &
         source.remove(draft, &mut share, (&before, OldBody::Moved))?;
     }
     if source.needs_marker(command.versioning) {
-        let marker = marker(draft, &source, (&from, command.versioning), &command.owner);
-        source.publish(draft, &mut share, &marker, (FeedEvent::Published, OldBody::Discard))?;
+        let mut marker = marker(draft, &source, (&from, command.versioning), &command.owner);
+        source.publish(draft, &mut share, &mut marker, (FeedEvent::Published, OldBody::Discard))?;
     }
-    target.publish(draft, &mut share, &version, (FeedEvent::Published, OldBody::Discard))?;
+    target.publish(draft, &mut share, &mut version, (FeedEvent::Published, OldBody::Discard))?;
     source.store(draft, &mut share)?;
     target.store(draft, &mut share)?;
     share.store(draft);

@@ -12,9 +12,11 @@ use crate::command::{KeyScope, UnrollGarbage};
 use crate::keys::{KeyRange, ObjectRowKey, Table, garbage_key, object_range, part_key, parts_prefix, prefix_range};
 use crate::limits::{UNROLL_STEP, UNROLL_STEP_BLOBS};
 use crate::reply::{Reply, Stepped};
-use crate::rows::{BucketGarbage, GarbageId, GarbageRow, NumberSet, PartRow, UploadGarbage, UploadRow};
+use crate::rows::{
+    ArrivingUploadRow, BucketGarbage, GarbageId, GarbageRow, NumberSet, PartRow, UploadGarbage, UploadRow,
+};
 use crate::state::{CatalogRead, ReadError, contradiction, decode_row};
-use cairn_types::{ConfigVersion, ObjectKey};
+use cairn_types::{ObjectKey, UploadId};
 
 /// Processes some parts or uploads of a garbage row. The last step removes the row.
 pub(super) fn step<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &UnrollGarbage) -> Result<Reply, Halt> {
@@ -33,7 +35,7 @@ fn unroll_upload<S: CatalogRead>(
     id: GarbageId,
     mut row: UploadGarbage,
 ) -> Result<bool, ReadError> {
-    let scope = KeyScope { bucket: row.bucket, key: row.key.clone(), config_version: ConfigVersion(0) };
+    let scope = KeyScope { bucket: row.bucket, key: row.key.clone(), ..KeyScope::default() };
     let end = prefix_range(parts_prefix(row.bucket, &row.key, row.upload)).end;
     let start = part_key(row.bucket, &row.key, row.upload, row.done.saturating_add(1));
     let end = end.min(part_key(row.bucket, &row.key, row.upload, row.last_number() + 1));
@@ -56,25 +58,23 @@ fn unroll_upload<S: CatalogRead>(
     Ok(step_or_end(draft, id, &GarbageRow::Upload(row), more))
 }
 
-/// Removes the next batch of uploads that were open when the bucket was sealed, and puts their parts on the garbage
-/// table. Returns whether another step is needed.
+/// Removes the next batch of a bucket's uploads, and puts their parts on the garbage table.
+/// Returns whether another step is needed.
 fn unroll_bucket<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     id: GarbageId,
     mut row: BucketGarbage,
 ) -> Result<bool, ReadError> {
-    let range = object_range(Table::Upload, &uploads_of(draft, &row));
+    let table = if row.arriving { Table::ArrivingUpload } else { Table::Upload };
+    let range = object_range(table, &uploads_of(draft, &row));
     let start = if row.done.is_empty() { range.start } else { after(&row.done) };
     let uploads: Vec<_> = draft.state.scan(&start[..]..&range.end[..]).take(UNROLL_STEP).collect::<Result<_, _>>()?;
     for (key, value) in &uploads {
-        let upload: UploadRow = decode_row(key, value.clone())?;
         row.done = key.clone();
-        if upload.created < row.before {
-            draft.delete(key.clone());
-            if upload.parts > 0 {
-                let garbage = upload_garbage(&row, key)?;
-                draft.put_garbage(&GarbageRow::Upload(garbage));
-            }
+        let Some(ended) = ended_upload(&row, key, value.clone())? else { continue };
+        draft.delete(key.clone());
+        if ended.parts > 0 {
+            draft.put_garbage(&GarbageRow::Upload(upload_garbage(&row, key, ended.upload)?));
         }
     }
     Ok(step_or_end(draft, id, &GarbageRow::Bucket(row), uploads.len() == UNROLL_STEP))
@@ -90,10 +90,25 @@ fn step_or_end<S: CatalogRead>(draft: &mut Draft<'_, S>, id: GarbageId, row: &Ga
     more
 }
 
-fn upload_garbage(row: &BucketGarbage, key: &Bytes) -> Result<UploadGarbage, ReadError> {
-    let parsed = parsed(key)?;
-    let upload = parsed.upload().ok_or_else(|| contradiction(key, "the key is not that of an upload"))?;
-    let object = ObjectKey::parse(parsed.key.to_vec())
+struct EndedUpload {
+    upload: UploadId,
+    /// Number of parts.
+    parts: u32,
+}
+
+/// Decodes the row of an upload. Returns `None` if the upload began after the seal, and so must stay.
+fn ended_upload(garbage: &BucketGarbage, key: &Bytes, value: Bytes) -> Result<Option<EndedUpload>, ReadError> {
+    if garbage.arriving {
+        let ArrivingUploadRow { upload, parts, .. } = decode_row(key, value)?;
+        return Ok(Some(EndedUpload { upload, parts }));
+    }
+    let row: UploadRow = decode_row(key, value)?;
+    let upload = parsed(key)?.upload().ok_or_else(|| contradiction(key, "the key is not that of an upload"))?;
+    Ok((row.created < garbage.before).then_some(EndedUpload { upload, parts: row.parts }))
+}
+
+fn upload_garbage(row: &BucketGarbage, key: &Bytes, upload: UploadId) -> Result<UploadGarbage, ReadError> {
+    let object = ObjectKey::parse(parsed(key)?.key.to_vec())
         .map_err(|_| contradiction(key, "the row key contains no valid object key"))?;
     let named = NumberSet::default();
     Ok(UploadGarbage { bucket: row.bucket, key: object, upload, named, ..UploadGarbage::default() })

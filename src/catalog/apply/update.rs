@@ -3,6 +3,10 @@
 //! # Invariants
 //! The version keeps its `VersionOrder`, body and ETag. So its id and last-modified time stay the same. A locked
 //! version may be changed too: the lock protects only its body.
+//! Each change of tags, ACL or lock gets a stamp that is higher than all stamps of the version. So it wins in every
+//! bucket against the value that it replaced.
+
+use cairn_types::VersionOrder;
 
 use super::conditions::{CurrentVersion, check_precondition};
 use super::draft::Draft;
@@ -33,12 +37,14 @@ pub(super) fn update_version<S: CatalogRead>(draft: &mut Draft<'_, S>, command: 
         return refuse(Refusal::SourceChanged);
     }
     check_precondition(&command.precondition, CurrentVersion::version(&version))?;
+    let stamp = next_stamp(draft, &version);
     for change in &command.changes {
         apply(draft, command, &mut version, change)?;
+        set_stamp(&mut version, change, stamp);
     }
     version.config_version = scope.config_version;
+    version.feed = share.feed(draft, &scope.key, &version, FeedEvent::Changed);
     draft.put(version_key(scope.bucket, &scope.key, version.order), &version);
-    share.feed(draft, &scope.key, &version, FeedEvent::Changed);
     share.store(draft);
     Ok(published(&version))
 }
@@ -85,6 +91,28 @@ fn apply<S: CatalogRead>(
         VersionChange::LegalHold(on) => lock(&mut meta.lock).legal_hold = *on,
     }
     Ok(())
+}
+
+/// Returns the stamp for a change that is made now. It is later than the version's other stamps, even if those come
+/// from a region whose clock is ahead.
+fn next_stamp<S: CatalogRead>(draft: &Draft<'_, S>, version: &VersionRow) -> VersionOrder {
+    let after = version.stamps.as_ref().map_or(0, |stamps| stamps.newest().time.saturating_add(1));
+    VersionOrder { time: draft.now.0.max(after), region: draft.shard.region, index: draft.index.0 }
+}
+
+fn set_stamp(version: &mut VersionRow, change: &VersionChange, stamp: VersionOrder) {
+    let has_other_owner = version.replica.as_ref().is_some_and(|replica| replica.owner.is_some());
+    let stamps = &mut version.stamps;
+    match change {
+        VersionChange::Tags(_) => stamps.get_or_insert_default().tags = stamp,
+        // This ACL names the accounts of this cluster, and stays here. The stamp belongs to the source's ACL.
+        VersionChange::Acl(_) if has_other_owner => {}
+        VersionChange::Acl(_) => stamps.get_or_insert_default().acl = stamp,
+        VersionChange::Retention(_) => stamps.get_or_insert_default().retention = stamp,
+        VersionChange::LegalHold(_) => stamps.get_or_insert_default().legal_hold = stamp,
+        // Each cluster wraps the data key with a key of its own.
+        VersionChange::Encryption(_) => {}
+    }
 }
 
 fn lock(lock: &mut Option<ObjectLock>) -> &mut ObjectLock {

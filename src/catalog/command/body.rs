@@ -1,14 +1,15 @@
 //! The list of all commands.
 
-use cairn_types::FormatNumber;
 use cairn_types::record::record_choice;
+use cairn_types::{FormatNumber, RegionNumber};
 
 use super::append::AppendObject;
+use super::arrival::{AbortArrivingUpload, Arrive, ArrivePart, ArriveRemoval, BeginArrivingUpload, ForgetRemoval};
 use super::bucket::{
     CreateBucket, FinishDeleteBucket, ForgetBuckets, RecordConfiguration, SealBucket, SetBucketDocument, SetBucketState,
 };
 use super::delete::DeleteObject;
-use super::feed::{SetFeed, TrimFeed};
+use super::feed::{AddReader, AdvanceReader, CutFeed, NoteComparison, OpenGap, RemoveReader};
 use super::garbage::{FragmentNote, GarbageDone, ReplaceBlob, UnrollGarbage};
 use super::identity::{
     DeleteAccessKey, DeleteAccount, DeleteUser, PutAccessKey, PutAccount, PutIdentityDocument, PutUser,
@@ -19,6 +20,7 @@ use super::members::{
 };
 use super::multipart::{AbortUpload, CompleteUpload, CreateUpload, PublishPart};
 use super::publish::{PublishVersion, ReplaceMetadata};
+use super::region::{PutRegionDocument, ReportReplicator};
 use super::registry::{CloseSession, FenceSessions, OpenSession, RenewSession};
 use super::rename::RenameObject;
 use super::session::{Fence, ResolveBlobs};
@@ -39,6 +41,8 @@ record_choice! {
         4 => ResolveBlobs(ResolveBlobs),
         /// Raises the shard's format number. Every member must run a release that knows the new format.
         5 => RaiseFormat(FormatNumber),
+        /// Sets the region number that new versions get.
+        6 => SetRegionNumber(RegionNumber),
         /// Only upgrade tests send this command. It belongs to the "stand-in", a build that acts as the next release.
         19 => StandIn(Nothing),
         20 => PublishVersion(Box<PublishVersion>),
@@ -51,6 +55,12 @@ record_choice! {
         24 => AppendObject(Box<AppendObject>),
         /// Moves an object to another key.
         25 => RenameObject(Box<RenameObject>),
+        /// Merges a version that comes from another bucket.
+        26 => Arrive(Box<Arrive>),
+        /// Removes a version that was removed in another bucket.
+        27 => ArriveRemoval(Box<ArriveRemoval>),
+        /// Marks or deletes a removal row that is no longer needed.
+        28 => ForgetRemoval(Box<ForgetRemoval>),
         /// Begins a multipart upload.
         30 => CreateUpload(Box<CreateUpload>),
         /// Publishes a part of an upload.
@@ -59,23 +69,34 @@ record_choice! {
         32 => CompleteUpload(Box<CompleteUpload>),
         /// Aborts an upload.
         33 => AbortUpload(AbortUpload),
+        /// Begins or resumes the transfer of a large version from another bucket.
+        34 => BeginArrivingUpload(Box<BeginArrivingUpload>),
+        35 => ArrivePart(Box<ArrivePart>),
+        36 => AbortArrivingUpload(Box<AbortArrivingUpload>),
         /// Records a bucket's configuration version.
         40 => RecordConfiguration(RecordConfiguration),
         41 => SealBucket(SealBucket),
         /// Removes the rows that are left of deleted buckets.
         42 => ForgetBuckets(ForgetBuckets),
+        /// Adds a reader to a bucket's feed.
+        43 => AddReader(Box<AddReader>),
+        44 => RemoveReader(RemoveReader),
         /// Gives a new shard the range of its object keys.
         45 => SetRange(RangeRow),
+        /// Records that a reader needs a comparison.
+        46 => OpenGap(OpenGap),
+        /// Records the progress or the result of a comparison.
+        47 => NoteComparison(NoteComparison),
         /// Removes the rows of runs whose fragments are deleted.
         50 => GarbageDone(GarbageDone),
         /// Turns some parts or uploads of a garbage row into garbage rows of their own.
         51 => UnrollGarbage(UnrollGarbage),
         /// Records that a fragment is no longer missing.
         52 => ClearDegraded(FragmentNote),
-        /// Switches a bucket's change feed on or off.
-        53 => SetFeed(SetFeed),
-        /// Removes old changes from a feed.
-        54 => TrimFeed(TrimFeed),
+        /// Records a reader's progress, and trims the feed.
+        53 => AdvanceReader(Box<AdvanceReader>),
+        /// Removes the oldest rows of a feed that takes too much space.
+        54 => CutFeed(CutFeed),
         /// Records that a fragment is missing.
         55 => MarkDegraded(FragmentNote),
         /// Replaces a blob with a new blob that holds the same bytes.
@@ -101,6 +122,10 @@ record_choice! {
         72 => CloseSession(CloseSession),
         /// Ends sessions whose leases ran out.
         73 => FenceSessions(FenceSessions),
+        /// Says that a replicator is running, or that it stops.
+        74 => ReportReplicator(ReportReplicator),
+        /// Creates, replaces or removes a document about linked regions.
+        75 => PutRegionDocument(PutRegionDocument),
         /// From now on, refuses storage nodes and gateways that do not know this release's format. The command is
         /// refused while a storage node or a running gateway still has an older format.
         79 => RequireRelease(ReleaseInfo),
@@ -123,5 +148,12 @@ record_choice! {
         /// Creates, replaces or removes an identity document, such as a policy.
         95 => PutIdentityDocument(Box<PutIdentityDocument>),
         96 => DeleteAccount(DeleteAccount),
+    }
+}
+
+impl CommandBody {
+    /// Returns whether the command may change the shard's `ShardContext`, which must then be read again.
+    pub fn changes_context(&self) -> bool {
+        matches!(self, Self::SetRange(_) | Self::SetRegionNumber(_))
     }
 }

@@ -6,6 +6,7 @@
 //! command ([`CommandBody::format`]).
 
 mod append;
+mod arrival;
 mod body;
 mod bucket;
 mod delete;
@@ -15,6 +16,7 @@ mod identity;
 mod members;
 mod multipart;
 mod publish;
+mod region;
 mod registry;
 mod rename;
 mod scope;
@@ -25,13 +27,20 @@ use cairn_types::record::record;
 use cairn_types::{RequestNumber, SessionId, UnixMillis};
 
 pub use append::AppendObject;
+pub use arrival::{
+    AbortArrivingUpload, ArrivalTerms, Arrive, ArrivePart, ArriveRemoval, ArrivingBody, BeginArrivingUpload,
+    ForgetRemoval, PartState, Replacements, Sender, SenderAccess,
+};
 pub use body::CommandBody;
 pub use bucket::{
     BucketScope, CreateBucket, FinishDeleteBucket, ForgetBuckets, RecordConfiguration, SealBucket, SetBucketDocument,
     SetBucketState,
 };
 pub use delete::{DeleteConditions, DeleteObject, DeleteTarget, ETagCondition};
-pub use feed::{SetFeed, TrimFeed};
+pub use feed::{
+    AddReader, AdvanceReader, ClearedChange, ComparisonNote, CursorMove, CutFeed, Mended, NoteComparison, OpenGap,
+    RemoveReader, SetAsideChange,
+};
 pub use garbage::{FragmentNote, GarbageDone, ReplaceBlob, UnrollGarbage};
 pub use identity::{
     DeleteAccessKey, DeleteAccount, DeleteUser, PutAccessKey, PutAccount, PutIdentityDocument, PutUser, VersionCheck,
@@ -42,6 +51,7 @@ pub use members::{
 };
 pub use multipart::{AbortUpload, CompleteUpload, CreateUpload, ListedPart, PublishPart};
 pub use publish::{Body, Precondition, PublishVersion, ReplaceMetadata};
+pub use region::{PutRegionDocument, ReportReplicator};
 pub use registry::{CloseSession, FenceSessions, OpenSession, RenewSession};
 pub use rename::{HttpConditions, RenameObject};
 pub use scope::KeyScope;

@@ -13,20 +13,22 @@ mod shard;
 mod table;
 
 pub use object::{
-    ObjectRowKey, head_key, inline_key, marked_head_key, object_prefix, order_suffix, part_inline_key, part_key,
-    parts_prefix, reserved_id_key, run_key, run_page_key, upload_key, version_key,
+    ObjectRowKey, arriving_upload_key, head_key, inline_key, marked_head_key, object_prefix, order_suffix,
+    part_inline_key, part_key, parts_prefix, removal_key, reserved_id_key, run_key, run_page_key, set_aside_key,
+    upload_key, version_key,
 };
 pub(crate) use position::object_range;
 pub use position::{KeyPosition, KeyRange, ShardContext, shard_ranges, successor};
 pub use root::{
     access_key_key, account_alias_key, account_key, bucket_document_key, bucket_key, bucket_name_key, cluster_key,
     deleted_bucket_key, disk_key, identity_document_key, identity_documents_prefix, lease_key, map_key, node_key,
-    owned_bucket_key, owned_buckets_prefix, owner_prefix, root_prefix, user_key, user_key_key,
+    owned_bucket_key, owned_buckets_prefix, owner_prefix, region_document_key, replicators_key, root_prefix, user_key,
+    user_key_key,
 };
 pub use shard::{
-    degraded_key, digest_key, feed_key, feed_prefix, forgotten_key, format_key, garbage_key, generation_key,
-    group_counts_key, horizon_key, label_of_degraded, range_key, replies_prefix, reply_key, session_key, shard_prefix,
-    share_key,
+    bucket_of_reader_key, degraded_key, digest_key, feed_key, feed_prefix, forgotten_key, format_key, garbage_key,
+    generation_key, group_counts_key, horizon_key, label_of_degraded, news_key, reader_key, readers_prefix,
+    replies_prefix, reply_key, sender_epoch_key, session_key, shard_key, shard_prefix, share_key,
 };
 pub use table::Table;
 

@@ -5,6 +5,7 @@ use bytes::Bytes;
 use cairn_types::{BlobId, BucketId, ObjectKey, RunId, UploadId, VersionOrder};
 
 use super::table::Table;
+use crate::rows::ReaderId;
 
 /// Returns the prefix of all rows of an object key in a table: table, bucket, object key and a NUL.
 pub fn object_prefix(table: Table, bucket: BucketId, key: &ObjectKey) -> Vec<u8> {
@@ -47,6 +48,18 @@ pub fn version_key(bucket: BucketId, key: &ObjectKey, order: VersionOrder) -> By
 
 pub fn reserved_id_key(bucket: BucketId, key: &ObjectKey, id: VersionOrder) -> Bytes {
     with_suffix(Table::ReservedId, bucket, key, &[&order_suffix(id)])
+}
+
+pub fn removal_key(bucket: BucketId, key: &ObjectKey, order: VersionOrder) -> Bytes {
+    with_suffix(Table::Removal, bucket, key, &[&order_suffix(order)])
+}
+
+pub fn arriving_upload_key(bucket: BucketId, key: &ObjectKey, order: VersionOrder) -> Bytes {
+    with_suffix(Table::ArrivingUpload, bucket, key, &[&order_suffix(order)])
+}
+
+pub fn set_aside_key(bucket: BucketId, key: &ObjectKey, order: VersionOrder, reader: ReaderId) -> Bytes {
+    with_suffix(Table::SetAside, bucket, key, &[&order_suffix(order), &reader.0.to_be_bytes()])
 }
 
 pub fn inline_key(bucket: BucketId, key: &ObjectKey, order: VersionOrder) -> Bytes {
@@ -105,6 +118,16 @@ impl<'a> ObjectRowKey<'a> {
     pub fn order(&self) -> Option<VersionOrder> {
         let raw: [u8; 18] = self.suffix.try_into().ok()?;
         Some(VersionOrder::from_be_bytes(raw.map(|byte| !byte)))
+    }
+
+    /// Reads the `VersionOrder` in the suffix of a set-aside row.
+    pub fn order_before_reader(&self) -> Option<VersionOrder> {
+        Self { suffix: self.suffix.get(..18)?, ..*self }.order()
+    }
+
+    /// Reads the reader in the suffix of a set-aside row.
+    pub fn reader(&self) -> Option<ReaderId> {
+        Some(ReaderId(u64::from_be_bytes(self.suffix.get(18..)?.try_into().ok()?)))
     }
 
     /// Reads the suffix as the id of a run.

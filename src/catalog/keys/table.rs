@@ -22,6 +22,12 @@ pub enum Table {
     PartInline = 9,
     /// Maps the version id that a multipart upload reserved to the version that the upload became.
     ReservedId = 10,
+    /// Changes that the cursor of a reader has passed, although they are not delivered yet.
+    SetAside = 11,
+    /// Removed versions that another bucket may still send.
+    Removal = 12,
+    /// Large versions that are on their way from another bucket.
+    ArrivingUpload = 13,
     Horizon = 32,
     /// Live sessions.
     Session = 33,
@@ -43,8 +49,14 @@ pub enum Table {
     /// One index in the root shard's log. This shard has removed the rows of buckets that were deleted up to that
     /// index.
     ForgottenBuckets = 42,
-    /// The range of the shard's object keys.
-    Range = 48,
+    /// The readers of each bucket's feed.
+    Reader = 43,
+    /// The buckets whose readers have work to do.
+    News = 44,
+    /// For each cluster that replicates to this shard, the highest epoch of its replicators.
+    SenderEpoch = 47,
+    /// The shard's row about itself: the range of its object keys, and its region number.
+    Shard = 48,
     /// The shard's format number.
     Format = 49,
     /// Written only in upgrade tests, by a build that acts as the next release.
@@ -72,11 +84,15 @@ pub enum Table {
     UserKey = 78,
     /// Buckets by owner.
     OwnedBucket = 79,
+    /// The roster of the running replicators.
+    Replicators = 80,
+    /// Documents about linked regions, by name.
+    RegionDocument = 81,
 }
 
 impl Table {
     /// Tables about objects. In their row keys, the bucket id and the object key follow the table number.
-    pub const OF_OBJECTS: [Self; 10] = [
+    pub const OF_OBJECTS: [Self; 13] = [
         Self::Head,
         Self::MarkedHead,
         Self::Version,
@@ -87,10 +103,13 @@ impl Table {
         Self::Part,
         Self::PartInline,
         Self::ReservedId,
+        Self::Removal,
+        Self::ArrivingUpload,
+        Self::SetAside,
     ];
 
     /// Tables that every shard has. In their row keys, a shard id follows the table number.
-    pub const OF_SHARDS: [Self; 14] = [
+    pub const OF_SHARDS: [Self; 17] = [
         Self::Horizon,
         Self::Session,
         Self::Reply,
@@ -102,13 +121,16 @@ impl Table {
         Self::Generation,
         Self::Digest,
         Self::ForgottenBuckets,
-        Self::Range,
+        Self::SenderEpoch,
+        Self::Shard,
         Self::Format,
         Self::StandIn,
+        Self::Reader,
+        Self::News,
     ];
 
     /// Tables that only the root shard has. In their row keys, the root shard's id follows the table number.
-    pub const OF_ROOT: [Self; 16] = [
+    pub const OF_ROOT: [Self; 18] = [
         Self::Cluster,
         Self::Node,
         Self::Disk,
@@ -125,6 +147,8 @@ impl Table {
         Self::AccountAlias,
         Self::UserKey,
         Self::OwnedBucket,
+        Self::Replicators,
+        Self::RegionDocument,
     ];
 
     pub const fn byte(self) -> u8 {

@@ -7,11 +7,14 @@
 
 mod blobs;
 mod buckets;
+mod comparison;
+mod feed;
 mod identity;
 mod list;
 mod lookup;
 mod members;
 mod multipart;
+mod region;
 mod shard;
 
 use cairn_types::record::record_choice;
@@ -22,6 +25,15 @@ pub use blobs::{
 };
 pub use buckets::{
     BucketFound, BucketPage, DeletedBucket, DeletedBuckets, FindBucket, ListBuckets, ListDeletedBuckets, ListedBucket,
+};
+pub use comparison::{
+    ArrivingUploadPage, CursorRange, DigestPage, DigestVersions, ExportPage, ExportVersions, Exported, ExportedVersion,
+    FingerprintPage, ListFingerprints, ListedArrivingUpload, ListedFingerprint, ListedRemoval, RangeDigest,
+    RemovalPage, VersionCursor, VersionFilter,
+};
+pub use feed::{
+    BucketNews, Delivery, DeliveryState, FeedPage, FollowFeed, FollowedChange, Lag, ListNews, ListReaders,
+    ListSetAside, ListUntidyShares, ListedReader, ListedShare, NewsPage, ReaderPage, SetAsidePage, SharePage,
 };
 pub use identity::{
     AccessKeyFound, AccessKeyPage, AccountPage, FindAccessKey, FindAccount, FindIdentityDocument, FindUser,
@@ -34,15 +46,16 @@ pub use list::{
 pub use lookup::{BodyRange, BodyStretch, LookupVersion, VersionFound, VersionTarget};
 pub use members::{ClusterState, MapsFound, MemberDisk, MemberNode, Members, OpenSessions, RegisteredSession, Roster};
 pub use multipart::{GetUpload, ListParts, PartPage, PartRows, PartWithNumber};
-pub use shard::{BucketUsage, FeedPage, FollowFeed, FollowedChange, SessionStanding, SessionState, ShareFound};
+pub use region::{ListRegionDocuments, RegionDocument, RegionDocumentPage};
+pub use shard::{BucketUsage, SessionStanding, SessionState, ShareFound};
 
 use crate::command::BucketScope;
 use crate::reply::Refusal;
-use crate::rows::{FormatRow, IdentityDocumentRow, Nothing, UploadRow, UserRow};
+use crate::rows::{FormatRow, IdentityDocumentRow, Nothing, ReplicatorRoster, ShardRow, UploadRow, UserRow};
 
 record_choice! {
-    /// A query. Queries 1–39 go to data shards, 40 and up to the root shard. Every shard answers `Session` and
-    /// `Format`.
+    /// A query. Queries 1–39 go to data shards, 40 and up to the root shard. Every shard answers `Session`,
+    /// `Format` and `Shard`.
     pub enum Query {
         /// State of a session in the shard.
         1 => Session(SessionState),
@@ -59,6 +72,14 @@ record_choice! {
         10 => ListObjects(ListObjects),
         11 => ListVersions(ListVersions),
         12 => ListUploads(ListUploads),
+        /// The present state of versions, for replication.
+        13 => ExportVersions(ExportVersions),
+        /// Digests of ranges of versions.
+        14 => DigestVersions(Box<DigestVersions>),
+        /// The versions of a range with their fingerprints.
+        15 => ListFingerprints(Box<ListFingerprints>),
+        16 => ListRemovals(CursorRange),
+        17 => ListArrivingUploads(CursorRange),
         /// Whether fragments can be deleted.
         20 => CheckBlobs(CheckBlobs),
         /// Garbage rows.
@@ -73,6 +94,16 @@ record_choice! {
         25 => FollowFeed(FollowFeed),
         /// All runs that are not garbage, with their blobs.
         26 => ListRuns(ListRuns),
+        /// Readers of feeds, with their lag.
+        27 => ListReaders(ListReaders),
+        /// The changes that a reader has set aside.
+        28 => ListSetAside(ListSetAside),
+        /// Shares that have removal rows or arriving uploads.
+        29 => ListUntidyShares(ListUntidyShares),
+        /// Buckets whose readers have work to do.
+        30 => ListNews(ListNews),
+        /// The shard's row about itself.
+        31 => Shard(Nothing),
         /// A bucket, by name or id.
         40 => FindBucket(FindBucket),
         /// The buckets of a namespace, optionally filtered by owner.
@@ -89,6 +120,11 @@ record_choice! {
         53 => OpenSessions(Nothing),
         /// All nodes, and the revoked certificates.
         54 => Roster(Nothing),
+        /// The roster of replicators, as of the last report.
+        55 => Replicators(Nothing),
+        /// The region document with this name.
+        56 => FindRegionDocument(String),
+        57 => ListRegionDocuments(ListRegionDocuments),
         /// An access key with its account and user.
         60 => FindAccessKey(FindAccessKey),
         61 => FindAccount(FindAccount),
@@ -117,6 +153,11 @@ record_choice! {
         10 => Objects(ObjectPage),
         11 => Versions(VersionPage),
         12 => Uploads(UploadPage),
+        13 => Exported(ExportPage),
+        14 => Digests(DigestPage),
+        15 => Fingerprints(FingerprintPage),
+        16 => Removals(RemovalPage),
+        17 => ArrivingUploads(ArrivingUploadPage),
         20 => Checked(CheckedBlobs),
         21 => Garbage(GarbagePage),
         22 => GroupCounts(GroupCountsPage),
@@ -124,6 +165,11 @@ record_choice! {
         24 => Share(ShareFound),
         25 => Feed(FeedPage),
         26 => Runs(RunsPage),
+        27 => Readers(ReaderPage),
+        28 => SetAside(SetAsidePage),
+        29 => Shares(SharePage),
+        30 => News(NewsPage),
+        31 => Shard(ShardRow),
         40 => Bucket(Box<BucketFound>),
         41 => Buckets(BucketPage),
         42 => DeletedBuckets(DeletedBuckets),
@@ -132,6 +178,10 @@ record_choice! {
         52 => Members(Members),
         53 => OpenSessions(OpenSessions),
         54 => Roster(Roster),
+        55 => Replicators(ReplicatorRoster),
+        /// A page with the document, or an empty page if there is no such document.
+        56 => RegionDocument(RegionDocumentPage),
+        57 => RegionDocuments(RegionDocumentPage),
         60 => AccessKey(Box<AccessKeyFound>),
         61 => Account(Box<NamedAccount>),
         62 => User(Box<UserRow>),
@@ -158,6 +208,10 @@ impl Query {
             Self::ListObjects(query) => Some(query.list.scope),
             Self::ListVersions(query) => Some(query.list.scope),
             Self::ListUploads(query) => Some(query.list.scope),
+            Self::ExportVersions(query) => Some(query.scope),
+            Self::DigestVersions(query) => Some(query.scope),
+            Self::ListFingerprints(query) => Some(query.range.scope),
+            Self::ListRemovals(range) | Self::ListArrivingUploads(range) => Some(range.scope),
             _ => None,
         }
     }

@@ -2,12 +2,12 @@
 
 mod refusal;
 
-use cairn_types::record::{record, record_choice};
-use cairn_types::{BucketId, ConfigVersion, DiskId, LogIndex, NodeId, SessionId, VersionId, VersionOrder};
+use cairn_types::record::{record, record_choice, record_enum};
+use cairn_types::{BucketId, ConfigVersion, DiskId, LogIndex, NodeId, SessionId, UploadId, VersionId, VersionOrder};
 
 pub use refusal::{Refusal, SealedBy, WrongPart};
 
-use crate::rows::{AttemptId, BodyFacts, Nothing};
+use crate::rows::{AttemptId, BodyFacts, Nothing, ReplicatorRoster};
 
 record! {
     /// Identifies a version.
@@ -70,15 +70,6 @@ record! {
 }
 
 record! {
-    /// A change feed was switched on or off.
-    #[derive(Eq)]
-    pub struct FeedSet {
-        /// Log index of the `SetFeed` command. The feed begins or ends at this index.
-        1 => pub at: LogIndex,
-    }
-}
-
-record! {
     /// A bucket was created or changed.
     #[derive(Eq)]
     pub struct BucketChanged {
@@ -87,6 +78,21 @@ record! {
         2 => pub config_version: ConfigVersion,
         /// Index of the command in the root shard's log.
         3 => pub at: LogIndex,
+    }
+}
+
+record_enum! {
+    /// The effect of something that arrived from another bucket.
+    pub enum Arrived {
+        /// The version is here, and has no older attribute than the arrival.
+        1 => Unchanged,
+        2 => Created,
+        /// The version was here, and has taken over newer tags, ACL or lock.
+        3 => Changed,
+        /// The version has a removal row.
+        4 => Removed,
+        /// The version is not here, and the command could not create it.
+        5 => Missing,
     }
 }
 
@@ -104,7 +110,8 @@ record_choice! {
         6 => Completed(Completed),
         /// A bounded step of a longer job is done.
         7 => Stepped(Stepped),
-        8 => FeedSet(FeedSet),
+        /// The roster after the report of a replicator.
+        8 => Replicators(ReplicatorRoster),
         9 => SessionOpened(SessionId),
         10 => NodeRegistered(NodeId),
         11 => DiskRegistered(DiskId),
@@ -112,6 +119,9 @@ record_choice! {
         12 => BucketChanged(BucketChanged),
         /// An account, user, access key or document was stored. Holds its new version.
         13 => DocumentPut(u64),
+        20 => Arrived(Arrived),
+        /// The id of the arriving upload that was begun or found.
+        21 => ArrivingUpload(UploadId),
     }
 }
 

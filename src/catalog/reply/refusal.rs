@@ -109,6 +109,18 @@ record_choice! {
         /// must look the bucket up again once the root shard has applied the given log index.
         47 => LookupTooOld(LogIndex),
 
+
+        /// Newer replicators of the sender's cluster have written to this shard. Holds their epoch.
+        55 => OldReplicator(u64),
+        /// The sender read the version too long ago. It must read the version again.
+        56 => ArrivalTooOld(Nothing),
+        /// The sender's clock is ahead of this shard's. The arrival can be repeated later.
+        57 => ArrivalTooEarly(Nothing),
+        /// Another version has the same id, or the version is not the sender's to change.
+        58 => VersionConflict(Nothing),
+        /// Arrivals need a bucket with versioning enabled.
+        59 => VersioningOff(Nothing),
+
         /// Another cluster exists already.
         60 => ClusterExists(Nothing),
         /// The node or disk belongs to another cluster, or there is no cluster yet.
@@ -125,6 +137,18 @@ record_choice! {
         /// The maximum number of open sessions is reached.
         66 => TooManySessions(Nothing),
         67 => NoSuchSession(Nothing),
+
+        /// The bucket's feed has no such reader.
+        70 => NoSuchReader(Nothing),
+        /// The feed does not have this position: the row was trimmed or cut, or a recovery has lost it. The sender must
+        /// read the reader's cursors again.
+        71 => UnknownFeedPosition(Nothing),
+        /// A rule may still need the reader. Holds the configuration version under which the reader was added.
+        72 => ReaderInUse(ConfigVersion),
+        /// The reader's gap is newer than the comparison, or than the rules that the comparison used.
+        73 => GapChanged(Nothing),
+        /// The bucket's feed has the maximum number of readers.
+        74 => TooManyReaders(Nothing),
 
         /// The row exists unexpectedly, or its version differs from the expected one. Holds the current version, or 0
         /// if there is no row.
@@ -195,6 +219,16 @@ impl fmt::Display for Refusal {
                 return write!(f, "the bucket's configuration changed and now has version {current}");
             }
             Self::LookupTooOld(_) => "the bucket may have been deleted since it was looked up",
+            Self::OldReplicator(epoch) => return write!(f, "the replicator was replaced in epoch {epoch}"),
+            Self::ArrivalTooOld(_) => "the arrival was sent too long ago, or the sender's clock is behind",
+            Self::ArrivalTooEarly(_) => "the arrival lies in the future: the sender's clock is ahead",
+            Self::VersionConflict(_) => "another version has this id",
+            Self::VersioningOff(_) => "versioning is not enabled for the bucket",
+            Self::NoSuchReader(_) => "the bucket's feed has no such reader",
+            Self::UnknownFeedPosition(_) => "the bucket's feed does not have this position",
+            Self::ReaderInUse(_) => "a replication rule may still need the reader",
+            Self::GapChanged(_) => "the reader's gap is newer than the comparison",
+            Self::TooManyReaders(_) => "the bucket has the maximum number of replication destinations",
             Self::ClusterExists(_) => "another cluster exists already",
             Self::ForeignCluster(_) => "the node or disk does not belong to this cluster",
             Self::IdTaken(_) => "the id is in use or belongs to something that was removed",
@@ -228,6 +262,8 @@ impl HasKind for Refusal {
             | Self::UnknownBucket(_)
             | Self::LookupTooOld(_)
             | Self::PartChanged(_)
+            | Self::ArrivalTooOld(_)
+            | Self::ArrivalTooEarly(_)
             | Self::SourceChanged(_) => ErrorKind::Unavailable,
             Self::BelowRequestFloor(_) => ErrorKind::Unknown,
             Self::TooManyReplies(_) | Self::TooManySessions(_) => ErrorKind::Busy,
@@ -240,8 +276,10 @@ impl HasKind for Refusal {
             | Self::ObjectLockOff(_)
             | Self::IsDeleteMarker(_)
             | Self::VersionedBucket(_)
+            | Self::VersioningOff(_)
             | Self::InvalidWriteOffset(_)
             | Self::TooManyAppends(_)
+            | Self::TooManyReaders(_)
             | Self::KeysApart(_) => ErrorKind::Invalid,
             Self::Locked(_) | Self::ForeignCluster(_) => ErrorKind::Denied,
             Self::BucketSealed(_)
@@ -251,10 +289,13 @@ impl HasKind for Refusal {
             | Self::NoSuchUpload(_)
             | Self::NoSuchBucket(_)
             | Self::NoSuchMember(_)
+            | Self::NoSuchReader(_)
             | Self::NoSuchSession(_)
             | Self::NoSuchEntity(_) => ErrorKind::NotFound,
             Self::PreconditionFailed(_)
             | Self::UploadExists(_)
+            | Self::OldReplicator(_)
+            | Self::VersionConflict(_)
             | Self::FormatNotReached(_)
             | Self::ReleaseTooOld(_)
             | Self::BucketNotEmpty(_)
@@ -265,6 +306,9 @@ impl HasKind for Refusal {
             | Self::ClusterExists(_)
             | Self::IdTaken(_)
             | Self::EpochChanged(_)
+            | Self::UnknownFeedPosition(_)
+            | Self::ReaderInUse(_)
+            | Self::GapChanged(_)
             | Self::GenerationSeen(_)
             | Self::VersionDiffers(_)
             | Self::AliasTaken(_)

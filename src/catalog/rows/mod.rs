@@ -25,13 +25,18 @@ mod nothing;
 mod number_set;
 mod part_index;
 mod range;
+mod reader;
+mod region;
+mod replica;
 mod row;
 mod run;
+mod selection;
 mod session;
 mod share;
 mod storage_class;
 mod upload;
 mod version;
+mod version_state;
 
 pub use bucket::{
     BucketDocumentRow, BucketNameRow, BucketRow, BucketSettings, BucketState, DeletedBucketRow, ForgottenBucketsRow,
@@ -45,7 +50,7 @@ pub use degraded::{DegradedBlob, DegradedRow};
 pub use digest::DigestRow;
 pub use encryption::{Encryption, EncryptionMode};
 pub use etag::{ETag, ETagKind};
-pub use feed::{FeedEvent, FeedPosition, FeedRow};
+pub use feed::{FeedEvent, FeedMark, FeedPosition, FeedRow, FeedState, FeedTotals, Requester, lane_of};
 pub use format::{FormatRow, ReleaseInfo};
 pub use garbage::{BucketGarbage, GarbageId, GarbageRow, UploadGarbage};
 pub use group_counts::GroupCountsRow;
@@ -60,15 +65,20 @@ pub use lock::{ObjectLock, Retention, RetentionMode};
 pub use nothing::Nothing;
 pub use number_set::NumberSet;
 pub use part_index::{PartIndex, PartPlace};
-pub use range::RangeRow;
+pub use range::{RangeRow, ShardRow};
+pub use reader::{Cursor, Gap, GapCause, ReaderId, ReaderRow, RecoveryMarks, SetAsideReason, SetAsideRow};
+pub use region::{RegionDocumentRow, ReplicatorEntry, ReplicatorRoster};
+pub use replica::{ArrivingUploadRow, OriginalOwner, RemovalRow, Replica, SenderEpochRow, Stamps};
 pub use row::{ROW_FORMAT, Row, RowError};
 pub(crate) use run::run_of_replaced;
 pub use run::{BlobPlace, Holder, PartHolder, RunPageRow, RunRow, StagedRun};
+pub use selection::{RuleFilter, Selection};
 pub use session::{GenerationRow, HorizonRow, SessionRow};
-pub use share::{FeedState, ShareRow, ShareState, Usage};
+pub use share::{ShareRow, ShareState, Usage};
 pub use storage_class::StorageClass;
 pub use upload::{AttemptId, PartBody, PartRow, RunElsewhere, UploadRow, UploadState};
 pub use version::{
-    BodyFacts, BodyPlace, InlinePlace, ObjectMeta, ReplicationStatus, ReservedIdRow, RestoreState, RunPlace, RunPlaces,
-    StandardHeaders, UploadPlace, VersionKind, VersionRow,
+    BodyFacts, BodyPlace, InlinePlace, ObjectMeta, ReservedIdRow, RestoreState, RunPlace, RunPlaces, StandardHeaders,
+    UploadPlace, VersionKind, VersionRow,
 };
+pub use version_state::{VersionName, VersionState};

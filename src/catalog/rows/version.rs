@@ -2,16 +2,16 @@
 
 use bytes::Bytes;
 use cairn_types::record::{record, record_choice, record_enum};
-use cairn_types::{
-    CanonicalId, ConfigVersion, ObjectKey, RegionNumber, RunId, UnixMillis, UploadId, VersionId, VersionOrder,
-};
+use cairn_types::{CanonicalId, ConfigVersion, ObjectKey, RunId, UnixMillis, UploadId, VersionId, VersionOrder};
 
 use super::checksum::Checksum;
 use super::encryption::Encryption;
 use super::etag::ETag;
+use super::feed::FeedMark;
 use super::lock::ObjectLock;
 use super::nothing::Nothing;
 use super::part_index::PartIndex;
+use super::replica::{Replica, Stamps};
 use super::storage_class::StorageClass;
 
 record_enum! {
@@ -22,18 +22,6 @@ record_enum! {
         3 => Symlink,
         /// An object that grows by appends.
         4 => Appendable,
-    }
-}
-
-record_enum! {
-    /// Progress of a version's replication to one destination.
-    pub enum ReplicationStatus {
-        1 => Pending,
-        2 => Completed,
-        /// The destination refused the version.
-        3 => Failed,
-        /// The version itself is a copy from another region.
-        4 => Replica,
     }
 }
 
@@ -80,10 +68,6 @@ record! {
         8 => pub tags: Vec<(String, String)>,
         /// ACL, encoded by the policy layer; absent means private to the owner.
         9 => pub acl: Option<Bytes>,
-        /// Replication status by destination.
-        10 => pub replication: Vec<(String, ReplicationStatus)>,
-        /// Region in which the object was first written; 0 means the local region.
-        11 => pub origin: RegionNumber,
         12 => pub restore: Option<RestoreState>,
     }
 }
@@ -136,6 +120,9 @@ record! {
         /// Object key under which the part rows are stored. Set only if a rename has made it differ from the version's
         /// key.
         3 => pub home: Option<ObjectKey>,
+        /// Whether the parts are only the pieces in which a replica arrived. Clients then see one body without parts,
+        /// and an encrypted segment may span two pieces.
+        4 => pub pieces: bool,
     }
 }
 
@@ -162,6 +149,24 @@ record_choice! {
 }
 
 impl BodyPlace {
+    /// Returns the stored length of the body in bytes.
+    pub fn stored_length(&self) -> u64 {
+        match self {
+            Self::Absent(_) => 0,
+            Self::Inline(place) => place.length,
+            Self::Runs(places) => places.runs.iter().map(|run| run.length).sum(),
+            Self::Upload(place) => place.parts.bytes(),
+        }
+    }
+
+    /// Returns the parts that clients see; `None` if they see the body as one piece.
+    pub fn parts(&self) -> Option<&PartIndex> {
+        match self {
+            Self::Upload(place) => (!place.pieces).then_some(&place.parts),
+            Self::Absent(_) | Self::Inline(_) | Self::Runs(_) => None,
+        }
+    }
+
     /// Returns the object key under which the body's runs or parts are stored. This is normally `own`, the version's
     /// key. After a rename, it is an earlier key of the object.
     pub fn home<'a>(&'a self, own: &'a ObjectKey) -> &'a ObjectKey {
@@ -193,6 +198,14 @@ record! {
         9 => pub config_version: ConfigVersion,
         /// The version id, if a multipart upload reserved it. Otherwise the id is made from `order`.
         10 => pub reserved_id: Option<VersionOrder>,
+        /// Link to the bucket's feed; absent if no client has written or changed the version while the feed was on.
+        11 => pub feed: Option<FeedMark>,
+        /// Set if the version was written in another bucket.
+        12 => pub replica: Option<Box<Replica>>,
+        /// When tags, ACL and lock were last changed. Absent if all of them have their first values.
+        13 => pub stamps: Option<Box<Stamps>>,
+        /// Whether the version was written while its key was excluded from versioning. It is never replicated.
+        14 => pub unversioned: bool,
     }
 }
 

@@ -87,8 +87,6 @@ fn meta() -> ObjectMeta {
         }),
         tags: vec![("k".into(), "v".into())],
         acl: bytes("acl"),
-        replication: vec![("arn".into(), ReplicationStatus::Completed)],
-        origin: RegionNumber(3),
         restore: Some(RestoreState { ongoing: true, expires: UnixMillis(100), ..RestoreState::default() }),
         ..ObjectMeta::default()
     }
@@ -237,11 +235,9 @@ fn shards(golden: &mut Golden, bucket: BucketId, key: &ObjectKey, upload: Upload
     let shard = ShardId(3);
     let label = Label { bucket, key: key.clone(), run: RunId(blob(1)) };
     golden.row("forgotten buckets", forgotten_key(shard), ForgottenBucketsRow { deleted: LogIndex(9) });
-    golden.row(
-        "range",
-        range_key(shard),
-        RangeRow { start: Bytes::new(), end: Some(Bytes::from_static(b"8 bytes!key")) },
-    );
+    let range = Some(RangeRow { start: Bytes::new(), end: Some(Bytes::from_static(b"8 bytes!key")) });
+    let row = ShardRow { range, region: RegionNumber(2), recovery_mark: 3, ..ShardRow::default() };
+    golden.row("shard", shard_key(shard), row);
     golden.row("horizon", horizon_key(shard), HorizonRow { horizon: SessionId(77) });
     let session = SessionRow {
         request_floor: RequestNumber(3),
@@ -303,14 +299,10 @@ fn shards(golden: &mut Golden, bucket: BucketId, key: &ObjectKey, upload: Upload
         state: ShareState::Sealed,
         usage,
         uploads_cut: LogIndex(8),
-        feed: Some(FeedState { from: LogIndex(9), rows: 10, broken: true }),
+        feed: Some(feed_state()),
         ..ShareRow::default()
     };
     golden.row("share", share_key(shard, bucket), share);
-    let at = FeedPosition { index: LogIndex(8), ordinal: 1 };
-    let feed =
-        FeedRow { key: key.clone(), order: order(1), null: true, event: FeedEvent::Removed, ..FeedRow::default() };
-    golden.row("feed", feed_key(shard, bucket, at), feed);
     let start =
         GenerationRow { generation: Generation(4), start: Bytes::from_static(b"start"), ..GenerationRow::default() };
     golden.row("generation", generation_key(shard, NodeId(2)), start);
@@ -478,6 +470,141 @@ fn identities(golden: &mut Golden) {
     golden.row("encryption key", identity_document_key(&canonical("a"), KMS_KEY_KIND, "k"), document);
 }
 
+fn arrivals(golden: &mut Golden, bucket: BucketId, key: &ObjectKey, upload: UploadId) {
+    let source = BucketAddress { cluster: ClusterId([7; 16]), namespace: "space".into(), name: "photos".into() };
+    let (owner, uploader) = (canonical("c"), Some(canonical("d")));
+    let replica = Replica {
+        source: source.clone(),
+        arrived: UnixMillis(1_001),
+        owner: Some(OriginalOwner { owner, uploader, acl: bytes("acl"), ..OriginalOwner::default() }),
+        class: Some(StorageClass::Standard),
+        key_id: Some("key".into()),
+        ..Replica::default()
+    };
+    let [tags, acl, retention, legal_hold] = [1, 2, 3, 4].map(order);
+    let stamps = Stamps { tags, acl, retention, legal_hold, ..Stamps::default() };
+    let version = VersionRow {
+        body: BodyPlace::Upload(UploadPlace { upload, pieces: true, ..UploadPlace::default() }),
+        replica: Some(Box::new(replica)),
+        stamps: Some(Box::new(stamps.clone())),
+        unversioned: true,
+        ..VersionRow::default()
+    };
+    golden.row("replica", version_key(bucket, key, order(1_000)), version);
+    let removal = RemovalRow {
+        removed: UnixMillis(5),
+        source: Some(source.clone()),
+        sent_by: Some(source.clone()),
+        null: true,
+        reserved_id: Some(order(5).to_reserved_id()),
+        marker: true,
+        tags: meta().tags,
+        lock: meta().lock,
+        stamps: Some(stamps),
+        unneeded_since: Some(UnixMillis(6)),
+        ..RemovalRow::default()
+    };
+    golden.row("removal", removal_key(bucket, key, order(1_000)), removal);
+    let epoch = SenderEpochRow { epoch: 9, ..SenderEpochRow::default() };
+    golden.row("sender epoch", sender_epoch_key(ShardId(1), source.cluster), epoch);
+    let arriving = ArrivingUploadRow { upload, source, begun: UnixMillis(5), parts: 2, ..ArrivingUploadRow::default() };
+    golden.row("arriving upload", arriving_upload_key(bucket, key, order(1_000)), arriving);
+    let garbage = GarbageRow::Bucket(BucketGarbage { bucket, arriving: true, ..BucketGarbage::default() });
+    golden.row("garbage of arriving uploads", garbage_key(ShardId(1), GarbageId::default()), garbage);
+}
+
+fn position(sequence: u64) -> FeedPosition {
+    FeedPosition { sequence, time: UnixMillis(1_000 + sequence) }
+}
+
+fn feed_state() -> FeedState {
+    FeedState {
+        readers: vec![ReaderId(1), ReaderId(2)],
+        head: position(9),
+        trimmed: position(3),
+        totals: FeedTotals { changes: vec![0, 9], bytes: vec![0, 4] },
+        written_bytes: 5,
+        trimmed_bytes: 6,
+        gaps: 7,
+        set_aside: 8,
+        arrival_readers: 1,
+        ..FeedState::default()
+    }
+}
+
+fn other_bucket() -> BucketAddress {
+    BucketAddress { cluster: ClusterId([2; 16]), namespace: "space".into(), name: "name".into() }
+}
+
+fn feeds(golden: &mut Golden, bucket: BucketId, key: &ObjectKey) {
+    let requester = Requester {
+        operation: "PutObject".into(),
+        principal: "me".into(),
+        address: "::1".into(),
+        request_id: "ID".into(),
+        ..Requester::default()
+    };
+    let row = FeedRow {
+        key: key.clone(),
+        order: order(1),
+        null: true,
+        event: FeedEvent::Removed,
+        reserved_id: Some(order(2)),
+        marker: true,
+        time: UnixMillis(3),
+        origin: Some(other_bucket()),
+        size: 4,
+        etag: support::etag("e"),
+        config_version: ConfigVersion(5),
+        totals: feed_state().totals,
+        written_before: 6,
+        requester: Some(Box::new(requester)),
+        ..FeedRow::default()
+    };
+    golden.row("feed", feed_key(ShardId(3), bucket, 8), row);
+    let feed = Some(FeedMark { written_under: ConfigVersion(5), sequence: 8 });
+    golden.row("version in a feed", version_key(bucket, key, order(1)), VersionRow { feed, ..VersionRow::default() });
+    golden.row("news", news_key(ShardId(3), bucket), Nothing::default());
+    let members = vec![ReplicatorEntry { id: 2, seen: UnixMillis(3) }];
+    golden.row("replicators", replicators_key(), ReplicatorRoster { epoch: 1, members, ..Default::default() });
+    let row = RegionDocumentRow { document: "text".into(), version: 1, modified: UnixMillis(2), ..Default::default() };
+    golden.row("region document", region_document_key("region/west"), row);
+}
+
+fn readers(golden: &mut Golden, bucket: BucketId, key: &ObjectKey) {
+    let row = ReaderRow {
+        destination: other_bucket(),
+        added: UnixMillis(1),
+        added_under: ConfigVersion(2),
+        cursors: vec![Cursor::default(), Cursor { position: position(3), changes: 4, bytes: 5 }],
+        set_aside: 6,
+        gap: Some(Gap { id: 7, cause: GapCause::Backfill, after_config: ConfigVersion(8), first: 9, last: 10 }),
+        compared_at: UnixMillis(11),
+        proven_equal_at: UnixMillis(12),
+        resume: bytes("resume"),
+        marks: RecoveryMarks { source: 13, destination: 14 },
+        wants_arrivals: true,
+        removed_up_to: "key".into(),
+        set_aside_bytes: 15,
+        failed: 16,
+        ..ReaderRow::default()
+    };
+    // The id is stored, so the way in which it is computed must never change. The same holds for a key's lane.
+    let id = ReaderId::of(&other_bucket());
+    golden.row("reader", reader_key(ShardId(3), bucket, id), row);
+    let row = SetAsideRow {
+        event: FeedEvent::Changed,
+        sequence: lane_of(key).into(),
+        time: UnixMillis(2),
+        size: 3,
+        reason: SetAsideReason::Failed("DstBucketNotFound".into()),
+        attempts: 4,
+        next_try: UnixMillis(5),
+        ..SetAsideRow::default()
+    };
+    golden.row("set aside", set_aside_key(bucket, key, order(1), id), row);
+}
+
 fn formats(golden: &mut Golden) {
     let required = Some(ReleaseInfo::new("0.3.0", FormatNumber(3)));
     let row = FormatRow { format: FormatNumber(2), required, ..FormatRow::default() };
@@ -501,6 +628,9 @@ fn every_kind_of_row_encodes_to_its_golden_bytes() {
     shards(&mut golden, bucket, &key, upload);
     root(&mut golden, bucket);
     formats(&mut golden);
+    feeds(&mut golden, bucket, &key);
+    readers(&mut golden, bucket, &key);
+    arrivals(&mut golden, bucket, &key, upload);
     let lines = golden.0.iter().map(|(name, key, value)| format!("{name}\n  {}\n  {}\n", hex(key), hex(value)));
     let made: String = lines.collect();
     // The path is relative to the package, where cargo runs tests. Do not use `CARGO_MANIFEST_DIR`: a cached test

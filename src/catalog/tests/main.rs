@@ -1,10 +1,14 @@
 //! Tests of the catalog through its public interface. They are built as a single binary to save link time.
 
 mod accounts;
+mod arrivals;
 mod blob_lists;
 mod bounds;
 mod codecs;
+mod comparisons;
+mod convergence;
 mod costs;
+mod feeds;
 mod format_page;
 mod formats;
 mod golden_rows;
@@ -18,8 +22,11 @@ mod random {
     pub(crate) mod uploads;
     pub(crate) mod world;
 }
+mod regions;
 mod script {
+    pub(crate) mod arrivals;
     pub(crate) mod edits;
+    pub(crate) mod feeds;
     pub(crate) mod parse;
     pub(crate) mod root;
     pub(crate) mod tidy;

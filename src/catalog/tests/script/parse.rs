@@ -12,7 +12,7 @@ use cairn_types::{
     RegionNumber, RequestNumber, RunId, SessionId, UnixMillis, UploadId, VersionOrder,
 };
 
-use super::{edits, root};
+use super::{arrivals, edits, feeds, root};
 use crate::support;
 
 /// Verb and arguments of a line.
@@ -60,7 +60,7 @@ impl<'a> Words<'a> {
 
     pub(crate) fn scope(&self) -> KeyScope {
         let BucketScope { bucket, config_version } = self.bucket_scope();
-        KeyScope { bucket, key: support::key(self.text("k").unwrap_or("k")), config_version }
+        KeyScope { bucket, key: support::key(self.text("k").unwrap_or("k")), config_version, requester: None }
     }
 
     pub(crate) fn versioning(&self) -> VersioningMode {
@@ -199,6 +199,7 @@ pub(crate) fn command(words: &Words<'_>) -> CommandBody {
         "account" | "drop-account" | "user" | "drop-user" | "key" | "drop-key" | "identity" => {
             root::of_identities(words)
         }
+        verb if verb.starts_with("arrive") => arrivals::command(words),
         "require" => CommandBody::RequireRelease(words.release()),
         "raise" => CommandBody::RaiseFormat(words.release().format),
         _ => of_shards(words),
@@ -335,11 +336,6 @@ fn of_shards(words: &Words<'_>) -> CommandBody {
             let (label, old, new) = (words.label(), words.blob("old"), staged.blobs.remove(0));
             CommandBody::ReplaceBlob(Box::new(ReplaceBlob { label, old, new, ..ReplaceBlob::default() }))
         }
-        "feed" => CommandBody::SetFeed(SetFeed { bucket, on: !words.has("off") }),
-        "trim" => CommandBody::TrimFeed(TrimFeed {
-            bucket,
-            below: FeedPosition { index: LogIndex(words.number("below").expect("below=")), ordinal: 0 },
-        }),
         "open" => CommandBody::OpenSession(OpenSession {
             node: NodeId(words.number("node").unwrap_or(1)),
             purpose: "gateway".into(),
@@ -356,7 +352,7 @@ fn of_shards(words: &Words<'_>) -> CommandBody {
         "fence-sessions" => {
             CommandBody::FenceSessions(FenceSessions { sessions: set("sessions"), ..FenceSessions::default() })
         }
-        other => panic!("no command {other}"),
+        other => feeds::command(words).unwrap_or_else(|| panic!("no command {other}")),
     }
 }
 
@@ -392,7 +388,7 @@ pub(crate) fn query(words: &Words<'_>) -> Query {
         "?counts" => Query::GroupCounts(GroupCounts { max: 10, ..GroupCounts::default() }),
         "?runs" => Query::ListRuns(ListRuns { max: 10, ..ListRuns::default() }),
         "?upload" => Query::GetUpload(GetUpload { scope, upload: words.upload(), ..GetUpload::default() }),
-        "?feed" => Query::FollowFeed(FollowFeed { bucket: scope.bucket, max: 10, ..FollowFeed::default() }),
+        "?feed" | "?readers" | "?news" | "?set-aside" | "?documents" => feeds::query(words),
         "?bucket" => {
             Query::FindBucket(FindBucket { name: words.text("name").unwrap_or("").into(), ..Default::default() })
         }

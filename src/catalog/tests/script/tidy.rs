@@ -132,11 +132,22 @@ fn describe_key(raw: &[u8]) -> String {
     if table == Table::AccountAlias {
         return format!("{table:?} {} {}", raw[5], raw[6..].escape_ascii());
     }
+    if table == Table::Reader && raw.len() > 13 {
+        return format!("{table:?} {} {}", pieces(&raw[5..13]), hex(&raw[13..]));
+    }
     let Some(parsed) = ObjectRowKey::parse(raw) else { return format!("{table:?} {}", pieces(&raw[5..])) };
     let key = String::from_utf8_lossy(parsed.key);
     let suffix = match (table, parsed.order(), parsed.upload(), parsed.part_number()) {
-        (Table::Version | Table::Inline | Table::ReservedId, Some(order), ..) => {
+        (
+            Table::Version | Table::Inline | Table::ReservedId | Table::Removal | Table::ArrivingUpload,
+            Some(order),
+            ..,
+        ) => {
             format!("{}.{}.{}", order.time, order.region, order.index)
+        }
+        (Table::SetAside, ..) => {
+            let (order, reader) = parsed.order_before_reader().zip(parsed.reader()).expect("an order and a reader");
+            format!("{}.{}.{} {reader}", order.time, order.region, order.index)
         }
         (Table::Upload, _, Some(upload), _) => format!("u{:x}", upload.0[0]),
         (Table::Part | Table::PartInline, _, Some(upload), Some(number)) => format!("u{:x} {number}", upload.0[0]),
@@ -186,9 +197,16 @@ fn describe_value(key: &[u8], value: &bytes::Bytes) -> String {
         Table::Feed => row::<FeedRow>(value),
         Table::Generation => row::<GenerationRow>(value),
         Table::ForgottenBuckets => row::<ForgottenBucketsRow>(value),
-        Table::Range => row::<RangeRow>(value),
+        Table::Shard => row::<ShardRow>(value),
+        Table::Reader => row::<ReaderRow>(value),
+        Table::SetAside => row::<SetAsideRow>(value),
+        Table::Replicators => row::<ReplicatorRoster>(value),
+        Table::RegionDocument => row::<RegionDocumentRow>(value),
         Table::Format => row::<FormatRow>(value),
         Table::ReservedId => row::<ReservedIdRow>(value),
+        Table::Removal => row::<RemovalRow>(value),
+        Table::ArrivingUpload => row::<ArrivingUploadRow>(value),
+        Table::SenderEpoch => row::<SenderEpochRow>(value),
         Table::Digest => row::<DigestRow>(value),
         Table::Cluster => row::<ClusterRow>(value),
         Table::Node => row::<NodeRow>(value),
@@ -204,7 +222,7 @@ fn describe_value(key: &[u8], value: &bytes::Bytes) -> String {
         Table::AccessKey => row::<AccessKeyRow>(value),
         Table::IdentityDocument => row::<IdentityDocumentRow>(value),
         Table::AccountAlias => row::<AccountAliasRow>(value),
-        Table::UserKey | Table::StandIn => row::<Nothing>(value),
+        Table::UserKey | Table::News | Table::StandIn => row::<Nothing>(value),
         Table::OwnedBucket => row::<BucketNameRow>(value),
     }
 }

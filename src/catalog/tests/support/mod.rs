@@ -175,7 +175,7 @@ pub fn key(text: &str) -> ObjectKey {
 }
 
 pub fn scope(text: &str) -> KeyScope {
-    KeyScope { bucket: BUCKET, key: key(text), config_version: ConfigVersion(1) }
+    KeyScope { bucket: BUCKET, key: key(text), config_version: ConfigVersion(1), requester: None }
 }
 
 pub fn etag(text: &str) -> ETag {
@@ -265,6 +265,7 @@ pub fn refusal(reply: Reply) -> Refusal {
 }
 
 pub mod recount;
+pub mod site;
 
 /// Configures a property test to run `few` cases, unless `PROPTEST_CASES` sets another number.
 pub fn cases(few: u32) -> proptest::test_runner::Config {

@@ -73,6 +73,8 @@ pub fn counters_equal_a_recount(shard: &Shard) {
         counted.part_bytes += upload.part_bytes;
     }
     assert_eq!(share.usage, counted);
+    assert_eq!(share.removals, table::<RemovalRow>(shard, Table::Removal).len() as u64);
+    assert_eq!(share.arriving_uploads, table::<ArrivingUploadRow>(shard, Table::ArrivingUpload).len() as u64);
 }
 
 /// Checks invariant E8: recounts the blobs of all runs except garbage, and compares the result with the per-group
@@ -168,6 +170,12 @@ pub fn every_part_is_owned(shard: &Shard) {
         for key in parts.keys().filter(|key| key.starts_with(&prefix)) {
             *owners.entry(key.clone()).or_default() += 1;
         }
+    }
+    for (raw, row) in table::<ArrivingUploadRow>(shard, Table::ArrivingUpload) {
+        let prefix = parts_prefix(BUCKET, &object_key(&raw), row.upload);
+        let own: Vec<_> = parts.keys().filter(|key| key.starts_with(&prefix)).collect();
+        assert_eq!(own.len(), row.parts as usize);
+        own.into_iter().for_each(|key| *owners.entry(key.clone()).or_default() += 1);
     }
     assert!(owners.values().all(|count| *count == 1), "a part has two owners");
     for (_, row) in table::<GarbageRow>(shard, Table::Garbage) {

@@ -1,0 +1,231 @@
+//! Answers the queries with which replication reads versions and compares buckets.
+//!
+//! Digests are computed when they are asked for. A stored tree of digests would make every PUT pay for the comparison.
+
+use bytes::Bytes;
+use cairn_types::{BucketId, Digest128, ObjectKey};
+
+use super::entry::enter_bucket;
+use super::walk::{KEY_AT, raw_place};
+use crate::apply::{Halt, refuse};
+use crate::keys::{ObjectRowKey, ShardContext, Table, inline_key, removal_key, version_key};
+use crate::limits::{ENTRIES_PER_QUERY_MAX, EXPORT_BYTES_MAX, ROWS_PER_QUERY_MAX};
+use crate::query::{
+    Answer, ArrivingUploadPage, CursorRange, DigestPage, DigestVersions, ExportPage, ExportVersions, Exported,
+    ExportedVersion, FingerprintPage, ListFingerprints, ListedArrivingUpload, ListedFingerprint, ListedRemoval,
+    RangeDigest, RemovalPage, VersionCursor,
+};
+use crate::reply::Refusal;
+use crate::rows::{BodyPlace, Row, VersionName, VersionRow, VersionState};
+use crate::state::{CatalogRead, ReadError, Rows, contradiction, decode_row};
+
+/// Returns the present state of the first versions in the query.
+pub(super) fn export<S: CatalogRead>(state: &S, shard: &ShardContext, query: &ExportVersions) -> Result<Answer, Halt> {
+    let bucket = query.scope.bucket;
+    let is_here = |name: &VersionName| shard.range.contains(bucket, name.key.as_bytes());
+    if query.versions.len() > ENTRIES_PER_QUERY_MAX {
+        return refuse(Refusal::OutOfBounds);
+    }
+    if !query.versions.first().is_none_or(is_here) {
+        return refuse(Refusal::WrongShard);
+    }
+    enter_bucket(state, shard, query.scope)?;
+    let mut export = Export { state, bucket, inline_bytes_left: query.inline_bytes, bytes: 0 };
+    let mut entries = Vec::new();
+    for name in query.versions.iter().take_while(|name| is_here(name)) {
+        entries.push(export.entry(name)?);
+        if export.bytes >= EXPORT_BYTES_MAX {
+            break;
+        }
+    }
+    Ok(Answer::Exported(ExportPage { entries, ..ExportPage::default() }))
+}
+
+/// Returns the digests of the first ranges in the query.
+pub(super) fn digests<S: CatalogRead>(state: &S, shard: &ShardContext, query: &DigestVersions) -> Result<Answer, Halt> {
+    let is_ascending = std::iter::once(&query.from).chain(&query.ends).is_sorted_by(|before, after| before < after);
+    let Some(until) = query.ends.last().filter(|_| is_ascending && query.ends.len() <= ENTRIES_PER_QUERY_MAX) else {
+        return refuse(Refusal::OutOfBounds);
+    };
+    let range =
+        CursorRange { scope: query.scope, from: query.from.clone(), until: until.clone(), ..Default::default() };
+    let mut scan = Scan::begin(state, shard, Table::Version, &range)?;
+    let mut ends = query.ends.iter().peekable();
+    let mut ranges = Vec::new();
+    let mut open = RangeDigest::default();
+    let mut close = |open: &mut RangeDigest, end| ranges.push(RangeDigest { end, ..std::mem::take(open) });
+    let mut cuts_left = ENTRIES_PER_QUERY_MAX;
+    while let Some(found) = scan.next::<VersionRow>()? {
+        while let Some(end) = ends.next_if(|end| **end <= found.place) {
+            close(&mut open, end.clone());
+        }
+        if !query.filter.admits(&found.name.key, &found.row) {
+            continue;
+        }
+        if query.range_versions > 0 && open.versions >= u64::from(query.range_versions) {
+            close(&mut open, found.place);
+            cuts_left -= 1;
+        }
+        let fingerprint = VersionState::of(found.row).fingerprint();
+        open.versions += 1;
+        open.digest.0 = open.digest.0.wrapping_add(hash_with_key(&found.name.key, fingerprint).0);
+        if cuts_left == 0 {
+            break;
+        }
+    }
+    let reached = scan.reached()?;
+    while let Some(end) = ends.next_if(|end| **end < reached) {
+        close(&mut open, end.clone());
+    }
+    close(&mut open, reached);
+    Ok(Answer::Digests(DigestPage { ranges, ..DigestPage::default() }))
+}
+
+pub(super) fn fingerprints<S: CatalogRead>(
+    state: &S,
+    shard: &ShardContext,
+    query: &ListFingerprints,
+) -> Result<Answer, Halt> {
+    let mut scan = Scan::begin(state, shard, Table::Version, &query.range)?;
+    let entries = scan.page(|name, version: VersionRow| {
+        query.filter.admits(&name.key, &version).then(|| ListedFingerprint {
+            name,
+            null: version.null,
+            reserved_id: version.reserved_id,
+            size: version.facts.size,
+            marker: version.is_marker(),
+            fingerprint: VersionState::of(version).fingerprint(),
+            ..ListedFingerprint::default()
+        })
+    })?;
+    Ok(Answer::Fingerprints(FingerprintPage { entries, next: scan.reached()?, ..FingerprintPage::default() }))
+}
+
+pub(super) fn removals<S: CatalogRead>(state: &S, shard: &ShardContext, range: &CursorRange) -> Result<Answer, Halt> {
+    let mut scan = Scan::begin(state, shard, Table::Removal, range)?;
+    scan.bytes_left = EXPORT_BYTES_MAX;
+    let entries = scan.page(|name, row| Some(ListedRemoval { name, row, ..ListedRemoval::default() }))?;
+    Ok(Answer::Removals(RemovalPage { entries, next: scan.reached()?, ..RemovalPage::default() }))
+}
+
+pub(super) fn arriving_uploads<S: CatalogRead>(
+    state: &S,
+    shard: &ShardContext,
+    range: &CursorRange,
+) -> Result<Answer, Halt> {
+    let mut scan = Scan::begin(state, shard, Table::ArrivingUpload, range)?;
+    let entries = scan.page(|name, row| Some(ListedArrivingUpload { name, row, ..Default::default() }))?;
+    Ok(Answer::ArrivingUploads(ArrivingUploadPage { entries, next: scan.reached()?, ..Default::default() }))
+}
+
+/// Returns the term that a version adds to the digest of its range.
+fn hash_with_key(key: &ObjectKey, fingerprint: Digest128) -> Digest128 {
+    Digest128::of(Digest128::of(0, key.as_bytes()).0 as u64, &fingerprint.to_be_bytes())
+}
+
+/// Reads the entries of one export.
+struct Export<'a, S> {
+    state: &'a S,
+    bucket: BucketId,
+    inline_bytes_left: u64,
+    /// Total length of the rows that were read.
+    bytes: usize,
+}
+
+impl<S: CatalogRead> Export<'_, S> {
+    fn entry(&mut self, name: &VersionName) -> Result<Exported, ReadError> {
+        let Some(row) = self.row::<VersionRow>(&version_key(self.bucket, &name.key, name.order))? else {
+            let removal = self.row(&removal_key(self.bucket, &name.key, name.order))?;
+            return Ok(removal.map(|row| Exported::Removed(Box::new(row))).unwrap_or_default());
+        };
+        let inline = match row.body {
+            BodyPlace::Inline(place) if place.length <= self.inline_bytes_left => {
+                self.inline_bytes_left -= place.length;
+                let key = inline_key(self.bucket, &name.key, name.order);
+                Some(self.value(&key)?.ok_or_else(|| contradiction(&key, "the inline body of a version is missing"))?)
+            }
+            _ => None,
+        };
+        Ok(Exported::Version(Box::new(ExportedVersion { row, inline, ..ExportedVersion::default() })))
+    }
+
+    fn row<R: Row>(&mut self, key: &Bytes) -> Result<Option<R>, ReadError> {
+        self.value(key)?.map(|value| decode_row(key, value)).transpose()
+    }
+
+    fn value(&mut self, key: &Bytes) -> Result<Option<Bytes>, ReadError> {
+        let value = self.state.get(key)?;
+        self.bytes += value.as_ref().map_or(0, Bytes::len);
+        Ok(value)
+    }
+}
+
+/// Reads a bounded number of rows from a table whose row keys end with a `VersionOrder`.
+struct Scan<'a> {
+    rows: Rows<'a>,
+    /// The end of the range, or the end of the shard if that comes first.
+    end: VersionCursor,
+    rows_left: usize,
+    bytes_left: usize,
+}
+
+struct Scanned<R> {
+    /// The place just before the row.
+    place: VersionCursor,
+    name: VersionName,
+    row: R,
+}
+
+impl<'a> Scan<'a> {
+    /// Refuses if the range begins in another shard.
+    fn begin<S: CatalogRead>(
+        state: &'a S,
+        shard: &ShardContext,
+        table: Table,
+        range: &CursorRange,
+    ) -> Result<Self, Halt> {
+        let bucket = range.scope.bucket;
+        if !shard.range.contains(bucket, &range.from.raw) {
+            return refuse(Refusal::WrongShard);
+        }
+        enter_bucket(state, shard, range.scope)?;
+        let until = range.until.clone().max(range.from.clone());
+        let end = match shard.range.end_within(bucket) {
+            Some(raw) => until.min(VersionCursor { raw }),
+            None => until,
+        };
+        let (start, stop) = (raw_place(table, bucket, &range.from.raw), raw_place(table, bucket, &end.raw));
+        Ok(Self { rows: state.scan(&start[..]..&stop[..]), end, rows_left: ROWS_PER_QUERY_MAX, bytes_left: usize::MAX })
+    }
+
+    fn next<R: Row>(&mut self) -> Result<Option<Scanned<R>>, ReadError> {
+        if self.rows_left == 0 || self.bytes_left == 0 {
+            return Ok(None);
+        }
+        let Some((raw, value)) = self.rows.next().transpose()? else { return Ok(None) };
+        self.rows_left -= 1;
+        self.bytes_left = self.bytes_left.saturating_sub(raw.len() + value.len());
+        let name = ObjectRowKey::parse(&raw).and_then(|parsed| {
+            Some(VersionName { key: ObjectKey::parse(raw.slice_ref(parsed.key)).ok()?, order: parsed.order()? })
+        });
+        let name = name.ok_or_else(|| contradiction(&raw, "the key is not that of a version"))?;
+        Ok(Some(Scanned { place: VersionCursor { raw: raw.slice(KEY_AT..) }, name, row: decode_row(&raw, value)? }))
+    }
+
+    /// Reads rows until `entry` has made a page of entries from them.
+    fn page<R: Row, T>(&mut self, entry: impl Fn(VersionName, R) -> Option<T>) -> Result<Vec<T>, ReadError> {
+        let mut entries = Vec::new();
+        while entries.len() < ENTRIES_PER_QUERY_MAX
+            && let Some(found) = self.next()?
+        {
+            entries.extend(entry(found.name, found.row));
+        }
+        Ok(entries)
+    }
+
+    /// Returns the place up to which all rows were read.
+    fn reached(mut self) -> Result<VersionCursor, ReadError> {
+        let unread = self.rows.next().transpose()?;
+        Ok(unread.map_or(self.end, |(raw, _)| VersionCursor { raw: raw.slice(KEY_AT..) }))
+    }
+}

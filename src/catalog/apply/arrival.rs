@@ -1,0 +1,241 @@
+//! Merges versions and removals that arrive from another bucket.
+//!
+//! # Invariants
+//! A version keeps its `VersionOrder`, and becomes the latest only if it is the newest. A removal row wins against
+//! every arrival of its version. So the versions of a key depend only on what has arrived, not on the order of the
+//! arrivals or on repeats. An arrival never weakens an active compliance retention.
+
+use cairn_types::planted::Bug;
+use cairn_types::record::Record;
+use cairn_types::{UnixMillis, VersionOrder};
+
+use super::body::place_body;
+use super::draft::Draft;
+use super::halt::{Halt, refuse};
+use super::key_edit::KeyEdit;
+use super::lock::{Bypass, check_removable, weakens_compliance};
+use super::share::Share;
+use super::{arriving_upload, removal, sender};
+use crate::command::{ArrivalTerms, Arrive, ArriveRemoval, ArrivingBody, SenderAccess};
+use crate::keys::{removal_key, reserved_id_key, version_key};
+use crate::limits::ARRIVING_METADATA_BYTES_MAX;
+use crate::reply::{Arrived, Refusal, Reply};
+use crate::rows::{
+    BodyPlace, FeedEvent, FeedMark, ObjectLock, ObjectMeta, OriginalOwner, RemovalRow, Replica, ReservedIdRow, Stamps,
+    VersionRow, VersionState,
+};
+use crate::state::CatalogRead;
+
+/// Creates a version, or merges its attributes if it exists.
+pub(super) fn arrive<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Arrive) -> Result<Reply, Halt> {
+    let (terms, state) = (&command.terms, &command.state);
+    let mut share = sender::enter(draft, terms)?;
+    check_state(draft, state)?;
+    let outcome = match draft.get(&version_key(terms.scope.bucket, &terms.scope.key, state.order))? {
+        Some(version) => change(draft, &mut share, command, version)?,
+        None if is_removed(draft, &share, terms, state.order)? => Arrived::Removed,
+        None => create(draft, &mut share, command)?,
+    };
+    let took_parts = outcome == Arrived::Created && matches!(command.body, ArrivingBody::Upload(_));
+    if outcome != Arrived::Missing && !took_parts {
+        arriving_upload::discard_unneeded(draft, &mut share, terms, state.order)?;
+    }
+    share.store(draft);
+    Ok(Reply::Arrived(outcome))
+}
+
+/// Removes a version. Leaves a removal row even if the version is not here, because it may still be on its way.
+pub(super) fn arrive_removal<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ArriveRemoval) -> Result<Reply, Halt> {
+    let (terms, order) = (&command.terms, command.order);
+    let (scope, source) = (&terms.scope, &terms.sender.source);
+    let mut share = sender::enter(draft, terms)?;
+    let stamps = command.removal.stamps.clone().unwrap_or_default();
+    sender::check_not_ahead(draft, order.time.max(stamps.newest().time))?;
+    let row = match draft.get::<VersionRow>(&version_key(scope.bucket, &scope.key, order))? {
+        Some(mut version) => {
+            sender::check_access(terms, &version)?;
+            // The removal row says nothing about the ACL, and the tags no longer matter. Merge only the lock.
+            let stamps = Stamps { retention: stamps.retention, legal_hold: stamps.legal_hold, ..Stamps::default() };
+            let meta = ObjectMeta { lock: command.removal.lock.clone(), ..ObjectMeta::default() };
+            merge(&mut version, &VersionState { meta, stamps, ..VersionState::default() }, draft.now)?;
+            check_removable(&version, draft.now, Bypass::No)?;
+            share.feed_arrival(draft, &scope.key, &version, FeedEvent::Removed, source);
+            let mut edit = KeyEdit::read(draft, scope, terms.versioning)?;
+            edit.remove_arrived(draft, &mut share, &version)?;
+            edit.store(draft, &mut share)?;
+            removal::row_of(&version, draft.now)
+        }
+        None => {
+            let RemovalRow { null, reserved_id, marker, .. } = command.removal;
+            let source = Some(source.clone());
+            RemovalRow { removed: draft.now, source, null, reserved_id, marker, ..RemovalRow::default() }
+        }
+    };
+    let row = RemovalRow { sent_by: Some(source.clone()), ..row };
+    removal::record(draft, &mut share, removal_key(scope.bucket, &scope.key, order), &row)?;
+    arriving_upload::discard_unneeded(draft, &mut share, terms, order)?;
+    share.store(draft);
+    Ok(Reply::Arrived(Arrived::Removed))
+}
+
+/// Refuses a state that no bucket can have written, or that lies in the future.
+fn check_state<S: CatalogRead>(draft: &Draft<'_, S>, state: &VersionState) -> Result<(), Halt> {
+    let is_id_valid = !state.order.is_reserved_id()
+        && state.reserved_id.is_none_or(|id| id.is_reserved_id() && !state.null && !state.is_marker());
+    let is_size_valid = match &state.meta.encryption {
+        _ if state.is_marker() => state.facts.size == 0 && state.stored_length == 0 && state.meta.lock.is_none(),
+        Some(_) => state.facts.size <= state.stored_length,
+        None => state.facts.size == state.stored_length,
+    };
+    let metadata_bytes = state.meta.encode().len() + state.facts.encode().len() + state.stamps.encode().len();
+    if !is_id_valid || !is_size_valid || metadata_bytes > ARRIVING_METADATA_BYTES_MAX {
+        return refuse(Refusal::OutOfBounds);
+    }
+    sender::check_not_ahead(draft, state.order.time.max(state.stamps.newest().time))
+}
+
+fn is_removed<S: CatalogRead>(
+    draft: &Draft<'_, S>,
+    share: &Share,
+    terms: &ArrivalTerms,
+    order: VersionOrder,
+) -> Result<bool, Halt> {
+    if share.row.removals == 0 || Bug::LatePutAfterDelete.is_planted() {
+        return Ok(false);
+    }
+    Ok(draft.get::<RemovalRow>(&removal_key(terms.scope.bucket, &terms.scope.key, order))?.is_some())
+}
+
+/// Refuses a retention or legal hold in a bucket without object lock.
+fn check_lockable(terms: &ArrivalTerms, version: &VersionRow) -> Result<(), Halt> {
+    let is_locked = version.meta.lock.as_ref().is_some_and(|lock| lock.legal_hold || lock.retention.is_some());
+    if is_locked && !terms.object_lock { refuse(Refusal::ObjectLockOff) } else { Ok(()) }
+}
+
+fn change<S: CatalogRead>(
+    draft: &mut Draft<'_, S>,
+    share: &mut Share,
+    command: &Arrive,
+    mut version: VersionRow,
+) -> Result<Arrived, Halt> {
+    let (terms, scope) = (&command.terms, &command.terms.scope);
+    sender::check_access(terms, &version)?;
+    if !VersionState::of(version.clone()).is_same_version(&command.state) {
+        return refuse(Refusal::VersionConflict);
+    }
+    if version.is_marker() || !merge(&mut version, &command.state, draft.now)? {
+        return Ok(Arrived::Unchanged);
+    }
+    check_lockable(terms, &version)?;
+    share.feed_arrival(draft, &scope.key, &version, FeedEvent::Changed, &terms.sender.source);
+    draft.put(version_key(scope.bucket, &scope.key, version.order), &version);
+    Ok(Arrived::Changed)
+}
+
+/// Copies into `version` every attribute in which `state` is newer. Returns whether there was such an attribute.
+fn merge(version: &mut VersionRow, state: &VersionState, now: UnixMillis) -> Result<bool, Halt> {
+    let present = VersionState::of(version.clone());
+    if !state.has_newer_change_than(&present) {
+        return Ok(false);
+    }
+    let newer = state.newer_than(&present);
+    let (mut lock, arriving_lock) = (present.lock(), state.lock());
+    let stamps = version.stamps.get_or_insert_default();
+    if newer.tags {
+        (version.meta.tags, stamps.tags) = (state.meta.tags.clone(), state.stamps.tags);
+    }
+    if newer.acl {
+        let acl = match version.replica.as_mut().and_then(|replica| replica.owner.as_mut()) {
+            Some(original) => &mut original.acl,
+            None => &mut version.meta.acl,
+        };
+        (*acl, stamps.acl) = (state.meta.acl.clone(), state.stamps.acl);
+    }
+    if newer.retention {
+        // The sender changed the retention after it had ended, but by our clock it has not ended yet.
+        if weakens_compliance(&lock, arriving_lock.retention, now) {
+            return refuse(Refusal::ArrivalTooEarly);
+        }
+        (lock.retention, stamps.retention) = (arriving_lock.retention, state.stamps.retention);
+    }
+    if newer.legal_hold {
+        (lock.legal_hold, stamps.legal_hold) = (arriving_lock.legal_hold, state.stamps.legal_hold);
+    }
+    if newer.retention || newer.legal_hold {
+        // As after a local change: an empty lock is kept only to report that the legal hold was lifted.
+        version.meta.lock = (lock != ObjectLock::default() || stamps.legal_hold > stamps.retention).then_some(lock);
+    }
+    Ok(true)
+}
+
+fn create<S: CatalogRead>(draft: &mut Draft<'_, S>, share: &mut Share, command: &Arrive) -> Result<Arrived, Halt> {
+    let (terms, scope, state) = (&command.terms, &command.terms.scope, &command.state);
+    let body = match (&command.body, state.is_marker()) {
+        (ArrivingBody::ChangeOnly(_), _) | (ArrivingBody::Absent(_), false) => return Ok(Arrived::Missing),
+        (ArrivingBody::Absent(_), true) => BodyPlace::default(),
+        (ArrivingBody::Whole(body), false) => place_body(draft, scope, body, state.order)?,
+        (ArrivingBody::Upload(upload), false) => arriving_upload::finish(draft, share, command, *upload)?,
+        (ArrivingBody::Whole(_) | ArrivingBody::Upload(_), true) => return refuse(Refusal::OutOfBounds),
+    };
+    if body.stored_length() != state.stored_length || body.parts() != state.parts.as_ref() {
+        return refuse(Refusal::OutOfBounds);
+    }
+    if let Some(id) = state.reserved_id
+        && draft.get::<ReservedIdRow>(&reserved_id_key(scope.bucket, &scope.key, id))?.is_some()
+    {
+        return refuse(Refusal::VersionConflict);
+    }
+    let mut version = VersionRow { body, ..new_version(command, draft.now)? };
+    check_lockable(terms, &version)?;
+    let mut edit = KeyEdit::read(draft, scope, terms.versioning)?;
+    edit.insert_arrived(draft, share, &mut version)?;
+    share.feed_arrival(draft, &scope.key, &version, FeedEvent::Published, &terms.sender.source);
+    edit.store(draft, share)?;
+    Ok(Arrived::Created)
+}
+
+/// Builds the row of an arriving version, except for its body.
+fn new_version(command: &Arrive, now: UnixMillis) -> Result<VersionRow, Halt> {
+    let (terms, state) = (&command.terms, &command.state);
+    let mut meta = ObjectMeta { restore: None, ..state.meta.clone() };
+    let mut replica = Replica { source: terms.sender.source.clone(), arrived: now, ..Replica::default() };
+    replace_values(command, &mut meta, &mut replica)?;
+    let is_own = terms.access == SenderAccess::Restore;
+    Ok(VersionRow {
+        order: state.order,
+        null: state.null,
+        reserved_id: state.reserved_id,
+        kind: state.kind,
+        facts: state.facts.clone(),
+        meta,
+        appends: state.appends,
+        config_version: terms.scope.config_version,
+        // The mark makes the bucket's present rules select a restored version.
+        feed: is_own.then(|| FeedMark { written_under: terms.scope.config_version, ..FeedMark::default() }),
+        replica: (!is_own).then(|| Box::new(replica)),
+        stamps: (state.stamps != Stamps::default()).then(|| Box::new(state.stamps.clone())),
+        ..VersionRow::default()
+    })
+}
+
+/// Puts the command's replacements into `meta`, and the replaced values into `replica`.
+fn replace_values(command: &Arrive, meta: &mut ObjectMeta, replica: &mut Replica) -> Result<(), Halt> {
+    let replacements = &command.replacements;
+    if let Some(owner) = &replacements.owner {
+        let owner = std::mem::replace(&mut meta.owner, owner.clone());
+        let (uploader, acl) = (meta.uploader.take(), meta.acl.take());
+        replica.owner = Some(OriginalOwner { owner, uploader, acl, ..OriginalOwner::default() });
+    }
+    if let Some(class) = replacements.class.filter(|class| *class != meta.class) {
+        replica.class = Some(std::mem::replace(&mut meta.class, class));
+    }
+    match (&mut meta.encryption, &replacements.encryption) {
+        (None, None) => {}
+        (Some(original), Some(wrapped)) if original.encryption_id == wrapped.encryption_id => {
+            let original = std::mem::replace(original, wrapped.clone());
+            replica.key_id = (original.key_id != wrapped.key_id).then_some(original.key_id);
+        }
+        _ => return refuse(Refusal::OutOfBounds),
+    }
+    Ok(())
+}

@@ -1,0 +1,165 @@
+//! Arriving uploads: they collect the parts of a large version that comes from another bucket.
+//!
+//! # Invariants
+//! A version has at most one arriving upload, so a sender that starts again finds the parts that are already here. The
+//! upload's id is random. So the parts of an aborted upload, which are collected later, never mix with those of a new
+//! upload. E2: when the row of an upload goes, either a version or a garbage row takes over its parts.
+
+use bytes::Bytes;
+use cairn_types::record::Record;
+use cairn_types::{UploadId, VersionOrder};
+
+use super::draft::Draft;
+use super::halt::{Halt, refuse};
+use super::multipart::{stored_length, write_part};
+use super::sender;
+use super::share::Share;
+use crate::command::{
+    AbortArrivingUpload, ArrivalTerms, Arrive, ArrivePart, BeginArrivingUpload, KeyScope, PublishPart,
+};
+use crate::keys::{ObjectRowKey, arriving_upload_key, parts_prefix, prefix_range};
+use crate::limits::{ARRIVING_PART_METADATA_BYTES_MAX, PART_ROW_NUMBER_MAX};
+use crate::reply::{Refusal, Reply, WrongPart};
+use crate::rows::{ArrivingUploadRow, BodyPlace, GarbageRow, PartIndex, PartRow, UploadGarbage, UploadPlace};
+use crate::state::{CatalogRead, ReadError, contradiction, decode_row};
+
+/// Begins an upload, or returns the id of the upload that the version has already.
+pub(super) fn begin<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &BeginArrivingUpload) -> Result<Reply, Halt> {
+    let terms = &command.terms;
+    let mut share = sender::enter(draft, terms)?;
+    sender::check_not_ahead(draft, command.order.time)?;
+    let key = row_key(&terms.scope, command.order);
+    match draft.get::<ArrivingUploadRow>(&key)? {
+        Some(row) if row.source == terms.sender.source => Ok(Reply::ArrivingUpload(row.upload)),
+        Some(_) => refuse(Refusal::VersionConflict),
+        None => {
+            let (upload, source) = (command.upload, terms.sender.source.clone());
+            draft.put(key, &ArrivingUploadRow { upload, source, begun: draft.now, ..ArrivingUploadRow::default() });
+            share.row.arriving_uploads += 1;
+            share.store(draft);
+            Ok(Reply::ArrivingUpload(upload))
+        }
+    }
+}
+
+/// Writes a part. An earlier part with the same number becomes garbage.
+pub(super) fn add_part<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ArrivePart) -> Result<Reply, Halt> {
+    let (terms, part) = (&command.terms, &command.part);
+    let share = sender::enter(draft, terms)?;
+    let is_valid = (1..=PART_ROW_NUMBER_MAX).contains(&part.number)
+        && part.length == stored_length(&command.body)
+        && part.facts.size <= part.length
+        && part.encode().len() <= ARRIVING_PART_METADATA_BYTES_MAX;
+    if !is_valid {
+        return refuse(Refusal::OutOfBounds);
+    }
+    let mut row = find(draft, terms, command.order, command.upload)?;
+    let publish = PublishPart {
+        scope: terms.scope.clone(),
+        upload: command.upload,
+        number: part.number,
+        facts: part.facts.clone(),
+        body: command.body.clone(),
+        encryption_salt: part.encryption_salt.clone(),
+        ..PublishPart::default()
+    };
+    row.parts += u32::from(write_part(draft, &publish)?.replaced.is_none());
+    draft.put(row_key(&terms.scope, command.order), &row);
+    share.store(draft);
+    Ok(Reply::done())
+}
+
+/// Ends an upload without making a version. Succeeds if the upload has ended before.
+pub(super) fn abort<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &AbortArrivingUpload) -> Result<Reply, Halt> {
+    let mut share = Share::enter(draft, &command.scope)?;
+    let row = draft.get::<ArrivingUploadRow>(&row_key(&command.scope, command.order))?;
+    if let Some(row) = row.filter(|row| row.upload == command.upload) {
+        discard(draft, &mut share, &command.scope, command.order, &row)?;
+        share.store(draft);
+    }
+    Ok(Reply::done())
+}
+
+/// Aborts the sender's upload of a version that is now here or removed.
+pub(super) fn discard_unneeded<S: CatalogRead>(
+    draft: &mut Draft<'_, S>,
+    share: &mut Share,
+    terms: &ArrivalTerms,
+    order: VersionOrder,
+) -> Result<(), ReadError> {
+    if share.row.arriving_uploads == 0 {
+        return Ok(());
+    }
+    match draft.get::<ArrivingUploadRow>(&row_key(&terms.scope, order))? {
+        Some(row) if row.source == terms.sender.source => discard(draft, share, &terms.scope, order, &row),
+        Some(_) | None => Ok(()),
+    }
+}
+
+/// Ends an upload and returns its parts as the body of the arriving version. Refuses unless the upload has exactly the
+/// parts that the version's state names.
+pub(super) fn finish<S: CatalogRead>(
+    draft: &mut Draft<'_, S>,
+    share: &mut Share,
+    command: &Arrive,
+    upload: UploadId,
+) -> Result<BodyPlace, Halt> {
+    let (scope, state) = (&command.terms.scope, &command.state);
+    find(draft, &command.terms, state.order, upload)?;
+    let mut parts = PartIndex::default();
+    let mut size = 0u64;
+    let range = prefix_range(parts_prefix(scope.bucket, &scope.key, upload));
+    for row in draft.state.scan(&range.start[..]..&range.end[..]) {
+        let (key, value) = row?;
+        let number = ObjectRowKey::parse(&key).and_then(|key| key.part_number());
+        let part: PartRow = decode_row(&key, value)?;
+        parts.push(number.ok_or_else(|| contradiction(&key, "the key is not that of a part"))?, part.length);
+        size = size.saturating_add(part.size);
+    }
+    let is_complete = match &state.parts {
+        Some(expected) => parts == *expected && size == state.facts.size,
+        None => parts.bytes() == state.stored_length,
+    };
+    if !is_complete || parts.count() == 0 {
+        return Err(Refusal::InvalidPart(WrongPart::default()).into());
+    }
+    remove_row(draft, share, row_key(scope, state.order))?;
+    Ok(BodyPlace::Upload(UploadPlace { upload, parts, pieces: state.parts.is_none(), ..UploadPlace::default() }))
+}
+
+fn row_key(scope: &KeyScope, order: VersionOrder) -> Bytes {
+    arriving_upload_key(scope.bucket, &scope.key, order)
+}
+
+fn find<S: CatalogRead>(
+    draft: &Draft<'_, S>,
+    terms: &ArrivalTerms,
+    order: VersionOrder,
+    upload: UploadId,
+) -> Result<ArrivingUploadRow, Halt> {
+    match draft.get::<ArrivingUploadRow>(&row_key(&terms.scope, order))? {
+        Some(row) if row.upload == upload && row.source == terms.sender.source => Ok(row),
+        Some(_) | None => refuse(Refusal::NoSuchUpload),
+    }
+}
+
+fn discard<S: CatalogRead>(
+    draft: &mut Draft<'_, S>,
+    share: &mut Share,
+    scope: &KeyScope,
+    order: VersionOrder,
+    row: &ArrivingUploadRow,
+) -> Result<(), ReadError> {
+    if row.parts > 0 {
+        let (bucket, key, upload) = (scope.bucket, scope.key.clone(), row.upload);
+        draft.put_garbage(&GarbageRow::Upload(UploadGarbage { bucket, key, upload, ..UploadGarbage::default() }));
+    }
+    remove_row(draft, share, row_key(scope, order))
+}
+
+fn remove_row<S: CatalogRead>(draft: &mut Draft<'_, S>, share: &mut Share, key: Bytes) -> Result<(), ReadError> {
+    let left = share.row.arriving_uploads.checked_sub(1);
+    share.row.arriving_uploads = left.ok_or_else(|| contradiction(&key, "the share counts no arriving uploads"))?;
+    draft.delete(key);
+    Ok(())
+}

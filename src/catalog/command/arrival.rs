@@ -1,0 +1,163 @@
+//! Commands that bring versions, changes and removals from another bucket. All of them can be repeated, in any order.
+
+use bytes::Bytes;
+use cairn_types::record::{record, record_choice, record_enum};
+use cairn_types::{CanonicalId, UnixMillis, UploadId, VersionOrder};
+
+use super::publish::Body;
+use super::scope::KeyScope;
+use crate::rows::{
+    BodyFacts, BucketAddress, Encryption, Nothing, PartRow, RemovalRow, StorageClass, VersionState, VersioningMode,
+};
+
+record! {
+    /// The bucket from which something arrives.
+    #[derive(Eq)]
+    pub struct Sender {
+        1 => pub source: BucketAddress,
+        /// Epoch of the source cluster's replicators. A shard that has seen a higher epoch refuses the command.
+        2 => pub epoch: u64,
+        /// When the source read the state that it sends, by its own clock. A shard refuses the command if this time is
+        /// more than [`ARRIVAL_AGE_MAX_MS`](crate::limits::ARRIVAL_AGE_MAX_MS) away from the shard's time.
+        3 => pub sent: UnixMillis,
+    }
+}
+
+record_enum! {
+    /// The versions that a sender may write. The receiving cluster decides this, never the sender.
+    pub enum SenderAccess {
+        /// The sender may create, change and remove replicas of its own versions.
+        1 => Replicas,
+        /// This bucket replicates to the sender. So the sender may also change and remove this bucket's own versions.
+        2 => OwnVersions,
+        /// This cluster fetches a lost version back. The version becomes an own version. The epoch is not checked.
+        3 => Restore,
+    }
+}
+
+record! {
+    /// The fields that all arrivals have in common.
+    pub struct ArrivalTerms {
+        1 => pub scope: KeyScope,
+        /// The bucket's versioning mode, as of the configuration version in `scope`.
+        2 => pub versioning: VersioningMode,
+        /// Whether the bucket has object lock. Without it, a locked version is refused.
+        3 => pub object_lock: bool,
+        4 => pub sender: Sender,
+        5 => pub access: SenderAccess,
+    }
+}
+
+record! {
+    /// The values that a new version gets in place of those in its state. They do not apply to an existing version.
+    #[derive(Eq)]
+    pub struct Replacements {
+        /// Another owner. The version is then private to this owner.
+        1 => pub owner: Option<CanonicalId>,
+        2 => pub class: Option<StorageClass>,
+        /// The encryption with the data key wrapped for this cluster. Required to create an encrypted version.
+        3 => pub encryption: Option<Encryption>,
+    }
+}
+
+record_choice! {
+    /// The stored bytes of an arriving version. They are used only if the version is not here yet.
+    pub enum ArrivingBody {
+        /// No bytes. This creates a delete marker, but no other kind of version.
+        1 => Absent(Nothing),
+        /// No bytes, and not even a delete marker is created.
+        2 => ChangeOnly(Nothing),
+        /// All bytes of a version without parts.
+        3 => Whole(Body),
+        /// The parts of this arriving upload. If the state has no parts, the upload's parts are just consecutive pieces
+        /// of the stored bytes, and clients see one body.
+        4 => Upload(UploadId),
+    }
+}
+
+record! {
+    /// Merges the state of a version into this bucket. The reply is an [`Arrived`](crate::reply::Arrived).
+    pub struct Arrive {
+        1 => pub terms: ArrivalTerms,
+        2 => pub state: VersionState,
+        3 => pub replacements: Replacements,
+        4 => pub body: ArrivingBody,
+    }
+}
+
+record! {
+    /// Removes a version because the sender has removed its copy. The reply is an [`Arrived`](crate::reply::Arrived).
+    pub struct ArriveRemoval {
+        1 => pub terms: ArrivalTerms,
+        2 => pub order: VersionOrder,
+        /// The sender's removal row.
+        3 => pub removal: RemovalRow,
+    }
+}
+
+record! {
+    /// Begins the arriving upload of a version, unless the version has one already. The reply holds the upload's id.
+    pub struct BeginArrivingUpload {
+        1 => pub terms: ArrivalTerms,
+        2 => pub order: VersionOrder,
+        /// A random id for a new upload.
+        3 => pub upload: UploadId,
+    }
+}
+
+record! {
+    /// The state of a part as it travels between buckets.
+    #[derive(Eq)]
+    pub struct PartState {
+        1 => pub number: u16,
+        /// Size, ETag and checksums of the part.
+        2 => pub facts: BodyFacts,
+        /// Random salt for the nonces that were used to encrypt the part.
+        3 => pub encryption_salt: Bytes,
+        /// Stored length in bytes.
+        4 => pub length: u64,
+    }
+}
+
+impl PartState {
+    pub fn of(number: u16, part: PartRow) -> Self {
+        let PartRow { size, etag, checksums, crc64_xz, sealed_checksums, encryption_salt, length, .. } = part;
+        let facts = BodyFacts { size, etag, checksums, crc64_xz, sealed_checksums, ..BodyFacts::default() };
+        Self { number, facts, encryption_salt, length, ..Self::default() }
+    }
+
+    /// Describes one piece of a body that has no parts. Pieces are numbered from 1, and `length` counts stored bytes.
+    pub fn piece(number: u16, length: u64) -> Self {
+        Self { number, length, facts: BodyFacts { size: length, ..BodyFacts::default() }, ..Self::default() }
+    }
+}
+
+record! {
+    /// Adds a part to an arriving upload. An earlier part with the same number becomes garbage.
+    pub struct ArrivePart {
+        1 => pub terms: ArrivalTerms,
+        2 => pub order: VersionOrder,
+        3 => pub upload: UploadId,
+        4 => pub part: PartState,
+        5 => pub body: Body,
+    }
+}
+
+record! {
+    /// Ends an arriving upload, if it still exists. Its parts become garbage.
+    pub struct AbortArrivingUpload {
+        1 => pub scope: KeyScope,
+        2 => pub order: VersionOrder,
+        3 => pub upload: UploadId,
+    }
+}
+
+record! {
+    /// Says that no other bucket holds a removed version any more. The first command only marks the removal row. A
+    /// command at least [`REMOVAL_KEPT_MS`](crate::limits::REMOVAL_KEPT_MS) later deletes the row. By then, every
+    /// arrival that was already on its way is too old to be accepted.
+    pub struct ForgetRemoval {
+        1 => pub scope: KeyScope,
+        2 => pub order: VersionOrder,
+    }
+}

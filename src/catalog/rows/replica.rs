@@ -1,0 +1,105 @@
+//! The rows and fields that replication adds to a bucket: replicas, stamps, removal rows and arriving uploads.
+
+use bytes::Bytes;
+use cairn_types::record::record;
+use cairn_types::{CanonicalId, UnixMillis, UploadId, VersionOrder};
+
+use super::bucket_address::BucketAddress;
+use super::lock::ObjectLock;
+use super::storage_class::StorageClass;
+
+record! {
+    /// Says when each attribute of a version was last changed. When two regions change the same attribute, the change
+    /// with the higher stamp wins. An attribute that still has its first value has the default stamp, the lowest.
+    #[derive(Eq)]
+    pub struct Stamps {
+        1 => pub tags: VersionOrder,
+        2 => pub acl: VersionOrder,
+        3 => pub retention: VersionOrder,
+        4 => pub legal_hold: VersionOrder,
+    }
+}
+
+impl Stamps {
+    /// Returns the stamp of the newest change.
+    pub fn newest(&self) -> VersionOrder {
+        self.tags.max(self.acl).max(self.retention).max(self.legal_hold)
+    }
+}
+
+record! {
+    /// Owner and ACL of a version in the bucket where it was written.
+    #[derive(Eq)]
+    pub struct OriginalOwner {
+        1 => pub owner: CanonicalId,
+        2 => pub uploader: Option<CanonicalId>,
+        /// The source's newest ACL. It grants nothing in this bucket.
+        3 => pub acl: Option<Bytes>,
+    }
+}
+
+record! {
+    /// Marks a version as the copy of a version in another bucket. Where the destination has replaced a value, the
+    /// original is kept here, so that a comparison finds both versions equal.
+    #[derive(Eq)]
+    pub struct Replica {
+        /// The bucket where the version was written.
+        1 => pub source: BucketAddress,
+        2 => pub arrived: UnixMillis,
+        /// The original owner, if the replica got another one.
+        3 => pub owner: Option<OriginalOwner>,
+        /// The original storage class, if the replica got another one.
+        4 => pub class: Option<StorageClass>,
+        /// ARN of the original KMS key, if the replica got another one.
+        5 => pub key_id: Option<String>,
+    }
+}
+
+record! {
+    /// Remembers that a version was removed, so that a late or repeated arrival cannot bring the version back.
+    #[derive(Eq)]
+    pub struct RemovalRow {
+        1 => pub removed: UnixMillis,
+        /// The source of the version if it was a replica. Absent if the version was written in this bucket.
+        2 => pub source: Option<BucketAddress>,
+        /// The bucket that sent the removal. Absent if the version was removed by a client of this bucket.
+        3 => pub sent_by: Option<BucketAddress>,
+        /// Whether the version was the null version.
+        4 => pub null: bool,
+        /// The version id, if a multipart upload reserved it.
+        5 => pub reserved_id: Option<VersionOrder>,
+        /// Whether the version was a delete marker.
+        6 => pub marker: bool,
+        /// The last tags. They decide which replication rule applies to the removal.
+        7 => pub tags: Vec<(String, String)>,
+        /// The last lock. A client may lift a legal hold and remove the version at once. The other bucket then learns
+        /// only from this field that the hold was lifted.
+        8 => pub lock: Option<ObjectLock>,
+        /// The last stamps. Absent if no attribute was ever changed.
+        9 => pub stamps: Option<Stamps>,
+        /// When `ForgetRemoval` first named this row.
+        10 => pub unneeded_since: Option<UnixMillis>,
+    }
+}
+
+record! {
+    /// Collects the parts of a large version that is on its way from another bucket. S3 requests never see this upload,
+    /// and it does not count as usage. Its parts are ordinary part rows.
+    #[derive(Eq)]
+    pub struct ArrivingUploadRow {
+        /// The id under which the part rows are stored.
+        1 => pub upload: UploadId,
+        2 => pub source: BucketAddress,
+        3 => pub begun: UnixMillis,
+        /// Number of parts so far.
+        4 => pub parts: u32,
+    }
+}
+
+record! {
+    /// The highest epoch with which a cluster's replicators have written to this shard.
+    #[derive(Eq)]
+    pub struct SenderEpochRow {
+        1 => pub epoch: u64,
+    }
+}

@@ -1,0 +1,102 @@
+//! Decides which versions a bucket replicates to one destination. Shipping, the replication status and the comparison
+//! all ask here, so they cannot disagree.
+
+use cairn_types::record::record;
+use cairn_types::{ConfigVersion, ObjectKey};
+
+use super::encryption::EncryptionMode;
+use super::replica::RemovalRow;
+use super::version::VersionRow;
+
+record! {
+    /// The conditions and options of one enabled replication rule.
+    #[derive(Eq)]
+    pub struct RuleFilter {
+        /// The key must begin with one of these prefixes. An empty list matches every key.
+        1 => pub prefixes: Vec<String>,
+        /// The version must have all of these tags.
+        2 => pub tags: Vec<(String, String)>,
+        /// The key must begin with none of these prefixes.
+        3 => pub excluded_prefixes: Vec<String>,
+        /// The version must have none of these tags.
+        4 => pub excluded_tags: Vec<(String, String)>,
+        /// The bucket's first configuration version that had the rule.
+        5 => pub since: ConfigVersion,
+        /// Whether the rule also applies to versions that were written before `since`.
+        6 => pub existing: bool,
+        /// Whether delete markers are replicated.
+        7 => pub markers: bool,
+        /// Whether versions that are encrypted with a KMS key are replicated.
+        8 => pub kms_objects: bool,
+        /// Whether a change to a replica's tags, ACL or lock goes back to the replica's source.
+        9 => pub replica_modifications: bool,
+        /// Whether removals by version id are replicated (OSS's `ALL`).
+        10 => pub removals: bool,
+    }
+}
+
+record! {
+    /// The rules from one bucket to one destination. The first rule that applies to a version decides.
+    #[derive(Eq)]
+    pub struct Selection {
+        /// The filters, highest priority first.
+        1 => pub filters: Vec<RuleFilter>,
+    }
+}
+
+impl Selection {
+    /// Returns whether the destination should hold a replica of this version.
+    pub fn selects(&self, key: &ObjectKey, version: &VersionRow) -> bool {
+        self.rule_of(key, version).is_some()
+    }
+
+    /// Returns the position in `filters` of the rule that replicates this version; `None` if the version stays here.
+    pub fn rule_of(&self, key: &ObjectKey, version: &VersionRow) -> Option<usize> {
+        if version.replica.is_some() || version.unversioned {
+            return None;
+        }
+        let applies = |filter: &RuleFilter| filter.is_in_force_for(version) && filter.matches(key, &version.meta.tags);
+        let position = self.filters.iter().position(applies)?;
+        self.filters[position].takes_kind_of(version).then_some(position)
+    }
+
+    /// Returns whether a change to this replica goes back. The caller must check that the destination is the replica's
+    /// source.
+    pub fn selects_replica_change(&self, key: &ObjectKey, replica: &VersionRow) -> bool {
+        let filter = self.first_match(key, &replica.meta.tags);
+        replica.replica.is_some() && filter.is_some_and(|filter| filter.replica_modifications)
+    }
+
+    /// Returns whether the destination should remove its copy too. If the removed version was a replica, the caller
+    /// must check that the destination is the replica's source.
+    pub fn selects_removal(&self, key: &ObjectKey, removal: &RemovalRow) -> bool {
+        self.first_match(key, &removal.tags).is_some_and(|filter| filter.removals)
+    }
+
+    fn first_match(&self, key: &ObjectKey, tags: &[(String, String)]) -> Option<&RuleFilter> {
+        self.filters.iter().find(|filter| filter.matches(key, tags))
+    }
+}
+
+impl RuleFilter {
+    /// Returns whether a key and the tags of its version meet the rule's conditions.
+    pub fn matches(&self, key: &ObjectKey, tags: &[(String, String)]) -> bool {
+        let begins_key = |prefix: &String| key.as_bytes().starts_with(prefix.as_bytes());
+        (self.prefixes.is_empty() || self.prefixes.iter().any(begins_key))
+            && self.tags.iter().all(|tag| tags.contains(tag))
+            && !self.excluded_prefixes.iter().any(begins_key)
+            && !self.excluded_tags.iter().any(|tag| tags.contains(tag))
+    }
+
+    fn is_in_force_for(&self, version: &VersionRow) -> bool {
+        self.existing || version.feed.as_ref().is_some_and(|mark| mark.written_under >= self.since)
+    }
+
+    fn takes_kind_of(&self, version: &VersionRow) -> bool {
+        match version.meta.encryption.as_ref().map(|encryption| encryption.mode) {
+            _ if version.is_marker() => self.markers,
+            Some(EncryptionMode::Kms | EncryptionMode::KmsDual) => self.kms_objects,
+            Some(EncryptionMode::Managed | EncryptionMode::Customer) | None => true,
+        }
+    }
+}
