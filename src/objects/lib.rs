@@ -20,12 +20,14 @@
 //! (`cairn-gateway`).
 
 mod append;
+mod arrival;
 mod bucket_view;
 mod checksum_rows;
 mod copy;
 mod degraded;
 mod delete;
 mod error;
+mod export;
 pub mod limits;
 mod list;
 mod objects;
@@ -42,11 +44,12 @@ mod update;
 mod upload;
 
 pub use append::{AppendObject, Appended};
+pub use arrival::{Arrival, ArrivingBytes, ArrivingPart, ArrivingUpload, ArrivingVersion};
 pub use bucket_view::BucketView;
 pub use checksum_rows::{row_algorithm, row_kind, wire_algorithm, wire_kind, wire_value};
 pub use delete::DeleteRequest;
 pub use error::{
-    BlobError, BucketRefusal, DeleteError, ListError, LookupError, PutError, ReadError, ReencodeError, StageError,
+    ArrivalError, BlobError, BucketRefusal, DeleteError, ListError, LookupError, PutError, ReadError, ReencodeError, StageError,
     UpdateError, UploadError,
 };
 pub use list::{ListPage, ListRequest};

@@ -1,5 +1,6 @@
 //! One error type for each family of operations. Each type translates shard refusals into its own variants.
 
+mod arrival;
 mod bucket;
 mod delete;
 mod list;
@@ -11,6 +12,7 @@ mod stage;
 mod update;
 mod upload;
 
+pub use arrival::ArrivalError;
 pub use bucket::BucketRefusal;
 pub use delete::DeleteError;
 pub use list::ListError;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cairn_catalog::command::KeyScope;
-use cairn_catalog::query::VersionFound;
+use cairn_catalog::query::{Delivery, VersionFound};
 use cairn_catalog::rows::{BodyPlace, PartIndex, PartPlace, PartRow, UploadPlace, VersionRow};
 use cairn_encryption::{SealingKey, SegmentLengths};
 use cairn_metadata::OpenRead;
@@ -66,6 +66,11 @@ impl ObjectRead {
         self.found.latest
     }
 
+    /// Returns for each reader of the bucket's feed whether it has delivered the version.
+    pub fn deliveries(&self) -> &[Delivery] {
+        &self.found.deliveries
+    }
+
     /// Returns the length of the body in bytes, as clients see it.
     pub fn size(&self) -> u64 {
         self.found.version.facts.size
@@ -73,13 +78,13 @@ impl ObjectRead {
 
     /// Returns the parts of a multipart object, or `None` for any other object.
     pub fn parts(&self) -> Option<&PartIndex> {
-        self.upload_place().map(|place| &place.parts)
+        self.found.version.body.parts()
     }
 
     /// Returns where the parts of a multipart object are stored, or `None` for any other object.
     pub fn upload_place(&self) -> Option<&UploadPlace> {
         match &self.found.version.body {
-            BodyPlace::Upload(place) => Some(place),
+            BodyPlace::Upload(place) => (!place.pieces).then_some(place),
             BodyPlace::Absent(_) | BodyPlace::Inline(_) | BodyPlace::Runs(_) => None,
         }
     }
@@ -128,9 +133,19 @@ impl ObjectRead {
     pub fn stream(&self, range: Range<u64>) -> BodyStream {
         match self.decryptor(range.start..range.end.min(self.size())) {
             Ok(Some((stored, decryptor))) => self.stored(stored, Some(decryptor)),
-            Ok(None) => self.stored(range.start..range.end.min(self.found.stored_length), None),
+            Ok(None) => self.stream_stored(range),
             Err(error) => BodyStream::failed(error),
         }
+    }
+
+    /// Returns the stored length of the body in bytes. It is above the size if the body is encrypted.
+    pub fn stored_length(&self) -> u64 {
+        self.found.stored_length
+    }
+
+    /// Like [`ObjectRead::stream`], but streams a range of the stored bytes and does not decrypt them.
+    pub fn stream_stored(&self, range: Range<u64>) -> BodyStream {
+        self.stored(range.start..range.end.min(self.found.stored_length), None)
     }
 
     fn stored(&self, range: Range<u64>, decryptor: Option<Decryptor>) -> BodyStream {

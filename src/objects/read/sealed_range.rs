@@ -90,10 +90,7 @@ fn plain_parts(
     (body, stored_length): (&BodyPlace, u64),
     lengths: SegmentLengths,
 ) -> impl Iterator<Item = Result<PlainPart, ReadError>> + '_ {
-    let parts = match body {
-        BodyPlace::Upload(place) => Some(place.parts.iter().map(|part| (part.offset, part.length))),
-        BodyPlace::Absent(_) | BodyPlace::Inline(_) | BodyPlace::Runs(_) => None,
-    };
+    let parts = body.parts().map(|parts| parts.iter().map(|part| (part.offset, part.length)));
     let whole = parts.is_none().then_some((0, stored_length));
     let mut before = 0;
     parts.into_iter().flatten().chain(whole).map(move |(offset, length)| {

@@ -15,7 +15,7 @@ use crate::{
 
 const SEGMENT: usize = SEGMENT_BYTES as usize;
 
-fn sealing(mode: EncryptionMode, seed: u8) -> (SealingKey, Encryption) {
+pub(super) fn sealing(mode: EncryptionMode, seed: u8) -> (SealingKey, Encryption) {
     let layers = crate::layers_of(mode);
     let secret = vec![seed; layers.secret_bytes()];
     let key = SealingKey::new(secret.into(), EncryptionId([seed; 16]), layers).unwrap();
@@ -26,12 +26,18 @@ fn seal(key: &SealingKey, salt: PartSalt) -> Option<BodySeal> {
     Some(BodySeal { cipher: key.body(salt), etag: SealedETag::Md5, checksums: key.checksums(salt) })
 }
 
-async fn stage(cluster: &Cluster, key: &SealingKey, salt: PartSalt, body: &[u8], length: Option<usize>) -> Staged {
+pub(super) async fn stage(
+    cluster: &Cluster,
+    key: &SealingKey,
+    salt: PartSalt,
+    body: &[u8],
+    length: Option<usize>,
+) -> Staged {
     let target = StageTarget { seal: seal(key, salt), ..cluster.target("key", length) };
     cluster.objects.stage(target, pieces(body)).await.unwrap()
 }
 
-fn encrypted(encryption: &Encryption) -> ObjectMeta {
+pub(super) fn encrypted(encryption: &Encryption) -> ObjectMeta {
     ObjectMeta { encryption: Some(encryption.clone()), ..meta() }
 }
 

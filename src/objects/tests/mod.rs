@@ -2,6 +2,7 @@
 //! between them.
 
 mod appends;
+mod arrivals;
 mod copies;
 mod encrypted;
 mod faulty;

@@ -110,6 +110,7 @@ impl Cluster {
             config_version: scope.config_version,
             versioning: VersioningMode::Off,
             object_lock: false,
+            requester: None,
         };
         Self { context, objects, bucket, nodes, devices, directory }
     }

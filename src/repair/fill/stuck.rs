@@ -5,7 +5,7 @@ use cairn_catalog::command::{BucketScope, KeyScope};
 use cairn_catalog::query::{
     Answer, FindBucket, ListVersions, LookupVersion, PagedList, Query, RunBlobs, VersionTarget,
 };
-use cairn_catalog::rows::{Holder, VersionRow};
+use cairn_catalog::rows::{BodyPlace, Holder, VersionRow};
 use cairn_metadata::{MetadataClient, Route, StuckBlob};
 use cairn_runtime::Instant;
 use cairn_types::{Label, UploadId, VersionOrder};
@@ -64,7 +64,7 @@ impl Names<'_> {
         let Answer::Versions(page) = self.ask(route(scope), query).await? else { return None };
         for listed in page.entries.iter().filter(|listed| listed.key == scope.key) {
             let version = self.version(scope, listed.order).await?;
-            if version.upload == Some(upload) {
+            if matches!(&version.body, BodyPlace::Upload(place) if place.upload == upload) {
                 return Some(version);
             }
         }

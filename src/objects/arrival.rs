@@ -1,0 +1,226 @@
+//! Stores versions, changes and removals that come from another bucket.
+//!
+//! # Invariants
+//! Bytes are stored as the source stored them: an encrypted body is neither decrypted nor encrypted again. The bytes of
+//! an unencrypted body or part are checked against the CRC-64 that the source computed when its client sent them.
+//! # Crash
+//! Every call can be repeated. Staged bytes that an arrival does not use are orphans, and will be collected.
+//! # Cancel safety
+//! Each command runs in a task of its own. Dropping a call loses only the reply.
+
+use std::error::Error;
+
+use bytes::Bytes;
+use cairn_catalog::command::{
+    AbortArrivingUpload, ArrivalTerms, Arrive, ArrivePart, ArriveRemoval, ArrivingBody, BeginArrivingUpload,
+    CommandBody, ForgetRemoval, PartState, Replacements, Sender, SenderAccess,
+};
+use cairn_catalog::reply::{Arrived, Reply};
+use cairn_catalog::rows::{BodyFacts, Nothing, RemovalRow, VersionName, VersionState};
+use cairn_types::{ObjectKey, UploadId, VersionOrder};
+use futures::Stream;
+
+use crate::bucket_view::BucketView;
+use crate::error::{ArrivalError, StageError};
+use crate::objects::{Objects, SubmitError, unexpected_answer};
+use crate::stage::{StageTarget, Staged};
+
+/// The key at which something arrives, and its sender.
+#[derive(Clone, Debug)]
+pub struct Arrival {
+    pub key: ObjectKey,
+    pub sender: Sender,
+    /// The versions that the sender may write. Never take this value from the sender.
+    pub access: SenderAccess,
+}
+
+/// An arriving version, except for its bytes.
+#[derive(Clone, Debug)]
+pub struct ArrivingVersion {
+    pub state: VersionState,
+    pub replacements: Replacements,
+}
+
+/// The stored bytes of an arriving version. They are used only if the version is not here yet.
+#[derive(Clone, Copy)]
+pub enum ArrivingBytes<'a> {
+    /// No bytes. This creates a delete marker, but no other kind of version.
+    Absent,
+    /// No bytes, and not even a delete marker is created.
+    ChangeOnly,
+    /// All bytes of a version without parts, from [`Objects::stage_stored`].
+    Staged(&'a Staged),
+    /// The parts or pieces of an arriving upload.
+    Upload(UploadId),
+}
+
+/// The upload that collects the parts of a large version.
+#[derive(Clone, Debug)]
+pub struct ArrivingUpload {
+    pub upload: UploadId,
+    /// The parts that are already here, ascending by number.
+    pub parts: Vec<PartState>,
+}
+
+/// A part of an arriving upload, except for its bytes.
+#[derive(Clone, Debug)]
+pub struct ArrivingPart {
+    /// The version that the part belongs to.
+    pub order: VersionOrder,
+    pub upload: UploadId,
+    pub part: PartState,
+}
+
+impl Objects {
+    /// Makes `length` bytes durable exactly as they come, for an arrival at `key`.
+    pub fn stage_stored<S, E>(
+        &self,
+        bucket: &BucketView,
+        key: &ObjectKey,
+        length: u64,
+        bytes: S,
+    ) -> impl Future<Output = Result<Staged, StageError<E>>>
+    where
+        S: Stream<Item = Result<Bytes, E>> + Send,
+        E: Error + Send + 'static,
+    {
+        let target =
+            StageTarget { bucket: bucket.id, key: key.clone(), length: Some(length), checksum: None, seal: None };
+        self.stage(target, bytes)
+    }
+
+    /// Creates a version, or merges its tags, ACL and lock if it exists. Unless the result is [`Arrived::Missing`], the
+    /// version's arriving upload ends too.
+    pub async fn arrive(
+        &self,
+        bucket: &BucketView,
+        arrival: &Arrival,
+        version: ArrivingVersion,
+        bytes: ArrivingBytes<'_>,
+    ) -> Result<Arrived, ArrivalError> {
+        let ArrivingVersion { state, replacements } = version;
+        let (body, held) = match bytes {
+            ArrivingBytes::Absent => (ArrivingBody::Absent(Nothing::default()), None),
+            ArrivingBytes::ChangeOnly => (ArrivingBody::ChangeOnly(Nothing::default()), None),
+            ArrivingBytes::Upload(upload) => (ArrivingBody::Upload(upload), None),
+            ArrivingBytes::Staged(staged) => {
+                check_bytes(&state.facts, staged)?;
+                (ArrivingBody::Whole(staged.body()), staged.held())
+            }
+        };
+        let command = Arrive { terms: arrival.terms(bucket), state, replacements, body, ..Arrive::default() };
+        let scope = bucket.key_scope(&arrival.key);
+        arrived(self.0.submit(scope, CommandBody::Arrive(Box::new(command)), held).await?)
+    }
+
+    /// Removes a version that the sender has removed. `removal` is the sender's removal row.
+    pub async fn arrive_removal(
+        &self,
+        bucket: &BucketView,
+        arrival: &Arrival,
+        order: VersionOrder,
+        removal: RemovalRow,
+    ) -> Result<Arrived, ArrivalError> {
+        let command = ArriveRemoval { terms: arrival.terms(bucket), order, removal, ..ArriveRemoval::default() };
+        let scope = bucket.key_scope(&arrival.key);
+        arrived(self.0.submit(scope, CommandBody::ArriveRemoval(Box::new(command)), None).await?)
+    }
+
+    /// Begins the arriving upload of a version, or finds the upload that an earlier attempt has left.
+    pub async fn begin_arriving_upload(
+        &self,
+        bucket: &BucketView,
+        arrival: &Arrival,
+        order: VersionOrder,
+    ) -> Result<ArrivingUpload, ArrivalError> {
+        let scope = bucket.key_scope(&arrival.key);
+        let new = self.0.new_upload_id();
+        let command = BeginArrivingUpload { terms: arrival.terms(bucket), order, upload: new, ..Default::default() };
+        match self.0.submit(scope.clone(), CommandBody::BeginArrivingUpload(Box::new(command)), None).await? {
+            Reply::ArrivingUpload(upload) if upload == new => Ok(ArrivingUpload { upload, parts: Vec::new() }),
+            Reply::ArrivingUpload(upload) => {
+                Ok(ArrivingUpload { upload, parts: self.all_parts(&scope, upload, None).await? })
+            }
+            _ => Err(ArrivalError::Metadata(unexpected_answer())),
+        }
+    }
+
+    /// Adds staged bytes as a part of an arriving upload.
+    pub async fn arrive_part(
+        &self,
+        bucket: &BucketView,
+        arrival: &Arrival,
+        part: ArrivingPart,
+        staged: &Staged,
+    ) -> Result<(), ArrivalError> {
+        let ArrivingPart { order, upload, part } = part;
+        check_bytes(&part.facts, staged)?;
+        let terms = arrival.terms(bucket);
+        let command = ArrivePart { terms, order, upload, part, body: staged.body(), ..ArrivePart::default() };
+        let scope = bucket.key_scope(&arrival.key);
+        self.0.submit(scope, CommandBody::ArrivePart(Box::new(command)), staged.held()).await?;
+        Ok(())
+    }
+
+    /// Ends an arriving upload, if it still exists. Its parts will be collected.
+    pub async fn abort_arriving_upload(
+        &self,
+        bucket: &BucketView,
+        version: &VersionName,
+        upload: UploadId,
+    ) -> Result<(), ArrivalError> {
+        let scope = bucket.key_scope(&version.key);
+        let command = AbortArrivingUpload { scope: scope.clone(), order: version.order, upload, ..Default::default() };
+        self.0.submit(scope, CommandBody::AbortArrivingUpload(Box::new(command)), None).await?;
+        Ok(())
+    }
+
+    /// Says that no other bucket holds a removed version any more. Returns whether the removal row is gone. The first
+    /// call only marks the row, and a call at least an hour later deletes it.
+    pub async fn forget_removal(&self, bucket: &BucketView, version: &VersionName) -> Result<bool, ArrivalError> {
+        let scope = bucket.key_scope(&version.key);
+        let command = ForgetRemoval { scope: scope.clone(), order: version.order, ..ForgetRemoval::default() };
+        match self.0.submit(scope, CommandBody::ForgetRemoval(Box::new(command)), None).await? {
+            Reply::Stepped(stepped) => Ok(!stepped.more),
+            _ => Err(ArrivalError::Metadata(unexpected_answer())),
+        }
+    }
+}
+
+impl Arrival {
+    fn terms(&self, bucket: &BucketView) -> ArrivalTerms {
+        ArrivalTerms {
+            scope: bucket.key_scope(&self.key),
+            versioning: bucket.versioning,
+            object_lock: bucket.object_lock,
+            sender: self.sender.clone(),
+            access: self.access,
+            ..ArrivalTerms::default()
+        }
+    }
+}
+
+/// Compares staged bytes with the source's CRC-64. An encrypted body has none; its segments are authenticated when a
+/// client reads them.
+fn check_bytes(facts: &BodyFacts, staged: &Staged) -> Result<(), ArrivalError> {
+    match facts.crc64_xz {
+        Some(expected) if expected != staged.measured().crc64_xz => Err(ArrivalError::BodyDamaged),
+        Some(_) | None => Ok(()),
+    }
+}
+
+fn arrived(reply: Reply) -> Result<Arrived, ArrivalError> {
+    match reply {
+        Reply::Arrived(outcome) => Ok(outcome),
+        _ => Err(ArrivalError::Metadata(unexpected_answer())),
+    }
+}
+
+impl From<SubmitError> for ArrivalError {
+    fn from(error: SubmitError) -> Self {
+        match error {
+            SubmitError::Metadata(error) => error.into(),
+            SubmitError::Stopped => Self::Stopped,
+        }
+    }
+}

@@ -1,0 +1,221 @@
+//! Reads versions for replication: their states, their stored bytes, and digests of ranges of them.
+//!
+//! A bucket may lie in several shards. A method either asks all the shards that it needs, or says where to go on.
+
+use std::ops::Range;
+
+use cairn_catalog::command::{KeyScope, PartState};
+use cairn_catalog::limits::ENTRIES_PER_QUERY_MAX;
+use cairn_catalog::query::{
+    Answer, ArrivingUploadPage, BodyRange, CursorRange, DigestVersions, ExportVersions, Exported, FingerprintPage,
+    ListFingerprints, PartRows, Query, RangeDigest, RemovalPage, VersionCursor, VersionFilter, VersionTarget,
+};
+use cairn_catalog::rows::{BodyPlace, VersionName, VersionRow};
+use cairn_metadata::{MetadataError, Route};
+use cairn_types::{ObjectKey, UploadId};
+
+use crate::bucket_view::BucketView;
+use crate::error::LookupError;
+use crate::objects::{Objects, unexpected_answer};
+use crate::read::{ObjectRead, ReadRequest};
+
+impl Objects {
+    /// Returns the present state of each version, in the order of `versions`. Inline bodies are included while their
+    /// total length is at most `inline_bytes`.
+    pub async fn export(
+        &self,
+        bucket: &BucketView,
+        versions: &[VersionName],
+        mut inline_bytes: u64,
+    ) -> Result<Vec<Exported>, LookupError> {
+        // A shard answers up to the first key of another shard. With sorted keys, each shard is asked once.
+        let mut positions: Vec<usize> = (0..versions.len()).collect();
+        positions.sort_by_key(|position| &versions[*position].key);
+        let mut exported = vec![Exported::default(); versions.len()];
+        let mut rest = positions.as_slice();
+        while let Some(first) = rest.first() {
+            let asked = rest.iter().take(ENTRIES_PER_QUERY_MAX).map(|position| versions[*position].clone()).collect();
+            let query = ExportVersions { scope: bucket.scope(), versions: asked, inline_bytes, ..Default::default() };
+            let entries =
+                match self.ask_at(bucket, versions[*first].key.as_bytes(), Query::ExportVersions(query)).await? {
+                    Answer::Exported(page) if (1..=rest.len()).contains(&page.entries.len()) => page.entries,
+                    _ => return Err(unexpected()),
+                };
+            let answered;
+            (answered, rest) = rest.split_at(entries.len());
+            for (position, entry) in answered.iter().zip(entries) {
+                inline_bytes = inline_bytes.saturating_sub(inline_length(&entry));
+                exported[*position] = entry;
+            }
+        }
+        Ok(exported)
+    }
+
+    /// Looks up a version in order to read its stored bytes from `offset` on, with [`ObjectRead::stream_stored`].
+    pub async fn open_stored(
+        &self,
+        bucket: &BucketView,
+        version: &VersionName,
+        offset: u64,
+    ) -> Result<ObjectRead, LookupError> {
+        let target = VersionTarget::Exact(version.order);
+        self.open(bucket, ReadRequest { key: version.key.clone(), target, body: BodyRange::From(offset) }).await
+    }
+
+    /// Returns the parts of a version in order, or nothing if clients see its body as one piece.
+    ///
+    /// # Errors
+    /// [`LookupError::NoSuchVersion`] if the version was removed and some of its parts are gone.
+    pub async fn part_states(
+        &self,
+        bucket: &BucketView,
+        key: &ObjectKey,
+        version: &VersionRow,
+    ) -> Result<Vec<PartState>, LookupError> {
+        let (BodyPlace::Upload(place), Some(index)) = (&version.body, version.body.parts()) else {
+            return Ok(Vec::new());
+        };
+        let rows = self.all_parts(&bucket.key_scope(key), place.upload, place.home.as_ref()).await?;
+        // Both lists are ascending. The rows may include parts that the client uploaded but did not use.
+        let mut rows = rows.into_iter();
+        index.iter().map(|part| rows.find(|row| row.number == part.number).ok_or(LookupError::NoSuchVersion)).collect()
+    }
+
+    /// Divides the versions after `from` into ranges of `chunk_versions` versions, and returns the digests of the first
+    /// ranges. The last range may be shorter. The caller goes on at its end, unless that is the end of the bucket.
+    pub async fn digest_chunks(
+        &self,
+        bucket: &BucketView,
+        filter: &VersionFilter,
+        from: &VersionCursor,
+        chunk_versions: u32,
+    ) -> Result<Vec<RangeDigest>, LookupError> {
+        if from.is_end() {
+            return Ok(vec![RangeDigest { end: from.clone(), ..RangeDigest::default() }]);
+        }
+        let query = digest_query(bucket, filter, from, &[VersionCursor::end()]);
+        self.digests(bucket, DigestVersions { range_versions: chunk_versions, ..query }).await
+    }
+
+    /// Returns one digest for each of the consecutive ranges that begin at `from` and end at `ends`. The ends must be
+    /// ascending and above `from`. Takes one query for every 10,000 rows in the ranges.
+    pub async fn digest_ranges(
+        &self,
+        bucket: &BucketView,
+        filter: &VersionFilter,
+        from: &VersionCursor,
+        ends: &[VersionCursor],
+    ) -> Result<Vec<RangeDigest>, LookupError> {
+        let mut done = Vec::with_capacity(ends.len());
+        let mut open = RangeDigest { end: from.clone(), ..RangeDigest::default() };
+        while done.len() < ends.len() {
+            let asked = &ends[done.len()..ends.len().min(done.len() + ENTRIES_PER_QUERY_MAX)];
+            for range in self.digests(bucket, digest_query(bucket, filter, &open.end, asked)).await? {
+                open.extend(range);
+                if ends.get(done.len()) == Some(&open.end) {
+                    let next = RangeDigest { end: open.end.clone(), ..RangeDigest::default() };
+                    done.push(std::mem::replace(&mut open, next));
+                }
+            }
+        }
+        Ok(done)
+    }
+
+    /// Lists the first versions of a range with their fingerprints.
+    pub async fn list_fingerprints(
+        &self,
+        bucket: &BucketView,
+        filter: &VersionFilter,
+        range: Range<VersionCursor>,
+    ) -> Result<FingerprintPage, LookupError> {
+        let from = range.start.raw.clone();
+        let query =
+            ListFingerprints { range: cursor_range(bucket, range), filter: filter.clone(), ..Default::default() };
+        match self.ask_at(bucket, &from, Query::ListFingerprints(Box::new(query))).await? {
+            Answer::Fingerprints(page) => Ok(page),
+            _ => Err(unexpected()),
+        }
+    }
+
+    /// Lists the first removal rows after `from`.
+    pub async fn list_removals(&self, bucket: &BucketView, from: &VersionCursor) -> Result<RemovalPage, LookupError> {
+        let query = Query::ListRemovals(cursor_range(bucket, from.clone()..VersionCursor::end()));
+        match self.ask_at(bucket, &from.raw, query).await? {
+            Answer::Removals(page) => Ok(page),
+            _ => Err(unexpected()),
+        }
+    }
+
+    /// Lists the first arriving uploads after `from`.
+    pub async fn list_arriving_uploads(
+        &self,
+        bucket: &BucketView,
+        from: &VersionCursor,
+    ) -> Result<ArrivingUploadPage, LookupError> {
+        let query = Query::ListArrivingUploads(cursor_range(bucket, from.clone()..VersionCursor::end()));
+        match self.ask_at(bucket, &from.raw, query).await? {
+            Answer::ArrivingUploads(page) => Ok(page),
+            _ => Err(unexpected()),
+        }
+    }
+
+    /// Reads all part rows of an upload. `home` is the key under which they are stored, if that is another key.
+    pub(crate) async fn all_parts(
+        &self,
+        scope: &KeyScope,
+        upload: UploadId,
+        home: Option<&ObjectKey>,
+    ) -> Result<Vec<PartState>, MetadataError> {
+        let mut parts: Vec<PartState> = Vec::new();
+        loop {
+            let (after, max) = (parts.last().map_or(0, |part| part.number), ENTRIES_PER_QUERY_MAX as u32);
+            let query =
+                PartRows { scope: scope.clone(), upload, after, max, home: home.cloned(), ..Default::default() };
+            let Answer::Parts(page) = self.0.ask(scope, Query::PartRows(query)).await? else {
+                return Err(unexpected_answer());
+            };
+            parts.extend(page.parts.into_iter().map(|part| PartState::of(part.number, part.part)));
+            if !page.more {
+                return Ok(parts);
+            }
+        }
+    }
+
+    async fn digests(&self, bucket: &BucketView, query: DigestVersions) -> Result<Vec<RangeDigest>, LookupError> {
+        let from = query.from.raw.clone();
+        match self.ask_at(bucket, &from, Query::DigestVersions(Box::new(query))).await? {
+            Answer::Digests(page) if !page.ranges.is_empty() => Ok(page.ranges),
+            _ => Err(unexpected()),
+        }
+    }
+
+    /// Sends a query to the shard that holds `place`, which is a key or a cursor.
+    async fn ask_at(&self, bucket: &BucketView, place: &[u8], query: Query) -> Result<Answer, MetadataError> {
+        self.metadata().query(Route::Key(bucket.id, place), query, self.0.catalog_deadline()).await
+    }
+}
+
+fn digest_query(
+    bucket: &BucketView,
+    filter: &VersionFilter,
+    from: &VersionCursor,
+    ends: &[VersionCursor],
+) -> DigestVersions {
+    let (filter, from, ends) = (filter.clone(), from.clone(), ends.to_vec());
+    DigestVersions { scope: bucket.scope(), filter, from, ends, ..DigestVersions::default() }
+}
+
+fn cursor_range(bucket: &BucketView, range: Range<VersionCursor>) -> CursorRange {
+    CursorRange { scope: bucket.scope(), from: range.start, until: range.end, ..CursorRange::default() }
+}
+
+fn inline_length(entry: &Exported) -> u64 {
+    match entry {
+        Exported::Version(version) => version.inline.as_ref().map_or(0, |bytes| bytes.len() as u64),
+        Exported::Absent(_) | Exported::Removed(_) => 0,
+    }
+}
+
+fn unexpected() -> LookupError {
+    LookupError::Metadata(unexpected_answer())
+}
