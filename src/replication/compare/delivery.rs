@@ -1,0 +1,137 @@
+//! Tells whether a reader still has to deliver the last change of a version.
+
+use std::collections::BTreeMap;
+
+use cairn_catalog::keys::set_aside_key;
+use cairn_catalog::query::{Exported, ListSetAside, ListedReader};
+use cairn_catalog::rows::{ReaderId, ReaderRow, SetAsideReason, SetAsideRow, VersionName, lane_of};
+use cairn_metadata::{MetadataClient, Route};
+use cairn_objects::{BucketView, Objects};
+use cairn_runtime::Instant;
+use cairn_types::{BucketId, ShardId, UnixMillis};
+
+use crate::limits::COMPARED_VERSIONS_AT_ONCE;
+use crate::site::SiteError;
+
+/// What a reader has done with the last change of a version.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) enum Delivery {
+    /// The reader has not reached the change, or is still sending it.
+    InFlight,
+    /// The destination has refused the change, and the reader tries again from time to time.
+    Failed { reason: String, sequence: u64 },
+    /// The reader will not send the change any more. It has delivered the change, or lost it in a gap.
+    Passed,
+}
+
+/// The present state of a version in the bucket that a reader reads.
+pub(crate) struct Tracked {
+    pub(crate) state: Exported,
+    pub(crate) delivery: Delivery,
+    /// When the reader was added.
+    pub(crate) reader_added: UnixMillis,
+}
+
+/// The cursors and set-aside rows that a reader had for some versions at one moment. A change that the reader had
+/// passed at that moment must be visible in every later look at the destination.
+pub(crate) struct Cursors<'a> {
+    objects: &'a Objects,
+    bucket: &'a BucketView,
+    reader: ReaderId,
+    /// The versions, each with its shard.
+    names: Vec<(ShardId, VersionName)>,
+    rows: BTreeMap<ShardId, ReaderRow>,
+    set_aside: BTreeMap<VersionName, SetAsideRow>,
+}
+
+impl<'a> Cursors<'a> {
+    pub(crate) async fn read(
+        objects: &'a Objects,
+        bucket: &'a BucketView,
+        reader: ReaderId,
+        names: &[VersionName],
+        deadline: Instant,
+    ) -> Result<Self, SiteError> {
+        let client = objects.metadata();
+        let rows = readers(client, bucket.id, reader, deadline).await?;
+        let rows = rows.into_iter().map(|(shard, listed)| (shard, listed.row)).collect();
+        let mut cursors = Self { objects, bucket, reader, names: Vec::new(), rows, set_aside: BTreeMap::new() };
+        for name in names {
+            let shard = client.shard_of(Route::Key(bucket.id, name.key.as_bytes()), deadline).await?;
+            cursors.names.push((shard, name.clone()));
+        }
+        // These rows are read after the cursors, because one command moves a cursor and sets a change aside.
+        let shards: Vec<_> = cursors.rows.iter().filter(|(_, row)| row.set_aside > 0).map(|(id, _)| *id).collect();
+        for shard in shards {
+            cursors.read_set_aside(shard, deadline).await?;
+        }
+        Ok(cursors)
+    }
+
+    /// Reads the set-aside rows of the versions in one shard. Each page begins at the first version that the previous
+    /// page has not reached.
+    async fn read_set_aside(&mut self, shard: ShardId, deadline: Instant) -> Result<(), SiteError> {
+        let (bucket, reader) = (self.bucket.id, self.reader);
+        let names = self.names.iter().filter(|(of, _)| *of == shard).map(|(_, name)| name);
+        let mut wanted: BTreeMap<_, _> =
+            names.map(|name| (set_aside_key(bucket, &name.key, name.order, reader), name)).collect();
+        while let Some((first, _)) = wanted.pop_first() {
+            // A row key without its last two bytes sorts just before the row.
+            let (after, max) = (first.slice(..first.len() - 2), COMPARED_VERSIONS_AT_ONCE as u32);
+            let query = ListSetAside { bucket, reader, after, max };
+            let page = self.objects.metadata().set_aside(shard, query, deadline).await?;
+            for change in page.changes {
+                let row_key = set_aside_key(bucket, &change.key, change.order, reader);
+                if row_key == first || wanted.contains_key(&row_key) {
+                    self.set_aside.insert(VersionName { key: change.key, order: change.order }, change.row);
+                }
+            }
+            wanted.retain(|row_key, _| page.next.as_ref().is_some_and(|last| row_key > last));
+        }
+        Ok(())
+    }
+
+    /// Reads the present state of the versions, in their order.
+    pub(crate) async fn export(self, deadline: Instant) -> Result<Vec<Tracked>, SiteError> {
+        let names: Vec<_> = self.names.iter().map(|(_, name)| name.clone()).collect();
+        let states = self.objects.export(self.bucket, &names, 0).await?;
+        let later = readers(self.objects.metadata(), self.bucket.id, self.reader, deadline).await?;
+        let heads: BTreeMap<_, _> = later.iter().map(|(shard, reader)| (*shard, reader.head.sequence)).collect();
+        let track = |((shard, name), state): (&(ShardId, VersionName), Exported)| {
+            let (Some(row), Some(head)) = (self.rows.get(shard), heads.get(shard)) else {
+                return Err(SiteError::SourceChanged);
+            };
+            let cursor = row.cursor(lane_of(&name.key));
+            let is_ahead = match &state {
+                Exported::Version(version) => {
+                    version.row.feed.is_some_and(|mark| cursor.sequence < mark.sequence && mark.sequence <= *head)
+                }
+                // A removal row has no sequence number, so its time must do.
+                Exported::Removed(removal) => cursor.sequence < *head && cursor.time <= removal.removed,
+                Exported::Absent(_) => false,
+            };
+            let delivery = match self.set_aside.get(name) {
+                Some(SetAsideRow { reason: SetAsideReason::Failed(reason), sequence, .. }) => {
+                    Delivery::Failed { reason: reason.clone(), sequence: *sequence }
+                }
+                Some(_) => Delivery::InFlight,
+                None if is_ahead => Delivery::InFlight,
+                None => Delivery::Passed,
+            };
+            Ok(Tracked { state, delivery, reader_added: row.added })
+        };
+        self.names.iter().zip(states).map(track).collect()
+    }
+}
+
+/// Returns one reader of a bucket in each shard. A bucket without that reader has lost its rule.
+pub(super) async fn readers(
+    client: &MetadataClient,
+    bucket: BucketId,
+    reader: ReaderId,
+    deadline: Instant,
+) -> Result<Vec<(ShardId, ListedReader)>, SiteError> {
+    let mut readers = client.readers_of(bucket, deadline).await?;
+    readers.retain(|(_, listed)| listed.id == reader);
+    if readers.is_empty() { Err(SiteError::SourceChanged) } else { Ok(readers) }
+}

@@ -1,0 +1,110 @@
+//! Looks at candidates closely, while both buckets go on changing.
+//!
+//! The order of the reads matters: first the source's cursors, then the destination, then the source. A change that the
+//! cursors had passed is visible at the destination, and the destination cannot show a change that the source's state
+//! does not have yet. Every other change is beyond the cursors, and counts as in flight.
+
+use cairn_catalog::query::Exported;
+use cairn_catalog::rows::VersionName;
+use futures::future::join;
+use futures::{StreamExt, TryStreamExt, stream};
+
+use super::delivery::{Cursors, Delivery, Tracked};
+use super::scan::Candidate;
+use super::verdict::{Evidence, Remedy, Verdict};
+use super::{Comparison, DifferenceKind, deadline};
+use crate::limits::BODIES_COMPARED_AT_ONCE;
+use crate::ship::Shipper;
+use crate::site::{SiteError, body_digest};
+
+/// The result for one candidate.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) struct Finding {
+    pub(super) candidate: Candidate,
+    pub(super) verdict: Verdict,
+    pub(super) delivery: Delivery,
+    /// Why the difference exists or remains, if that is known.
+    pub(super) reason: Option<String>,
+    pub(super) is_repaired: bool,
+}
+
+impl Comparison {
+    /// Judges the candidates. A difference in a version that the destination has is confirmed by a second look, because
+    /// a client of the destination may have changed the replica, and the change may have returned, between two reads.
+    pub(super) async fn look_twice(&self, candidates: Vec<Candidate>) -> Result<Vec<Finding>, SiteError> {
+        let mut findings = self.look(candidates).await?;
+        let is_doubtful = |finding: &&mut Finding| {
+            matches!(finding.verdict, Verdict::Differs(DifferenceKind::Different | DifferenceKind::RemovedAtSource, _))
+        };
+        let doubtful: Vec<&mut Finding> = findings.iter_mut().filter(is_doubtful).collect();
+        let again = self.look(doubtful.iter().map(|finding| finding.candidate.clone()).collect()).await?;
+        doubtful.into_iter().zip(again).for_each(|(finding, again)| *finding = again);
+        Ok(findings)
+    }
+
+    /// Returns one finding for each candidate, in the same order.
+    pub(super) async fn look(&self, candidates: Vec<Candidate>) -> Result<Vec<Finding>, SiteError> {
+        if candidates.is_empty() {
+            return Ok(Vec::new());
+        }
+        let Shipper { replication, source, route, .. } = &self.shipper;
+        let names: Vec<_> = candidates.iter().map(|candidate| candidate.name.clone()).collect();
+        let cursors = Cursors::read(&replication.objects, &source.view, route.reader, &names, deadline(replication));
+        let cursors = cursors.await?;
+        let replicas = self.other_side().await.export(&names).await?;
+        let returning = self.returning(&names, &replicas).await?;
+        let own = cursors.export(deadline(replication)).await?;
+        let judge = |((candidate, own), destination): ((Candidate, Tracked), Exported)| {
+            let evidence = Evidence {
+                name: &candidate.name,
+                selection: &route.selection,
+                source: &own.state,
+                destination: &destination,
+                is_leaving: own.delivery == Delivery::InFlight,
+                is_returning: returning.contains(&candidate.name),
+                recovered_with_removals_since: self.is_recovered.then_some(own.reader_added),
+            };
+            let reason = match &own.delivery {
+                Delivery::Failed { reason, .. } => Some(reason.clone()),
+                Delivery::InFlight | Delivery::Passed => None,
+            };
+            Finding { verdict: evidence.verdict(), candidate, delivery: own.delivery, reason, is_repaired: false }
+        };
+        Ok(candidates.into_iter().zip(own).zip(replicas).map(judge).collect())
+    }
+
+    /// Returns the replicas that a client of the destination has changed or removed, if that is on its way back.
+    async fn returning(&self, names: &[VersionName], replicas: &[Exported]) -> Result<Vec<VersionName>, SiteError> {
+        let is_touched = |replica: &Exported| match replica {
+            Exported::Version(version) => version.row.feed.is_some(),
+            Exported::Removed(removal) => removal.sent_by.is_none(),
+            Exported::Absent(_) => false,
+        };
+        let touched = names.iter().zip(replicas).filter(|(_, replica)| is_touched(replica));
+        let touched: Vec<VersionName> = touched.map(|(name, _)| name.clone()).collect();
+        let answers = self.counterpart.returning(&touched).await?;
+        Ok(touched.into_iter().zip(answers).filter(|(_, is_returning)| *is_returning).map(|(name, _)| name).collect())
+    }
+
+    /// Reads the bodies of the versions that are otherwise the same, and changes the verdict where they differ.
+    pub(super) async fn compare_bodies(&self, findings: &mut [Finding]) -> Result<(), SiteError> {
+        let has_body = |finding: &&mut Finding| finding.verdict == Verdict::Same && !finding.candidate.is_marker;
+        let checks: Vec<_> = findings.iter_mut().filter(has_body).map(|finding| self.compare_body(finding)).collect();
+        stream::iter(checks).buffered(BODIES_COMPARED_AT_ONCE).try_collect().await
+    }
+
+    async fn compare_body(&self, finding: &mut Finding) -> Result<(), SiteError> {
+        let name = &finding.candidate.name;
+        let own = body_digest(self.replication(), &self.shipper.source, name);
+        finding.reason = match join(own, self.other_side().await.body_digest(name)).await {
+            (Ok(Some(own)), Ok(Some(theirs))) if own != theirs => None,
+            // A body that is absent was removed a moment ago.
+            (Ok(_), Ok(_)) => return Ok(()),
+            (Err(SiteError::Refused(failure)), _) => Some(format!("at the source: {}", failure.message)),
+            (_, Err(SiteError::Refused(failure))) => Some(format!("at the destination: {}", failure.message)),
+            (Err(error), _) | (_, Err(error)) => return Err(error),
+        };
+        finding.verdict = Verdict::Differs(DifferenceKind::DifferentBody, Remedy::Keep);
+        Ok(())
+    }
+}

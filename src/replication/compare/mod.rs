@@ -1,0 +1,234 @@
+//! Compares a bucket with its replicas in one destination, and mends the destination.
+//!
+//! One comparison serves verify, backfill, resync and repair. It runs at the source, in steps of a few seconds:
+//!
+//! 1. Both sides compute digests of the same ranges of versions (`scan.rs`).
+//! 2. Where the digests differ, both sides list their versions. A version that is not listed alike is a *candidate*.
+//! 3. Both buckets may change all the time, so each candidate is looked at again (`look.rs`) and judged (`verdict.rs`).
+//! 4. If the comparison repairs, it ships the versions that the destination needs (`repair.rs`).
+//!
+//! # Invariants
+//! A comparison never restores a version that has a removal row on either side. It removes a replica only if the source
+//! has a removal row for it. A change that the replicator has not delivered yet is never reported as a difference.
+//!
+//! # Cancel safety
+//! Every step can be dropped and repeated. A [`Progress`] always describes the versions before its cursor.
+//!
+//! # Not here
+//! Digests and fingerprints (`cairn-catalog`), and the choice of when to compare ([`crate::replicator`]).
+
+mod delivery;
+mod janitor;
+mod look;
+mod mend;
+mod repair;
+mod scan;
+mod tally;
+mod verdict;
+
+use std::num::NonZeroU64;
+
+use cairn_catalog::command::{ComparisonNote, NoteComparison};
+use cairn_catalog::query::{ListedReader, VersionCursor, VersionFilter};
+use cairn_catalog::rows::BucketAddress;
+use cairn_runtime::Instant;
+use cairn_types::{ShardId, UnixMillis};
+use serde::{Deserialize, Serialize};
+
+pub(crate) use self::delivery::{Cursors, Delivery};
+pub use self::janitor::run_janitor;
+pub use self::mend::{is_due, mend_route};
+use self::scan::{Candidate, Stretch};
+pub use self::tally::{Difference, DifferenceKind, Tally};
+use crate::Replication;
+use crate::limits::{COMPARED_BYTES_AT_ONCE, COMPARED_VERSIONS_AT_ONCE, COMPARISON_STEP, SITE_CATALOG_WAIT_MAX};
+use crate::ship::Shipper;
+use crate::site::{Counterpart, SiteError};
+use crate::throttle::{Rates, Throttle};
+
+#[derive(Serialize, Deserialize, Clone, Copy, PartialEq, Eq, Default, Debug)]
+pub struct Options {
+    /// Whether both sides also read and compare the bodies.
+    pub deep: bool,
+    /// Whether differences are mended.
+    pub repair: bool,
+}
+
+/// How far a comparison has got. The default is the start. Another process can go on from it.
+#[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Default, Debug)]
+#[serde(default)]
+pub struct Progress {
+    /// The versions before this cursor have been compared.
+    cursor: Vec<u8>,
+    /// The comparison covers every change before this time, in milliseconds since 1970.
+    covers_until: Option<u64>,
+    pub is_done: bool,
+    pub tally: Tally,
+}
+
+impl Progress {
+    fn cursor(&self) -> VersionCursor {
+        VersionCursor { raw: self.cursor.clone().into() }
+    }
+
+    fn pass(&mut self, cursor: &VersionCursor, versions: u64) {
+        self.cursor = cursor.raw.to_vec();
+        self.tally.versions = self.tally.versions.saturating_add(versions);
+    }
+}
+
+/// Compares one route under one version of the source's configuration.
+pub struct Comparison {
+    shipper: Shipper,
+    counterpart: Counterpart,
+    options: Options,
+    /// Whether this cluster may have lost versions in a recovery of its metadata.
+    is_recovered: bool,
+    /// Whether a repair also tries the changes that the replicator has set aside as failed.
+    retries_failures: bool,
+}
+
+impl Comparison {
+    /// Prepares a comparison for an administrator. Returns `None` if `source` has no rule for `destination`.
+    pub async fn start(
+        replication: &Replication,
+        source: &BucketAddress,
+        destination: &BucketAddress,
+        options: Options,
+    ) -> Result<Option<Self>, SiteError> {
+        let Some(source) = replication.bucket(source).await? else { return Ok(None) };
+        let Some(route) = source.route_to(destination).cloned() else { return Ok(None) };
+        let throttle = Throttle::unlimited(replication.context.clock.clone());
+        let (mut epoch, mut is_recovered) = (0, false);
+        if options.repair {
+            let roster = replication.metadata().replicators(deadline(replication)).await?;
+            if let Some(region) = replication.regions.find(destination.cluster).await? {
+                let bytes_per_second = region.bytes_per_second.and_then(NonZeroU64::new);
+                let requests_per_second = region.requests_per_second.and_then(NonZeroU64::new);
+                throttle.set(Rates { bytes_per_second, requests_per_second }, roster.members.len() + 1);
+            }
+            epoch = roster.epoch;
+            is_recovered = replication.metadata().recovery_mark(deadline(replication)).await? != 0;
+        }
+        let counterpart = replication.counterpart(&source, destination);
+        let shipper = Shipper { replication: replication.clone(), source, route, epoch, throttle };
+        Ok(Some(Self { shipper, counterpart, options, is_recovered, retries_failures: true }))
+    }
+
+    pub fn is_paused(&self) -> bool {
+        self.shipper.route.paused
+    }
+
+    /// Compares the next versions for a few seconds. The last step records in the reader if no difference was found.
+    ///
+    /// After an error, the comparison can go on from `progress`.
+    pub async fn step(&self, progress: &mut Progress) -> Result<(), SiteError> {
+        let covers_until = match progress.covers_until {
+            Some(time) => time,
+            None => *progress.covers_until.insert(self.delivered_until().await?.0),
+        };
+        self.compare_some(progress).await?;
+        if !progress.cursor().is_end() {
+            return Ok(());
+        }
+        if progress.tally.unequal == 0 {
+            self.note(&self.readers().await?, ComparisonNote::ProvenEqual(UnixMillis(covers_until))).await?;
+        }
+        progress.is_done = true;
+        Ok(())
+    }
+
+    /// Returns the time of the oldest change in flight, or the present time if there is none.
+    async fn delivered_until(&self) -> Result<UnixMillis, SiteError> {
+        let now = self.replication().context.clock.wall();
+        Ok(self.readers().await?.iter().filter_map(|(_, reader)| reader.lag.oldest).fold(now, UnixMillis::min))
+    }
+
+    async fn compare_some(&self, progress: &mut Progress) -> Result<(), SiteError> {
+        let stretches = match self.options.deep {
+            true => vec![Stretch::Unknown { end: VersionCursor::end() }],
+            false => self.scan(progress.cursor()).await?,
+        };
+        let clock = &self.replication().context.clock;
+        let time_is_up = clock.now() + COMPARISON_STEP;
+        for stretch in stretches {
+            match stretch {
+                Stretch::Equal { end, versions } => progress.pass(&end, versions),
+                Stretch::Unknown { end } => {
+                    while progress.cursor() < end {
+                        self.examine_page(progress, &end).await?;
+                        if clock.now() >= time_is_up {
+                            return Ok(());
+                        }
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Examines the first versions from the cursor to `end`, and moves the cursor past them.
+    async fn examine_page(&self, progress: &mut Progress, end: &VersionCursor) -> Result<(), SiteError> {
+        let (listed, mut next) = self.list(progress.cursor()..end.clone()).await?;
+        let (mut candidates, mut bytes, mut versions) = (Vec::<Candidate>::new(), 0u64, 0);
+        for entry in listed {
+            if candidates.len() >= COMPARED_VERSIONS_AT_ONCE || bytes >= COMPARED_BYTES_AT_ONCE {
+                next = VersionCursor::before(&entry.name.key, entry.name.order);
+                break;
+            }
+            versions += u64::from(entry.is_at_source);
+            if !entry.is_alike || (self.options.deep && !entry.is_marker) {
+                bytes = bytes.saturating_add(if self.options == Options::default() { 0 } else { entry.size });
+                candidates.push(entry);
+            }
+        }
+        let mut findings = self.look_twice(candidates).await?;
+        if self.options.deep {
+            self.compare_bodies(&mut findings).await?;
+        }
+        if self.options.repair {
+            self.repair(&mut findings).await?;
+        }
+        findings.into_iter().for_each(|finding| progress.tally.count(finding));
+        progress.pass(&next, versions);
+        Ok(())
+    }
+
+    fn replication(&self) -> &Replication {
+        &self.shipper.replication
+    }
+
+    /// Returns the destination, once the region's limits allow another request.
+    async fn other_side(&self) -> &Counterpart {
+        self.shipper.throttle.admit(0).await;
+        &self.counterpart
+    }
+
+    fn filter(&self) -> VersionFilter {
+        VersionFilter::Selected(self.shipper.route.selection.clone())
+    }
+
+    /// Returns the route's reader in each shard of the bucket.
+    async fn readers(&self) -> Result<Vec<(ShardId, ListedReader)>, SiteError> {
+        let Shipper { replication, source, route, .. } = &self.shipper;
+        delivery::readers(replication.metadata(), source.view.id, route.reader, deadline(replication)).await
+    }
+
+    /// Records `note` in each of `readers`, unless the reader has got another gap since it was read.
+    async fn note(&self, readers: &[(ShardId, ListedReader)], note: ComparisonNote) -> Result<(), SiteError> {
+        for (shard, reader) in readers {
+            let (bucket, gap, note) = (reader.bucket, reader.row.gap_id(), note.clone());
+            let command = NoteComparison { bucket, reader: reader.id, gap, note, ..NoteComparison::default() };
+            self.replication().metadata().note_comparison(*shard, command, deadline(self.replication())).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Returns the deadline of a call to the catalog that begins now.
+fn deadline(replication: &Replication) -> Instant {
+    replication.context.clock.now() + SITE_CATALOG_WAIT_MAX
+}
+
+#[cfg(test)]
+mod tests;

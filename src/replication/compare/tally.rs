@@ -1,0 +1,111 @@
+//! The result of a comparison.
+
+use serde::{Deserialize, Serialize};
+
+use super::look::Finding;
+use super::verdict::Verdict;
+use crate::limits::{NOTED_VERSIONS_NAMED_MAX, UNEQUAL_VERSIONS_NAMED_MAX};
+
+/// Counts what a comparison has found so far.
+#[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Default, Debug)]
+#[serde(default)]
+pub struct Tally {
+    /// Number of the source's versions that the rules select.
+    pub versions: u64,
+    /// Number of versions that differ only by a change that is on its way.
+    pub in_flight: u64,
+    /// Number of differences for which [`DifferenceKind::is_unequal`] holds, including the repaired ones.
+    pub unequal: u64,
+    pub repaired: u64,
+    /// Number of the other differences.
+    pub noted: u64,
+    /// The first differences. The counts above include the others.
+    pub differences: Vec<Difference>,
+}
+
+#[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Debug)]
+pub struct Difference {
+    pub key: String,
+    pub version_id: String,
+    pub kind: DifferenceKind,
+    pub repaired: bool,
+    /// Why the difference exists or remains, if that is known.
+    pub reason: Option<String>,
+}
+
+#[derive(Serialize, Deserialize, Clone, Copy, PartialEq, Eq, Debug)]
+#[serde(rename_all = "kebab-case")]
+pub enum DifferenceKind {
+    /// The destination lacks the version.
+    Missing,
+    /// The replica's metadata differs.
+    Different,
+    /// The stored bytes differ, or one side cannot read them.
+    DifferentBody,
+    /// The destination has a replica of which the source knows nothing.
+    Extra,
+    /// The source has removed the version, and the rule replicates removals, but the replica still exists.
+    NotRemoved,
+    /// The replica was removed by its id, and the source still has the version.
+    RemovedAtDestination,
+    /// The replica's tags, ACL or lock were changed later than the source's.
+    ChangedAtDestination,
+    /// The source has removed the version, and the rule keeps that removal local.
+    RemovedAtSource,
+    /// The destination has a replica of a version that no present rule selects.
+    NotSelected,
+}
+
+impl DifferenceKind {
+    /// Returns whether the difference makes the buckets unequal. The other kinds are what the rules ask for.
+    pub fn is_unequal(self) -> bool {
+        !matches!(self, Self::RemovedAtSource | Self::NotSelected)
+    }
+
+    pub fn words(self) -> &'static str {
+        match self {
+            Self::Missing => "missing at the destination",
+            Self::Different => "different metadata",
+            Self::DifferentBody => "different body",
+            Self::Extra => "only at the destination",
+            Self::NotRemoved => "not removed at the destination",
+            Self::RemovedAtDestination => "removed at the destination",
+            Self::ChangedAtDestination => "changed at the destination",
+            Self::RemovedAtSource => "removed only at the source, as the rule says",
+            Self::NotSelected => "replica that no rule covers any more",
+        }
+    }
+}
+
+impl Tally {
+    /// Returns whether no difference remains. Changes may still be in flight.
+    pub fn is_equal(&self) -> bool {
+        self.unequal == self.repaired
+    }
+
+    pub(super) fn count(&mut self, finding: Finding) {
+        let kind = match finding.verdict {
+            Verdict::Same => return,
+            Verdict::InFlight => return increase(&mut self.in_flight),
+            Verdict::Differs(kind, _) => kind,
+        };
+        let (count, named_max) = match kind.is_unequal() {
+            true => (&mut self.unequal, UNEQUAL_VERSIONS_NAMED_MAX),
+            false => (&mut self.noted, NOTED_VERSIONS_NAMED_MAX),
+        };
+        increase(count);
+        if *count <= named_max {
+            let (key, version_id) = (finding.candidate.name.key.as_str().to_owned(), finding.candidate.id.to_string());
+            let (repaired, reason) = (finding.is_repaired, finding.reason);
+            self.differences.push(Difference { key, version_id, kind, repaired, reason });
+        }
+        if finding.is_repaired {
+            increase(&mut self.repaired);
+        }
+    }
+}
+
+/// Adds one without overflow. A count may come from another region.
+fn increase(count: &mut u64) {
+    *count = count.saturating_add(1);
+}

@@ -1,0 +1,426 @@
+//! Comparisons between two simulated clusters. No replicator runs, so the tests decide which changes are delivered.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use cairn_catalog::command::{
+    AddReader, AdvanceReader, ComparisonNote, CursorMove, Mended, OpenGap, Sender, SenderAccess,
+};
+use cairn_catalog::limits::LANES;
+use cairn_catalog::query::{ListedReader, VersionCursor};
+use cairn_catalog::rows::{GapCause, RecoveryMarks, VersionName, VersionState};
+use cairn_objects::{Arrival, ArrivingBytes, ArrivingVersion};
+use cairn_types::planted::Bug;
+use cairn_types::{ConfigVersion, ShardId, UnixMillis};
+use futures::future::join_all;
+
+use super::{Comparison, DifferenceKind as Kind, Options, Progress, Tally, is_due, mend_route, run_janitor};
+use crate::limits::{BATCHED_BODY_BYTES_MAX, COMPARISON_PERIOD};
+use crate::rules::NewRule;
+use crate::ship::Shipper;
+use crate::site::{LocalBucket, SiteError};
+use crate::tests::support::{Bucket, INLINE, World, body, changed, created, in_two_regions, rule_to};
+
+const REPAIR: Options = Options { deep: false, repair: true };
+const DEEP: Options = Options { deep: true, repair: false };
+
+async fn comparison(source: &Bucket, destination: &Bucket, options: Options) -> Comparison {
+    let started = Comparison::start(&source.cluster.replication, &source.address, &destination.address, options).await;
+    let comparison = started.unwrap().expect("the source has a rule");
+    // No replicator has reported, so the roster's epoch is below the one that the tests ship with.
+    Comparison { shipper: source.shipper(destination).await, ..comparison }
+}
+
+async fn compare(source: &Bucket, destination: &Bucket, options: Options) -> Tally {
+    let mut progress = Progress::default();
+    while !progress.is_done {
+        comparison(source, destination, options).await.step(&mut progress).await.unwrap();
+    }
+    progress.tally
+}
+
+async fn verify(source: &Bucket, destination: &Bucket) -> Tally {
+    compare(source, destination, Options::default()).await
+}
+
+async fn mend(source: &Bucket, destination: &Bucket) -> Tally {
+    mend_route(&source.shipper(destination).await).await.unwrap()
+}
+
+fn named(tally: &Tally) -> Vec<(&str, Kind)> {
+    tally.differences.iter().map(|difference| (difference.key.as_str(), difference.kind)).collect()
+}
+
+async fn reader(bucket: &Bucket) -> (ShardId, ListedReader) {
+    let readers = bucket.objects().metadata().readers_of(bucket.local().await.view.id, bucket.cluster.deadline()).await;
+    readers.unwrap().pop().expect("the bucket has a reader")
+}
+
+/// Moves the cursors past all changes, whether or not they were delivered.
+async fn pass_changes(bucket: &Bucket) {
+    let (shard, reader) = reader(bucket).await;
+    let cursors = (0..LANES).map(|lane| CursorMove { lane, to: reader.head }).collect();
+    let advance = AdvanceReader { bucket: reader.bucket, reader: reader.id, cursors, ..AdvanceReader::default() };
+    bucket.objects().metadata().advance_reader(shard, advance, bucket.cluster.deadline()).await.unwrap();
+    // A removal is recognised as passed by its time.
+    bucket.cluster.replication.context.clock.sleep(Duration::from_millis(5)).await;
+}
+
+async fn open_gap(bucket: &Bucket) {
+    let (_, reader) = reader(bucket).await;
+    let gap = OpenGap {
+        bucket: reader.bucket,
+        reader: reader.id,
+        cause: GapCause::Cut,
+        after_config: ConfigVersion::default(),
+    };
+    bucket.objects().metadata().open_gap(gap, bucket.cluster.deadline()).await.unwrap();
+}
+
+/// Writes a version and delivers it.
+async fn replicated(source: &Bucket, destination: &Bucket, key: &str) -> VersionName {
+    let name = source.put(key, key.as_bytes()).await;
+    source.shipper(destination).await.ship(&[created(&name)]).await.unwrap();
+    name
+}
+
+async fn put_many(bucket: &Bucket, count: usize) -> Vec<VersionName> {
+    let mut names = Vec::new();
+    for first in (0..count).step_by(100) {
+        let put = async |number| bucket.put(&format!("{number:05}"), b"body").await;
+        names.extend(join_all((first..count.min(first + 100)).map(put)).await);
+    }
+    names
+}
+
+/// Gives the destination a replica of `source` that `source` does not have, as if `source` had lost the version.
+async fn lost_version(world: &World, source: &Bucket, destination: &Bucket, key: &str) -> VersionName {
+    let double = world.east.bucket(&format!("double-{key}")).await;
+    double.add_rule(destination).await;
+    let name = double.put(key, &body(INLINE * 3, 1)).await;
+    let shipper = double.shipper(destination).await;
+    let source = Arc::new(LocalBucket { address: source.address.clone(), ..LocalBucket::clone(&shipper.source) });
+    Shipper { source, ..shipper }.ship(&[created(&name)]).await.unwrap();
+    assert!(destination.row(&name).await.is_some());
+    name
+}
+
+#[test]
+fn verify_names_each_difference_and_repair_mends_those_it_may() {
+    in_two_regions(async |world| {
+        let (east, west) = world.one_way().await;
+        replicated(&east, &west, "a-same").await;
+        east.put("b-missing", b"body").await;
+        east.tag(&replicated(&east, &west, "c-tagged").await, "red").await;
+        east.remove(&replicated(&east, &west, "d-removed").await).await;
+        let extra = lost_version(&world, &east, &west, "e-extra").await;
+        let gone = replicated(&east, &west, "f-gone").await;
+        west.remove(&gone).await;
+        let retagged = replicated(&east, &west, "g-retagged").await;
+        west.tag(&retagged, "blue").await;
+        west.put("h-own", b"not a replica").await;
+        pass_changes(&east).await;
+
+        let mendable = [("b-missing", Kind::Missing), ("c-tagged", Kind::Different), ("d-removed", Kind::NotRemoved)];
+        let kept = [
+            ("e-extra", Kind::Extra),
+            ("f-gone", Kind::RemovedAtDestination),
+            ("g-retagged", Kind::ChangedAtDestination),
+        ];
+        for _ in 0..2 {
+            let found = verify(&east, &west).await;
+            assert_eq!(named(&found), [mendable, kept].concat());
+            assert_eq!((found.versions, found.unequal, found.repaired, found.in_flight), (5, 6, 0, 0));
+        }
+        let repaired = compare(&east, &west, REPAIR).await;
+        assert_eq!((repaired.unequal, repaired.repaired, repaired.is_equal()), (6, 3, false));
+        assert_eq!(named(&verify(&east, &west).await), kept);
+        assert!(west.row(&extra).await.is_some() && east.row(&extra).await.is_none());
+        assert!(west.row(&gone).await.is_none());
+        assert_eq!(west.row(&retagged).await.unwrap().meta.tags[0].1, "blue");
+        assert_eq!(reader(&east).await.1.row.proven_equal_at, UnixMillis(0));
+    });
+}
+
+#[test]
+fn undelivered_changes_of_both_sides_are_in_flight_until_the_cursors_pass_them() {
+    in_two_regions(async |world| {
+        let (east, west) = world.two_way().await;
+        let mut names = Vec::new();
+        for key in ["a", "b", "c", "d"] {
+            names.push(replicated(&east, &west, key).await);
+        }
+        pass_changes(&east).await;
+        let before = world.context.clock.wall();
+        east.tag(&names[0], "red").await;
+        let oldest = world.context.clock.wall();
+        east.remove(&names[1]).await;
+        west.tag(&names[2], "blue").await;
+        west.remove(&names[3]).await;
+        east.put("e", b"new").await;
+        world.context.clock.sleep(Duration::from_secs(5)).await;
+
+        let found = verify(&east, &west).await;
+        assert_eq!((found.in_flight, found.unequal, found.noted), (5, 0, 0));
+        let proven = reader(&east).await.1.row.proven_equal_at;
+        assert!(before.0 - 1_000 < proven.0 && proven <= oldest, "the proof ends at the oldest change in flight");
+
+        pass_changes(&east).await;
+        pass_changes(&west).await;
+        let found = verify(&east, &west).await;
+        assert_eq!((found.in_flight, found.unequal), (0, 5));
+    });
+}
+
+#[test]
+fn a_delete_that_stays_local_is_named_and_leaves_the_buckets_equal() {
+    in_two_regions(async |world| {
+        let (east, west) = world.one_way().await;
+        east.add(NewRule { removals: false, ..rule_to(&west) }).await;
+        let name = replicated(&east, &west, "a").await;
+        east.remove(&name).await;
+        pass_changes(&east).await;
+        let found = compare(&east, &west, REPAIR).await;
+        assert_eq!((named(&found), found.is_equal()), (vec![("a", Kind::RemovedAtSource)], true));
+        assert!(west.row(&name).await.is_some());
+    });
+}
+
+#[test]
+fn only_the_ranges_that_differ_are_listed() {
+    in_two_regions(async |world| {
+        let (east, west) = world.one_way().await;
+        let names = put_many(&east, 2_100).await;
+        let delivered: Vec<_> = names.iter().filter(|name| **name != names[1_300]).map(created).collect();
+        east.shipper(&west).await.ship(&delivered).await.unwrap();
+        pass_changes(&east).await;
+
+        let stretches = comparison(&east, &west, Options::default()).await.scan(VersionCursor::start()).await.unwrap();
+        let skipped = stretches.iter().map(|stretch| match stretch {
+            super::Stretch::Equal { versions, .. } => *versions,
+            super::Stretch::Unknown { .. } => 0,
+        });
+        assert_eq!(skipped.sum::<u64>(), 2_100 - 512);
+        let found = verify(&east, &west).await;
+        assert_eq!((found.versions, named(&found)), (2_100, vec![("01300", Kind::Missing)]));
+    });
+}
+
+#[test]
+fn a_backfill_resumes_where_it_was_dropped_and_closes_the_gap() {
+    in_two_regions(async |world| {
+        let (east, west) = (world.east.bucket("photos").await, world.west.bucket("photos").await);
+        west.accept(&east).await;
+        put_many(&east, 2_100).await;
+        let large = east.put("large", &body(BATCHED_BODY_BYTES_MAX as usize + 1, 3)).await;
+        east.add(NewRule { existing: true, ..rule_to(&west) }).await;
+        world.network.set_delay(Duration::from_secs(1));
+
+        let shipper = east.shipper(&west).await;
+        let first_step = async {
+            let mut notes = std::collections::BTreeSet::new();
+            while notes.len() < 2 {
+                notes.extend(reader(&east).await.1.row.resume);
+                world.context.clock.sleep(Duration::from_millis(100)).await;
+            }
+        };
+        cairn_runtime::select::select(first_step, mend_route(&shipper)).await;
+        assert!(reader(&east).await.1.row.gap.is_some());
+
+        let rest = mend(&east, &west).await;
+        assert!(0 < rest.versions && rest.versions < 2_101, "{rest:?}");
+        let row = reader(&east).await.1.row;
+        assert_eq!((row.gap, row.resume.clone(), row.proven_equal_at), (None, None, UnixMillis(0)));
+        assert!(!is_due(&row, RecoveryMarks::default(), world.context.clock.wall()));
+        assert_eq!(west.get(&large).await, east.get(&large).await);
+        let found = verify(&east, &west).await;
+        assert_eq!((found.versions, found.unequal), (2_101, 0));
+    });
+}
+
+#[test]
+fn a_gap_that_opens_during_a_comparison_stays_open() {
+    in_two_regions(async |world| {
+        let (east, west) = world.one_way().await;
+        open_gap(&east).await;
+        world.network.set_delay(Duration::from_secs(1));
+        let widen = async {
+            while reader(&east).await.1.row.resume.is_none() {
+                world.context.clock.sleep(Duration::from_millis(10)).await;
+            }
+            open_gap(&east).await;
+        };
+        let (mended, ()) = futures::join!(async { mend_route(&east.shipper(&west).await).await }, widen);
+        assert!(mended.is_err() && reader(&east).await.1.row.gap.is_some());
+        mend(&east, &west).await;
+        assert!(reader(&east).await.1.row.gap.is_none());
+    });
+}
+
+#[test]
+fn the_gap_of_a_rule_that_was_never_stored_is_closed_in_the_end() {
+    in_two_regions(async |world| {
+        let (east, west) = world.one_way().await;
+        let view = east.local().await.view.clone();
+        let (destination, gap) = (west.address.clone(), Some(GapCause::Backfill));
+        let add =
+            AddReader { bucket: view.id, destination, added_under: view.config_version, gap, ..Default::default() };
+        east.objects().metadata().add_reader(add, east.cluster.deadline()).await.unwrap();
+        assert!(matches!(mend_route(&east.shipper(&west).await).await, Err(SiteError::SourceChanged)));
+        mend(&east, &west).await;
+        assert!(reader(&east).await.1.row.gap.is_none());
+    });
+}
+
+#[test]
+fn refused_versions_are_set_aside_and_a_later_repair_clears_them() {
+    in_two_regions(async |world| {
+        let (east, west) = (world.east.bucket("photos").await, world.west.bucket("photos").await);
+        east.put("a", b"old").await;
+        east.put("b", b"old").await;
+        east.add(NewRule { existing: true, ..rule_to(&west) }).await;
+        assert_eq!(mend(&east, &west).await.repaired, 0);
+        let row = reader(&east).await.1.row;
+        assert_eq!((row.gap, row.failed), (None, 2));
+        let reasons: Vec<_> = verify(&east, &west).await.differences.into_iter().map(|one| one.reason).collect();
+        assert_eq!(reasons, vec![Some("DstPutObjectNotPermitted".to_owned()); 2]);
+
+        west.accept(&east).await;
+        assert!(compare(&east, &west, REPAIR).await.is_equal());
+        assert_eq!(reader(&east).await.1.row.set_aside, 0);
+    });
+}
+
+#[test]
+fn changes_of_replicas_that_were_lost_in_a_gap_go_back_to_their_source() {
+    in_two_regions(async |world| {
+        let (east, west) = world.two_way().await;
+        let (tagged, removed) = (replicated(&east, &west, "a").await, replicated(&east, &west, "b").await);
+        west.tag(&tagged, "blue").await;
+        west.remove(&removed).await;
+        pass_changes(&west).await;
+        open_gap(&west).await;
+        mend(&west, &east).await;
+        assert_eq!(east.row(&tagged).await.unwrap().meta.tags[0].1, "blue");
+        assert!(east.row(&removed).await.is_none());
+    });
+}
+
+#[test]
+fn after_a_recovery_lost_versions_come_back_and_removed_ones_do_not() {
+    in_two_regions(async |world| {
+        let (east, west) = world.one_way().await;
+        east.add(NewRule { removals: false, ..rule_to(&west) }).await;
+        let lost = lost_version(&world, &east, &west, "lost").await;
+        let removed = replicated(&east, &west, "removed").await;
+        east.remove(&removed).await;
+        pass_changes(&east).await;
+        mend(&east, &west).await;
+        assert!(east.row(&lost).await.is_none());
+
+        // A reader that remembers another mark than the cluster's has lived through a recovery.
+        let marks = RecoveryMarks { source: 5, destination: 0 };
+        let note = ComparisonNote::Mended(Mended { config_version: ConfigVersion(1), marks, equal: false });
+        comparison(&east, &west, REPAIR).await.note(&[reader(&east).await], note).await.unwrap();
+        assert!(is_due(&reader(&east).await.1.row, RecoveryMarks::default(), world.context.clock.wall()));
+        mend(&east, &west).await;
+        assert_eq!(east.get(&lost).await, body(INLINE * 3, 1));
+        assert!(east.row(&removed).await.is_none());
+        assert_eq!(named(&verify(&east, &west).await), [("removed", Kind::RemovedAtSource)]);
+    });
+}
+
+#[test]
+fn a_resync_keeps_a_version_that_the_source_has_not_seen() {
+    let test = || {
+        in_two_regions(async |world| {
+            let (east, west) = world.one_way().await;
+            let name = lost_version(&world, &east, &west, "unseen").await;
+            mend(&east, &west).await;
+            assert!(west.row(&name).await.is_some(), "the version was removed");
+        });
+    };
+    test();
+    assert!(Bug::ResyncRemovesUnsent.failure_of(test).is_some_and(|message| message.contains("was removed")));
+}
+
+fn arrival(source: &Bucket, name: &VersionName) -> Arrival {
+    let sent = source.cluster.replication.context.clock.wall();
+    let sender = Sender { source: source.address.clone(), epoch: 1, sent, ..Sender::default() };
+    Arrival { key: name.key.clone(), sender, access: SenderAccess::Replicas }
+}
+
+#[test]
+fn only_a_deep_comparison_sees_another_body() {
+    in_two_regions(async |world| {
+        let (east, west) = world.one_way().await;
+        replicated(&east, &west, "good").await;
+        let marker = east.hide("good").await;
+        east.shipper(&west).await.ship(&[changed(&marker)]).await.unwrap();
+        // The destination checks the CRC-64 of the bytes that it was given, so give it bytes with the same CRC.
+        let (polynomial, mut other) = (0x1_92d8_af2b_af0e_1e85_u128.to_le_bytes(), *b"nine byte");
+        other.iter_mut().zip(polynomial).for_each(|(byte, term)| *byte ^= term);
+        let name = east.put("swapped", b"nine byte").await;
+        let (view, bytes) = (&west.local().await.view, Ok::<_, std::convert::Infallible>(other.to_vec().into()));
+        let staged = west.objects().stage_stored(view, &name.key, 9, futures::stream::iter([bytes])).await.unwrap();
+        let state = VersionState::of(east.row(&name).await.unwrap());
+        let version = ArrivingVersion { state, replacements: Default::default() };
+        west.objects().arrive(view, &arrival(&east, &name), version, ArrivingBytes::Staged(&staged)).await.unwrap();
+        pass_changes(&east).await;
+
+        assert!(verify(&east, &west).await.is_equal());
+        let found = compare(&east, &west, DEEP).await;
+        assert_eq!((found.versions, named(&found)), (3, vec![("swapped", Kind::DifferentBody)]));
+    });
+}
+
+#[test]
+fn a_comparison_is_due_every_day() {
+    let reader = cairn_catalog::rows::ReaderRow { added: UnixMillis(1_000), ..Default::default() };
+    let after = |time: Duration| is_due(&reader, RecoveryMarks::default(), UnixMillis(1_000 + time.as_millis() as u64));
+    assert!(!after(COMPARISON_PERIOD / 2) && after(Duration::from_secs(24 * 3_600)));
+}
+
+/// Returns the keys of a bucket's removal rows, each with whether the janitor has marked the row as unneeded.
+async fn removals(bucket: &Bucket) -> Vec<(String, bool)> {
+    let page = bucket.objects().list_removals(&bucket.local().await.view, &VersionCursor::start()).await.unwrap();
+    page.entries.iter().map(|entry| (entry.name.key.as_str().to_owned(), entry.row.unneeded_since.is_some())).collect()
+}
+
+#[test]
+fn the_janitor_keeps_a_removal_row_while_the_other_bucket_may_hold_the_version() {
+    in_two_regions(async |world| {
+        let (east, west) = world.two_way().await;
+        let names = [replicated(&east, &west, "held").await, replicated(&east, &west, "unheld").await];
+        let replica = replicated(&west, &east, "replica").await;
+        for name in names.iter().chain([&replica]) {
+            east.remove(name).await;
+        }
+        east.shipper(&west).await.ship(&[changed(&names[1])]).await.unwrap();
+
+        world.network.cut(true);
+        assert!(run_janitor(&east.cluster.replication).await.is_err());
+        assert!(removals(&east).await.iter().all(|(_, is_marked)| !is_marked));
+        world.network.cut(false);
+        run_janitor(&east.cluster.replication).await.unwrap();
+        let marked = [("held", false), ("replica", false), ("unheld", true)];
+        assert_eq!(removals(&east).await, marked.map(|(key, is_marked)| (key.to_owned(), is_marked)));
+    });
+}
+
+#[test]
+fn the_janitor_aborts_only_old_arriving_uploads() {
+    in_two_regions(async |world| {
+        let (east, west) = world.one_way().await;
+        let (name, bucket) = (east.put("large", b"body").await, west.local().await);
+        west.objects().begin_arriving_upload(&bucket.view, &arrival(&east, &name), name.order).await.unwrap();
+        let uploads = async || {
+            west.objects().list_arriving_uploads(&bucket.view, &VersionCursor::start()).await.unwrap().entries.len()
+        };
+        run_janitor(&west.cluster.replication).await.unwrap();
+        assert_eq!(uploads().await, 1);
+        let next_week = UnixMillis(world.context.clock.wall().0 + 7 * 24 * 3_600_000);
+        super::janitor::abort_old_uploads(&west.cluster.replication, &bucket, next_week).await.unwrap();
+        assert_eq!(uploads().await, 0);
+    });
+}

@@ -1,0 +1,229 @@
+//! Judges one version from its states in the two buckets. This file has no I/O.
+
+use cairn_catalog::query::Exported;
+use cairn_catalog::rows::{RemovalRow, Selection, VersionName, VersionRow, VersionState};
+use cairn_types::UnixMillis;
+use cairn_types::planted::Bug;
+
+use super::DifferenceKind;
+
+/// Everything that is known about one version.
+pub(super) struct Evidence<'a> {
+    pub(super) name: &'a VersionName,
+    pub(super) selection: &'a Selection,
+    pub(super) source: &'a Exported,
+    pub(super) destination: &'a Exported,
+    /// Whether the source's last change is on its way to the destination.
+    pub(super) is_leaving: bool,
+    /// Whether the destination's last change of the replica is on its way to the source.
+    pub(super) is_returning: bool,
+    /// If the source's metadata was recovered: the time since which every removal has left a removal row.
+    pub(super) recovered_with_removals_since: Option<UnixMillis>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Verdict {
+    /// Both sides have the version in the same state, or neither has it.
+    Same,
+    InFlight,
+    Differs(DifferenceKind, Remedy),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Remedy {
+    /// Both sides stay as they are, and the version is named.
+    Keep,
+    /// The source sends its state: the version, or its removal.
+    Ship,
+    /// The source takes the destination's state.
+    FetchBack,
+    /// Only for [`Bug::ResyncRemovesUnsent`].
+    RemoveReplica,
+}
+
+impl Evidence<'_> {
+    pub(super) fn verdict(&self) -> Verdict {
+        let replica = match self.destination {
+            Exported::Version(replica) => Some(&replica.row),
+            Exported::Absent(_) | Exported::Removed(_) => None,
+        };
+        match (self.source, replica) {
+            (Exported::Version(own), _) if self.selection.selects(&self.name.key, &own.row) => match replica {
+                Some(replica) => self.on_both_sides(&own.row, replica),
+                None => self.only_at_source(),
+            },
+            (_, None) => Verdict::Same,
+            (Exported::Version(_), Some(_)) => Verdict::Differs(DifferenceKind::NotSelected, Remedy::Keep),
+            (Exported::Removed(removal), Some(_)) => self.removed_at_source(removal),
+            (Exported::Absent(_), Some(_)) => self.only_at_destination(),
+        }
+    }
+
+    fn on_both_sides(&self, own: &VersionRow, replica: &VersionRow) -> Verdict {
+        let (own, replica) = (VersionState::of(own.clone()), VersionState::of(replica.clone()));
+        if own.fingerprint() == replica.fingerprint() {
+            return Verdict::Same;
+        }
+        let is_only_replica_newer = own.is_same_version(&replica)
+            && replica.has_newer_change_than(&own)
+            && !own.has_newer_change_than(&replica);
+        // A stamp names the region that made the change. So the source has made this change, and then lost it.
+        let is_lost_change = replica.stamps.newest().region == own.order.region;
+        match is_only_replica_newer {
+            _ if self.is_leaving => Verdict::InFlight,
+            false => Verdict::Differs(DifferenceKind::Different, Remedy::Ship),
+            true if self.is_returning => Verdict::InFlight,
+            true if is_lost_change && self.recovered_with_removals_since.is_some() => {
+                Verdict::Differs(DifferenceKind::Different, Remedy::FetchBack)
+            }
+            true => Verdict::Differs(DifferenceKind::ChangedAtDestination, Remedy::Keep),
+        }
+    }
+
+    fn only_at_source(&self) -> Verdict {
+        match self.destination {
+            Exported::Removed(_) if self.is_returning => Verdict::InFlight,
+            Exported::Removed(_) => Verdict::Differs(DifferenceKind::RemovedAtDestination, Remedy::Keep),
+            _ if self.is_leaving => Verdict::InFlight,
+            _ => Verdict::Differs(DifferenceKind::Missing, Remedy::Ship),
+        }
+    }
+
+    fn removed_at_source(&self, removal: &RemovalRow) -> Verdict {
+        let is_own_removal = removal.source.is_none() && removal.sent_by.is_none();
+        match is_own_removal && self.selection.selects_removal(&self.name.key, removal) {
+            false => Verdict::Differs(DifferenceKind::RemovedAtSource, Remedy::Keep),
+            true if self.is_leaving => Verdict::InFlight,
+            true => Verdict::Differs(DifferenceKind::NotRemoved, Remedy::Ship),
+        }
+    }
+
+    /// Judges a replica of which the source knows nothing. An older version may have been removed while the bucket had
+    /// no rule, and so without a removal row. A newer one can only have been lost.
+    fn only_at_destination(&self) -> Verdict {
+        let remedy = match self.recovered_with_removals_since {
+            _ if Bug::ResyncRemovesUnsent.is_planted() => Remedy::RemoveReplica,
+            Some(since) if self.name.order.time >= since.0 => Remedy::FetchBack,
+            Some(_) | None => Remedy::Keep,
+        };
+        Verdict::Differs(DifferenceKind::Extra, remedy)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_catalog::query::ExportedVersion;
+    use cairn_catalog::rows::{RuleFilter, Stamps};
+    use cairn_types::{RegionNumber, VersionOrder};
+
+    use super::{
+        DifferenceKind as Kind, Evidence, Exported, Remedy, Selection, UnixMillis, Verdict, VersionName, VersionRow,
+    };
+
+    const SOURCE: RegionNumber = RegionNumber(1);
+    const DESTINATION: RegionNumber = RegionNumber(2);
+    const ORDER: VersionOrder = VersionOrder { time: 100, region: SOURCE, index: 1 };
+
+    fn version(edit: impl FnOnce(&mut VersionRow)) -> Exported {
+        let mut row = VersionRow { order: ORDER, ..VersionRow::default() };
+        edit(&mut row);
+        Exported::Version(Box::new(ExportedVersion { row, ..ExportedVersion::default() }))
+    }
+
+    fn plain() -> Exported {
+        version(|_| {})
+    }
+
+    fn tagged_in(region: RegionNumber) -> Exported {
+        version(|row| {
+            row.meta.tags = vec![("colour".to_owned(), "red".to_owned())];
+            row.stamps =
+                Some(Box::new(Stamps { tags: VersionOrder { time: 200, region, index: 2 }, ..Stamps::default() }));
+        })
+    }
+
+    fn removed() -> Exported {
+        Exported::Removed(Box::default())
+    }
+
+    #[derive(Default)]
+    struct Case {
+        deletes: bool,
+        is_leaving: bool,
+        is_returning: bool,
+        recovered: Option<UnixMillis>,
+    }
+
+    impl Case {
+        fn verdict(&self, source: &Exported, destination: &Exported) -> Verdict {
+            let filter = RuleFilter { existing: true, removals: self.deletes, ..RuleFilter::default() };
+            let evidence = Evidence {
+                name: &VersionName { order: ORDER, ..VersionName::default() },
+                selection: &Selection { filters: vec![filter], ..Selection::default() },
+                source,
+                destination,
+                is_leaving: self.is_leaving,
+                is_returning: self.is_returning,
+                recovered_with_removals_since: self.recovered,
+            };
+            evidence.verdict()
+        }
+    }
+
+    #[test]
+    fn a_missing_or_outdated_replica_is_shipped_unless_the_change_is_in_flight() {
+        let (quiet, busy) = (Case::default(), Case { is_leaving: true, ..Case::default() });
+        assert_eq!(quiet.verdict(&plain(), &Exported::default()), Verdict::Differs(Kind::Missing, Remedy::Ship));
+        assert_eq!(quiet.verdict(&tagged_in(SOURCE), &plain()), Verdict::Differs(Kind::Different, Remedy::Ship));
+        assert_eq!(busy.verdict(&plain(), &Exported::default()), Verdict::InFlight);
+        assert_eq!(busy.verdict(&tagged_in(SOURCE), &plain()), Verdict::InFlight);
+        assert_eq!(busy.verdict(&plain(), &plain()), Verdict::Same);
+    }
+
+    #[test]
+    fn what_a_client_of_the_destination_did_is_kept_and_named() {
+        let recovered = Case { recovered: Some(UnixMillis(0)), ..Case::default() };
+        for case in [Case::default(), recovered] {
+            assert_eq!(case.verdict(&plain(), &removed()), Verdict::Differs(Kind::RemovedAtDestination, Remedy::Keep));
+            let verdict = case.verdict(&plain(), &tagged_in(DESTINATION));
+            assert_eq!(verdict, Verdict::Differs(Kind::ChangedAtDestination, Remedy::Keep));
+        }
+        let returning = Case { is_returning: true, ..Case::default() };
+        assert_eq!(returning.verdict(&plain(), &removed()), Verdict::InFlight);
+        assert_eq!(returning.verdict(&plain(), &tagged_in(DESTINATION)), Verdict::InFlight);
+    }
+
+    #[test]
+    fn a_replica_is_removed_only_with_a_removal_row_and_a_rule_for_deletes() {
+        let deletes = Case { deletes: true, ..Case::default() };
+        assert_eq!(deletes.verdict(&removed(), &plain()), Verdict::Differs(Kind::NotRemoved, Remedy::Ship));
+        assert_eq!(deletes.verdict(&Exported::default(), &plain()), Verdict::Differs(Kind::Extra, Remedy::Keep));
+        assert_eq!(
+            Case::default().verdict(&removed(), &plain()),
+            Verdict::Differs(Kind::RemovedAtSource, Remedy::Keep)
+        );
+        assert_eq!(deletes.verdict(&removed(), &removed()), Verdict::Same);
+    }
+
+    #[test]
+    fn after_a_recovery_only_what_cannot_have_been_removed_is_fetched_back() {
+        let since = |time| Case { recovered: Some(UnixMillis(time)), ..Case::default() };
+        assert_eq!(
+            since(100).verdict(&Exported::default(), &plain()),
+            Verdict::Differs(Kind::Extra, Remedy::FetchBack)
+        );
+        assert_eq!(since(101).verdict(&Exported::default(), &plain()), Verdict::Differs(Kind::Extra, Remedy::Keep));
+        assert_eq!(since(0).verdict(&removed(), &plain()), Verdict::Differs(Kind::RemovedAtSource, Remedy::Keep));
+        assert_eq!(
+            since(0).verdict(&plain(), &tagged_in(SOURCE)),
+            Verdict::Differs(Kind::Different, Remedy::FetchBack)
+        );
+    }
+
+    #[test]
+    fn a_version_that_no_rule_selects_is_never_shipped() {
+        let unselected = version(|row| row.unversioned = true);
+        assert_eq!(Case::default().verdict(&unselected, &Exported::default()), Verdict::Same);
+        assert_eq!(Case::default().verdict(&unselected, &plain()), Verdict::Differs(Kind::NotSelected, Remedy::Keep));
+    }
+}
