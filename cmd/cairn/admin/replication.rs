@@ -1,0 +1,276 @@
+//! The commands of `cairn admin replication`.
+
+use std::mem;
+
+use anyhow::{Result, bail};
+use cairn_gateway::admin::{
+    AcceptReplication, ChangeReplication, Direction, EnableReplication, ListDirections, ListReplicationFailures,
+    ReplicationEnabled, ReplicationFailure, ReplicationFailureList, ReplicationMode, RouteAction, RouteChoice,
+    RouteInfo, RouteList, RuleOptions, ShowReplication, VerifyIdentities, VerifyReplication,
+};
+use cairn_replication::compare::{Difference, Options, Progress, Tally};
+use cairn_types::{MIB, UnixMillis};
+use clap::{Arg, ArgAction, ArgMatches, Command};
+use serde::Serialize;
+
+use super::arguments::{api_command, required};
+use super::show::{OutputFormat, fields, table};
+use super::signed_client::SignedClient;
+
+pub(super) fn command() -> Command {
+    let to = || Arg::new("region").long("to").value_name("REGION");
+    let other = || Arg::new("other").long("bucket").value_name("BUCKET");
+    let of_routes = |name, about| {
+        api_command(name, about).args([
+            bucket_argument().required(true),
+            to().help("only the replication with this region"),
+            other().help("only the replication with this other bucket"),
+        ])
+    };
+    let enable =
+        api_command("enable", "Replicates a bucket. Turns versioning on, and creates the other bucket").args([
+            bucket_argument().required(true),
+            to().required_unless_present("other").help("the linked region of the other bucket [default: this cluster]"),
+            other().help("name of the other bucket [default: the same name]"),
+            flag("existing", "also replicate the versions that exist already"),
+            flag("two-way", "let both buckets take writes, and replicate them to each other"),
+            flag("one-writer", "replicate both ways, but let the other region refuse writes until a failover")
+                .conflicts_with("two-way"),
+            flag("deletes", "also replicate deletes by version id. Delete markers are always replicated"),
+            Arg::new("prefix")
+                .long("prefix")
+                .value_name("PREFIX")
+                .action(ArgAction::Append)
+                .help("replicate only keys with this prefix; may be given up to ten times"),
+        ]);
+    let accept =
+        api_command("accept", "Lets another region pair its bucket with an existing bucket, in both directions").args(
+            [
+                bucket_argument().required(true),
+                Arg::new("region").long("from").value_name("REGION").required(true).help("the linked region"),
+                other().help("name of the bucket in that region [default: the same name]"),
+                flag("revoke", "take the consent back. Rules of this bucket stay: remove them with `disable`"),
+            ],
+        );
+    let verify = of_routes("verify", "Compares a bucket with its replicas, and exits with status 1 if they differ")
+        .args([
+            flag("deep", "also read and compare all bodies"),
+            flag("repair", "send the versions that are missing or outdated"),
+        ]);
+    Command::new("replication")
+        .about("Manages the replication of buckets")
+        .subcommand_required(true)
+        .subcommand(enable)
+        .subcommand(accept)
+        .subcommand(api_command("status", "Shows how far behind the destinations are").arg(bucket_argument()))
+        .subcommand(verify)
+        .subcommand(of_routes("failures", "Lists the versions that were set aside, with the reason"))
+        .subcommand(of_routes("pause", "Stops sending. Changes are still recorded, and are sent after `resume`"))
+        .subcommand(of_routes("resume", "Sends again after `pause`"))
+        .subcommand(of_routes("resync", "Compares and mends the destination in the background"))
+        .subcommand(of_routes("disable", "Removes the rules of this bucket. The destination keeps its replicas"))
+}
+
+fn bucket_argument() -> Arg {
+    Arg::new("bucket").value_name("BUCKET").help("a bucket of this cluster; NAMESPACE:BUCKET if it has a namespace")
+}
+
+fn flag(name: &'static str, help: &'static str) -> Arg {
+    Arg::new(name).long(name).action(ArgAction::SetTrue).help(help)
+}
+
+pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, matches: &ArgMatches) -> Result<()> {
+    let optional = |name| matches.get_one::<String>(name).cloned();
+    if verb == "status" {
+        return output.print(&all_routes(client, optional("bucket"))?, routes_text);
+    }
+    let bucket = required(matches, "bucket").to_owned();
+    let routes = RouteChoice { bucket, region: optional("region"), other_bucket: optional("other") };
+    let action = match verb {
+        "enable" => return output.print(&client.call(&enabling(routes, matches))?, enabled_text),
+        "accept" => {
+            let allow = !matches.get_flag("revoke");
+            let text = format!("The replication of {routes} is {}.\n", if allow { "accepted" } else { "refused" });
+            return output.print(&client.call(&AcceptReplication { route: routes, allow })?, |_| text);
+        }
+        "verify" => {
+            let options = Options { deep: matches.get_flag("deep"), repair: matches.get_flag("repair") };
+            let verified = verify(client, routes, options)?;
+            output.print(&verified, verified_text)?;
+            return if verified.equal { Ok(()) } else { bail!("the two sides are not equal") };
+        }
+        "failures" => return output.print(&all_failures(client, &routes)?, failures_text),
+        "pause" => RouteAction::Pause,
+        "resume" => RouteAction::Resume,
+        "resync" => RouteAction::Resync,
+        "disable" => RouteAction::Disable,
+        other => unreachable!("clap knows no admin replication {other}"),
+    };
+    output.print(&client.call(&ChangeReplication { routes, action })?, routes_text)
+}
+
+fn enabling(route: RouteChoice, matches: &ArgMatches) -> EnableReplication {
+    let mode = match () {
+        () if matches.get_flag("one-writer") => ReplicationMode::OneWriter,
+        () if matches.get_flag("two-way") => ReplicationMode::TwoWay,
+        () => ReplicationMode::OneWay,
+    };
+    let options = RuleOptions {
+        existing: matches.get_flag("existing"),
+        prefixes: matches.get_many("prefix").into_iter().flatten().cloned().collect(),
+        deletes: matches.get_flag("deletes"),
+    };
+    EnableReplication { route, mode, options }
+}
+
+fn enabled_text(enabled: &ReplicationEnabled) -> String {
+    let ReplicationEnabled { source, destination, .. } = enabled;
+    let lines = [
+        enabled.created.then(|| format!("Created the bucket {destination}.")),
+        Some(format!("Replicating {source} to {destination}{}.", if enabled.two_way { ", and back" } else { "" })),
+        enabled.one_writer.then(|| "Only this region takes writes until a failover.".to_owned()),
+        (!enabled.existing)
+            .then(|| "Versions that exist already are left out. To send them, add --existing.".to_owned()),
+        Some(format!("To watch it, run: cairn admin replication status {}", source.bucket)),
+    ];
+    lines.into_iter().flatten().map(|line| line + "\n").collect()
+}
+
+fn all_routes(client: &SignedClient, bucket: Option<String>) -> Result<RouteList> {
+    let mut list = client.call(&ShowReplication { bucket: bucket.clone(), after: None })?;
+    while let after @ Some(_) = list.next {
+        let page = client.call(&ShowReplication { bucket: bucket.clone(), after })?;
+        list.routes.extend(page.routes);
+        list.next = page.next;
+    }
+    list.routes.sort_by(|one, other| one.source.bucket.cmp(&other.source.bucket));
+    Ok(list)
+}
+
+fn routes_text(list: &RouteList) -> String {
+    if list.routes.is_empty() {
+        return "No rule replicates from here.\n".to_owned();
+    }
+    list.routes.iter().map(route_text).collect::<Vec<_>>().join("\n")
+}
+
+fn route_text(RouteInfo { source, destination, status }: &RouteInfo) -> String {
+    let mib = |bytes: u64| format!("{:.1} MiB", bytes as f64 / MIB as f64);
+    let time = |millis: Option<u64>| millis.map_or("never".to_owned(), |millis| UnixMillis(millis).to_string());
+    let reason = status.reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
+    let hint = format!(" (see `cairn admin replication failures {}`)", source.bucket);
+    fields(&[
+        ("replication", &format!("{source} to {destination}")),
+        ("state", &format!("{}{reason}", status.state)),
+        ("lag", &format!("{:.1} s, {} versions, {}", status.lag_seconds, status.lag_versions, mib(status.lag_bytes))),
+        ("rate", &format!("{:.1} versions/s, {}/s", status.versions_per_second, mib(status.bytes_per_second as u64))),
+        ("caught up in", &status.catch_up_seconds.map_or("-".to_owned(), |seconds| format!("{seconds:.0} s"))),
+        ("set aside", &format!("{}{}", status.set_aside, if status.set_aside > 0 { &hint } else { "" })),
+        ("last compared", &time(status.compared_at_ms)),
+        ("proven equal", &time(status.proven_equal_at_ms)),
+    ])
+}
+
+fn all_failures(client: &SignedClient, routes: &RouteChoice) -> Result<ReplicationFailureList> {
+    let mut list = client.call(&ListReplicationFailures { routes: routes.clone(), after: None })?;
+    while let after @ Some(_) = list.next.take() {
+        let page = client.call(&ListReplicationFailures { routes: routes.clone(), after })?;
+        list.failures.extend(page.failures);
+        list.next = page.next;
+    }
+    Ok(list)
+}
+
+fn failures_text(list: &ReplicationFailureList) -> String {
+    if list.failures.is_empty() {
+        return "Nothing is set aside.\n".to_owned();
+    }
+    let row = |failure: &ReplicationFailure| {
+        let ReplicationFailure { destination, key, version_id, reason, attempts, next_try, .. } = failure.clone();
+        [destination.to_string(), printable(&key), version_id, printable(&reason), attempts.to_string(), next_try]
+    };
+    let rows: Vec<_> = list.failures.iter().map(row).collect();
+    table(["DESTINATION", "KEY", "VERSION", "REASON", "ATTEMPTS", "NEXT TRY"], &rows)
+}
+
+/// Escapes the control characters of a text that a client or another region has chosen.
+fn printable(text: &str) -> String {
+    let escape = |letter: char| if letter.is_control() { letter.escape_default().to_string() } else { letter.into() };
+    text.chars().map(escape).collect()
+}
+
+/// The result of `verify`.
+#[derive(Serialize)]
+struct Verified {
+    equal: bool,
+    directions: Vec<VerifiedDirection>,
+    /// The differences of carried identities.
+    identities: Vec<String>,
+}
+
+#[derive(Serialize)]
+struct VerifiedDirection {
+    #[serde(flatten)]
+    direction: Direction,
+    #[serde(flatten)]
+    tally: Tally,
+}
+
+fn verify(client: &SignedClient, routes: RouteChoice, options: Options) -> Result<Verified> {
+    let mut directions = Vec::new();
+    for direction in client.call(&ListDirections { routes: routes.clone() })? {
+        if let Some(tally) = compare(client, &direction, options)? {
+            directions.push(VerifiedDirection { direction, tally });
+        }
+    }
+    if directions.is_empty() {
+        bail!("there is no replication of {routes}: see `cairn admin replication status`");
+    }
+    let identities = client.call(&VerifyIdentities { routes, repair: options.repair })?;
+    let equal = identities.is_empty() && directions.iter().all(|verified| verified.tally.is_equal());
+    Ok(Verified { equal, directions, identities })
+}
+
+/// Compares one direction, step by step. Returns `None` if no rule replicates in this direction.
+fn compare(client: &SignedClient, direction: &Direction, options: Options) -> Result<Option<Tally>> {
+    let (mut progress, mut differences) = (Progress::default(), Vec::new());
+    while !progress.is_done {
+        let Some(next) = client.call(&VerifyReplication { direction: direction.clone(), options, progress })? else {
+            return Ok(None);
+        };
+        progress = next;
+        differences.extend(mem::take(&mut progress.tally.differences));
+    }
+    Ok(Some(Tally { differences, ..progress.tally }))
+}
+
+fn verified_text(verified: &Verified) -> String {
+    let directions = verified.directions.iter().map(direction_text);
+    let identities = verified.identities.iter().map(|difference| format!("identity: {}\n", printable(difference)));
+    let in_flight: u64 = verified.directions.iter().map(|verified| verified.tally.in_flight).sum();
+    let verdict = match (verified.equal, in_flight) {
+        (true, 0) => "equal\n".to_owned(),
+        (true, _) => format!("equal, apart from {in_flight} changes in flight\n"),
+        (false, _) => "not equal\n".to_owned(),
+    };
+    directions.chain(identities).chain([verdict]).collect()
+}
+
+fn direction_text(VerifiedDirection { direction, tally }: &VerifiedDirection) -> String {
+    let (Direction { source, destination }, Tally { versions, in_flight, unequal, repaired, .. }) = (direction, tally);
+    let mut text = format!(
+        "{source} to {destination}: {versions} versions, {in_flight} in flight, {unequal} unequal, \
+         {repaired} repaired\n"
+    );
+    let row = |difference: &Difference| {
+        let remark = if difference.repaired { "repaired" } else { difference.reason.as_deref().unwrap_or_default() };
+        [&difference.key, &difference.version_id, difference.kind.words(), remark].map(printable)
+    };
+    if !tally.differences.is_empty() {
+        text += &table(["KEY", "VERSION", "FINDING", ""], &tally.differences.iter().map(row).collect::<Vec<_>>());
+    }
+    match unequal.saturating_add(tally.noted).saturating_sub(tally.differences.len() as u64) {
+        0 => text,
+        unnamed => format!("{text}and {unnamed} more\n"),
+    }
+}

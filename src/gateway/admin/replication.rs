@@ -1,0 +1,257 @@
+//! Operations on the replication of buckets: their parameters and answers.
+//!
+//! A *route* leads from one bucket to one destination. A bucket is written `NAME`, or `NAMESPACE:NAME` if it belongs to
+//! an account with its own namespace.
+
+mod enable;
+mod peer;
+mod places;
+mod routes;
+mod verify;
+
+use std::fmt;
+
+use cairn_replication::compare::{Options, Progress};
+use cairn_replication::status::RouteStatus;
+use serde::{Deserialize, Serialize};
+
+pub(crate) use self::enable::add_return_rule;
+pub(crate) use self::peer::{PeerService, SERVICE};
+pub(crate) use self::verify::verify_direction;
+use super::operation::{Nothing, Operation};
+
+/// A bucket, as the administrator of this cluster names it.
+#[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Debug)]
+#[serde(deny_unknown_fields)]
+pub struct Place {
+    /// The name of a linked region; `None` for this cluster.
+    pub region: Option<String>,
+    pub bucket: String,
+}
+
+impl fmt::Display for Place {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.region {
+            Some(region) => write!(f, "{} in {region}", self.bucket),
+            None => f.write_str(&self.bucket),
+        }
+    }
+}
+
+#[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Debug)]
+pub struct Direction {
+    pub source: Place,
+    pub destination: Place,
+}
+
+/// Chooses routes of a bucket of this cluster. Without `region` and `other_bucket`, it chooses all of them.
+#[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Debug)]
+#[serde(deny_unknown_fields)]
+pub struct RouteChoice {
+    pub bucket: String,
+    /// The region of the other bucket.
+    pub region: Option<String>,
+    pub other_bucket: Option<String>,
+}
+
+/// Says which of two buckets replicate, and which take writes from clients.
+#[derive(Serialize, Deserialize, Clone, Copy, PartialEq, Eq, Debug)]
+#[serde(rename_all = "kebab-case")]
+pub enum ReplicationMode {
+    OneWay,
+    /// Both buckets take writes and replicate them.
+    TwoWay,
+    /// Both buckets have rules, but only the bucket in this cluster takes writes until a failover.
+    OneWriter,
+}
+
+/// The options of the rule that [`EnableReplication`] writes.
+#[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Default, Debug)]
+pub struct RuleOptions {
+    /// Whether the versions that exist already are replicated too.
+    pub existing: bool,
+    /// Only keys with one of these prefixes are replicated. An empty list means all keys.
+    pub prefixes: Vec<String>,
+    /// Whether a delete by version id is replicated.
+    pub deletes: bool,
+}
+
+/// Turns versioning on, creates the other bucket if it is missing, and writes the rules. It can be repeated.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct EnableReplication {
+    /// Without `region`, the other bucket is in this cluster. Without `other_bucket`, it has the same name.
+    pub route: RouteChoice,
+    pub mode: ReplicationMode,
+    pub options: RuleOptions,
+}
+
+#[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Debug)]
+pub struct ReplicationEnabled {
+    pub source: Place,
+    pub destination: Place,
+    /// Whether the destination was created by this operation.
+    pub created: bool,
+    /// Whether the destination has a rule for the way back.
+    pub two_way: bool,
+    pub one_writer: bool,
+    pub existing: bool,
+}
+
+/// Gives or revokes the consent that a bucket of another region is paired with an existing bucket of this cluster. With
+/// this consent, the other administrator's [`EnableReplication`] can set up both directions.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct AcceptReplication {
+    pub route: RouteChoice,
+    pub allow: bool,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ShowReplication {
+    /// `None` shows all buckets that have routes.
+    pub bucket: Option<String>,
+    /// `next` of the previous page.
+    pub after: Option<u64>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct RouteInfo {
+    pub source: Place,
+    pub destination: Place,
+    #[serde(flatten)]
+    pub status: RouteStatus,
+}
+
+#[derive(Serialize, Deserialize, Default)]
+pub struct RouteList {
+    pub routes: Vec<RouteInfo>,
+    pub next: Option<u64>,
+}
+
+#[derive(Serialize, Deserialize, Clone, Copy, PartialEq, Eq, Debug)]
+#[serde(rename_all = "kebab-case")]
+pub enum RouteAction {
+    /// Stops the delivery. Changes are still recorded.
+    Pause,
+    Resume,
+    /// Makes the replicator compare both buckets and mend the destination.
+    Resync,
+    /// Removes the rules. The destination keeps its replicas.
+    Disable,
+}
+
+/// Changes routes that start at a bucket of this cluster. The answer shows the bucket's routes afterwards.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ChangeReplication {
+    pub routes: RouteChoice,
+    pub action: RouteAction,
+}
+
+/// Lists the changes that were set aside.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ListReplicationFailures {
+    pub routes: RouteChoice,
+    /// `next` of the previous page.
+    pub after: Option<FailurePosition>,
+}
+
+/// The place where a list of failures goes on.
+#[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Default, Debug)]
+#[serde(deny_unknown_fields)]
+pub struct FailurePosition {
+    shard: u64,
+    reader: u64,
+    after: Vec<u8>,
+}
+
+#[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Debug)]
+pub struct ReplicationFailure {
+    pub destination: Place,
+    pub key: String,
+    pub version_id: String,
+    /// S3's failure reason, such as `DstBucketNotFound`; or `slow` for a version that is still on its way.
+    pub reason: String,
+    pub attempts: u32,
+    /// When the change was made, in ISO 8601.
+    pub since: String,
+    /// The earliest time of the next attempt, in ISO 8601.
+    pub next_try: String,
+    pub bytes: u64,
+}
+
+#[derive(Serialize, Deserialize, Default)]
+pub struct ReplicationFailureList {
+    pub failures: Vec<ReplicationFailure>,
+    /// `None` on the last page. A page before the last may be empty.
+    pub next: Option<FailurePosition>,
+}
+
+/// Lists the directions to verify: those from the bucket, and those that may lead to it.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ListDirections {
+    pub routes: RouteChoice,
+}
+
+/// Does one step of a comparison, which takes a few seconds. The answer is the progress for the next step, or `None` if
+/// the source has no rule for the destination. Its list of differences should be emptied before the next step.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct VerifyReplication {
+    pub direction: Direction,
+    pub options: Options,
+    pub progress: Progress,
+}
+
+/// Compares the identities of the bucket's owner with those in the linked regions, if the owner is a carried account.
+/// The answer describes each difference that remains.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct VerifyIdentities {
+    pub routes: RouteChoice,
+    pub repair: bool,
+}
+
+impl Operation for EnableReplication {
+    const PATH: &'static str = "replication/enable";
+    type Answer = ReplicationEnabled;
+}
+
+impl Operation for AcceptReplication {
+    const PATH: &'static str = "replication/accept";
+    type Answer = Nothing;
+}
+
+impl Operation for ShowReplication {
+    const PATH: &'static str = "replication/status";
+    type Answer = RouteList;
+}
+
+impl Operation for ChangeReplication {
+    const PATH: &'static str = "replication/change";
+    type Answer = RouteList;
+}
+
+impl Operation for ListReplicationFailures {
+    const PATH: &'static str = "replication/failures";
+    type Answer = ReplicationFailureList;
+}
+
+impl Operation for ListDirections {
+    const PATH: &'static str = "replication/directions";
+    type Answer = Vec<Direction>;
+}
+
+impl Operation for VerifyReplication {
+    const PATH: &'static str = "replication/verify";
+    type Answer = Option<Progress>;
+}
+
+impl Operation for VerifyIdentities {
+    const PATH: &'static str = "replication/verify-identities";
+    type Answer = Vec<String>;
+}

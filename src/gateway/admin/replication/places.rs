@@ -1,0 +1,138 @@
+//! Translates between the names that an administrator writes and the addresses of buckets.
+
+use std::fmt;
+use std::sync::Arc;
+
+use cairn_catalog::rows::BucketAddress;
+use cairn_replication::site::{LocalBucket, SiteError};
+use cairn_runtime::Instant;
+use cairn_s3::address::Namespace;
+use cairn_types::{BucketName, ClusterId};
+
+use super::{Place, RouteChoice};
+use crate::admin::error::{AdminError, Entity};
+use crate::gateway::Gateway;
+use crate::limits::CATALOG_WAIT_MAX;
+
+impl From<SiteError> for AdminError {
+    fn from(error: SiteError) -> Self {
+        match error {
+            SiteError::Link(error) => Self::Link(error),
+            SiteError::Refused(failure) => Self::Refused(failure.to_string()),
+            other => Self::Replication(other),
+        }
+    }
+}
+
+pub(super) fn deadline(gateway: &Gateway) -> Instant {
+    gateway.context().clock.now() + CATALOG_WAIT_MAX
+}
+
+/// Parses `NAME` or `NAMESPACE:NAME` as a bucket of `cluster`.
+pub(super) fn parse_address(cluster: ClusterId, text: &str) -> Result<BucketAddress, AdminError> {
+    let (namespace, name) = text.split_once(':').unwrap_or(("", text));
+    if Namespace::parse(namespace).is_err() || BucketName::parse(name).is_err() {
+        return Err(AdminError::Refused(format!("{text:?} is not the name of a bucket")));
+    }
+    Ok(BucketAddress { cluster, namespace: namespace.to_owned(), name: name.to_owned() })
+}
+
+/// Returns the text that [`parse_address`] reads.
+pub(super) fn bucket_text(address: &BucketAddress) -> String {
+    match address.namespace.as_str() {
+        "" => address.name.clone(),
+        namespace => format!("{namespace}:{}", address.name),
+    }
+}
+
+/// Returns the cluster of a linked region, or this cluster if `region` is `None`.
+pub(super) async fn cluster_of(gateway: &Gateway, region: Option<&str>) -> Result<ClusterId, AdminError> {
+    let replication = gateway.replication();
+    let Some(name) = region else { return Ok(replication.cluster) };
+    let found = replication.regions.named(name).await?;
+    found.map(|region| region.cluster).ok_or_else(|| AdminError::NotFound(Entity::Region(name.to_owned())))
+}
+
+pub(super) async fn existing_bucket(
+    gateway: &Gateway,
+    address: &BucketAddress,
+) -> Result<Arc<LocalBucket>, AdminError> {
+    let found = gateway.replication().bucket(address).await?;
+    found.ok_or_else(|| AdminError::NotFound(Entity::Bucket(bucket_text(address))))
+}
+
+/// Looks up a bucket of this cluster.
+pub(super) async fn named_bucket(gateway: &Gateway, text: &str) -> Result<Arc<LocalBucket>, AdminError> {
+    existing_bucket(gateway, &parse_address(gateway.replication().cluster, text)?).await
+}
+
+impl Place {
+    /// Names a bucket. A region that is no longer linked is named by its cluster id.
+    pub(super) async fn of(gateway: &Gateway, address: &BucketAddress) -> Result<Self, AdminError> {
+        let (replication, bucket) = (gateway.replication(), bucket_text(address));
+        if address.cluster == replication.cluster {
+            return Ok(Self { region: None, bucket });
+        }
+        let region = replication.regions.find(address.cluster).await?;
+        let name = region.map_or_else(|| address.cluster.to_string(), |region| region.name.clone());
+        Ok(Self { region: Some(name), bucket })
+    }
+
+    pub(super) async fn address(&self, gateway: &Gateway) -> Result<BucketAddress, AdminError> {
+        parse_address(cluster_of(gateway, self.region.as_deref()).await?, &self.bucket)
+    }
+}
+
+impl RouteChoice {
+    /// Returns the buckets among `others` that this choice names, without repeats.
+    pub(super) async fn among(
+        &self,
+        gateway: &Gateway,
+        others: impl IntoIterator<Item = BucketAddress>,
+    ) -> Result<Vec<BucketAddress>, AdminError> {
+        let mut chosen = Vec::new();
+        for other in others {
+            let place = Place::of(gateway, &other).await?;
+            let is_other_bucket = |name: &String| *name == place.bucket || *name == other.name;
+            if (self.region.is_none() || self.region == place.region)
+                && self.other_bucket.as_ref().is_none_or(is_other_bucket)
+                && !chosen.contains(&other)
+            {
+                chosen.push(other);
+            }
+        }
+        Ok(chosen)
+    }
+
+    /// Returns the error for a choice that matches no route.
+    pub(super) fn not_found(&self) -> AdminError {
+        AdminError::Refused(format!("there is no replication of {self}: see `cairn admin replication status`"))
+    }
+}
+
+impl fmt::Display for RouteChoice {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "bucket '{}'", self.bucket)?;
+        match (&self.other_bucket, &self.region) {
+            (None, None) => Ok(()),
+            (None, Some(region)) => write!(f, " with region '{region}'"),
+            (Some(other), None) => write!(f, " with bucket '{other}'"),
+            (Some(other), Some(region)) => write!(f, " with bucket '{other}' in region '{region}'"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{ClusterId, bucket_text, parse_address};
+
+    #[test]
+    fn names_with_and_without_a_namespace_round_trip() {
+        for text in ["photos", "sales:photos"] {
+            assert_eq!(bucket_text(&parse_address(ClusterId::default(), text).unwrap()), text);
+        }
+        for text in ["", "sales:", "a b:photos", "a:b:photos", "photos\n"] {
+            assert!(parse_address(ClusterId::default(), text).is_err(), "{text:?}");
+        }
+    }
+}

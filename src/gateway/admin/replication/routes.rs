@@ -1,0 +1,193 @@
+//! Shows and changes the routes of a bucket: `status`, `failures`, `pause`, `resume`, `resync` and `disable`.
+
+use std::collections::BTreeSet;
+
+use cairn_catalog::command::{OpenGap, SetAsideChange};
+use cairn_catalog::query::{Exported, ListSetAside};
+use cairn_catalog::rows::{BucketAddress, GapCause, SetAsideReason, VersionName};
+use cairn_replication::rules::Rules;
+use cairn_replication::site::{LocalBucket, SiteError};
+use cairn_replication::status::route_status;
+use cairn_types::{BucketId, ConfigVersion, VersionId, VersionOrder};
+
+use super::enable::change_rules;
+use super::places::{deadline, existing_bucket, named_bucket};
+use super::{
+    ChangeReplication, FailurePosition, ListReplicationFailures, Place, ReplicationFailure, ReplicationFailureList,
+    RouteAction, RouteInfo, RouteList, ShowReplication,
+};
+use crate::admin::LISTED_MAX;
+use crate::admin::administrator::Administrator;
+use crate::admin::api::Perform;
+use crate::admin::error::AdminError;
+use crate::gateway::Gateway;
+use crate::home;
+
+impl Perform for ShowReplication {
+    fn about(&self) -> String {
+        format!("bucket '{}'", self.bucket.as_deref().unwrap_or("*"))
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<RouteList, AdminError> {
+        let gateway = &by.gateway;
+        if let Some(name) = &self.bucket {
+            return routes_of(gateway, &*named_bucket(gateway, name).await?).await;
+        }
+        let mut list = RouteList::default();
+        for id in buckets_with_readers(gateway).await?.into_iter().filter(|id| Some(id.0) > self.after) {
+            if let Some(bucket) = gateway.replication().bucket_by_id(id).await? {
+                list.routes.extend(routes_of(gateway, &bucket).await?.routes);
+            }
+            if list.routes.len() >= LISTED_MAX as usize {
+                return Ok(RouteList { next: Some(id.0), ..list });
+            }
+        }
+        Ok(list)
+    }
+}
+
+async fn buckets_with_readers(gateway: &Gateway) -> Result<BTreeSet<BucketId>, AdminError> {
+    let mut buckets = BTreeSet::new();
+    for shard in gateway.metadata().data_shards(deadline(gateway)).await? {
+        let readers = gateway.metadata().readers_in(shard, None, deadline(gateway)).await;
+        buckets.extend(readers.map_err(AdminError::Catalog)?.iter().map(|reader| reader.bucket));
+    }
+    Ok(buckets)
+}
+
+async fn routes_of(gateway: &Gateway, bucket: &LocalBucket) -> Result<RouteList, AdminError> {
+    let source = Place::of(gateway, &bucket.address).await?;
+    let mut routes = Vec::new();
+    for route in &bucket.routes {
+        let status = route_status(gateway.replication(), bucket, route).await;
+        let destination = Place::of(gateway, &route.destination).await?;
+        routes.push(RouteInfo { source: source.clone(), destination, status: status.map_err(AdminError::Catalog)? });
+    }
+    Ok(RouteList { routes, next: None })
+}
+
+impl Perform for ChangeReplication {
+    fn about(&self) -> String {
+        format!("{}: {:?}", self.routes, self.action)
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<RouteList, AdminError> {
+        let gateway = &by.gateway;
+        let bucket = named_bucket(gateway, &self.routes.bucket).await?;
+        let rules = Rules::of_documents(&bucket.documents).map_err(|error| AdminError::Refused(error.to_string()))?;
+        let destinations: Vec<BucketAddress> = rules.rules.into_iter().map(|rule| rule.destination).collect();
+        let chosen = self.routes.among(gateway, destinations).await?;
+        if chosen.is_empty() {
+            return Err(self.routes.not_found());
+        }
+        for destination in &chosen {
+            act(gateway, &bucket, destination, self.action).await?;
+        }
+        routes_of(gateway, &*existing_bucket(gateway, &bucket.address).await?).await
+    }
+}
+
+async fn act(
+    gateway: &Gateway,
+    bucket: &LocalBucket,
+    destination: &BucketAddress,
+    action: RouteAction,
+) -> Result<(), AdminError> {
+    let edit = |rules: &mut Rules| {
+        match action {
+            RouteAction::Pause => rules.paused.extend([destination.clone()]),
+            RouteAction::Resume => rules.paused.retain(|paused| paused != destination),
+            RouteAction::Disable => rules.remove(destination),
+            RouteAction::Resync => {}
+        }
+        Ok(())
+    };
+    match action {
+        RouteAction::Pause | RouteAction::Resume => change_rules(gateway, bucket, edit).await,
+        RouteAction::Disable => {
+            // Unpair first: while the rule exists, the command can be repeated.
+            if destination.cluster != bucket.address.cluster {
+                home::unpair_bucket(gateway, &bucket.address, destination).await?;
+            }
+            change_rules(gateway, bucket, edit).await
+        }
+        RouteAction::Resync => {
+            let Some(route) = bucket.route_to(destination) else { return Ok(()) };
+            let (bucket, reader) = (bucket.view.id, route.reader);
+            let gap = OpenGap { bucket, reader, cause: GapCause::Resync, after_config: ConfigVersion::default() };
+            gateway.metadata().open_gap(gap, deadline(gateway)).await.map_err(AdminError::Catalog)
+        }
+    }
+}
+
+impl Perform for ListReplicationFailures {
+    fn about(&self) -> String {
+        self.routes.to_string()
+    }
+
+    /// Returns one page of the first reader that has rows at or after the position.
+    async fn perform(self, by: &Administrator) -> Result<ReplicationFailureList, AdminError> {
+        let (gateway, start) = (&by.gateway, self.after.unwrap_or_default());
+        let bucket = named_bucket(gateway, &self.routes.bucket).await?;
+        let destinations: Vec<_> = bucket.routes.iter().map(|route| route.destination.clone()).collect();
+        let chosen = self.routes.among(gateway, destinations).await?;
+        if chosen.is_empty() {
+            return Err(self.routes.not_found());
+        }
+        let readers = gateway.metadata().readers_of(bucket.view.id, deadline(gateway)).await;
+        let mut readers = readers.map_err(AdminError::Catalog)?;
+        readers.retain(|(shard, reader)| {
+            let is_ahead = (u64::from(shard.0), reader.id.0) >= (start.shard, start.reader);
+            is_ahead && reader.row.set_aside > 0 && chosen.contains(&reader.row.destination)
+        });
+        readers.sort_by_key(|(shard, reader)| (*shard, reader.id));
+        let mut positions = readers.iter().map(|(shard, reader)| FailurePosition {
+            shard: u64::from(shard.0),
+            reader: reader.id.0,
+            after: Vec::new(),
+        });
+        let (Some((shard, reader)), Some(first)) = (readers.first(), positions.next()) else {
+            return Ok(ReplicationFailureList::default());
+        };
+        let after = if (first.shard, first.reader) == (start.shard, start.reader) { start.after } else { Vec::new() };
+        let query = ListSetAside { bucket: bucket.view.id, reader: reader.id, after: after.into(), max: LISTED_MAX };
+        let page = gateway.metadata().set_aside(*shard, query, deadline(gateway)).await?;
+        let next = page.next.map(|after| FailurePosition { after: after.into(), ..first }).or(positions.next());
+        let destination = Place::of(gateway, &reader.row.destination).await?;
+        Ok(ReplicationFailureList { failures: described(gateway, &bucket, &destination, page.changes).await?, next })
+    }
+}
+
+async fn described(
+    gateway: &Gateway,
+    bucket: &LocalBucket,
+    destination: &Place,
+    changes: Vec<SetAsideChange>,
+) -> Result<Vec<ReplicationFailure>, AdminError> {
+    let name = |change: &SetAsideChange| VersionName { key: change.key.clone(), order: change.order };
+    let names: Vec<_> = changes.iter().map(name).collect();
+    let states = gateway.objects().export(&bucket.view, &names, 0).await;
+    let states = states.map_err(|error| SiteError::unavailable(&error))?;
+    let describe = |(SetAsideChange { key, order, row }, state)| ReplicationFailure {
+        destination: destination.clone(),
+        key: key.as_str().to_owned(),
+        version_id: version_id(order, &state).to_string(),
+        reason: match row.reason {
+            SetAsideReason::Slow(_) => "slow".to_owned(),
+            SetAsideReason::Failed(reason) => reason,
+        },
+        attempts: row.attempts,
+        since: row.time.to_string(),
+        next_try: row.next_try.max(row.time).to_string(),
+        bytes: row.size,
+    };
+    Ok(changes.into_iter().zip(states).map(describe).collect())
+}
+
+fn version_id(order: VersionOrder, state: &Exported) -> VersionId {
+    match state {
+        Exported::Version(version) => version.row.id(),
+        Exported::Removed(removal) => VersionId::of(order, removal.null, removal.reserved_id),
+        Exported::Absent(_) => VersionId::Ordered(order),
+    }
+}

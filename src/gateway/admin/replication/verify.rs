@@ -1,0 +1,157 @@
+//! `replication verify`. A comparison always runs in the cluster of its source, because only the source knows its rules
+//! and its undelivered changes. So the direction that leads to this cluster is compared by the other region.
+
+use std::collections::BTreeSet;
+
+use cairn_catalog::rows::BucketAddress;
+use cairn_replication::compare::{Comparison, Options, Progress, Tally};
+use cairn_replication::limits::UNEQUAL_VERSIONS_NAMED_MAX;
+use cairn_replication::site::{LocalBucket, SiteError};
+
+use super::peer::{Pair, Task, ask};
+use super::places::named_bucket;
+use super::{Direction, ListDirections, Place, VerifyIdentities, VerifyReplication};
+use crate::admin::administrator::Administrator;
+use crate::admin::api::Perform;
+use crate::admin::error::AdminError;
+use crate::gateway::Gateway;
+use crate::home;
+use crate::limits::BUCKET_CHANGE_ATTEMPTS_MAX;
+
+fn destinations(bucket: &LocalBucket) -> Vec<BucketAddress> {
+    bucket.routes.iter().map(|route| route.destination.clone()).collect()
+}
+
+/// Returns the buckets that may have a rule that leads to `bucket`.
+fn possible_sources(bucket: &LocalBucket) -> Vec<BucketAddress> {
+    [destinations(bucket), bucket.sources().sources].concat()
+}
+
+impl Perform for ListDirections {
+    fn about(&self) -> String {
+        self.routes.to_string()
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<Vec<Direction>, AdminError> {
+        let gateway = &by.gateway;
+        let bucket = named_bucket(gateway, &self.routes.bucket).await?;
+        let here = Place::of(gateway, &bucket.address).await?;
+        let mut directions = Vec::new();
+        for other in self.routes.among(gateway, possible_sources(&bucket)).await? {
+            let there = Place::of(gateway, &other).await?;
+            if bucket.route_to(&other).is_some() {
+                directions.push(Direction { source: here.clone(), destination: there.clone() });
+            }
+            if is_within_reach(gateway, &other).await? {
+                directions.push(Direction { source: there, destination: here.clone() });
+            }
+        }
+        Ok(directions)
+    }
+}
+
+/// Returns whether a bucket is in this cluster or in a region that is still linked.
+async fn is_within_reach(gateway: &Gateway, address: &BucketAddress) -> Result<bool, AdminError> {
+    let replication = gateway.replication();
+    let region = replication.regions.find(address.cluster).await?;
+    Ok(region.is_some() || address.cluster == replication.cluster)
+}
+
+impl Perform for VerifyReplication {
+    fn about(&self) -> String {
+        let Direction { source, destination } = &self.direction;
+        format!("{source} to {destination}{}", if self.options.repair { ", with repair" } else { "" })
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<Option<Progress>, AdminError> {
+        let source = self.direction.source.address(&by.gateway).await?;
+        let destination = self.direction.destination.address(&by.gateway).await?;
+        step_at_source(&by.gateway, &source, &destination, self.options, self.progress).await
+    }
+}
+
+/// Compares one direction from start to end, and changes nothing. Either bucket may be in another region.
+pub(crate) async fn verify_direction(
+    gateway: &Gateway,
+    source: &BucketAddress,
+    destination: &BucketAddress,
+) -> Result<Tally, AdminError> {
+    let (mut progress, mut differences) = (Progress::default(), Vec::new());
+    while !progress.is_done {
+        let next = step_at_source(gateway, source, destination, Options::default(), progress).await?;
+        let no_rule = || format!("bucket '{}' has no rule that replicates to '{}'", source.name, destination.name);
+        progress = next.ok_or_else(|| AdminError::Refused(no_rule()))?;
+        differences.append(&mut progress.tally.differences);
+        differences.truncate(UNEQUAL_VERSIONS_NAMED_MAX as usize);
+    }
+    Ok(Tally { differences, ..progress.tally })
+}
+
+async fn step_at_source(
+    gateway: &Gateway,
+    source: &BucketAddress,
+    destination: &BucketAddress,
+    options: Options,
+    progress: Progress,
+) -> Result<Option<Progress>, AdminError> {
+    let cluster = gateway.replication().cluster;
+    if source.cluster == cluster {
+        step(gateway, Pair { here: source, there: destination }, options, progress).await
+    } else if destination.cluster == cluster {
+        ask(gateway, Pair { here: destination, there: source }, Task::Compare { options, progress }).await
+    } else {
+        Err(AdminError::Protected("one of the two buckets must be in this cluster"))
+    }
+}
+
+/// Does one step of comparing `pair.here` with its replicas. Returns `None` if no rule leads to `pair.there`.
+pub(super) async fn step(
+    gateway: &Gateway,
+    pair: Pair<'_>,
+    options: Options,
+    mut progress: Progress,
+) -> Result<Option<Progress>, AdminError> {
+    let mut attempts = 0;
+    loop {
+        let Some(comparison) = Comparison::start(gateway.replication(), pair.here, pair.there, options).await? else {
+            return Ok(None);
+        };
+        if options.repair && comparison.is_paused() {
+            return Err(AdminError::Protected("a paused replication cannot be repaired: resume it first"));
+        }
+        attempts += 1;
+        match comparison.step(&mut progress).await {
+            Ok(()) => return Ok(Some(progress)),
+            // The next attempt reads the new configuration and the new epoch.
+            Err(SiteError::SourceChanged | SiteError::Replaced) if attempts < BUCKET_CHANGE_ATTEMPTS_MAX => {}
+            Err(error) => return Err(error.into()),
+        }
+    }
+}
+
+impl Perform for VerifyIdentities {
+    fn about(&self) -> String {
+        self.routes.to_string()
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<Vec<String>, AdminError> {
+        let gateway = &by.gateway;
+        let bucket = named_bucket(gateway, &self.routes.bucket).await?;
+        let mut regions = BTreeSet::new();
+        for other in self.routes.among(gateway, possible_sources(&bucket)).await? {
+            if other.cluster != bucket.address.cluster && is_within_reach(gateway, &other).await? {
+                regions.insert(other.cluster);
+            }
+        }
+        let mut differences = Vec::new();
+        for region in regions {
+            let mut found = home::identity_differences(gateway, &bucket.row.owner, region).await?;
+            if self.repair && !found.is_empty() {
+                home::repair_identities(gateway, region).await?;
+                found = home::identity_differences(gateway, &bucket.row.owner, region).await?;
+            }
+            differences.extend(found);
+        }
+        Ok(differences)
+    }
+}
