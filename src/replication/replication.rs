@@ -1,0 +1,74 @@
+//! The parts of a process that replication works with.
+
+use std::sync::Arc;
+
+use cairn_catalog::query::FindBucket;
+use cairn_catalog::rows::BucketAddress;
+use cairn_metadata::{MetadataClient, WriterSession};
+use cairn_objects::Objects;
+use cairn_runtime::Context;
+use cairn_types::{BucketId, BucketName, ClusterId};
+
+use crate::link::Link;
+use crate::regions::Regions;
+use crate::site::{Counterpart, Host, LocalBucket, LocalSite, SiteError, Sites};
+
+pub struct ReplicationParts {
+    pub context: Context,
+    pub objects: Objects,
+    /// The id of this cluster.
+    pub cluster: ClusterId,
+    pub regions: Regions,
+    pub link: Arc<dyn Link>,
+    pub host: Arc<dyn Host>,
+}
+
+/// Everything that replication needs in a process. Clones are cheap and share all state.
+#[derive(Clone)]
+pub struct Replication {
+    pub context: Context,
+    pub objects: Objects,
+    /// The id of this cluster.
+    pub cluster: ClusterId,
+    pub regions: Regions,
+    pub link: Arc<dyn Link>,
+    pub host: Arc<dyn Host>,
+    pub sites: Sites,
+}
+
+impl Replication {
+    pub fn new(parts: ReplicationParts) -> Self {
+        let ReplicationParts { context, objects, cluster, regions, link, host } = parts;
+        let local = LocalSite::new(context.clone(), objects.clone(), cluster, Arc::clone(&host));
+        let sites = Sites::new(local, Arc::clone(&link));
+        Self { context, objects, cluster, regions, link, host, sites }
+    }
+
+    pub fn metadata(&self) -> &MetadataClient {
+        self.objects.metadata()
+    }
+
+    pub fn session(&self) -> &WriterSession {
+        self.objects.session()
+    }
+
+    /// Returns the address of a bucket of this cluster.
+    pub fn address(&self, namespace: &str, name: &BucketName) -> BucketAddress {
+        BucketAddress { cluster: self.cluster, namespace: namespace.to_owned(), name: name.as_str().to_owned() }
+    }
+
+    /// Reads a bucket of this cluster from the root shard. Returns `None` if it does not exist or is being deleted.
+    pub async fn bucket(&self, address: &BucketAddress) -> Result<Option<Arc<LocalBucket>>, SiteError> {
+        self.sites.local().bucket(address).await
+    }
+
+    /// Does the same as [`Replication::bucket`] for a bucket id.
+    pub async fn bucket_by_id(&self, bucket: BucketId) -> Result<Option<Arc<LocalBucket>>, SiteError> {
+        self.sites.local().find_bucket(FindBucket { bucket, ..FindBucket::default() }).await
+    }
+
+    /// Returns the bucket `other` as the bucket `own` of this cluster sees it.
+    pub fn counterpart(&self, own: &Arc<LocalBucket>, other: &BucketAddress) -> Counterpart {
+        Counterpart::new(self.sites.of(other.cluster), Arc::clone(own), other.clone())
+    }
+}

@@ -1,0 +1,196 @@
+//! Transfers one version with a body of any length, to the destination or back from it.
+//!
+//! The state travels first, without the body: the receiver may have the version already, or may refuse it. A body of
+//! one piece then travels in one call. A longer body, and every body with parts, is collected in an arriving upload.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::{Arc, OnceLock};
+
+use cairn_catalog::command::PartState;
+use cairn_catalog::limits::PART_NUMBER_MAX;
+use cairn_catalog::rows::{Nothing, VersionName, VersionState};
+use cairn_types::{UnixMillis, UploadId};
+use futures::{StreamExt, TryStreamExt, stream};
+
+use super::{Outcome, Planned, Shipper};
+use crate::limits::{PACE_WAIT_MAX, PARTS_IN_FLIGHT, PIECE_BYTES};
+use crate::link::{LinkBody, LinkError, empty_body};
+use crate::site::calls::{BeginUpload, DeliverPart, Effect, Item, ItemBody, Verdict};
+use crate::site::{Counterpart, SiteError, read_failed, reason};
+
+pub(super) struct Transfer<'a> {
+    shipper: &'a Shipper,
+    name: VersionName,
+    giver: Giver,
+    receiver: Counterpart,
+    /// The error that ended a body of this cluster. The receiver only learns that the body broke off.
+    read_error: Arc<OnceLock<SiteError>>,
+}
+
+/// The bucket that has the version.
+enum Giver {
+    Source,
+    Destination(Counterpart),
+}
+
+/// The state of the version at one moment.
+struct Snapshot {
+    taken: UnixMillis,
+    planned: Planned,
+}
+
+/// A part or piece, and its place among the stored bytes of the version.
+struct PlacedPart {
+    state: PartState,
+    range: Range<u64>,
+}
+
+impl<'a> Transfer<'a> {
+    pub(super) fn outgoing(shipper: &'a Shipper, name: VersionName) -> Self {
+        Self { shipper, name, giver: Giver::Source, receiver: shipper.destination(), read_error: Arc::default() }
+    }
+
+    pub(super) fn incoming(shipper: &'a Shipper, name: VersionName) -> Self {
+        let destination = shipper.destination();
+        let receiver = destination.restoring();
+        Self { shipper, name, giver: Giver::Destination(destination), receiver, read_error: Arc::default() }
+    }
+
+    pub(super) async fn run(self) -> Result<Outcome, SiteError> {
+        self.transfer().await.map_err(|error| self.read_error.get().cloned().unwrap_or(error))
+    }
+
+    async fn transfer(&self) -> Result<Outcome, SiteError> {
+        let Some(first) = self.snapshot().await? else { return Ok(Outcome::NothingToDo) };
+        if self.deliver(first.taken, first.planned.item.clone(), empty_body()).await? == Effect::Merged {
+            return Ok(Outcome::Delivered { bytes: 0 });
+        }
+        let state = match &first.planned.item {
+            Item::Version(item) if matches!(item.body, ItemBody::Absent(_)) => &item.state,
+            Item::Version(_) | Item::Removal(_) => return Ok(Outcome::NothingToDo),
+        };
+        if state.parts.is_none() && state.stored_length <= PIECE_BYTES {
+            let bytes = state.stored_length;
+            let body = self.open(0..bytes).await?;
+            return self.finish(first, ItemBody::Attached(Nothing::default()), body, bytes).await;
+        }
+        let (upload, bytes) = self.upload(self.parts(state, &first.planned).await?).await?;
+        // The upload may have taken hours, and the receiver takes only a recent state.
+        let Some(last) = self.snapshot().await? else { return Ok(Outcome::NothingToDo) };
+        self.finish(last, ItemBody::Upload(upload), empty_body(), bytes).await
+    }
+
+    /// Delivers the state together with the place of the body.
+    async fn finish(&self, now: Snapshot, place: ItemBody, body: LinkBody, bytes: u64) -> Result<Outcome, SiteError> {
+        let Planned { mut item, row, .. } = now.planned;
+        if let Item::Version(item) = &mut item {
+            item.body = place;
+            if let Some(row) = &row {
+                item.data_key = self.shipper.stored().data_key(row).await?;
+            }
+        }
+        match self.deliver(now.taken, item, body).await? {
+            Effect::Merged => Ok(Outcome::Delivered { bytes }),
+            Effect::Missing => Err(SiteError::Unavailable("the parts that had arrived are gone".to_owned())),
+        }
+    }
+
+    async fn deliver(&self, sent: UnixMillis, item: Item, body: LinkBody) -> Result<Effect, SiteError> {
+        self.shipper.throttle.admit(0).await;
+        match self.receiver.deliver(self.shipper.batch(sent, vec![item]), body).await?.pop().unwrap_or_default() {
+            Verdict::Accepted(effect) => Ok(effect),
+            Verdict::Refused(failure) => Err(SiteError::Refused(failure)),
+        }
+    }
+
+    /// Delivers the parts that the receiver lacks. Returns the id of the arriving upload and the number of bytes sent.
+    async fn upload(&self, parts: Vec<PlacedPart>) -> Result<(UploadId, u64), SiteError> {
+        self.shipper.throttle.admit(0).await;
+        let begin = BeginUpload { epoch: self.shipper.epoch, name: self.name.clone(), ..BeginUpload::default() };
+        let begun = self.receiver.begin_upload(begin).await?;
+        let arrived: BTreeMap<u16, u64> = begun.parts.iter().map(|part| (part.number, part.length)).collect();
+        let is_missing = |part: &PlacedPart| arrived.get(&part.state.number) != Some(&part.state.length);
+        let missing: Vec<PlacedPart> = parts.into_iter().filter(is_missing).collect();
+        let bytes = missing.iter().map(|part| part.state.length).sum();
+        let deliveries = stream::iter(missing).map(|part| self.deliver_part(begun.upload, part));
+        deliveries.buffer_unordered(PARTS_IN_FLIGHT).try_collect::<()>().await?;
+        Ok((begun.upload, bytes))
+    }
+
+    async fn deliver_part(&self, upload: UploadId, part: PlacedPart) -> Result<(), SiteError> {
+        self.shipper.throttle.admit(0).await;
+        let body = self.open(part.range).await?;
+        let (epoch, name) = (self.shipper.epoch, self.name.clone());
+        let call = DeliverPart { epoch, name, upload, part: part.state, ..DeliverPart::default() };
+        self.receiver.deliver_part(call, body).await
+    }
+
+    /// Reads the present state from the giver. Returns `None` if there is nothing to transfer.
+    async fn snapshot(&self) -> Result<Option<Snapshot>, SiteError> {
+        let taken = self.shipper.replication.context.clock.wall();
+        let planned = match &self.giver {
+            Giver::Source => self.shipper.plan(&self.name, self.shipper.stored().export_one(&self.name).await?),
+            Giver::Destination(destination) => destination.offer(&self.name).await?.map(|mut item| {
+                item.body = ItemBody::default();
+                Planned { item: Item::Version(Box::new(item)), row: None, inline: None }
+            }),
+        };
+        Ok(planned.map(|planned| Snapshot { taken, planned }))
+    }
+
+    async fn parts(&self, state: &VersionState, planned: &Planned) -> Result<Vec<PlacedPart>, SiteError> {
+        let Some(index) = &state.parts else { return pieces_of(state.stored_length) };
+        let states = match (&self.giver, &planned.row) {
+            (Giver::Source, Some(row)) => self.shipper.stored().parts(&self.name.key, row).await?,
+            (Giver::Source, None) => Vec::new(),
+            (Giver::Destination(other), _) => other.parts(&self.name, index.count()).await?.ok_or_else(gone)?,
+        };
+        let places = || index.iter().map(|place| (place.number, place.length));
+        if !states.iter().map(|part| (part.number, part.length)).eq(places()) {
+            return Err(SiteError::refused(reason::SRC_OBJECT_UNREADABLE, "the parts do not fit their version"));
+        }
+        let ranges = index.iter().map(|place| place.offset..place.offset + place.length);
+        Ok(states.into_iter().zip(ranges).map(|(state, range)| PlacedPart { state, range }).collect())
+    }
+
+    /// Streams a range of the stored bytes from the giver, no faster than the throttle allows.
+    async fn open(&self, range: Range<u64>) -> Result<LinkBody, SiteError> {
+        let body = match &self.giver {
+            Giver::Source => {
+                let body = self.shipper.stored().open(&self.name, range).await?.ok_or_else(gone)?;
+                let noted = Arc::clone(&self.read_error);
+                let note = move |error| LinkError::Local(noted.get_or_init(|| read_failed(&error)).to_string());
+                body.bytes.map_err(note).boxed()
+            }
+            Giver::Destination(destination) => destination.fetch(&self.name, range).await?.ok_or_else(gone)?,
+        };
+        let (throttle, clock) = (self.shipper.throttle.clone(), self.shipper.replication.context.clock.clone());
+        let paced = body.and_then(move |bytes| {
+            let (throttle, clock) = (throttle.clone(), clock.clone());
+            async move {
+                // A longer pause would end the call. Bytes that go early still count, and delay later calls.
+                let _ = clock.within(PACE_WAIT_MAX, throttle.pace(bytes.len() as u64)).await;
+                Ok(bytes)
+            }
+        });
+        Ok(paced.boxed())
+    }
+}
+
+/// Divides a body without parts into pieces of [`PIECE_BYTES`].
+fn pieces_of(length: u64) -> Result<Vec<PlacedPart>, SiteError> {
+    if length.div_ceil(PIECE_BYTES) > u64::from(PART_NUMBER_MAX) {
+        return Err(SiteError::refused(reason::INVALID_VERSION, "the body is longer than any body without parts"));
+    }
+    let piece = |(number, start): (u16, u64)| {
+        let end = length.min(start + PIECE_BYTES);
+        PlacedPart { state: PartState::piece(number, end - start), range: start..end }
+    };
+    Ok((1..).zip((0..length).step_by(PIECE_BYTES as usize)).map(piece).collect())
+}
+
+/// Returns the error for a version that disappears during its transfer. The next attempt sees the new state.
+fn gone() -> SiteError {
+    SiteError::Unavailable("the version was removed during its transfer".to_owned())
+}

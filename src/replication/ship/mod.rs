@@ -1,0 +1,167 @@
+//! Ships the present state of versions to a destination, and fetches lost versions back.
+//!
+//! A change only says which version to look at. The version's state is read when it is shipped, and the destination
+//! merges states. So a change can be shipped any number of times, and changes can overtake each other.
+//!
+//! # Invariants
+//! A replica is never shipped on. Only a change of its attributes, or its removal, goes back to its source. Bodies
+//! travel as they are stored and never touch this process's disk.
+//!
+//! # Cancel safety
+//! Every call can be dropped. The parts of a large version that have arrived stay at the destination for the next call.
+//!
+//! # Limits
+//! The bodies of batches take at most [`BATCH_MEMORY_BYTES`](crate::limits::BATCH_MEMORY_BYTES) for each destination
+//! cluster. A large version streams [`PARTS_IN_FLIGHT`](crate::limits::PARTS_IN_FLIGHT) parts at a time.
+
+mod batch;
+mod large;
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cairn_catalog::query::Exported;
+use cairn_catalog::rows::{BucketAddress, Nothing, VersionName, VersionRow};
+use cairn_types::planted::Bug;
+use cairn_types::{ObjectKey, UnixMillis, VersionOrder};
+
+use self::large::Transfer;
+use crate::Replication;
+use crate::limits::BATCH_CHANGES_MAX;
+use crate::rules::Route;
+use crate::site::calls::{Batch, Entries, Item, ItemBody, RemovalItem, VersionItem};
+use crate::site::{Counterpart, Failure, LocalBucket, SiteError, Stored};
+use crate::throttle::Throttle;
+
+/// Ships from one bucket to one destination.
+#[derive(Clone)]
+pub struct Shipper {
+    pub replication: Replication,
+    pub source: Arc<LocalBucket>,
+    pub route: Arc<Route>,
+    /// Epoch of this cluster's replicators.
+    pub epoch: u64,
+    pub throttle: Throttle,
+}
+
+/// A version whose state the destination may lack.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Change {
+    pub key: ObjectKey,
+    pub order: VersionOrder,
+    pub kind: ChangeKind,
+}
+
+/// A hint that saves either a round trip or the transfer of a body. The result is the same for both kinds.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum ChangeKind {
+    /// The destination probably lacks the version, so the body is sent at once.
+    Created,
+    /// The destination probably has the version, so the body is sent only if the destination asks for it.
+    Changed,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Outcome {
+    /// The destination has durably merged the state. `bytes` counts the stored bytes that were sent for it.
+    Delivered {
+        bytes: u64,
+    },
+    /// The rules do not select the version, or the version is gone.
+    NothingToDo,
+    /// The body is too long for a batch, or too slow to read. Use [`Shipper::ship_large`].
+    TooLarge,
+    Refused(Failure),
+}
+
+/// The item that brings the destination up to date about one version.
+struct Planned {
+    /// The item, without a body so far.
+    item: Item,
+    /// The row from which a body can be added. `None` if the item never has a body.
+    row: Option<VersionRow>,
+    /// The stored bytes, if they came with the row.
+    inline: Option<Bytes>,
+}
+
+impl Shipper {
+    /// Ships changes in batches, and returns their outcomes in the same order.
+    ///
+    /// # Errors
+    /// An error says nothing about any of the changes: all of them must be shipped again. If the destination refuses
+    /// the whole bucket, each change has the outcome [`Outcome::Refused`].
+    pub async fn ship(&self, changes: &[Change]) -> Result<Vec<Outcome>, SiteError> {
+        let mut outcomes = Vec::with_capacity(changes.len());
+        for changes in changes.chunks(BATCH_CHANGES_MAX) {
+            outcomes.extend(Box::pin(self.ship_batch(changes)).await?);
+        }
+        Ok(outcomes)
+    }
+
+    /// Ships one change with a body of any length. Parts that an earlier call has delivered are not sent again.
+    pub async fn ship_large(&self, change: &Change) -> Result<Outcome, SiteError> {
+        Box::pin(Transfer::outgoing(self, change.name()).run()).await.or_else(refusal_as_outcome)
+    }
+
+    /// Copies a replica from the destination into the source bucket, as a version of the source's own.
+    pub async fn fetch_back(&self, name: &VersionName) -> Result<Outcome, SiteError> {
+        Box::pin(Transfer::incoming(self, name.clone()).run()).await.or_else(refusal_as_outcome)
+    }
+
+    /// Decides what the destination must learn about a version; `None` for nothing.
+    fn plan(&self, name: &VersionName, exported: Exported) -> Option<Planned> {
+        let (selection, key) = (&self.route.selection, &name.key);
+        let is_destination = |source: &BucketAddress| *source == self.route.destination;
+        match exported {
+            Exported::Absent(_) => None,
+            Exported::Removed(row) => {
+                let goes_there = row.sent_by.is_none() && row.source.as_ref().is_none_or(is_destination);
+                (goes_there && selection.selects_removal(key, &row)).then(|| {
+                    let item = RemovalItem { name: name.clone(), row: *row, ..RemovalItem::default() };
+                    Planned { item: Item::Removal(Box::new(item)), row: None, inline: None }
+                })
+            }
+            Exported::Version(version) => match &version.row.replica {
+                Some(replica) if !Bug::ReplicaShippedBack.is_planted() => (is_destination(&replica.source)
+                    && selection.selects_replica_change(key, &version.row))
+                .then(|| {
+                    let body = ItemBody::ChangeOnly(Nothing::default());
+                    let item = VersionItem { body, ..Stored::item(key, &version.row) };
+                    Planned { item: Item::Version(Box::new(item)), row: None, inline: None }
+                }),
+                None if !selection.selects(key, &version.row) => None,
+                Some(_) | None => {
+                    let translation = self.route.translation(key, &version.row.meta.tags);
+                    let item = Item::Version(Box::new(VersionItem { translation, ..Stored::item(key, &version.row) }));
+                    let row = Some(version.row).filter(|row| !row.is_marker());
+                    Some(Planned { item, row, inline: version.inline })
+                }
+            },
+        }
+    }
+
+    fn batch(&self, sent: UnixMillis, items: Vec<Item>) -> Batch {
+        Batch { epoch: self.epoch, sent, items: Entries(items), ..Batch::default() }
+    }
+
+    fn stored(&self) -> Stored<'_> {
+        Stored { site: self.replication.sites.local(), bucket: &self.source }
+    }
+
+    fn destination(&self) -> Counterpart {
+        self.replication.counterpart(&self.source, &self.route.destination)
+    }
+}
+
+impl Change {
+    pub fn name(&self) -> VersionName {
+        VersionName { key: self.key.clone(), order: self.order }
+    }
+}
+
+fn refusal_as_outcome(error: SiteError) -> Result<Outcome, SiteError> {
+    match error {
+        SiteError::Refused(failure) => Ok(Outcome::Refused(failure)),
+        error => Err(error),
+    }
+}

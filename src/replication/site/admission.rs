@@ -1,0 +1,109 @@
+//! Decides whether a bucket takes versions from another bucket.
+//!
+//! A bucket trusts a source completely in three cases: an administrator of this cluster has accepted the source; both
+//! buckets are in this cluster and have one owner; or both belong to one carried account. Any other source has only
+//! the rights that the bucket's policy gives to the source's owner.
+
+use std::sync::Arc;
+
+use cairn_catalog::command::SenderAccess;
+use cairn_types::{AccountId, CanonicalId, ObjectKey};
+
+use super::calls::Caller;
+use super::local::is_well_formed;
+use super::{LocalBucket, LocalSite, Origin, PolicyQuestion, ReplicationRight, SiteError, reason};
+use crate::limits::CANONICAL_ID_BYTES_MAX;
+
+/// One call of a bucket, with everything that is known about the caller's rights.
+pub(super) struct Visit<'a> {
+    pub(super) site: &'a LocalSite,
+    /// The bucket that is called.
+    pub(super) bucket: Arc<LocalBucket>,
+    pub(super) caller: Caller,
+    pub(super) access: SenderAccess,
+    standing: Standing,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Standing {
+    Trusted,
+    /// The bucket's policy decides. Holds the 12-digit id of the caller's owner.
+    ByPolicy(AccountId),
+    /// The caller has no rights at all.
+    Stranger,
+}
+
+impl<'a> Visit<'a> {
+    pub(super) async fn begin(
+        site: &'a LocalSite,
+        origin: Origin,
+        caller: Caller,
+        bucket: Arc<LocalBucket>,
+    ) -> Result<Self, SiteError> {
+        let Origin::Cluster(cluster) = origin else {
+            return Ok(Self { site, bucket, caller, access: SenderAccess::Restore, standing: Standing::Trusted });
+        };
+        if caller.bucket.cluster != cluster || !is_well_formed(&caller.bucket) || !is_account_id(&caller.owner) {
+            return Err(SiteError::protocol("the caller is not a bucket of the region that makes the call"));
+        }
+        let replicates_to_caller = bucket.route_to(&caller.bucket).is_some();
+        let access = if replicates_to_caller { SenderAccess::OwnVersions } else { SenderAccess::Replicas };
+        let standing = standing_of(site, &caller, &bucket).await?;
+        Ok(Self { site, bucket, caller, access, standing })
+    }
+
+    /// Checks that the caller has a right on a key.
+    pub(super) async fn require(&self, right: ReplicationRight, key: &ObjectKey) -> Result<(), SiteError> {
+        let is_allowed = match self.standing {
+            Standing::Trusted => true,
+            Standing::ByPolicy(number) => {
+                let question = PolicyQuestion { bucket: &self.bucket, account: &self.caller.owner, number, right, key };
+                self.site.host.policy_allows(question).await?
+            }
+            Standing::Stranger => false,
+        };
+        if is_allowed {
+            return Ok(());
+        }
+        let (reason, action) = match right {
+            ReplicationRight::Object => (reason::DST_PUT_NOT_PERMITTED, "s3:ReplicateObject"),
+            ReplicationRight::Delete => (reason::DST_DELETE_NOT_PERMITTED, "s3:ReplicateDelete"),
+            ReplicationRight::Tags => (reason::DST_TAGGING_NOT_PERMITTED, "s3:ReplicateTags"),
+        };
+        let message =
+            format!("allow {action} in the policy of the destination, or run `cairn admin replication accept` there");
+        Err(SiteError::refused(reason, message))
+    }
+
+    /// Returns whether `account` means the same here as in the caller's cluster.
+    pub(super) async fn shares_account(&self, account: &CanonicalId) -> Result<bool, SiteError> {
+        shares_account(self.site, &self.caller, account).await
+    }
+}
+
+async fn standing_of(site: &LocalSite, caller: &Caller, bucket: &LocalBucket) -> Result<Standing, SiteError> {
+    if caller.bucket == bucket.address {
+        return Ok(Standing::Stranger);
+    }
+    if bucket.sources().sources.contains(&caller.bucket) {
+        return Ok(Standing::Trusted);
+    }
+    let is_shared = shares_account(site, caller, &caller.owner).await?;
+    Ok(match site.host.account_number(&caller.owner).await? {
+        Some(_) if is_shared && caller.owner == bucket.row.owner => Standing::Trusted,
+        Some(number) if is_shared => Standing::ByPolicy(number),
+        // A region cannot speak for an account of this cluster, under either of the account's ids.
+        Some(_) => Standing::Stranger,
+        None if site.host.has_account_number(caller.number).await? => Standing::Stranger,
+        None => Standing::ByPolicy(caller.number),
+    })
+}
+
+async fn shares_account(site: &LocalSite, caller: &Caller, account: &CanonicalId) -> Result<bool, SiteError> {
+    let region = caller.bucket.cluster;
+    Ok(region == site.cluster || (is_account_id(account) && site.host.is_carried(account, region).await?))
+}
+
+fn is_account_id(id: &CanonicalId) -> bool {
+    (1..=CANONICAL_ID_BYTES_MAX).contains(&id.digits.len()) && id.digits.bytes().all(|byte| byte.is_ascii_hexdigit())
+}

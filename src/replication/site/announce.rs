@@ -1,0 +1,50 @@
+//! Keeps the backlog that a linked region has announced. After the loss of that region, it tells how much is missing.
+
+use cairn_catalog::command::VersionCheck;
+use cairn_catalog::rows::Nothing;
+use cairn_types::record::{Record, record};
+use cairn_types::{ClusterId, UnixMillis};
+
+use super::{Backlog, LocalSite, SiteError};
+use crate::Replication;
+use crate::limits::ANNOUNCEMENT_PAUSE_MS;
+
+record! {
+    /// The region document `announced/CLUSTER`.
+    #[derive(Eq)]
+    pub struct Announced {
+        1 => pub backlog: Backlog,
+        /// When the region first announced this backlog, by this cluster's clock.
+        2 => pub received: UnixMillis,
+    }
+}
+
+/// Returns the last backlog that the region `from` has announced to this cluster.
+pub async fn announced(replication: &Replication, from: ClusterId) -> Result<Option<Announced>, SiteError> {
+    replication.sites.local().announced(from).await
+}
+
+impl LocalSite {
+    /// Stores an announcement. A repeated backlog is not stored again, so an idle link costs no Raft commands.
+    pub(super) async fn store_announcement(&self, from: ClusterId, backlog: Backlog) -> Result<(), SiteError> {
+        let now = self.context.clock.wall();
+        let is_good_enough =
+            |known: Announced| known.backlog == backlog || now.0.abs_diff(known.received.0) < ANNOUNCEMENT_PAUSE_MS;
+        if self.announced(from).await?.is_some_and(is_good_enough) {
+            return Ok(());
+        }
+        let document = Announced { backlog, received: now, ..Announced::default() }.encode();
+        let any = VersionCheck::Any(Nothing::default());
+        self.objects.session().put_region_document(&document_name(from), any, document, self.deadline()).await?;
+        Ok(())
+    }
+
+    async fn announced(&self, from: ClusterId) -> Result<Option<Announced>, SiteError> {
+        let row = self.objects.metadata().region_document(&document_name(from), self.deadline()).await?;
+        Ok(row.and_then(|row| Announced::decode(row.document).ok()))
+    }
+}
+
+fn document_name(from: ClusterId) -> String {
+    format!("announced/{from}")
+}

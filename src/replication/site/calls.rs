@@ -1,0 +1,391 @@
+//! The calls of the service `site` and their answers (docs/formats/site-calls.md).
+
+use std::fmt;
+
+use bytes::Bytes;
+use cairn_catalog::command::PartState;
+use cairn_catalog::query::{Exported, ListedFingerprint, RangeDigest, VersionCursor};
+use cairn_catalog::rows::{BucketAddress, Nothing, PartIndex, RemovalRow, VersionName, VersionState, VersioningMode};
+use cairn_types::record::{Field, FieldError, Reader, Writer, record, record_choice, record_enum};
+use cairn_types::{AccountId, CanonicalId, Digest128, ObjectKey, UnixMillis, UploadId};
+
+use super::Failure;
+use crate::limits::CALL_ENTRIES_MAX;
+use crate::rules::Translation;
+
+record_choice! {
+    /// The head of a call.
+    pub enum Call {
+        1 => RecoveryMark(Nothing),
+        /// Answered like `RecoveryMark`.
+        2 => Announce(Backlog),
+        3 => Describe(BucketAddress),
+        4 => Bucket(Box<BucketCall>),
+    }
+}
+
+record! {
+    /// The changes that a region has not yet delivered to another region.
+    #[derive(Copy, Eq)]
+    pub struct Backlog without unknown {
+        1 => pub versions: u64,
+        2 => pub bytes: u64,
+        /// Time of the oldest of these changes.
+        3 => pub oldest: Option<UnixMillis>,
+    }
+}
+
+record! {
+    /// A call from one bucket to another.
+    pub struct BucketCall {
+        1 => pub caller: Caller,
+        /// The bucket that is called.
+        2 => pub bucket: BucketAddress,
+        3 => pub request: Request,
+    }
+}
+
+record! {
+    /// The bucket that makes a call, and its owner.
+    #[derive(Eq)]
+    pub struct Caller {
+        /// The bucket. Its cluster must be the one whose link key came with the call.
+        1 => pub bucket: BucketAddress,
+        2 => pub owner: CanonicalId,
+        /// The owner's 12-digit id.
+        3 => pub number: AccountId,
+    }
+}
+
+record_choice! {
+    pub enum Request {
+        /// The body holds the bodies of the items with [`ItemBody::Attached`], one after the other.
+        1 => Deliver(Batch),
+        2 => BeginUpload(BeginUpload),
+        /// The body holds the stored bytes of the part.
+        3 => DeliverPart(DeliverPart),
+        4 => Digests(DigestRanges),
+        5 => List(ListRange),
+        6 => Export(Names),
+        7 => Holds(Names),
+        8 => BodyDigest(Piece),
+        /// Asks for a version with its data key, in order to fetch the version back.
+        9 => Offer(VersionName),
+        10 => Parts(PartsFrom),
+        /// The body of the answer holds the stored bytes.
+        11 => Fetch(Piece),
+        /// Asks for each replica whether a change or removal of it is on its way back. Answered like `Holds`.
+        12 => Returning(Names),
+    }
+}
+
+record! {
+    pub struct Batch {
+        /// Epoch of the caller's replicators.
+        1 => pub epoch: u64,
+        /// When the caller read the states.
+        2 => pub sent: UnixMillis,
+        3 => pub items: Entries<Item>,
+    }
+}
+
+record_choice! {
+    pub enum Item {
+        1 => Version(Box<VersionItem>),
+        2 => Removal(Box<RemovalItem>),
+    }
+}
+
+record! {
+    pub struct VersionItem {
+        1 => pub key: ObjectKey,
+        /// The state. It has a wrapped data key only under SSE-C.
+        2 => pub state: VersionState,
+        3 => pub body: ItemBody,
+        /// The data key in clear text. Empty for SSE-C, and for an item that cannot create a version.
+        4 => pub data_key: Secret,
+        5 => pub translation: Translation,
+    }
+}
+
+record_choice! {
+    /// Where the destination finds the stored bytes of a version that it lacks.
+    pub enum ItemBody {
+        /// Nowhere. The item can create only a delete marker.
+        1 => Absent(Nothing),
+        /// Nowhere, and the item creates nothing. It carries a change of a replica back to the replica's source.
+        2 => ChangeOnly(Nothing),
+        /// In the body of the call.
+        3 => Attached(Nothing),
+        /// In this arriving upload.
+        4 => Upload(UploadId),
+    }
+}
+
+record! {
+    pub struct RemovalItem {
+        1 => pub name: VersionName,
+        2 => pub row: RemovalRow,
+    }
+}
+
+record! {
+    pub struct BeginUpload {
+        1 => pub epoch: u64,
+        2 => pub name: VersionName,
+    }
+}
+
+record! {
+    pub struct DeliverPart {
+        1 => pub epoch: u64,
+        2 => pub name: VersionName,
+        3 => pub upload: UploadId,
+        4 => pub part: PartState,
+    }
+}
+
+record! {
+    pub struct DigestRanges {
+        1 => pub from: VersionCursor,
+        /// Ends of consecutive ranges, ascending.
+        2 => pub ends: Entries<VersionCursor>,
+    }
+}
+
+record! {
+    pub struct ListRange {
+        1 => pub from: VersionCursor,
+        2 => pub until: VersionCursor,
+    }
+}
+
+record! {
+    pub struct Names {
+        1 => pub names: Entries<VersionName>,
+    }
+}
+
+record! {
+    /// Consecutive stored bytes of a version. Bytes beyond the end of the body are left out.
+    pub struct Piece {
+        1 => pub name: VersionName,
+        2 => pub offset: u64,
+        3 => pub length: u64,
+    }
+}
+
+record! {
+    pub struct PartsFrom {
+        1 => pub name: VersionName,
+        /// Number of parts to skip.
+        2 => pub skip: u32,
+    }
+}
+
+record_choice! {
+    /// The head of an answer.
+    pub enum Answer {
+        /// The part is stored, or the stored bytes follow.
+        1 => Done(Nothing),
+        /// There is no such bucket or version.
+        2 => NotFound(Nothing),
+        3 => Refused(Failure),
+        4 => Unavailable(String),
+        /// The caller's epoch is outdated.
+        5 => Replaced(Nothing),
+        /// The call breaks the protocol.
+        6 => Malformed(String),
+        7 => RecoveryMark(u64),
+        8 => Bucket(BucketDescription),
+        9 => Delivered(Verdicts),
+        10 => Upload(BegunUpload),
+        11 => Digests(Digests),
+        12 => Listed(Listed),
+        13 => Exported(Exports),
+        14 => Held(Held),
+        15 => BodyDigest(PieceDigest),
+        16 => Offer(Box<VersionItem>),
+        17 => Parts(Parts),
+    }
+}
+
+record! {
+    #[derive(Eq)]
+    pub struct BucketDescription {
+        1 => pub versioning: VersioningMode,
+        2 => pub object_lock: bool,
+    }
+}
+
+record! {
+    pub struct Verdicts {
+        /// One verdict for each item, in the same order.
+        1 => pub verdicts: Entries<Verdict>,
+    }
+}
+
+record_choice! {
+    pub enum Verdict {
+        1 => Accepted(Effect),
+        2 => Refused(Failure),
+    }
+}
+
+record_enum! {
+    pub enum Effect {
+        /// The destination lacks the version, and the item could not create it.
+        1 => Missing,
+        /// The destination has merged the item, now or earlier.
+        2 => Merged,
+    }
+}
+
+record! {
+    pub struct BegunUpload {
+        1 => pub upload: UploadId,
+        /// Numbers and stored lengths of the parts that the upload has already.
+        2 => pub parts: PartIndex,
+    }
+}
+
+record! {
+    pub struct Digests {
+        1 => pub ranges: Entries<RangeDigest>,
+    }
+}
+
+record! {
+    pub struct Listed {
+        1 => pub entries: Entries<ListedFingerprint>,
+        2 => pub next: VersionCursor,
+    }
+}
+
+record! {
+    pub struct Exports {
+        /// The first versions of the call, in the same order; at least one.
+        1 => pub entries: Entries<Exported>,
+    }
+}
+
+record! {
+    pub struct Held {
+        1 => pub held: Entries<bool>,
+    }
+}
+
+record! {
+    pub struct PieceDigest {
+        1 => pub digest: Digest128,
+        /// Stored length of the whole body.
+        2 => pub stored_length: u64,
+    }
+}
+
+record! {
+    pub struct Parts {
+        1 => pub parts: Entries<PartState>,
+    }
+}
+
+impl Item {
+    /// Returns the number of bytes that the item has in the body of its call.
+    pub(crate) fn attached_bytes(&self) -> u64 {
+        match self {
+            Self::Version(item) if matches!(item.body, ItemBody::Attached(_)) => item.state.stored_length,
+            Self::Version(_) | Self::Removal(_) => 0,
+        }
+    }
+}
+
+/// A list of at most [`CALL_ENTRIES_MAX`] entries. Two bytes on the wire can decode to a large entry, so the limit of a
+/// head's length alone would not bound the memory.
+#[derive(Clone, PartialEq, Default, Debug)]
+pub struct Entries<T>(pub Vec<T>);
+
+impl<T: Field> Field for Entries<T> {
+    fn is_absent(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    fn write(&self, tag: u32, out: &mut Writer) {
+        self.0.write(tag, out);
+    }
+
+    fn merge(&mut self, reader: &mut Reader) -> Result<(), FieldError> {
+        if self.0.len() >= CALL_ENTRIES_MAX {
+            return Err(FieldError::OutOfRange);
+        }
+        self.0.merge(reader)
+    }
+}
+
+/// Bytes that no log may show.
+#[derive(Clone, PartialEq, Default)]
+pub struct Secret(pub Bytes);
+
+impl fmt::Debug for Secret {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("(secret)")
+    }
+}
+
+impl Field for Secret {
+    fn is_absent(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    fn write(&self, tag: u32, out: &mut Writer) {
+        self.0.write(tag, out);
+    }
+
+    fn merge(&mut self, reader: &mut Reader) -> Result<(), FieldError> {
+        self.0.merge(reader)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use cairn_types::ObjectKey;
+    use cairn_types::record::Record;
+
+    use super::{
+        Answer, Batch, BucketCall, Call, Effect, Entries, Failure, Item, ItemBody, Nothing, Request, Secret,
+        UnixMillis, Verdict, Verdicts, VersionItem, VersionState,
+    };
+
+    fn delivery() -> Call {
+        let item = VersionItem {
+            key: ObjectKey::parse(b"k".to_vec()).unwrap(),
+            state: VersionState { stored_length: 3, ..VersionState::default() },
+            body: ItemBody::Attached(Nothing::default()),
+            data_key: Secret(Bytes::from_static(b"hush")),
+            ..VersionItem::default()
+        };
+        let items = Entries(vec![Item::Version(Box::new(item))]);
+        let request = Request::Deliver(Batch { epoch: 5, sent: UnixMillis(6), items, ..Batch::default() });
+        Call::Bucket(Box::new(BucketCall { request, ..BucketCall::default() }))
+    }
+
+    #[test]
+    fn a_delivery_and_its_answer_keep_their_bytes() {
+        let call = b"\x22\x1d\x1a\x1b\x0a\x19\x08\x05\x10\x06\x1a\x13\x0a\x11\
+            \x0a\x01k\x12\x02\x40\x03\x1a\x02\x1a\x00\x22\x04hush";
+        assert_eq!(delivery().encode(), &call[..]);
+        assert_eq!(Call::decode(&call[..]), Ok(delivery()));
+
+        let refused = Verdict::Refused(Failure::new("R", "m"));
+        let verdicts = Entries(vec![Verdict::Accepted(Effect::Missing), Verdict::Accepted(Effect::Merged), refused]);
+        let delivered = Answer::Delivered(Verdicts { verdicts, ..Verdicts::default() });
+        let answer = b"\x4a\x12\x0a\x02\x08\x01\x0a\x02\x08\x02\x0a\x08\x12\x06\x0a\x01R\x12\x01m";
+        assert_eq!(delivered.encode(), &answer[..]);
+        assert_eq!(Answer::decode(&answer[..]), Ok(delivered));
+    }
+
+    #[test]
+    fn a_printed_call_does_not_show_the_data_key() {
+        assert!(!format!("{:?}", delivery()).contains("hush"));
+    }
+}

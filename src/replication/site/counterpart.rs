@@ -1,0 +1,201 @@
+//! The caller's side of the calls between two buckets. Every answer is checked against its call.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use cairn_catalog::command::PartState;
+use cairn_catalog::query::{Exported, FingerprintPage, RangeDigest, VersionCursor};
+use cairn_catalog::rows::{BucketAddress, VersionName};
+use cairn_types::Digest128;
+
+use super::calls::{
+    Answer, Batch, BeginUpload, BegunUpload, BucketCall, Call, Caller, DeliverPart, DigestRanges, Entries, ListRange,
+    Names, PartsFrom, Piece, Request, Verdict, VersionItem,
+};
+use super::stored::digest_by_pieces;
+use super::{Failure, LocalBucket, Site, SiteError, wrong_answer};
+use crate::limits::CALL_ENTRIES_MAX;
+use crate::link::{LinkBody, empty_body};
+
+/// Another bucket, as a bucket of this cluster sees it. The methods that read see only the replicas of that own bucket.
+#[derive(Clone)]
+pub struct Counterpart {
+    site: Site,
+    own: Arc<LocalBucket>,
+    /// The address under which `own` calls.
+    caller: BucketAddress,
+    other: BucketAddress,
+}
+
+impl Counterpart {
+    pub(crate) fn new(site: Site, own: Arc<LocalBucket>, other: BucketAddress) -> Self {
+        Self { site, caller: own.address.clone(), own, other }
+    }
+
+    /// Returns the own bucket as the receiver of versions that are fetched back from the other bucket.
+    pub(crate) fn restoring(&self) -> Self {
+        let site = self.site.sites.restoring();
+        Self { site, own: Arc::clone(&self.own), caller: self.other.clone(), other: self.own.address.clone() }
+    }
+
+    /// Returns the digest of each of the consecutive ranges that begin at `from` and end at `ends`, which must ascend.
+    pub async fn digests(&self, from: &VersionCursor, ends: &[VersionCursor]) -> Result<Vec<RangeDigest>, SiteError> {
+        let mut digests: Vec<RangeDigest> = Vec::with_capacity(ends.len());
+        for ends in ends.chunks(CALL_ENTRIES_MAX) {
+            let from = digests.last().map_or(from, |last| &last.end).clone();
+            let ranges = DigestRanges { from, ends: Entries(ends.to_vec()), ..DigestRanges::default() };
+            match self.ask(Request::Digests(ranges)).await? {
+                Answer::Digests(found) if found.ranges.0.iter().map(|range| &range.end).eq(ends) => {
+                    digests.extend(found.ranges.0);
+                }
+                _ => return Err(wrong_answer()),
+            }
+        }
+        Ok(digests)
+    }
+
+    /// Lists the first replicas of a range. The range is complete once the page's `next` is not below its end.
+    pub async fn list(&self, range: Range<VersionCursor>) -> Result<FingerprintPage, SiteError> {
+        let list = ListRange { from: range.start.clone(), until: range.end.clone(), ..ListRange::default() };
+        let is_in_range = |name: &VersionName| range.contains(&VersionCursor::before(&name.key, name.order));
+        match self.ask(Request::List(list)).await? {
+            Answer::Listed(page)
+                if (page.next > range.start || range.is_empty())
+                    && page.entries.0.iter().all(|entry| is_in_range(&entry.name)) =>
+            {
+                Ok(FingerprintPage { entries: page.entries.0, next: page.next, ..FingerprintPage::default() })
+            }
+            _ => Err(wrong_answer()),
+        }
+    }
+
+    /// Returns the present state of each version, without bodies and data keys.
+    pub async fn export(&self, names: &[VersionName]) -> Result<Vec<Exported>, SiteError> {
+        let mut entries = Vec::with_capacity(names.len());
+        while let Some(asked) = names[entries.len()..].chunks(CALL_ENTRIES_MAX).next() {
+            match self.ask(Request::Export(names_of(asked))).await? {
+                Answer::Exported(page) if (1..=asked.len()).contains(&page.entries.0.len()) => {
+                    entries.extend(page.entries.0);
+                }
+                _ => return Err(wrong_answer()),
+            }
+        }
+        Ok(entries)
+    }
+
+    /// Returns for each version whether the other bucket holds it, either as a replica of the own bucket or as a
+    /// version that it replicates to the own bucket.
+    pub async fn holds(&self, names: &[VersionName]) -> Result<Vec<bool>, SiteError> {
+        self.ask_about_each(names, Request::Holds).await
+    }
+
+    /// Returns for each replica whether the other bucket has changed or removed it, and has yet to deliver that change.
+    pub async fn returning(&self, names: &[VersionName]) -> Result<Vec<bool>, SiteError> {
+        self.ask_about_each(names, Request::Returning).await
+    }
+
+    async fn ask_about_each(&self, names: &[VersionName], of: fn(Names) -> Request) -> Result<Vec<bool>, SiteError> {
+        let mut held = Vec::with_capacity(names.len());
+        for asked in names.chunks(CALL_ENTRIES_MAX) {
+            match self.ask(of(names_of(asked))).await? {
+                Answer::Held(page) if page.held.0.len() == asked.len() => held.extend(page.held.0),
+                _ => return Err(wrong_answer()),
+            }
+        }
+        Ok(held)
+    }
+
+    /// Returns a digest of the stored bytes of a replica; `None` if there is no such replica.
+    pub async fn body_digest(&self, name: &VersionName) -> Result<Option<Digest128>, SiteError> {
+        let digest_of = |range| async move {
+            match self.ask(Request::BodyDigest(piece(name, range))).await? {
+                Answer::BodyDigest(digest) => Ok(Some(digest)),
+                Answer::NotFound(_) => Ok(None),
+                _ => Err(wrong_answer()),
+            }
+        };
+        digest_by_pieces(digest_of).await
+    }
+
+    /// Delivers a batch, and returns one verdict for each of its items.
+    pub(crate) async fn deliver(&self, batch: Batch, body: LinkBody) -> Result<Vec<Verdict>, SiteError> {
+        let count = batch.items.0.len();
+        let checked = |verdict| match verdict {
+            Verdict::Refused(failure) => Verdict::Refused(Failure::new(&failure.reason, failure.message)),
+            accepted @ Verdict::Accepted(_) => accepted,
+        };
+        match self.call(Request::Deliver(batch), body).await?.0 {
+            Answer::Delivered(all) if all.verdicts.0.len() == count => {
+                Ok(all.verdicts.0.into_iter().map(checked).collect())
+            }
+            _ => Err(wrong_answer()),
+        }
+    }
+
+    pub(crate) async fn begin_upload(&self, begin: BeginUpload) -> Result<BegunUpload, SiteError> {
+        match self.ask(Request::BeginUpload(begin)).await? {
+            Answer::Upload(begun) => Ok(begun),
+            _ => Err(wrong_answer()),
+        }
+    }
+
+    pub(crate) async fn deliver_part(&self, part: DeliverPart, body: LinkBody) -> Result<(), SiteError> {
+        match self.call(Request::DeliverPart(part), body).await?.0 {
+            Answer::Done(_) => Ok(()),
+            _ => Err(wrong_answer()),
+        }
+    }
+
+    /// Returns the state and the data key of a replica; `None` if there is no such replica.
+    pub(crate) async fn offer(&self, name: &VersionName) -> Result<Option<VersionItem>, SiteError> {
+        match self.ask(Request::Offer(name.clone())).await? {
+            Answer::Offer(item) if item.key == name.key && item.state.order == name.order => Ok(Some(*item)),
+            Answer::NotFound(_) => Ok(None),
+            _ => Err(wrong_answer()),
+        }
+    }
+
+    /// Returns the states of the `count` parts of a replica; `None` if there is no such replica.
+    pub(crate) async fn parts(&self, name: &VersionName, count: u32) -> Result<Option<Vec<PartState>>, SiteError> {
+        let mut parts = Vec::new();
+        while parts.len() < count as usize {
+            let from = PartsFrom { name: name.clone(), skip: parts.len() as u32, ..PartsFrom::default() };
+            let expected = CALL_ENTRIES_MAX.min(count as usize - parts.len());
+            match self.ask(Request::Parts(from)).await? {
+                Answer::Parts(page) if page.parts.0.len() == expected => parts.extend(page.parts.0),
+                Answer::NotFound(_) => return Ok(None),
+                _ => return Err(wrong_answer()),
+            }
+        }
+        Ok(Some(parts))
+    }
+
+    /// Streams a range of the stored bytes of a replica. Returns `None` if there is no such replica.
+    pub(crate) async fn fetch(&self, name: &VersionName, range: Range<u64>) -> Result<Option<LinkBody>, SiteError> {
+        match self.call(Request::Fetch(piece(name, range)), empty_body()).await? {
+            (Answer::Done(_), body) => Ok(Some(body)),
+            (Answer::NotFound(_), _) => Ok(None),
+            _ => Err(wrong_answer()),
+        }
+    }
+
+    async fn ask(&self, request: Request) -> Result<Answer, SiteError> {
+        Ok(self.call(request, empty_body()).await?.0)
+    }
+
+    async fn call(&self, request: Request, body: LinkBody) -> Result<(Answer, LinkBody), SiteError> {
+        let owner = self.own.row.owner.clone();
+        let number = self.site.sites.local.host.account_number(&owner).await?.unwrap_or_default();
+        let caller = Caller { bucket: self.caller.clone(), owner, number, ..Caller::default() };
+        let call = BucketCall { caller, bucket: self.other.clone(), request, ..BucketCall::default() };
+        self.site.call(Call::Bucket(Box::new(call)), body).await
+    }
+}
+
+fn names_of(names: &[VersionName]) -> Names {
+    Names { names: Entries(names.to_vec()), ..Names::default() }
+}
+
+fn piece(name: &VersionName, range: Range<u64>) -> Piece {
+    Piece { name: name.clone(), offset: range.start, length: range.end - range.start, ..Piece::default() }
+}

@@ -1,0 +1,138 @@
+//! Why a call to a site, or the shipping of a version, did not succeed.
+
+use std::error::Error;
+use std::fmt;
+
+use cairn_metadata::MetadataError;
+use cairn_objects::LookupError;
+use cairn_types::record::record;
+use cairn_types::{ErrorKind, HasKind};
+
+use crate::limits::FAILURE_TEXT_BYTES_MAX;
+use crate::link::LinkError;
+
+/// The reasons of a [`Failure`]. They are S3's replication failure reasons where S3 has one for the case.
+pub mod reason {
+    pub const DST_BUCKET_NOT_FOUND: &str = "DstBucketNotFound";
+    pub const DST_BUCKET_UNVERSIONED: &str = "DstBucketUnversioned";
+    pub const DST_OBJECT_LOCK_MISSING: &str = "DstBucketObjectLockConfigMissing";
+    pub const DST_PUT_NOT_PERMITTED: &str = "DstPutObjectNotPermitted";
+    pub const DST_DELETE_NOT_PERMITTED: &str = "DstDelObjNotPermitted";
+    pub const DST_ACL_NOT_PERMITTED: &str = "DstPutAclNotPermitted";
+    pub const DST_TAGGING_NOT_PERMITTED: &str = "DstPutTaggingNotPermitted";
+    pub const DST_KMS_KEY_NOT_FOUND: &str = "DstKmsKeyNotFound";
+    pub const DST_KMS_KEY_INVALID_STATE: &str = "DstKmsKeyInvalidState";
+    /// The destination takes no body with this kind of encryption, or none without encryption.
+    pub const DST_ENCRYPTION_NOT_PERMITTED: &str = "DstEncryptionNotPermitted";
+    /// Retention or a legal hold protects the version at the destination.
+    pub const DST_OBJECT_LOCKED: &str = "DstObjectLocked";
+    pub const SRC_KMS_KEY_NOT_FOUND: &str = "SrcKmsKeyNotFound";
+    pub const SRC_KMS_KEY_INVALID_STATE: &str = "SrcKmsKeyInvalidState";
+    /// The source cannot read the version's bytes or its data key.
+    pub const SRC_OBJECT_UNREADABLE: &str = "SrcObjectUnreadable";
+    /// The destination cannot take the version yet, for example because its time lies in the future.
+    pub const TOO_EARLY: &str = "TooEarly";
+    /// The state was read long before it arrived, or the clocks of the two sides are far apart.
+    pub const TOO_OLD: &str = "TooOld";
+    /// Another version already has the id.
+    pub const VERSION_CONFLICT: &str = "VersionIdConflict";
+    /// The version contradicts itself or exceeds a limit.
+    pub const INVALID_VERSION: &str = "InvalidVersion";
+}
+
+record! {
+    /// A refusal that lasts: the same request fails again until somebody changes something, or until time has passed.
+    #[derive(Eq)]
+    pub struct Failure {
+        /// One of [`reason`], or a reason that only a newer release knows.
+        1 => pub reason: String,
+        /// An explanation for people.
+        2 => pub message: String,
+    }
+}
+
+impl Failure {
+    pub fn new(reason: &str, message: impl fmt::Display) -> Self {
+        Self { reason: printable(reason), message: printable(&message.to_string()), ..Self::default() }
+    }
+}
+
+impl fmt::Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}", self.reason, self.message)
+    }
+}
+
+/// Why a call to a site failed.
+#[derive(Debug, Clone, thiserror::Error)]
+pub enum SiteError {
+    #[error(transparent)]
+    Link(#[from] LinkError),
+    #[error("{0}")]
+    Refused(Failure),
+    /// One of the two sides is busy, full or without a leader. The same call may succeed later.
+    #[error("{0}")]
+    Unavailable(String),
+    /// The caller's own bucket has a newer configuration, or was deleted. The caller must load the bucket again.
+    #[error("the bucket's configuration has changed")]
+    SourceChanged,
+    /// The destination has seen a higher epoch: another replicator has taken over the work.
+    #[error("another replicator has taken over")]
+    Replaced,
+    /// A message does not follow docs/formats/site-calls.md.
+    #[error("the two sides do not understand each other: {0}")]
+    Protocol(String),
+}
+
+impl SiteError {
+    pub fn refused(reason: &str, message: impl fmt::Display) -> Self {
+        Self::Refused(Failure::new(reason, message))
+    }
+
+    /// Returns [`SiteError::Unavailable`] with the text of `error` and of its causes.
+    pub fn unavailable(error: &dyn Error) -> Self {
+        Self::Unavailable(with_causes(error))
+    }
+
+    pub(crate) fn protocol(message: impl fmt::Display) -> Self {
+        Self::Protocol(message.to_string())
+    }
+}
+
+impl From<MetadataError> for SiteError {
+    fn from(error: MetadataError) -> Self {
+        match LookupError::from(error.clone()) {
+            LookupError::Bucket(_) => Self::SourceChanged,
+            _ => Self::unavailable(&error),
+        }
+    }
+}
+
+impl From<LookupError> for SiteError {
+    fn from(error: LookupError) -> Self {
+        if matches!(error, LookupError::Bucket(_)) { Self::SourceChanged } else { Self::unavailable(&error) }
+    }
+}
+
+impl HasKind for SiteError {
+    fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Link(_) | Self::Unavailable(_) | Self::SourceChanged => ErrorKind::Unavailable,
+            Self::Refused(_) => ErrorKind::Denied,
+            Self::Replaced => ErrorKind::Conflict,
+            Self::Protocol(_) => ErrorKind::Invalid,
+        }
+    }
+}
+
+/// Returns the text of an error, followed by the texts of its causes.
+pub(crate) fn with_causes(error: &dyn Error) -> String {
+    let chain = std::iter::successors(Some(error), |&error| error.source());
+    chain.map(ToString::to_string).collect::<Vec<_>>().join(": ")
+}
+
+/// Shortens a text and removes its control characters. Texts from another region end up in rows, logs and terminals.
+pub(crate) fn printable(text: &str) -> String {
+    let fits = |(start, letter): &(usize, char)| start + letter.len_utf8() <= FAILURE_TEXT_BYTES_MAX;
+    text.char_indices().take_while(fits).map(|(_, letter)| letter).filter(|letter| !letter.is_control()).collect()
+}

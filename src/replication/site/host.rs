@@ -1,0 +1,70 @@
+//! The parts of replication that only a gateway can do: accounts, policies and encryption keys.
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use cairn_catalog::rows::Encryption;
+use cairn_types::{AccountId, CanonicalId, ClusterId, ObjectKey};
+use zeroize::Zeroizing;
+
+use super::{LocalBucket, SiteError};
+
+/// The key that encrypts one body, in clear text. It is wiped from memory when it is dropped.
+pub type DataKey = Zeroizing<Vec<u8>>;
+
+/// A right that a bucket's policy can give to the owner of a source bucket.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum ReplicationRight {
+    /// `s3:ReplicateObject`: add versions and change their attributes.
+    Object,
+    /// `s3:ReplicateDelete`: add delete markers and remove versions.
+    Delete,
+    /// `s3:ReplicateTags`: set tags.
+    Tags,
+}
+
+/// Asks whether the policy of a bucket gives an account a right on an object key.
+#[derive(Clone, Copy, Debug)]
+pub struct PolicyQuestion<'a> {
+    pub bucket: &'a LocalBucket,
+    pub account: &'a CanonicalId,
+    pub number: AccountId,
+    pub right: ReplicationRight,
+    pub key: &'a ObjectKey,
+}
+
+/// Answers questions about the accounts, policies and keys of this cluster.
+#[async_trait]
+pub trait Host: Send + Sync {
+    /// Returns the 12-digit id of an account of this cluster; `None` if there is no such account.
+    async fn account_number(&self, account: &CanonicalId) -> Result<Option<AccountId>, SiteError>;
+
+    /// Returns whether an account of this cluster has this 12-digit id.
+    async fn has_account_number(&self, number: AccountId) -> Result<bool, SiteError>;
+
+    /// Returns whether this cluster and `region` share the account.
+    async fn is_carried(&self, account: &CanonicalId, region: ClusterId) -> Result<bool, SiteError>;
+
+    async fn policy_allows(&self, question: PolicyQuestion<'_>) -> Result<bool, SiteError>;
+
+    /// Returns whether `bucket` may store a body with this encryption. `None` stands for a body in clear text.
+    async fn accepts_encryption(&self, bucket: &LocalBucket, row: Option<&Encryption>) -> Result<bool, SiteError>;
+
+    /// Returns whether a version of `bucket` may have this encoded ACL. A bucket can block public ACLs.
+    async fn accepts_acl(&self, bucket: &LocalBucket, acl: &Bytes) -> Result<bool, SiteError>;
+
+    /// Decrypts the data key of a version of `bucket`, with the rights of the bucket's owner. Never called for SSE-C.
+    async fn unwrap_key(&self, bucket: &LocalBucket, row: &Encryption) -> Result<DataKey, SiteError>;
+
+    /// Encrypts the data key of an arriving version, with the rights of the owner of `bucket`. Returns `row` with the
+    /// new wrapped key. Never called for SSE-C.
+    ///
+    /// Under KMS the wrapping key is `kms_key`. Without one it is the key that `row` names, or the owner's default key
+    /// if the owner cannot use the named key here.
+    async fn wrap_key(
+        &self,
+        bucket: &LocalBucket,
+        row: &Encryption,
+        key: &DataKey,
+        kms_key: Option<&str>,
+    ) -> Result<Encryption, SiteError>;
+}

@@ -1,0 +1,148 @@
+//! Sites: the calls that one bucket makes to another.
+//!
+//! A *site* is a cluster as the receiver of these calls. The local site does the work in this cluster. A remote site
+//! sends the call over the link to the local site of another region. So replication between two buckets of one cluster
+//! runs the same code as replication between regions.
+//!
+//! # Invariants
+//! A bucket is written only by sources that it admits (`admission.rs`). Calls that read show a caller only the replicas
+//! of the caller's own bucket (X3). No call causes a panic or unbounded use of memory (X2).
+//!
+//! # Cancel safety
+//! Every call can be dropped and repeated.
+//!
+//! # Not here
+//! The merging of states (`cairn-catalog`), the choice of what to send ([`crate::ship`]), HTTP and TLS
+//! (`cairn-gateway`).
+
+mod admission;
+mod announce;
+mod bucket;
+pub mod calls;
+mod counterpart;
+mod error;
+mod host;
+mod local;
+mod receive;
+mod show;
+mod stored;
+
+use std::sync::Arc;
+
+pub use announce::{Announced, announced};
+pub use bucket::{AcceptedSources, LocalBucket, SOURCES_DOCUMENT};
+pub use cairn_catalog::rows::VersionName;
+use cairn_catalog::rows::{BucketAddress, Nothing};
+use cairn_types::ClusterId;
+use cairn_types::record::Record;
+use calls::{Answer, Call};
+pub use calls::{Backlog, BucketDescription};
+pub use counterpart::Counterpart;
+pub(crate) use error::printable;
+pub use error::{Failure, SiteError, reason};
+pub use host::{DataKey, Host, PolicyQuestion, ReplicationRight};
+pub(crate) use local::{LocalSite, Origin};
+pub use stored::body_digest;
+pub(crate) use stored::{Stored, read_failed};
+
+use crate::link::{Link, LinkBody, LinkService, empty_body};
+
+/// Name of the link's service that answers the calls of this module.
+pub const SERVICE: &str = "site";
+
+/// Finds the site of a cluster. Clones are cheap and share all state.
+#[derive(Clone)]
+pub struct Sites {
+    local: Arc<LocalSite>,
+    link: Arc<dyn Link>,
+}
+
+/// A cluster as the receiver of calls.
+#[derive(Clone)]
+pub struct Site {
+    sites: Sites,
+    way: Way,
+}
+
+#[derive(Clone, Copy)]
+enum Way {
+    Local(Origin),
+    Remote(ClusterId),
+}
+
+impl Sites {
+    pub(crate) fn new(local: LocalSite, link: Arc<dyn Link>) -> Self {
+        Self { local: Arc::new(local), link }
+    }
+
+    /// Returns the site of this cluster or of a linked region.
+    pub fn of(&self, cluster: ClusterId) -> Site {
+        let way =
+            if cluster == self.local.cluster { Way::Local(Origin::Cluster(cluster)) } else { Way::Remote(cluster) };
+        Site { sites: self.clone(), way }
+    }
+
+    /// Returns the service that answers the calls of linked regions.
+    pub fn service(&self) -> Arc<dyn LinkService> {
+        Arc::clone(&self.local) as Arc<dyn LinkService>
+    }
+
+    /// Returns the site of this cluster, for versions that it fetches back. They arrive as own versions.
+    pub(crate) fn restoring(&self) -> Site {
+        Site { sites: self.clone(), way: Way::Local(Origin::Restore) }
+    }
+
+    pub(crate) fn local(&self) -> &LocalSite {
+        &self.local
+    }
+}
+
+impl Site {
+    /// Returns the settings of a bucket that a replication rule depends on; `None` if there is no such bucket.
+    pub async fn describe(&self, bucket: &BucketAddress) -> Result<Option<BucketDescription>, SiteError> {
+        match self.call(Call::Describe(bucket.clone()), empty_body()).await?.0 {
+            Answer::Bucket(description) => Ok(Some(description)),
+            Answer::NotFound(_) => Ok(None),
+            _ => Err(wrong_answer()),
+        }
+    }
+
+    /// Tells the site how much this cluster has not yet delivered to it. Returns the site's recovery mark.
+    pub async fn announce(&self, backlog: Backlog) -> Result<u64, SiteError> {
+        self.ask_for_mark(Call::Announce(backlog)).await
+    }
+
+    /// Returns a number that changes whenever the site's metadata is recovered or restored.
+    pub async fn recovery_mark(&self) -> Result<u64, SiteError> {
+        self.ask_for_mark(Call::RecoveryMark(Nothing::default())).await
+    }
+
+    async fn ask_for_mark(&self, call: Call) -> Result<u64, SiteError> {
+        match self.call(call, empty_body()).await?.0 {
+            Answer::RecoveryMark(mark) => Ok(mark),
+            _ => Err(wrong_answer()),
+        }
+    }
+
+    /// Makes a call. Answers that report a failure become errors.
+    pub(crate) async fn call(&self, call: Call, mut body: LinkBody) -> Result<(Answer, LinkBody), SiteError> {
+        let (answer, body) = match self.way {
+            Way::Local(origin) => self.sites.local.answer(origin, call, &mut body).await,
+            Way::Remote(region) => {
+                let (head, body) = self.sites.link.call(region, SERVICE, call.encode(), body).await?;
+                (Answer::decode(head).map_err(SiteError::protocol)?, body)
+            }
+        };
+        match answer {
+            Answer::Refused(failure) => Err(SiteError::refused(&failure.reason, failure.message)),
+            Answer::Unavailable(text) => Err(SiteError::Unavailable(printable(&text))),
+            Answer::Replaced(_) => Err(SiteError::Replaced),
+            Answer::Malformed(text) => Err(SiteError::Protocol(printable(&text))),
+            answer => Ok((answer, body)),
+        }
+    }
+}
+
+fn wrong_answer() -> SiteError {
+    SiteError::protocol("the answer does not fit the call")
+}

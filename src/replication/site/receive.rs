@@ -1,0 +1,286 @@
+//! The calls that write: batches of versions and removals, and the parts of large versions.
+
+use std::collections::BTreeMap;
+
+use bytes::{Bytes, BytesMut};
+use cairn_catalog::command::{Replacements, Sender, SenderAccess};
+use cairn_catalog::reply::Arrived;
+use cairn_catalog::rows::{Encryption, EncryptionMode, Nothing, Ownership, PartIndex, VersionName, VersioningMode};
+use cairn_objects::{
+    Arrival, ArrivalError, ArrivingBytes, ArrivingPart, ArrivingVersion, StageError, Staged, layers_of,
+};
+use cairn_types::record::Record;
+use cairn_types::{CanonicalId, HasKind, ObjectKey, UnixMillis, VersionOrder};
+use futures::TryStreamExt;
+use futures::future::join_all;
+use zeroize::Zeroizing;
+
+use super::admission::Visit;
+use super::calls::{
+    Answer, Batch, BeginUpload, BegunUpload, DeliverPart, Effect, Entries, Item, ItemBody, RemovalItem, Verdict,
+    Verdicts, VersionItem,
+};
+use super::error::with_causes;
+use super::{ReplicationRight, SiteError, reason};
+use crate::limits::{BATCH_BYTES_MAX, BATCH_CHANGES_MAX, ITEM_BYTES_MAX};
+use crate::link::{LinkBody, whole_body};
+
+/// What all items of a batch have in common.
+struct Delivery<'a> {
+    visit: &'a Visit<'a>,
+    sender: Sender,
+    /// For each owner in the batch: whether the account means the same in both clusters.
+    shared_owners: BTreeMap<CanonicalId, bool>,
+}
+
+impl Visit<'_> {
+    /// Applies all items of a batch at the same time, so that their commands share syncs. An item that is refused
+    /// does not affect the others.
+    pub(super) async fn deliver(&self, batch: Batch, body: &mut LinkBody) -> Result<Answer, SiteError> {
+        let items = batch.items.0;
+        if items.len() > BATCH_CHANGES_MAX {
+            return Err(SiteError::protocol("the batch has too many items"));
+        }
+        self.require_versioning()?;
+        let delivery = Delivery {
+            visit: self,
+            sender: self.sender(batch.epoch, batch.sent),
+            shared_owners: self.shared_owners(&items).await?,
+        };
+        let results = match <[Item; 1]>::try_from(items) {
+            // The body of a single item is not collected in memory, so it may have any length.
+            Ok([item]) => vec![delivery.apply(item, body).await],
+            Err(items) => {
+                let length = items.iter().map(Item::attached_bytes).fold(0, u64::saturating_add);
+                if length > BATCH_BYTES_MAX {
+                    return Err(SiteError::protocol("the bodies of the batch are too long"));
+                }
+                let _memory = self.site.arriving.of(self.caller.bucket.cluster).take(length).await;
+                let mut bodies = read_exactly(body, length as usize).await?;
+                let apply = |item: Item| {
+                    let (delivery, mut body) = (&delivery, whole_body(bodies.split_to(item.attached_bytes() as usize)));
+                    async move { delivery.apply(item, &mut body).await }
+                };
+                join_all(items.into_iter().map(apply)).await
+            }
+        };
+        let verdict = |result| match result {
+            Ok(Arrived::Missing) => Ok(Verdict::Accepted(Effect::Missing)),
+            Ok(Arrived::Created | Arrived::Changed | Arrived::Unchanged | Arrived::Removed) => {
+                Ok(Verdict::Accepted(Effect::Merged))
+            }
+            Err(SiteError::Refused(failure)) => Ok(Verdict::Refused(failure)),
+            Err(error) => Err(error),
+        };
+        let verdicts = results.into_iter().map(verdict).collect::<Result<_, _>>()?;
+        Ok(Answer::Delivered(Verdicts { verdicts: Entries(verdicts), ..Verdicts::default() }))
+    }
+
+    /// Begins the arriving upload of a version, or finds the one that an earlier attempt began.
+    pub(super) async fn begin_upload(&self, begin: BeginUpload) -> Result<Answer, SiteError> {
+        let arrival = self.admit_upload(&begin.name, begin.epoch).await?;
+        let begun = self.site.objects.begin_arriving_upload(&self.bucket.view, &arrival, begin.name.order).await?;
+        let mut parts = PartIndex::default();
+        begun.parts.iter().for_each(|part| parts.push(part.number, part.length));
+        Ok(Answer::Upload(BegunUpload { upload: begun.upload, parts, ..BegunUpload::default() }))
+    }
+
+    pub(super) async fn deliver_part(&self, deliver: DeliverPart, body: &mut LinkBody) -> Result<Answer, SiteError> {
+        let DeliverPart { epoch, name, upload, part, .. } = deliver;
+        check_size(&part)?;
+        let mut arrival = self.admit_upload(&name, epoch).await?;
+        let staged = self.stage(&name.key, part.length, body).await?;
+        // A part creates no version, so its age does not matter, however long its transfer took.
+        arrival.sender.sent = self.site.context.clock.wall();
+        let part = ArrivingPart { order: name.order, upload, part };
+        self.site.objects.arrive_part(&self.bucket.view, &arrival, part, &staged).await?;
+        Ok(Answer::Done(Nothing::default()))
+    }
+
+    async fn admit_upload(&self, name: &VersionName, epoch: u64) -> Result<Arrival, SiteError> {
+        self.require_versioning()?;
+        self.require(ReplicationRight::Object, &name.key).await?;
+        let sender = self.sender(epoch, self.site.context.clock.wall());
+        Ok(Arrival { key: name.key.clone(), sender, access: self.access })
+    }
+
+    fn require_versioning(&self) -> Result<(), SiteError> {
+        if self.bucket.view.versioning == VersioningMode::Enabled {
+            Ok(())
+        } else {
+            Err(ArrivalError::VersioningOff.into())
+        }
+    }
+
+    fn sender(&self, epoch: u64, sent: UnixMillis) -> Sender {
+        Sender { source: self.caller.bucket.clone(), epoch, sent, ..Sender::default() }
+    }
+
+    async fn shared_owners(&self, items: &[Item]) -> Result<BTreeMap<CanonicalId, bool>, SiteError> {
+        let mut shared = BTreeMap::new();
+        for item in items {
+            if let Item::Version(item) = item
+                && !shared.contains_key(&item.state.meta.owner)
+            {
+                let owner = &item.state.meta.owner;
+                shared.insert(owner.clone(), self.shares_account(owner).await?);
+            }
+        }
+        Ok(shared)
+    }
+
+    async fn stage(&self, key: &ObjectKey, length: u64, body: &mut LinkBody) -> Result<Staged, SiteError> {
+        self.site.objects.stage_stored(&self.bucket.view, key, length, body).await.map_err(|error| match error {
+            StageError::TooLong(_) | StageError::TooShort { .. } => SiteError::refused(reason::INVALID_VERSION, error),
+            StageError::Body(_) | StageError::Busy | StageError::Blob(_) => SiteError::unavailable(&error),
+        })
+    }
+}
+
+impl Delivery<'_> {
+    async fn apply(&self, item: Item, body: &mut LinkBody) -> Result<Arrived, SiteError> {
+        check_size(&item)?;
+        match item {
+            Item::Version(item) => self.merge(*item, body).await,
+            Item::Removal(item) => self.remove(*item).await,
+        }
+    }
+
+    async fn remove(&self, item: RemovalItem) -> Result<Arrived, SiteError> {
+        let Visit { site, bucket, .. } = self.visit;
+        self.visit.require(ReplicationRight::Delete, &item.name.key).await?;
+        Ok(site.objects.arrive_removal(&bucket.view, &self.arrival(item.name.key), item.name.order, item.row).await?)
+    }
+
+    async fn merge(&self, item: VersionItem, body: &mut LinkBody) -> Result<Arrived, SiteError> {
+        let Visit { site, bucket, .. } = self.visit;
+        self.admit(&item).await?;
+        let replacements = self.replacements(&item).await?;
+        let staged;
+        let bytes = match item.body {
+            ItemBody::Absent(_) => ArrivingBytes::Absent,
+            ItemBody::ChangeOnly(_) => ArrivingBytes::ChangeOnly,
+            ItemBody::Attached(_) => {
+                staged = self.visit.stage(&item.key, item.state.stored_length, body).await?;
+                ArrivingBytes::Staged(&staged)
+            }
+            ItemBody::Upload(upload) => ArrivingBytes::Upload(upload),
+        };
+        let name = VersionName { key: item.key, order: item.state.order };
+        let version = ArrivingVersion { state: item.state, replacements };
+        let arrived = site.objects.arrive(&bucket.view, &self.arrival(name.key.clone()), version, bytes).await;
+        if let (Err(ArrivalError::WrongParts), ItemBody::Upload(upload)) = (&arrived, item.body) {
+            // The next attempt begins a new upload.
+            site.objects.abort_arriving_upload(&bucket.view, &name, upload).await?;
+        }
+        Ok(arrived?)
+    }
+
+    /// Checks everything that can be checked before a byte of the body is stored.
+    async fn admit(&self, item: &VersionItem) -> Result<(), SiteError> {
+        let (visit, state) = (self.visit, &item.state);
+        if state.is_marker() {
+            return visit.require(ReplicationRight::Delete, &item.key).await;
+        }
+        visit.require(ReplicationRight::Object, &item.key).await?;
+        if !state.meta.tags.is_empty() || state.stamps.tags != VersionOrder::default() {
+            visit.require(ReplicationRight::Tags, &item.key).await?;
+        }
+        let may_create = !matches!(item.body, ItemBody::ChangeOnly(_));
+        // The ACL of an owner that is unknown here grants nothing, unless it comes back to the original.
+        let acl = state.meta.acl.as_ref().filter(|_| !may_create || self.is_shared(&state.meta.owner));
+        if let Some(acl) = acl
+            && !visit.site.host.accepts_acl(&visit.bucket, acl).await?
+        {
+            return Err(SiteError::refused(reason::DST_ACL_NOT_PERMITTED, "the destination blocks public ACLs"));
+        }
+        if may_create && !visit.site.host.accepts_encryption(&visit.bucket, state.meta.encryption.as_ref()).await? {
+            let message = "the destination stores only encrypted bodies, or its bucket blocks SSE-C";
+            return Err(SiteError::refused(reason::DST_ENCRYPTION_NOT_PERMITTED, message));
+        }
+        Ok(())
+    }
+
+    async fn replacements(&self, item: &VersionItem) -> Result<Replacements, SiteError> {
+        let encryption = match (&item.state.meta.encryption, &item.body) {
+            (Some(row), ItemBody::Attached(_) | ItemBody::Upload(_)) => Some(self.wrap_again(item, row).await?),
+            _ => None,
+        };
+        let owner = (!self.keeps_owner(item)).then(|| self.visit.bucket.row.owner.clone());
+        Ok(Replacements { owner, class: item.translation.class, encryption, ..Replacements::default() })
+    }
+
+    /// Returns whether a version keeps its owner and its ACL. Otherwise it is private to the owner of the bucket.
+    fn keeps_owner(&self, item: &VersionItem) -> bool {
+        let (bucket, owner) = (&self.visit.bucket.row, &item.state.meta.owner);
+        let goes_to_bucket_owner =
+            item.translation.to_bucket_owner || bucket.settings.ownership == Ownership::BucketOwnerEnforced;
+        let is_shared = self.is_shared(owner);
+        self.visit.access == SenderAccess::Restore || (is_shared && (*owner == bucket.owner || !goes_to_bucket_owner))
+    }
+
+    fn is_shared(&self, owner: &CanonicalId) -> bool {
+        self.shared_owners.get(owner) == Some(&true)
+    }
+
+    async fn wrap_again(&self, item: &VersionItem, row: &Encryption) -> Result<Encryption, SiteError> {
+        if row.mode == EncryptionMode::Customer {
+            return Ok(row.clone());
+        }
+        if item.data_key.0.len() != layers_of(row.mode).secret_bytes() {
+            return Err(SiteError::refused(reason::INVALID_VERSION, "the data key has a wrong length"));
+        }
+        let key = Zeroizing::new(item.data_key.0.to_vec());
+        self.visit.site.host.wrap_key(&self.visit.bucket, row, &key, item.translation.kms_key.as_deref()).await
+    }
+
+    fn arrival(&self, key: ObjectKey) -> Arrival {
+        Arrival { key, sender: self.sender.clone(), access: self.visit.access }
+    }
+}
+
+/// Refuses a record that is larger than any that S3 requests can cause. It would end up in a row.
+fn check_size(record: &impl Record) -> Result<(), SiteError> {
+    if record.encode().len() <= ITEM_BYTES_MAX {
+        return Ok(());
+    }
+    Err(SiteError::refused(reason::INVALID_VERSION, "the metadata is too large"))
+}
+
+async fn read_exactly(body: &mut LinkBody, length: usize) -> Result<Bytes, SiteError> {
+    let wrong_length = || SiteError::protocol("the body of the batch has a wrong length");
+    let mut bytes = BytesMut::with_capacity(length);
+    while let Some(piece) = body.try_next().await? {
+        if piece.len() > length - bytes.len() {
+            return Err(wrong_length());
+        }
+        bytes.extend_from_slice(&piece);
+    }
+    if bytes.len() == length { Ok(bytes.freeze()) } else { Err(wrong_length()) }
+}
+
+impl From<ArrivalError> for SiteError {
+    fn from(error: ArrivalError) -> Self {
+        let reason = match &error {
+            ArrivalError::Bucket(_) => return Self::SourceChanged,
+            ArrivalError::OldEpoch => return Self::Replaced,
+            ArrivalError::TooOld => reason::TOO_OLD,
+            ArrivalError::TooEarly => reason::TOO_EARLY,
+            ArrivalError::Conflict => reason::VERSION_CONFLICT,
+            ArrivalError::Locked => reason::DST_OBJECT_LOCKED,
+            ArrivalError::ObjectLockOff => reason::DST_OBJECT_LOCK_MISSING,
+            ArrivalError::VersioningOff => reason::DST_BUCKET_UNVERSIONED,
+            ArrivalError::Metadata(source) if source.refusal().is_some() && !source.kind().is_retriable() => {
+                reason::INVALID_VERSION
+            }
+            ArrivalError::Invalid | ArrivalError::BodyDamaged | ArrivalError::WrongParts => reason::INVALID_VERSION,
+            ArrivalError::NoSuchUpload
+            | ArrivalError::StagedLost
+            | ArrivalError::Metadata(_)
+            | ArrivalError::Stopped => {
+                return Self::unavailable(&error);
+            }
+        };
+        Self::refused(reason, with_causes(&error))
+    }
+}

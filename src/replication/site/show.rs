@@ -1,0 +1,157 @@
+//! The calls that read. They show a caller only the replicas of its own bucket.
+
+use bytes::Bytes;
+use cairn_catalog::command::SenderAccess;
+use cairn_catalog::query::{Exported, VersionFilter};
+use cairn_catalog::rows::{Nothing, VersionName, VersionRow};
+use cairn_types::record::Record;
+use futures::{StreamExt, TryStreamExt};
+
+use super::admission::Visit;
+use super::calls::{
+    Answer, DigestRanges, Digests, Entries, Exports, Held, ListRange, Listed, Parts, PartsFrom, Piece, VersionItem,
+};
+use super::error::with_causes;
+use super::{ReplicationRight, SiteError, Stored};
+use crate::compare::{Cursors, Delivery};
+use crate::limits::{CALL_ENTRIES_MAX, CALL_HEAD_BYTES, PIECE_BYTES};
+use crate::link::{LinkBody, LinkError, empty_body};
+use crate::rules::Translation;
+
+impl Visit<'_> {
+    pub(super) async fn digests(&self, ranges: DigestRanges) -> Result<Answer, SiteError> {
+        let (from, ends) = (ranges.from, ranges.ends.0);
+        if ends.first().is_none_or(|first| *first <= from) || !ends.is_sorted_by(|before, after| before < after) {
+            return Err(SiteError::protocol("the ends of the ranges do not ascend"));
+        }
+        let ranges = self.site.objects.digest_ranges(&self.bucket.view, &self.filter(), &from, &ends).await?;
+        Ok(Answer::Digests(Digests { ranges: Entries(ranges), ..Digests::default() }))
+    }
+
+    pub(super) async fn list(&self, range: ListRange) -> Result<Answer, SiteError> {
+        let page =
+            self.site.objects.list_fingerprints(&self.bucket.view, &self.filter(), range.from..range.until).await?;
+        Ok(Answer::Listed(Listed { entries: Entries(page.entries), next: page.next, ..Listed::default() }))
+    }
+
+    /// Answers with as many of the versions as fit in one head.
+    pub(super) async fn export(&self, names: &[VersionName]) -> Result<Answer, SiteError> {
+        let (mut entries, mut head_bytes) = (Vec::new(), 0);
+        for exported in self.stored().export(names, 0).await? {
+            let entry = self.shown(exported);
+            head_bytes += entry.encode().len();
+            entries.push(entry);
+            if head_bytes >= CALL_HEAD_BYTES {
+                break;
+            }
+        }
+        Ok(Answer::Exported(Exports { entries: Entries(entries), ..Exports::default() }))
+    }
+
+    /// Says which of the versions could still travel to the caller or from it. The caller keeps its removal rows for
+    /// them.
+    pub(super) async fn holds(&self, names: &[VersionName]) -> Result<Answer, SiteError> {
+        let is_held = |exported: Exported| match exported {
+            Exported::Version(version) if version.row.replica.is_none() => self.access == SenderAccess::OwnVersions,
+            Exported::Version(version) => self.is_callers_replica(&version.row),
+            Exported::Absent(_) | Exported::Removed(_) => false,
+        };
+        let held = self.stored().export(names, 0).await?.into_iter().map(is_held).collect();
+        Ok(Answer::Held(Held { held: Entries(held), ..Held::default() }))
+    }
+
+    /// Says for which of the caller's replicas a change or a removal is on its way back to the caller.
+    pub(super) async fn returning(&self, names: &[VersionName]) -> Result<Answer, SiteError> {
+        let mut held = vec![false; names.len()];
+        if let Some(route) = self.bucket.route_to(&self.caller.bucket) {
+            let cursors =
+                Cursors::read(&self.site.objects, &self.bucket.view, route.reader, names, self.site.deadline());
+            let tracked = cursors.await?.export(self.site.deadline()).await?;
+            for ((is_returning, name), tracked) in held.iter_mut().zip(names).zip(tracked) {
+                let goes_back = match self.shown(tracked.state) {
+                    Exported::Version(replica) => route.selection.selects_replica_change(&name.key, &replica.row),
+                    Exported::Removed(row) => row.sent_by.is_none() && route.selection.selects_removal(&name.key, &row),
+                    Exported::Absent(_) => false,
+                };
+                *is_returning = goes_back && tracked.delivery == Delivery::InFlight;
+            }
+        }
+        Ok(Answer::Held(Held { held: Entries(held), ..Held::default() }))
+    }
+
+    pub(super) async fn body_digest(&self, piece: &Piece) -> Result<Answer, SiteError> {
+        let Some(_) = self.readable_replica(&piece.name).await? else { return Ok(not_found()) };
+        let range = piece.offset..piece.offset.saturating_add(piece.length.min(PIECE_BYTES));
+        Ok(self.stored().digest(&piece.name, range).await?.map_or_else(not_found, Answer::BodyDigest))
+    }
+
+    /// Answers with everything that the caller needs to create the version again, apart from the body.
+    pub(super) async fn offer(&self, name: VersionName) -> Result<Answer, SiteError> {
+        let Some(row) = self.readable_replica(&name).await? else { return Ok(not_found()) };
+        let data_key = self.stored().data_key(&row).await?;
+        let kms_key = row.replica.as_ref().and_then(|replica| replica.key_id.clone());
+        let translation = Translation { kms_key, ..Translation::default() };
+        Ok(Answer::Offer(Box::new(VersionItem { data_key, translation, ..Stored::item(&name.key, &row) })))
+    }
+
+    pub(super) async fn parts(&self, from: &PartsFrom) -> Result<Answer, SiteError> {
+        let Some(row) = self.readable_replica(&from.name).await? else { return Ok(not_found()) };
+        let parts = self.stored().parts(&from.name.key, &row).await?;
+        let parts = parts.into_iter().skip(from.skip as usize).take(CALL_ENTRIES_MAX).collect();
+        Ok(Answer::Parts(Parts { parts: Entries(parts), ..Parts::default() }))
+    }
+
+    pub(super) async fn fetch(&self, piece: &Piece) -> Result<(Answer, LinkBody), SiteError> {
+        let Some(_) = self.readable_replica(&piece.name).await? else { return Ok((not_found(), empty_body())) };
+        let range = piece.offset..piece.offset.saturating_add(piece.length);
+        let Some(body) = self.stored().open(&piece.name, range).await? else { return Ok((not_found(), empty_body())) };
+        let bytes = body.bytes.map_err(|error| LinkError::Local(with_causes(&error)));
+        Ok((Answer::Done(Nothing::default()), bytes.boxed()))
+    }
+
+    /// Returns the row of a replica of the caller. Its body and its key are shown only to a caller that may still write
+    /// the replica.
+    async fn readable_replica(&self, name: &VersionName) -> Result<Option<VersionRow>, SiteError> {
+        let Exported::Version(version) = self.stored().export_one(name).await? else { return Ok(None) };
+        if !self.is_callers_replica(&version.row) {
+            return Ok(None);
+        }
+        let right = if version.row.is_marker() { ReplicationRight::Delete } else { ReplicationRight::Object };
+        self.require(right, &name.key).await?;
+        Ok(Some(version.row))
+    }
+
+    /// Hides a version or removal row that is none of the caller's business, and the wrapped data key of a replica.
+    fn shown(&self, exported: Exported) -> Exported {
+        let caller = Some(&self.caller.bucket);
+        match exported {
+            Exported::Version(mut version) if self.is_callers_replica(&version.row) => {
+                version.inline = None;
+                if let Some(encryption) = &mut version.row.meta.encryption {
+                    encryption.wrapped_data_key = Bytes::new();
+                }
+                Exported::Version(version)
+            }
+            Exported::Removed(row) if row.source.as_ref() == caller || row.sent_by.as_ref() == caller => {
+                Exported::Removed(row)
+            }
+            Exported::Absent(_) | Exported::Version(_) | Exported::Removed(_) => Exported::default(),
+        }
+    }
+
+    fn is_callers_replica(&self, row: &VersionRow) -> bool {
+        row.replica.as_ref().is_some_and(|replica| replica.source == self.caller.bucket)
+    }
+
+    fn filter(&self) -> VersionFilter {
+        VersionFilter::ReplicasOf(self.caller.bucket.clone())
+    }
+
+    fn stored(&self) -> Stored<'_> {
+        Stored { site: self.site, bucket: &self.bucket }
+    }
+}
+
+fn not_found() -> Answer {
+    Answer::NotFound(Nothing::default())
+}

@@ -1,0 +1,196 @@
+//! Stand-ins for the gateway, for tests and the simulator: a link without HTTP, and a host without policies.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use cairn_catalog::rows::Encryption;
+use cairn_encryption::WrappingKey;
+use cairn_runtime::Clock;
+use cairn_types::{AccountId, CanonicalId, ClusterId};
+use futures::StreamExt;
+use parking_lot::Mutex;
+
+use crate::limits::LINK_HEAD_BYTES_MAX;
+use crate::link::{Link, LinkBody, LinkError, LinkService};
+use crate::regions::Region;
+use crate::site::{DataKey, Host, LocalBucket, PolicyQuestion, SiteError, reason};
+
+/// Connects clusters of one process. Clones share all state.
+#[derive(Clone)]
+pub struct MemoryNetwork {
+    clock: Clock,
+    state: Arc<Mutex<NetworkState>>,
+}
+
+/// The calls that a network has carried so far, and the bytes of their bodies in both directions.
+#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
+pub struct Traffic {
+    pub calls: u64,
+    pub body_bytes: u64,
+}
+
+#[derive(Default)]
+struct NetworkState {
+    services: BTreeMap<(ClusterId, &'static str), Arc<dyn LinkService>>,
+    is_cut: bool,
+    /// The network is cut as soon as `traffic.body_bytes` exceeds this number.
+    cut_at: Option<u64>,
+    delay: Duration,
+    traffic: Traffic,
+}
+
+struct MemoryLink {
+    network: MemoryNetwork,
+    from: ClusterId,
+}
+
+impl MemoryNetwork {
+    pub fn new(clock: Clock) -> Self {
+        Self { clock, state: Arc::default() }
+    }
+
+    /// Returns the link with which the cluster `from` calls the others.
+    pub fn link(&self, from: ClusterId) -> Arc<dyn Link> {
+        Arc::new(MemoryLink { network: self.clone(), from })
+    }
+
+    /// Lets `service` answer the calls to the service `name` of `cluster`.
+    pub fn serve(&self, cluster: ClusterId, name: &'static str, service: Arc<dyn LinkService>) {
+        self.state.lock().services.insert((cluster, name), service);
+    }
+
+    /// Cuts or restores all connections. A cut also breaks the calls that are under way.
+    pub fn cut(&self, is_cut: bool) {
+        let mut state = self.state.lock();
+        (state.is_cut, state.cut_at) = (is_cut, None);
+    }
+
+    /// Cuts all connections once they have carried this many further bytes of bodies.
+    pub fn cut_after(&self, bytes: u64) {
+        let mut state = self.state.lock();
+        state.cut_at = Some(state.traffic.body_bytes + bytes);
+    }
+
+    /// Sets the time that a call needs in each direction.
+    pub fn set_delay(&self, delay: Duration) {
+        self.state.lock().delay = delay;
+    }
+
+    pub fn traffic(&self) -> Traffic {
+        self.state.lock().traffic
+    }
+
+    /// Counts bytes of a body. Fails if the network is cut.
+    fn pass(&self, bytes: usize) -> Result<(), LinkError> {
+        let mut state = self.state.lock();
+        state.is_cut |= state.cut_at.is_some_and(|at| state.traffic.body_bytes + bytes as u64 > at);
+        if state.is_cut {
+            return Err(LinkError::Unreachable("the network is cut".to_owned()));
+        }
+        state.traffic.body_bytes += bytes as u64;
+        Ok(())
+    }
+
+    /// Carries a head and a body in one direction.
+    async fn carry(&self, head: Bytes, body: LinkBody) -> Result<(Bytes, LinkBody), LinkError> {
+        if head.len() > LINK_HEAD_BYTES_MAX {
+            return Err(LinkError::Local("the head is too long".to_owned()));
+        }
+        let delay = self.state.lock().delay;
+        self.clock.sleep(delay).await;
+        self.pass(0)?;
+        let network = self.clone();
+        Ok((head, body.map(move |piece| piece.and_then(|piece| network.pass(piece.len()).map(|()| piece))).boxed()))
+    }
+}
+
+#[async_trait]
+impl Link for MemoryLink {
+    async fn call(
+        &self,
+        region: ClusterId,
+        service: &'static str,
+        head: Bytes,
+        body: LinkBody,
+    ) -> Result<(Bytes, LinkBody), LinkError> {
+        let (head, body) = self.network.carry(head, body).await?;
+        let service = {
+            let mut state = self.network.state.lock();
+            state.traffic.calls += 1;
+            state.services.get(&(region, service)).cloned().ok_or(LinkError::NotLinked)?
+        };
+        let from = Region { cluster: self.from, ..Region::default() };
+        let answer = service.serve(&from, head, body).await;
+        let (head, body) = answer.map_err(|error| LinkError::Service(error.to_string()))?;
+        self.network.carry(head, body).await
+    }
+}
+
+/// A host whose buckets have no policies, and which wraps every data key with one key.
+pub struct SimpleHost {
+    /// The accounts of this cluster. An account's 12-digit id is its position here, counted from 1.
+    accounts: Vec<CanonicalId>,
+    carried: Mutex<BTreeSet<CanonicalId>>,
+    wrapping: WrappingKey,
+}
+
+impl SimpleHost {
+    /// Creates the host of a cluster. Each cluster gets another wrapping key.
+    pub fn new(cluster: ClusterId, accounts: Vec<CanonicalId>) -> Self {
+        let mut secret = [0; 32];
+        secret[..16].copy_from_slice(&cluster.0);
+        Self { accounts, carried: Mutex::default(), wrapping: WrappingKey::new(secret.into()) }
+    }
+
+    /// Shares an account with all regions.
+    pub fn carry(&self, account: CanonicalId) {
+        self.carried.lock().insert(account);
+    }
+}
+
+#[async_trait]
+impl Host for SimpleHost {
+    async fn account_number(&self, account: &CanonicalId) -> Result<Option<AccountId>, SiteError> {
+        Ok((1..).zip(&self.accounts).find(|(_, known)| *known == account).map(|(number, _)| AccountId { number }))
+    }
+
+    async fn has_account_number(&self, number: AccountId) -> Result<bool, SiteError> {
+        Ok((1..=self.accounts.len() as u64).contains(&number.number))
+    }
+
+    async fn is_carried(&self, account: &CanonicalId, _region: ClusterId) -> Result<bool, SiteError> {
+        Ok(self.carried.lock().contains(account))
+    }
+
+    async fn policy_allows(&self, _question: PolicyQuestion<'_>) -> Result<bool, SiteError> {
+        Ok(false)
+    }
+
+    async fn accepts_encryption(&self, _bucket: &LocalBucket, _row: Option<&Encryption>) -> Result<bool, SiteError> {
+        Ok(true)
+    }
+
+    async fn accepts_acl(&self, _bucket: &LocalBucket, _acl: &Bytes) -> Result<bool, SiteError> {
+        Ok(true)
+    }
+
+    async fn unwrap_key(&self, _bucket: &LocalBucket, row: &Encryption) -> Result<DataKey, SiteError> {
+        let key = self.wrapping.unwrap(&[&row.encryption_id], &row.wrapped_data_key);
+        key.map_err(|error| SiteError::refused(reason::SRC_KMS_KEY_INVALID_STATE, error))
+    }
+
+    async fn wrap_key(
+        &self,
+        _bucket: &LocalBucket,
+        row: &Encryption,
+        key: &DataKey,
+        kms_key: Option<&str>,
+    ) -> Result<Encryption, SiteError> {
+        // The fixed nonce is acceptable only because no real key is ever wrapped here.
+        let wrapped_data_key = self.wrapping.wrap(&[&row.encryption_id], Default::default(), key);
+        Ok(Encryption { wrapped_data_key, key_id: kms_key.unwrap_or(&row.key_id).to_owned(), ..row.clone() })
+    }
+}

@@ -1,0 +1,362 @@
+//! Two small linked clusters in one process. Each has one metadata node and one disk.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use cairn_catalog::command::{
+    CommandBody, DeleteConditions, DeleteTarget, InitCluster, MapChange, Precondition, PutAccount, SetBucketDocument,
+    SetMaps, TagSet, UpdateTarget, VersionChange,
+};
+use cairn_catalog::query::{BodyRange, Exported, VersionTarget};
+use cairn_catalog::rows::{
+    AccountRow, BucketAddress, BucketSettings, MapKind, NodeProfile, Nothing, ObjectMeta, VersionName, VersionRow,
+    VersioningMode,
+};
+use cairn_fragments::{FragmentStore, StoreOptions};
+use cairn_metadata::{
+    Directory, Founder, MetadataClient, MetadataNode, NewBucket, NewCluster, NodeParts, NodeSettings, Route,
+    SessionOwner, WriterSession, create_bucket, create_cluster, delete_bucket, set_bucket_document,
+};
+use cairn_objects::{
+    DeleteRequest, ObjectRead, Objects, PutObject, ReadRequest, Settings, StageTarget, Staged, UpdateRequest,
+};
+use cairn_placement::{ClusterMap, Disk, DiskState, Node, NodeState, growth};
+use cairn_rpc::{CallError, Message, Method, Peer, Transport};
+use cairn_runtime::sim::{SimDisk, SimKv, SimWorld};
+use cairn_runtime::{Context, Instant};
+use cairn_storage::{FragmentService, MountedDisk, StorageDirectory, StorageNode};
+use cairn_types::record::Record;
+use cairn_types::{AccountId, BucketName, CanonicalId, ClusterId, DiskId, Epoch, MIB, NodeId, ObjectKey, RegionNumber};
+use futures::{TryStreamExt, stream};
+
+use crate::regions::{Region, Regions};
+use crate::rules::{self, NewRule};
+use crate::ship::{Change, ChangeKind, Shipper};
+use crate::site::{self, AcceptedSources, LocalBucket, SOURCES_DOCUMENT};
+use crate::testing::{MemoryNetwork, SimpleHost};
+use crate::throttle::Throttle;
+use crate::{Replication, ReplicationParts};
+
+/// Bodies of up to this many bytes are stored inline in the tests.
+pub(crate) const INLINE: usize = 1_000;
+
+pub(crate) struct World {
+    pub(crate) context: Context,
+    pub(crate) network: MemoryNetwork,
+    pub(crate) east: Cluster,
+    pub(crate) west: Cluster,
+}
+
+#[derive(Clone)]
+pub(crate) struct Cluster {
+    pub(crate) replication: Replication,
+    pub(crate) host: Arc<SimpleHost>,
+    /// An account that only this cluster has.
+    pub(crate) owner: CanonicalId,
+    pub(crate) disk: SimDisk,
+}
+
+/// A bucket whose methods always use its newest configuration.
+#[derive(Clone)]
+pub(crate) struct Bucket {
+    pub(crate) cluster: Cluster,
+    pub(crate) address: BucketAddress,
+}
+
+/// Runs a test on two linked clusters without buckets.
+pub(crate) fn in_two_regions<F: Future<Output = ()>>(test: impl FnOnce(World) -> F) {
+    SimWorld::run(7, |_| async move { Box::pin(test(Box::pin(World::start()).await)).await });
+}
+
+impl World {
+    async fn start() -> Self {
+        let context = Context::current();
+        let network = MemoryNetwork::new(context.clock.clone());
+        let east = Cluster::start(&context, &network, 1).await;
+        let west = Cluster::start(&context, &network, 2).await;
+        for (own, other, name) in [(&east, &west, "west"), (&west, &east, "east")] {
+            let region = Region { name: name.to_owned(), cluster: other.replication.cluster, ..Region::default() };
+            own.replication.regions.add(own.replication.session(), region).await.unwrap();
+        }
+        Self { context, network, east, west }
+    }
+
+    /// Creates the bucket `photos` in both regions, and lets east's replicate to west's, removals included.
+    pub(crate) async fn one_way(&self) -> (Bucket, Bucket) {
+        let (source, destination) = (self.east.bucket("photos").await, self.west.bucket("photos").await);
+        destination.accept(&source).await;
+        source.add_rule(&destination).await;
+        (source, destination)
+    }
+
+    /// Like [`World::one_way`], with the same rule in the other direction.
+    pub(crate) async fn two_way(&self) -> (Bucket, Bucket) {
+        let (east, west) = self.one_way().await;
+        east.accept(&west).await;
+        west.add_rule(&east).await;
+        (east, west)
+    }
+}
+
+impl Cluster {
+    async fn start(context: &Context, network: &MemoryNetwork, number: u8) -> Self {
+        let deadline = context.clock.now() + Duration::from_secs(60);
+        let (cluster, owner) = (ClusterId([number; 16]), account(number));
+        let client = start_metadata(context, number, deadline).await;
+        let disk = SimDisk::new(format!("disk {number}"), number.into());
+        let nodes = BTreeMap::from([(NodeId(1), start_storage(context, &client, &disk, deadline).await)]);
+        let services = Arc::new(StorageDirectory::new(context.clone(), Arc::new(NoTransport), nodes));
+        let session = WriterSession::open(client.clone(), SessionOwner::new(NodeId(100), "test"), deadline).await;
+        let session = session.unwrap();
+        let row = AccountRow { account: AccountId { number: 2 }, name: "shared".into(), ..AccountRow::default() };
+        let put = PutAccount { id: shared_account(), row, ..PutAccount::default() };
+        session.submit(Route::ROOT, CommandBody::PutAccount(Box::new(put)), deadline).await.unwrap();
+        let settings = Settings::small_for_tests(INLINE as u64, 4 * MIB, 256 * MIB);
+        let host = Arc::new(SimpleHost::new(cluster, vec![owner.clone(), shared_account()]));
+        let replication = Replication::new(ReplicationParts {
+            context: context.clone(),
+            objects: Objects::new(context.clone(), session, services, settings),
+            cluster,
+            regions: Regions::new(context.clone(), client),
+            link: network.link(cluster),
+            host: Arc::clone(&host) as _,
+        });
+        network.serve(cluster, site::SERVICE, replication.sites.service());
+        Self { replication, host, owner, disk }
+    }
+
+    /// Creates a bucket with versioning.
+    pub(crate) async fn bucket(&self, name: &str) -> Bucket {
+        let settings = BucketSettings { versioning: VersioningMode::Enabled, ..BucketSettings::default() };
+        self.bucket_with(name, &self.owner, settings).await
+    }
+
+    pub(crate) async fn bucket_with(&self, name: &str, owner: &CanonicalId, settings: BucketSettings) -> Bucket {
+        let name = BucketName::parse(name).unwrap();
+        let address = self.replication.address("", &name);
+        let (namespace, owner, region) = (String::new(), owner.clone(), "test".to_owned());
+        let new = NewBucket { name, namespace, owner, region, settings, documents: Vec::new() };
+        create_bucket(self.replication.session(), new, self.deadline()).await.unwrap();
+        Bucket { cluster: self.clone(), address }
+    }
+
+    pub(crate) fn deadline(&self) -> Instant {
+        self.replication.context.clock.now() + Duration::from_secs(10)
+    }
+}
+
+impl Bucket {
+    pub(crate) fn objects(&self) -> &Objects {
+        &self.cluster.replication.objects
+    }
+
+    pub(crate) async fn local(&self) -> Arc<LocalBucket> {
+        self.cluster.replication.bucket(&self.address).await.unwrap().expect("the bucket exists")
+    }
+
+    /// Replaces the bucket by an empty one of the same name, without rules and removal rows.
+    pub(crate) async fn emptied(self, versions: &[VersionName]) -> Self {
+        for version in versions {
+            let id = self.row(version).await.and_then(|row| row.reserved_id).unwrap_or(version.order);
+            self.delete(version.key.clone(), DeleteTarget::Ordered(id)).await;
+        }
+        delete_bucket(self.objects().session(), self.local().await.view.id, self.cluster.deadline()).await.unwrap();
+        self.cluster.bucket(&self.address.name).await
+    }
+
+    /// Records an administrator's consent to `source`, in place of all earlier sources.
+    pub(crate) async fn accept(&self, source: &Self) {
+        let sources = AcceptedSources { sources: vec![source.address.clone()], ..AcceptedSources::default() };
+        let change = SetBucketDocument {
+            bucket: self.local().await.view.id,
+            sub_resource: SOURCES_DOCUMENT.to_owned(),
+            document: Some(sources.encode()),
+            ..SetBucketDocument::default()
+        };
+        set_bucket_document(self.objects().session(), change, self.cluster.deadline()).await.unwrap();
+    }
+
+    /// Replicates all new versions and all removals to `destination`.
+    pub(crate) async fn add_rule(&self, destination: &Self) {
+        self.add(rule_to(destination)).await;
+    }
+
+    pub(crate) async fn add(&self, rule: NewRule) {
+        let (id, deadline) = (self.local().await.view.id, self.cluster.deadline());
+        rules::change(self.objects().session(), id, deadline, |rules| rules.add(rule.clone())).await.unwrap();
+    }
+
+    pub(crate) async fn shipper(&self, destination: &Self) -> Shipper {
+        let (replication, source) = (self.cluster.replication.clone(), self.local().await);
+        let route = Arc::clone(source.route_to(&destination.address).expect("the bucket has a rule"));
+        let throttle = Throttle::unlimited(replication.context.clock.clone());
+        Shipper { replication, source, route, epoch: 1, throttle }
+    }
+
+    pub(crate) async fn target(&self, name: &str) -> StageTarget {
+        StageTarget { bucket: self.local().await.view.id, key: key(name), length: None, checksum: None, seal: None }
+    }
+
+    pub(crate) async fn stage(&self, target: StageTarget, body: &[u8]) -> Staged {
+        let target = StageTarget { length: Some(body.len() as u64), ..target };
+        self.objects().stage(target, stream::iter([Ok::<_, Infallible>(Bytes::copy_from_slice(body))])).await.unwrap()
+    }
+
+    pub(crate) async fn meta(&self) -> ObjectMeta {
+        ObjectMeta { owner: self.local().await.row.owner.clone(), ..ObjectMeta::default() }
+    }
+
+    pub(crate) async fn put(&self, name: &str, body: &[u8]) -> VersionName {
+        self.put_with(self.target(name).await, self.meta().await, body).await
+    }
+
+    pub(crate) async fn put_with(&self, target: StageTarget, meta: ObjectMeta, body: &[u8]) -> VersionName {
+        let key = target.key.clone();
+        let staged = self.stage(target, body).await;
+        let put = PutObject { key: key.clone(), precondition: Precondition::default(), meta, checksum: None };
+        self.objects().put(&self.local().await.view, put, &staged).await.unwrap();
+        self.latest(&key).await
+    }
+
+    /// Gives a version the single tag `colour`.
+    pub(crate) async fn tag(&self, name: &VersionName, colour: &str) {
+        let tags = TagSet { tags: vec![("colour".to_owned(), colour.to_owned())], ..TagSet::default() };
+        let (key, target) = (name.key.clone(), UpdateTarget::Ordered(name.order));
+        let update = UpdateRequest { key, target, changes: vec![VersionChange::Tags(tags)], decided: None };
+        self.objects().update(&self.local().await.view, update).await.unwrap();
+    }
+
+    /// Writes a delete marker.
+    pub(crate) async fn hide(&self, name: &str) -> VersionName {
+        self.delete(key(name), DeleteTarget::Latest(Nothing::default())).await;
+        self.latest(&key(name)).await
+    }
+
+    /// Removes a version by its id.
+    pub(crate) async fn remove(&self, name: &VersionName) {
+        self.delete(name.key.clone(), DeleteTarget::Ordered(name.order)).await;
+    }
+
+    async fn delete(&self, key: ObjectKey, target: DeleteTarget) {
+        let (conditions, owner) = (DeleteConditions::default(), self.meta().await.owner);
+        let delete = DeleteRequest { key, target, conditions, bypass_governance: false, owner };
+        self.objects().delete(&self.local().await.view, delete).await.unwrap();
+    }
+
+    pub(crate) async fn latest(&self, key: &ObjectKey) -> VersionName {
+        let read = self.open(key, VersionTarget::Latest(Nothing::default())).await;
+        VersionName { key: key.clone(), order: read.version().order }
+    }
+
+    pub(crate) async fn open(&self, key: &ObjectKey, target: VersionTarget) -> ObjectRead {
+        let request = ReadRequest { key: key.clone(), target, body: BodyRange::From(0) };
+        self.objects().open(&self.local().await.view, request).await.unwrap()
+    }
+
+    /// Returns the row of a version; `None` if the bucket does not hold the version.
+    pub(crate) async fn row(&self, name: &VersionName) -> Option<VersionRow> {
+        let exported = self.objects().export(&self.local().await.view, std::slice::from_ref(name), 0).await;
+        match exported.unwrap().pop()? {
+            Exported::Version(version) => Some(version.row),
+            Exported::Absent(_) | Exported::Removed(_) => None,
+        }
+    }
+
+    /// Returns the body of a version that is not encrypted.
+    pub(crate) async fn get(&self, name: &VersionName) -> Vec<u8> {
+        whole(&self.open(&name.key, VersionTarget::Exact(name.order)).await).await
+    }
+}
+
+pub(crate) fn rule_to(destination: &Bucket) -> NewRule {
+    let destination = destination.address.clone();
+    NewRule { destination, region: None, existing: false, prefixes: Vec::new(), removals: true }
+}
+
+pub(crate) fn created(name: &VersionName) -> Change {
+    Change { key: name.key.clone(), order: name.order, kind: ChangeKind::Created }
+}
+
+pub(crate) fn changed(name: &VersionName) -> Change {
+    Change { kind: ChangeKind::Changed, ..created(name) }
+}
+
+pub(crate) async fn whole(read: &ObjectRead) -> Vec<u8> {
+    read.stream(0..read.size()).try_collect::<Vec<Bytes>>().await.unwrap().concat()
+}
+
+pub(crate) fn key(name: &str) -> ObjectKey {
+    ObjectKey::parse(name.as_bytes().to_vec()).unwrap()
+}
+
+fn account(number: u8) -> CanonicalId {
+    CanonicalId { digits: format!("{number:02x}").repeat(32) }
+}
+
+/// Returns an account that both clusters have. It counts as carried only after [`SimpleHost::carry`].
+pub(crate) fn shared_account() -> CanonicalId {
+    account(0xcc)
+}
+
+/// Returns bytes that depend on the seed. The period is a prime, so a misplaced piece changes the bytes.
+pub(crate) fn body(length: usize, seed: u8) -> Vec<u8> {
+    let period: Vec<u8> = (0..10_007_u32).map(|place| (place.wrapping_mul(2_654_435_761) >> 13) as u8 ^ seed).collect();
+    let mut bytes = period.repeat(length / period.len() + 1);
+    bytes.truncate(length);
+    bytes
+}
+
+/// A transport that reaches nobody. All nodes run in this process.
+struct NoTransport;
+
+#[async_trait::async_trait]
+impl Transport for NoTransport {
+    async fn call(&self, peer: &Peer, _: Method, _: Message, _: Instant) -> Result<Message, CallError> {
+        Err(CallError::Unreachable { peer: peer.address.clone(), reason: "a test has no network".into() })
+    }
+}
+
+async fn start_metadata(context: &Context, number: u8, deadline: Instant) -> MetadataClient {
+    let directory = Directory::new();
+    let client = MetadataClient::new(context.clone(), directory.clone());
+    let disk = SimDisk::new(format!("meta {number}"), number.into()).mount();
+    let parts = NodeParts { context: context.clone(), disk, kv: SimKv::new().mount(), directory: directory.clone() };
+    let settings = NodeSettings { log_file_bytes: 4 * MIB, ..NodeSettings::default() };
+    directory.put(NodeId(1), MetadataNode::open(parts, settings).await.unwrap().service());
+    let init = InitCluster {
+        cluster: ClusterId([number; 16]),
+        region: RegionNumber(number.into()),
+        region_name: "test".into(),
+        root_account: account(number),
+        access_key_id: "AKIDTESTTESTTESTTEST".into(),
+        ..InitCluster::default()
+    };
+    let founder = Founder { node: NodeId(1), profile: NodeProfile::default(), claim: Bytes::from_static(b"the first") };
+    create_cluster(&client, NewCluster { init, founders: vec![founder], data_shards: 2 }, deadline).await.unwrap();
+    client
+}
+
+async fn start_storage(
+    context: &Context,
+    client: &MetadataClient,
+    device: &SimDisk,
+    deadline: Instant,
+) -> Arc<dyn FragmentService> {
+    let (node, id, directory) = (NodeId(1), DiskId(1), device.mount());
+    let options = StoreOptions { segment_bytes: 32 * MIB, index_reserve_bytes: MIB, ..StoreOptions::new(id) };
+    let (kv, entropy) = (SimKv::new().mount(), context.entropy.clone());
+    let (store, _) = FragmentStore::open(Arc::clone(&directory), kv, entropy, &context.tasks, options).await.unwrap();
+    let mut map = ClusterMap::default();
+    map.put_node(Node { id: node, state: NodeState::Active, storage_address: "10.0.0.1:1".into(), ..Node::default() });
+    map.put_disk(Disk { id, node, capacity_bytes: 1 << 40, state: DiskState::Active, ..Disk::default() });
+    map.grow(growth(&map).expect("there is a disk"));
+    let change =
+        MapChange { kind: MapKind::Groups, expected: Epoch(0), document: map.encode(), ..MapChange::default() };
+    let set = CommandBody::SetMaps(SetMaps { maps: vec![change], ..SetMaps::default() });
+    client.submit(Route::ROOT, set, deadline).await.unwrap();
+    let mounted = MountedDisk { id, store: Arc::new(store), directory };
+    Arc::new(StorageNode::new(context.clock.clone(), vec![mounted], 128 * MIB))
+}
