@@ -70,16 +70,11 @@ impl Vault {
         let mut row =
             Encryption { mode: mode_of(chosen), encryption_id: Bytes::copy_from_slice(&id.0), ..Encryption::default() };
         match chosen {
-            ChosenEncryption::Managed => {
-                row.wrapped_data_key = self.managed.wrap(&about(&row), entropy.bytes(), key.secret())
-            }
+            ChosenEncryption::Managed => row = self.wrapped_by_cluster(&row, key.secret()),
             ChosenEncryption::Kms { key: id, context, bucket_key, .. } => {
                 row.context = context.clone().into();
-                let wrapped = self.keys.wrap(id, require_account(by)?, &about(&row), key.secret()).await;
-                let wrapped = wrapped.map_err(|error| key_failed(&error, &id.arn(&self.region)))?;
-                row.key_id = wrapped.key.arn(&self.region);
-                row.key_version = wrapped.version;
-                row.wrapped_data_key = wrapped.bytes;
+                let wrapped = self.wrapped_by_kms(&row, key.secret(), id, require_account(by)?).await;
+                row = wrapped.map_err(|error| key_failed(&error, &id.arn(&self.region)))?;
                 row.bucket_key = *bucket_key;
             }
             ChosenEncryption::Customer(customer) => {
@@ -109,7 +104,9 @@ impl Vault {
         let id = EncryptionId(id);
         let secret = match (row.mode, customer) {
             (EncryptionMode::Managed, _) => self.managed.unwrap(&about(row), &row.wrapped_data_key).map_err(damaged)?,
-            (EncryptionMode::Kms | EncryptionMode::KmsDual, _) => self.unwrap_named(row, require_account(by)?).await?,
+            (EncryptionMode::Kms | EncryptionMode::KmsDual, _) => {
+                self.data_key(row, require_account(by)?).await.map_err(|error| key_failed(&error, &row.key_id))?
+            }
             (EncryptionMode::Customer, Some(customer)) => {
                 let seal = DerivedCustomerKey::new(customer.expose(), id);
                 seal.wrapping().unwrap(&about(row), &row.wrapped_data_key).map_err(damaged)?
@@ -120,11 +117,32 @@ impl Vault {
         Ok(Some(key))
     }
 
-    async fn unwrap_named(&self, row: &Encryption, by: AccountId) -> Result<Zeroizing<Vec<u8>>, S3Error> {
-        let key = KeyId::of_arn(&row.key_id);
-        let key = key.ok_or_else(|| key_failed(&KeyError::Row(row.key_id.clone()), &row.key_id))?;
+    /// Returns the data key of a body under SSE-S3 or KMS. `by` is the account that uses the KMS key.
+    pub(crate) async fn data_key(&self, row: &Encryption, by: AccountId) -> Result<Zeroizing<Vec<u8>>, KeyError> {
+        if row.mode == EncryptionMode::Managed {
+            return self.managed.unwrap(&about(row), &row.wrapped_data_key).map_err(KeyError::Unwrap);
+        }
+        let key = KeyId::of_arn(&row.key_id).ok_or_else(|| KeyError::Row(row.key_id.clone()))?;
         let wrapped = WrappedKey { key, version: row.key_version, bytes: row.wrapped_data_key.clone() };
-        self.keys.unwrap(&wrapped, by, &about(row)).await.map_err(|error| key_failed(&error, &row.key_id))
+        self.keys.unwrap(&wrapped, by, &about(row)).await
+    }
+
+    /// Returns `row` with the data key `secret`, wrapped for SSE-S3.
+    pub(crate) fn wrapped_by_cluster(&self, row: &Encryption, secret: &[u8]) -> Encryption {
+        let wrapped_data_key = self.managed.wrap(&about(row), self.context.entropy.bytes(), secret);
+        Encryption { wrapped_data_key, ..row.clone() }
+    }
+
+    /// Returns `row` with the data key `secret`, wrapped with the KMS key `id`. `by` is the account that uses the key.
+    pub(crate) async fn wrapped_by_kms(
+        &self,
+        row: &Encryption,
+        secret: &[u8],
+        id: &KeyId,
+        by: AccountId,
+    ) -> Result<Encryption, KeyError> {
+        let WrappedKey { key, version, bytes } = self.keys.wrap(id, by, &about(row), secret).await?;
+        Ok(Encryption { key_id: key.arn(&self.region), key_version: version, wrapped_data_key: bytes, ..row.clone() })
     }
 }
 

@@ -1,0 +1,207 @@
+//! Gives replication access to this cluster's accounts, bucket policies and encryption keys.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use cairn_catalog::query::{Answer, FindAccount, NamedAccount, Query};
+use cairn_catalog::reply::Refusal;
+use cairn_catalog::rows::{AliasKind, Encryption, EncryptionMode};
+use cairn_metadata::{MetadataClient, MetadataError, Route};
+use cairn_policy::{
+    Acl, Action, Allowed, ConditionKey, Decision, Fact, ObjectState, Principal, Question, RequestContext, Resource,
+    Value, Values, decide,
+};
+use cairn_replication::homes::is_carried;
+use cairn_replication::limits::SITE_CATALOG_WAIT_MAX;
+use cairn_replication::site::{DataKey, Host, LocalBucket, PolicyQuestion, ReplicationRight, SiteError, reason};
+use cairn_runtime::{Context, Instant};
+use cairn_s3::address::Namespace;
+use cairn_s3::encryption::BlockedEncryption;
+use cairn_types::record::Record;
+use cairn_types::{AccountId, CanonicalId, ClusterId, HasKind, ShardId, UnixMillis};
+
+use crate::account_names::{AccountNames, KnownAccount};
+use crate::buckets::{Bucket, Buckets, Moment, QualifiedName};
+use crate::encryption::Vault;
+use crate::kms::{KeyError, KeyId, KeyName};
+use crate::settings::EncryptAll;
+
+pub(crate) struct HostParts {
+    pub(crate) context: Context,
+    pub(crate) metadata: MetadataClient,
+    pub(crate) vault: Arc<Vault>,
+    pub(crate) buckets: Arc<Buckets>,
+    pub(crate) encrypt_all: EncryptAll,
+}
+
+pub(crate) struct GatewayHost {
+    parts: HostParts,
+    accounts: AccountNames,
+}
+
+/// The values of condition keys for an arrival. No client is involved, so all other keys are absent.
+struct ArrivalContext(UnixMillis);
+
+/// The failure reasons for the keys of one side.
+struct KeyReasons {
+    missing: &'static str,
+    unusable: &'static str,
+}
+
+const SOURCE_KEYS: KeyReasons =
+    KeyReasons { missing: reason::SRC_KMS_KEY_NOT_FOUND, unusable: reason::SRC_KMS_KEY_INVALID_STATE };
+const DESTINATION_KEYS: KeyReasons =
+    KeyReasons { missing: reason::DST_KMS_KEY_NOT_FOUND, unusable: reason::DST_KMS_KEY_INVALID_STATE };
+
+impl GatewayHost {
+    pub(crate) fn new(parts: HostParts) -> Self {
+        Self { parts, accounts: AccountNames::default() }
+    }
+
+    fn deadline(&self) -> Instant {
+        self.parts.context.clock.now() + SITE_CATALOG_WAIT_MAX
+    }
+
+    async fn find_account(&self, find: FindAccount) -> Result<Option<NamedAccount>, MetadataError> {
+        match self.parts.metadata.query(Route::ROOT, Query::FindAccount(find), self.deadline()).await {
+            Ok(Answer::Account(account)) => Ok(Some(*account)),
+            Ok(_) => Err(MetadataError::UnexpectedAnswer { shard: ShardId::ROOT }),
+            Err(MetadataError::Refused(Refusal::NoSuchEntity(_))) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Returns the compiled configuration of a bucket. It is at least as new as the configuration in `bucket`.
+    async fn compiled(&self, bucket: &LocalBucket) -> Result<Arc<Bucket>, SiteError> {
+        let (buckets, view) = (&self.parts.buckets, &bucket.view);
+        let namespace = Namespace::parse(&bucket.row.namespace).map_err(|error| SiteError::unavailable(&error))?;
+        let name = QualifiedName { namespace, name: bucket.row.name.clone() };
+        for since in [Moment::FIRST, buckets.moment()] {
+            let found = buckets.find(&name, since, self.deadline()).await?;
+            if let Some(found) =
+                found.filter(|found| found.id == view.id && found.config_version >= view.config_version)
+            {
+                return Ok(found);
+            }
+        }
+        Err(SiteError::SourceChanged)
+    }
+
+    /// Returns the account whose rights decide which KMS keys a bucket's replication may use.
+    async fn key_user(&self, bucket: &LocalBucket) -> Result<AccountId, SiteError> {
+        self.account_number(&bucket.row.owner).await?.ok_or(SiteError::SourceChanged)
+    }
+}
+
+#[async_trait]
+impl Host for GatewayHost {
+    async fn account_number(&self, account: &CanonicalId) -> Result<Option<AccountId>, SiteError> {
+        if let Some(Some(known)) = self.accounts.get(account) {
+            return Ok(Some(known.number));
+        }
+        // With an empty id, the catalog would search by name.
+        if account.digits.is_empty() {
+            return Ok(None);
+        }
+        // "No such account" is not cached: the account may be carried here later.
+        let found = self.find_account(FindAccount { id: account.clone(), ..FindAccount::default() }).await?;
+        let Some(NamedAccount { row, .. }) = found else { return Ok(None) };
+        self.accounts.keep(account.clone(), Some(KnownAccount { name: row.name.into(), number: row.account }));
+        Ok(Some(row.account))
+    }
+
+    async fn has_account_number(&self, number: AccountId) -> Result<bool, SiteError> {
+        let find = FindAccount { kind: AliasKind::Number, name: number.to_string(), ..FindAccount::default() };
+        Ok(self.find_account(find).await?.is_some())
+    }
+
+    async fn is_carried(&self, account: &CanonicalId, region: ClusterId) -> Result<bool, SiteError> {
+        Ok(is_carried(&self.parts.metadata, account, region, self.deadline()).await?)
+    }
+
+    async fn policy_allows(&self, question: PolicyQuestion<'_>) -> Result<bool, SiteError> {
+        let bucket = self.compiled(question.bucket).await?;
+        let decision = decide(&Question {
+            principal: &Principal::Account { id: question.account.clone(), account: question.number },
+            identity_policies: &[],
+            action: match question.right {
+                ReplicationRight::Object => Action::ReplicateObject,
+                ReplicationRight::Delete => Action::ReplicateDelete,
+                ReplicationRight::Tags => Action::ReplicateTags,
+            },
+            resource: Resource::Object { bucket: &bucket.access, key: question.key, state: ObjectState::Absent },
+            context: &ArrivalContext(self.parts.context.clock.wall()),
+        });
+        // An ACL lets an account write objects of its own. It says nothing about replication.
+        Ok(bucket.fault.is_none() && matches!(decision, Decision::Allow(Allowed::BucketPolicy { .. })))
+    }
+
+    async fn accepts_encryption(&self, bucket: &LocalBucket, row: Option<&Encryption>) -> Result<bool, SiteError> {
+        match row.map(|row| row.mode) {
+            None => Ok(self.parts.encrypt_all != EncryptAll::On),
+            Some(EncryptionMode::Customer) => {
+                let bucket = self.compiled(bucket).await?;
+                Ok(bucket.encryption.as_ref().is_ok_and(|rule| rule.blocked != Some(BlockedEncryption::CustomerKeys)))
+            }
+            Some(EncryptionMode::Managed | EncryptionMode::Kms | EncryptionMode::KmsDual) => Ok(true),
+        }
+    }
+
+    async fn accepts_acl(&self, bucket: &LocalBucket, acl: &Bytes) -> Result<bool, SiteError> {
+        let bucket = self.compiled(bucket).await?;
+        let is_blocked =
+            |acl: &Acl| bucket.access.ownership.has_acls() && bucket.access.public_access_block.refuses_acl(acl);
+        Ok(Acl::decode(acl.clone()).is_ok_and(|acl| !is_blocked(&acl)))
+    }
+
+    async fn unwrap_key(&self, bucket: &LocalBucket, row: &Encryption) -> Result<DataKey, SiteError> {
+        let by = self.key_user(bucket).await?;
+        self.parts.vault.data_key(row, by).await.map_err(|error| key_failed(&error, &SOURCE_KEYS))
+    }
+
+    async fn wrap_key(
+        &self,
+        bucket: &LocalBucket,
+        row: &Encryption,
+        key: &DataKey,
+        kms_key: Option<&str>,
+    ) -> Result<Encryption, SiteError> {
+        let vault = &self.parts.vault;
+        if row.mode == EncryptionMode::Managed {
+            return Ok(vault.wrapped_by_cluster(row, key));
+        }
+        let by = self.key_user(bucket).await?;
+        let wrap = async |id: Option<KeyId>| {
+            let id = id.ok_or_else(|| KeyError::NotFound(kms_key.unwrap_or(&row.key_id).to_owned()))?;
+            vault.wrapped_by_kms(row, key, &id, by).await
+        };
+        let wrapped = match kms_key {
+            Some(named) => wrap(KeyId::of_request(named, by)).await,
+            None => match wrap(KeyId::of_arn(&row.key_id)).await {
+                Err(KeyError::Denied(_)) => wrap(Some(KeyId { account: by, name: KeyName::default_key() })).await,
+                wrapped => wrapped,
+            },
+        };
+        wrapped.map_err(|error| key_failed(&error, &DESTINATION_KEYS))
+    }
+}
+
+impl RequestContext for ArrivalContext {
+    fn values(&self, key: &ConditionKey) -> Values<'_> {
+        match key.fact() {
+            Fact::SecureTransport => Values::One(Value::Bool(true)),
+            Fact::CurrentTime => Values::One(Value::Time(self.0)),
+            Fact::EpochTime => Values::One(Value::Number(self.0.0 / 1_000)),
+            _ => Values::Absent,
+        }
+    }
+}
+
+fn key_failed(error: &KeyError, reasons: &KeyReasons) -> SiteError {
+    match error {
+        KeyError::NotFound(_) | KeyError::Denied(_) => SiteError::refused(reasons.missing, error),
+        _ if error.kind().is_retriable() => SiteError::unavailable(error),
+        _ => SiteError::refused(reasons.unusable, error),
+    }
+}

@@ -1,0 +1,162 @@
+"""What the destination of a replication rule takes: its policy, the owner and ACL of replicas, and encryption keys."""
+
+import json
+import secrets
+
+import pytest
+
+from conftest import new_bucket_name
+from harness.accounts import AdminCli, new_account
+from harness.errors import refused
+from harness.regions import administer, versions_of, wait_for_object
+from harness.waiting import wait_until
+from test_replication_rules import ON, create_versioned, rule, set_rules
+
+KMS_OBJECTS = {"SourceSelectionCriteria": {"SseKmsEncryptedObjects": ON}}
+
+
+class Pair:
+    """A source bucket and a destination bucket of two new accounts in one store."""
+
+    def __init__(self, store):
+        self.store, self.sender, self.receiver = store, new_account(store), new_account(store)
+        self.source_s3, self.destination_s3 = self.sender.client(store), self.receiver.client(store)
+        self.source = create_versioned(self.source_s3, new_bucket_name())
+        self.destination = create_versioned(self.destination_s3, new_bucket_name())
+
+    def allow(self, *actions, prefix=""):
+        statement = {
+            "Effect": "Allow",
+            "Principal": {"AWS": f"arn:aws:iam::{self.sender.account_id}:root"},
+            "Action": list(actions),
+            "Resource": f"arn:aws:s3:::{self.destination}/{prefix}*",
+        }
+        self.destination_s3.put_bucket_policy(Bucket=self.destination, Policy=json.dumps({"Statement": [statement]}))
+
+    def replicate(self, **elements):
+        set_rules(self.source_s3, self.source, rule(self.destination, **elements))
+
+    def put(self, key, **options):
+        self.source_s3.put_object(Bucket=self.source, Key=key, Body=key.encode(), **options)
+
+    def wait_for_replica(self, key):
+        def keys():
+            return [version["Key"] for version in self.replicas().get("Versions", [])]
+
+        wait_until(lambda: key in keys(), f"{key} arrives", 60)
+
+    def replicas(self):
+        return self.destination_s3.list_object_versions(Bucket=self.destination)
+
+    def owner_of(self, key):
+        return next(version["Owner"]["ID"] for version in self.replicas()["Versions"] if version["Key"] == key)
+
+
+@pytest.fixture
+def pair(store):
+    made = Pair(store)
+    yield made
+    made.source_s3.delete_bucket_replication(Bucket=made.source)
+
+
+def wait_for_failures(store, bucket, **expected):
+    """Waits until exactly these keys are set aside, each with its reason."""
+
+    def reasons():
+        failures = administer(store, "replication", "failures", bucket)["failures"]
+        return {failure["key"]: failure["reason"].split(":")[0] for failure in failures}
+
+    wait_until(lambda: reasons() == expected, f"the failures are {expected}", 60)
+
+
+def new_kms_key(store):
+    return AdminCli(store).call("kms", "create", f"key-{secrets.token_hex(6)}")
+
+
+def test_another_account_has_exactly_the_rights_that_the_policy_gives(store, pair):
+    pair.allow("s3:ReplicateObject", prefix="in")
+    pair.replicate(DeleteMarkerReplication=ON)
+    pair.put("inside")
+    pair.put("outside")
+    pair.put("intagged", Tagging="a=b")
+    pair.source_s3.delete_object(Bucket=pair.source, Key="inhidden")
+    reasons = {"intagged": "DstPutTaggingNotPermitted", "inhidden": "DstDelObjNotPermitted"}
+    wait_for_failures(store, pair.source, outside="DstPutObjectNotPermitted", **reasons)
+    pair.wait_for_replica("inside")
+    assert len(pair.replicas()["Versions"]) == 1 and "DeleteMarkers" not in pair.replicas()
+
+    pair.allow("s3:ReplicateObject", "s3:ReplicateTags", "s3:ReplicateDelete")
+    wait_for_failures(store, pair.source)
+    assert len(pair.replicas()["Versions"]) == 3 and len(pair.replicas()["DeleteMarkers"]) == 1
+
+
+def test_a_replica_keeps_its_owner_unless_the_rule_gives_it_away(pair):
+    controls = {"Rules": [{"ObjectOwnership": "ObjectWriter"}]}
+    pair.destination_s3.put_bucket_ownership_controls(Bucket=pair.destination, OwnershipControls=controls)
+    pair.allow("s3:ReplicateObject")
+    pair.replicate()
+    pair.put("kept")
+    pair.wait_for_replica("kept")
+    pair.replicate(to={"Account": pair.receiver.account_id, "AccessControlTranslation": {"Owner": "Destination"}})
+    pair.put("given")
+    pair.wait_for_replica("given")
+    assert (pair.owner_of("kept"), pair.owner_of("given")) == (pair.sender.canonical_id, pair.receiver.canonical_id)
+    assert pair.destination_s3.get_object(Bucket=pair.destination, Key="given")["Body"].read() == b"given"
+    with refused(403, "AccessDenied"):
+        pair.source_s3.get_object(Bucket=pair.destination, Key="given")
+
+
+def test_a_destination_that_blocks_public_acls_takes_no_public_replica(store, pair):
+    controls = {"Rules": [{"ObjectOwnership": "ObjectWriter"}]}
+    for s3, bucket in ((pair.source_s3, pair.source), (pair.destination_s3, pair.destination)):
+        s3.put_bucket_ownership_controls(Bucket=bucket, OwnershipControls=controls)
+        block = {"BlockPublicAcls": bucket == pair.destination}
+        s3.put_public_access_block(Bucket=bucket, PublicAccessBlockConfiguration=block)
+    pair.allow("s3:ReplicateObject")
+    pair.replicate()
+    pair.put("public", ACL="public-read")
+    pair.put("shared", ACL="bucket-owner-full-control")
+    wait_for_failures(store, pair.source, public="DstPutAclNotPermitted")
+    pair.wait_for_replica("shared")
+
+
+def test_a_replica_gets_the_kms_key_of_the_rule_once_the_destination_may_use_it(store, pair):
+    key = new_kms_key(store)
+    pair.allow("s3:ReplicateObject")
+    to = {"Account": pair.receiver.account_id, "AccessControlTranslation": {"Owner": "Destination"}}
+    pair.replicate(to={**to, "EncryptionConfiguration": {"ReplicaKmsKeyID": key["arn"]}}, **KMS_OBJECTS)
+    pair.put("secret", ServerSideEncryption="aws:kms")
+    wait_for_failures(store, pair.source, secret="DstKmsKeyNotFound")
+
+    AdminCli(store).call("kms", "share", key["key_name"], "--with", pair.receiver.account_id)
+    pair.wait_for_replica("secret")
+    replica = pair.destination_s3.get_object(Bucket=pair.destination, Key="secret")
+    assert (replica["SSEKMSKeyId"], replica["Body"].read()) == (key["arn"], b"secret")
+    assert replica["ETag"] == pair.source_s3.head_object(Bucket=pair.source, Key="secret")["ETag"]
+
+
+def test_a_rule_cannot_decrypt_an_object_whose_key_is_closed_to_the_owner_of_the_source(store, s3, pair):
+    statement = {"Effect": "Allow", "Action": "s3:PutObject", "Resource": f"arn:aws:s3:::{pair.source}/*"}
+    key = new_kms_key(store)
+    writer = {"AWS": f"arn:aws:iam::{key['arn'].split(':')[4]}:root"}
+    policy = json.dumps({"Statement": [{**statement, "Principal": writer}]})
+    pair.source_s3.put_bucket_policy(Bucket=pair.source, Policy=policy)
+    pair.allow("s3:ReplicateObject")
+    own_key = f"arn:aws:kms:{store.region}:{pair.receiver.account_id}:key/default"
+    pair.replicate(to={"EncryptionConfiguration": {"ReplicaKmsKeyID": own_key}}, **KMS_OBJECTS)
+    s3.put_object(Bucket=pair.source, Key="closed", Body=b"x", ServerSideEncryption="aws:kms", SSEKMSKeyId=key["arn"])
+    wait_for_failures(store, pair.source, closed="SrcKmsKeyNotFound")
+
+
+def test_a_region_that_encrypts_everything_takes_only_encrypted_replicas(own_regions):
+    east, west = own_regions.east, own_regions.west
+    assert west.stop() == 0
+    west.settings["CAIRN_ENCRYPT_ALL"] = "true"
+    west.start()
+    own_regions.link()
+    own_regions.replicate("photos")
+    east.s3().put_object(Bucket="photos", Key="clear", Body=b"1")
+    east.s3().put_object(Bucket="photos", Key="sealed", Body=b"2", ServerSideEncryption="AES256")
+    wait_for_failures(east, "photos", clear="DstEncryptionNotPermitted")
+    wait_for_object(west.s3(), Bucket="photos", Key="sealed")
+    assert [version[0] for version in versions_of(west, "photos")] == ["sealed"]
