@@ -36,14 +36,18 @@ mod entrance;
 mod fake_root;
 mod gateway;
 mod handlers;
+mod home;
 mod http1;
 mod identity;
 mod kms;
 mod leaving;
 pub mod limits;
+mod link;
 mod metrics;
 mod pipeline;
 mod renames;
+mod replication_host;
+mod replicator;
 mod settings;
 
 pub use access_log::AccessLog;

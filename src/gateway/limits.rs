@@ -165,6 +165,35 @@ pub const DOCUMENT_STEP_BYTES: u64 = 4 * KIB;
 /// How long a document may take to arrive. Enough for the largest document (4 MiB) at 128 kbit/s.
 pub const DOCUMENT_WAIT_MAX: Duration = Duration::from_secs(300);
 
+/// Maximum number of accounts that one link carries. Both regions read all their rows every 2 s.
+pub const CARRIED_ACCOUNTS_MAX: usize = 256;
+/// Longest answer of the link's service `home`. The image of an account with 20,000 users fits.
+pub const HOME_ANSWER_BYTES_MAX: usize = 8 * MIB as usize;
+/// Number of accounts, rows or buckets that one step of a failover works on at the same time.
+pub const HOME_STEPS_AT_ONCE: usize = 16;
+/// Maximum number of users, access keys or policies in one page from the catalog.
+pub const IDENTITIES_PER_QUERY: u32 = 1_000;
+/// Maximum number of buckets that a bucket is paired with. Every write looks at each of them.
+pub const BUCKET_PARTNERS_MAX: usize = 32;
+/// Longest wait for the answer to "have you taken over?". The first write to a paired bucket may wait this long.
+pub const MOVE_ASK_WAIT_MAX: Duration = Duration::from_secs(3);
+/// Pause before a gateway asks a region that question again.
+pub const MOVE_ASK_PAUSE: Duration = Duration::from_secs(2);
+/// If no attempt to ask has ended within this time, the process was paused, and a write waits for a new attempt.
+pub const MOVE_HEARD_AGE_MAX: Duration = Duration::from_secs(10);
+/// The value of `Retry-After` where another region takes the writes. A handover of small buckets is over by then.
+pub const WRITER_RETRY_AFTER_SECONDS: u32 = 5;
+/// Longest work on paired buckets within one call over the link, which fails after 20 s of silence.
+pub const SETTLE_CALL_MAX: Duration = Duration::from_secs(10);
+/// Pause between two looks at the progress of a handover. It adds to the time in which no region takes writes.
+pub const HANDOVER_LOOK_PAUSE: Duration = Duration::from_millis(100);
+/// Longest wait for the other region to open or close its buckets after a move.
+pub const HANDOVER_OPEN_WAIT_MAX: Duration = Duration::from_secs(120);
+/// Number of versions in one step of the search for stranded versions. An answer holds fewer than twice as many.
+pub const STRANDED_PAGE_VERSIONS: u32 = 1_000;
+/// Time after which the search for stranded versions answers with its position.
+pub const STRANDED_SCAN_MAX: Duration = Duration::from_secs(2);
+
 /// Maximum number of log lines about refused requests within [`REFUSALS_LOGGED_EVERY`]. Failed requests have a separate
 /// limit of the same size. This is enough for manual testing.
 pub const REFUSALS_LOGGED_MAX: u32 = 20;
@@ -174,3 +203,52 @@ pub const REFUSALS_LOGGED_EVERY: Duration = Duration::from_secs(10);
 const _: () = assert!(HEAD_BYTES_MAX < READ_BUFFER_BYTES_MIN);
 const _: () = assert!(IDENTITY_FRESH_MAX.as_millis() + IDENTITY_WAIT_MAX.as_millis() < 5_000, "X6");
 const _: () = assert!(DOCUMENT_MEMORY_MIN as usize / 9 * 4 >= cairn_s3::limits::COMPLETE_BODY_BYTES_MAX);
+
+/// Bytes that are read from a new connection to a plain port, to see whether it begins with TLS. Enough for a usual
+/// request head. Later reads are larger and pass this buffer by.
+pub const FIRST_READ_BYTES: usize = 2 * KIB as usize;
+/// Longest time to connect to one endpoint of a region, with the TLS handshake. Enough for one lost packet or two.
+pub const LINK_CONNECT_MAX: Duration = Duration::from_secs(4);
+/// How long one endpoint of a region may take to connect before the next one is tried beside it.
+pub const LINK_NEXT_ENDPOINT_WAIT: Duration = Duration::from_millis(500);
+/// Most endpoints of one region. Larger clusters name a load balancer.
+pub const LINK_ENDPOINTS_MAX: usize = 8;
+/// Most bytes of the endpoints and CAs of one region. All regions must fit in one document.
+pub const LINK_CONTACT_BYTES_MAX: usize = 16 * KIB as usize;
+/// Most idle connections to one region. Enough for all calls that a replicator has in flight.
+pub const LINK_IDLE_CONNECTIONS_MAX: usize = 128;
+/// How long an idle connection to a region is used again. Below [`IDLE_MAX`], and below the 60 s after which many load
+/// balancers close a connection.
+pub const LINK_IDLE_MAX: Duration = Duration::from_secs(30);
+/// Longest wait for an idle connection to finish its last call. After that, another connection is taken.
+pub const LINK_REUSE_WAIT_MAX: Duration = Duration::from_millis(100);
+/// Memory for the heads of the calls that a gateway is answering: 16 of the largest size. Further calls wait.
+pub const LINK_HEAD_MEMORY_BYTES: u64 = 64 * MIB;
+/// Longest text of another region that is shown in an error.
+pub const LINK_MESSAGE_CHARS_MAX: usize = 1_000;
+/// Pause between two checks whether the caller of a long call is still linked. A revoked key must be refused within
+/// 5 s.
+pub const LINK_REMOVAL_CHECK_PAUSE: Duration = Duration::from_secs(1);
+/// Longest wait for the answer of a joining region to the call back. The join itself times out after 20 s.
+pub const LINK_CALL_BACK_MAX: Duration = Duration::from_secs(10);
+/// Longest wait for a region's answer in `cairn admin region list`.
+pub const LINK_PROBE_MAX: Duration = Duration::from_secs(5);
+/// Longest name of a region: the same as for an S3 region name.
+pub const REGION_NAME_BYTES_MAX: usize = 64;
+/// Longest time for which the token of an invitation is valid.
+pub const INVITATION_LIFETIME_MAX: Duration = Duration::from_secs(3_600);
+/// Most invitations that are open at once. All of them are stored in one document.
+pub const INVITATIONS_MAX: usize = 64;
+const _: () = assert!(MOVE_ASK_PAUSE.as_millis() + MOVE_ASK_WAIT_MAX.as_millis() < MOVE_HEARD_AGE_MAX.as_millis());
+
+/// Most buckets on one bucket's list of accepted sources.
+pub const ACCEPTED_BUCKETS_MAX: usize = 256;
+
+/// Most attempts of an administrative operation on a bucket whose configuration keeps changing.
+pub const BUCKET_CHANGE_ATTEMPTS_MAX: usize = 8;
+
+/// Longest answer of another region to an administrative request. Enough for all differences that a comparison names.
+pub const PEER_ANSWER_BYTES_MAX: usize = 16 << 20;
+
+/// While such an answer is being worked out, one byte is sent this often, so that the call does not time out.
+pub const PEER_SIGN_OF_LIFE_PERIOD: Duration = Duration::from_secs(2);

@@ -228,7 +228,7 @@ impl Perform for SetAccountState {
     }
 
     async fn perform(self, by: &Administrator) -> Result<AccountInfo, AdminError> {
-        let mut found = by.account(Some(&self.account)).await?;
+        let mut found = by.account_to_change(Some(&self.account)).await?;
         if found.row.administrator && self.state == State::Disabled {
             return Err(AdminError::Protected("the administrator's account cannot be disabled"));
         }
@@ -250,7 +250,7 @@ impl Perform for DeleteAccount {
     }
 
     async fn perform(self, by: &Administrator) -> Result<Nothing, AdminError> {
-        let found = by.account(Some(&self.account)).await?;
+        let found = by.account_to_change(Some(&self.account)).await?;
         if found.row.administrator {
             return Err(AdminError::Protected("the administrator's account cannot be deleted"));
         }

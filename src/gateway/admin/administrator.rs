@@ -1,11 +1,12 @@
 //! Authenticates administrators.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use cairn_policy::Principal;
 use cairn_s3::auth::{AuthScheme, Claim, ClaimContext, Service};
 use cairn_s3::payload::BodyProof;
 use cairn_s3::{RequestHead, S3Error, S3ErrorCode};
+use cairn_types::CanonicalId;
 use http::header::AUTHORIZATION;
 use http::request::Parts;
 use sha2::{Digest, Sha256};
@@ -28,6 +29,8 @@ pub(super) struct Administrator {
     pub(super) own_account: AccountReference,
     /// Names the access key or the certificate that came with the request, for the log.
     pub(super) credential: String,
+    /// The account that the operation changes, once [`Administrator::require_home`] has allowed it.
+    pub(super) changed_account: OnceLock<CanonicalId>,
 }
 
 impl Administrator {
@@ -79,7 +82,13 @@ impl Administrator {
 
     fn new(api: &AdminApi, account: &str, credential: String) -> Self {
         let own_account = AccountReference::parse(account).expect("the name or id of an existing account is valid");
-        Self { gateway: api.gateway.clone(), disks: Arc::clone(&api.disks), own_account, credential }
+        Self {
+            gateway: api.gateway.clone(),
+            disks: Arc::clone(&api.disks),
+            own_account,
+            credential,
+            changed_account: OnceLock::new(),
+        }
     }
 }
 

@@ -14,6 +14,7 @@ use super::administrator::Administrator;
 use super::disk::{AddDisk, AdmitDisk, DrainDisk, RemoveDisk, ReplaceDisk};
 use super::disk_control::DiskControl;
 use super::error::AdminError;
+use super::failover::{CancelHandover, CarryAccounts, HandOver, ListStranded, ShowHomes, TakeOver};
 use super::key::{CreateKey, DeleteKey, ListKeys, SetKeyState};
 use super::kms::{
     CancelKmsKeyDeletion, CreateKmsKey, DeleteKmsKey, ListKmsKeys, RotateKmsKey, SetKmsKeyState, ShareKmsKey,
@@ -22,6 +23,8 @@ use super::kms::{
 use super::node::{AdmitNode, DrainNode, HoldNode, RemoveNode};
 use super::operation::Operation;
 use super::policy::{AttachPolicy, CreatePolicy, DeletePolicy, DetachPolicy, ListPolicies, ShowPolicy};
+use super::region::{InviteRegion, JoinRegion, ListRegions, RemoveRegion, SetRegion};
+use super::replication::{AcceptReplication, ChangeReplication, EnableReplication, ListDirections, ListReplicationFailures, ShowReplication, VerifyIdentities, VerifyReplication};
 use super::user::{CreateUser, DeleteUser, ListUsers, ShowUser};
 use crate::gateway::Gateway;
 
@@ -152,6 +155,25 @@ impl AdminApi {
             DrainNode::PATH => perform::<DrainNode>(&by, body).await,
             AdmitNode::PATH => perform::<AdmitNode>(&by, body).await,
             RemoveNode::PATH => perform::<RemoveNode>(&by, body).await,
+            InviteRegion::PATH => perform::<InviteRegion>(&by, body).await,
+            JoinRegion::PATH => perform::<JoinRegion>(&by, body).await,
+            ListRegions::PATH => perform::<ListRegions>(&by, body).await,
+            SetRegion::PATH => perform::<SetRegion>(&by, body).await,
+            RemoveRegion::PATH => perform::<RemoveRegion>(&by, body).await,
+            CarryAccounts::PATH => perform::<CarryAccounts>(&by, body).await,
+            ShowHomes::PATH => perform::<ShowHomes>(&by, body).await,
+            HandOver::PATH => perform::<HandOver>(&by, body).await,
+            CancelHandover::PATH => perform::<CancelHandover>(&by, body).await,
+            TakeOver::PATH => perform::<TakeOver>(&by, body).await,
+            ListStranded::PATH => perform::<ListStranded>(&by, body).await,
+            EnableReplication::PATH => perform::<EnableReplication>(&by, body).await,
+            AcceptReplication::PATH => perform::<AcceptReplication>(&by, body).await,
+            ShowReplication::PATH => perform::<ShowReplication>(&by, body).await,
+            ChangeReplication::PATH => perform::<ChangeReplication>(&by, body).await,
+            ListReplicationFailures::PATH => perform::<ListReplicationFailures>(&by, body).await,
+            ListDirections::PATH => perform::<ListDirections>(&by, body).await,
+            VerifyReplication::PATH => perform::<VerifyReplication>(&by, body).await,
+            VerifyIdentities::PATH => perform::<VerifyIdentities>(&by, body).await,
             _ => Err(unknown()),
         }
     }
@@ -178,6 +200,10 @@ async fn perform<O: Perform>(by: &Administrator, body: &[u8]) -> Result<Vec<u8>,
     let about = operation.as_ref().map(O::about).unwrap_or_default();
     let done = match operation {
         Ok(operation) => operation.perform(by).await,
+        Err(error) => Err(error),
+    };
+    let done = match done {
+        Ok(answer) => by.confirm_home().await.map(|()| answer),
         Err(error) => Err(error),
     };
     match &done {

@@ -47,6 +47,15 @@ impl Administrator {
         }
     }
 
+    /// As [`Administrator::account`], for an operation that changes the account, or its users, keys or policies.
+    pub(super) async fn account_to_change(
+        &self,
+        reference: Option<&AccountReference>,
+    ) -> Result<NamedAccount, AdminError> {
+        let found = self.account(reference).await?;
+        self.require_home(&found.id).await.map(|()| found)
+    }
+
     pub(super) async fn user(&self, account: &CanonicalId, name: &UserName) -> Result<UserRow, AdminError> {
         let find = FindUser { account: account.clone(), name: name.to_string(), ..FindUser::default() };
         match self.ask(Query::FindUser(find)).await {

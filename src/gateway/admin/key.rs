@@ -152,7 +152,7 @@ impl Perform for CreateKey {
     }
 
     async fn perform(self, by: &Administrator) -> Result<KeyCreated, AdminError> {
-        let account = by.account(self.account.as_ref()).await?;
+        let account = by.account_to_change(self.account.as_ref()).await?;
         let pair = add_key(by, &account.id, self.user.as_ref().map_or("", UserName::as_str)).await?;
         Ok(KeyCreated {
             account_id: account.row.account.to_string(),
@@ -197,6 +197,7 @@ impl Perform for SetKeyState {
 
     async fn perform(self, by: &Administrator) -> Result<KeyInfo, AdminError> {
         let found = by.key(&self.access_key).await?;
+        by.require_home(&found.key.account).await?;
         if self.state == State::Disabled {
             refuse_last_active_key(by, &self.access_key, &found).await?;
         }
@@ -221,6 +222,7 @@ impl Perform for DeleteKey {
 
     async fn perform(self, by: &Administrator) -> Result<Nothing, AdminError> {
         let found = by.key(&self.access_key).await?;
+        by.require_home(&found.key.account).await?;
         refuse_last_active_key(by, &self.access_key, &found).await?;
         let entity = Entity::Key(self.access_key.clone());
         let delete = command::DeleteAccessKey { id: self.access_key, ..command::DeleteAccessKey::default() };

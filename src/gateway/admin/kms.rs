@@ -212,6 +212,15 @@ async fn key_id(
     Ok(KeyId { account: by.account(account).await?.row.account, name })
 }
 
+async fn key_to_change(
+    by: &Administrator,
+    account: Option<&AccountReference>,
+    name: &KmsKeyName,
+) -> Result<KeyId, AdminError> {
+    by.account_to_change(account).await?;
+    key_id(by, account, name).await
+}
+
 async fn shown(by: &Administrator, id: &KeyId) -> Result<KmsKeyInfo, AdminError> {
     Ok(KmsKeyInfo::of(by, &by.keys().find(id).await?))
 }
@@ -244,7 +253,7 @@ impl Perform for CreateKmsKey {
     }
 
     async fn perform(self, by: &Administrator) -> Result<KmsKeyInfo, AdminError> {
-        let id = key_id(by, self.account.as_ref(), &self.name).await?;
+        let id = key_to_change(by, self.account.as_ref(), &self.name).await?;
         by.keys().create(&id, &self.description).await?;
         shown(by, &id).await
     }
@@ -278,7 +287,7 @@ impl Perform for SetKmsKeyState {
     }
 
     async fn perform(self, by: &Administrator) -> Result<KmsKeyInfo, AdminError> {
-        let id = key_id(by, self.account.as_ref(), &self.name).await?;
+        let id = key_to_change(by, self.account.as_ref(), &self.name).await?;
         let state = match self.state {
             State::Active => KmsKeyState::Enabled,
             State::Disabled => KmsKeyState::Disabled,
@@ -294,7 +303,7 @@ impl Perform for RotateKmsKey {
     }
 
     async fn perform(self, by: &Administrator) -> Result<KmsKeyInfo, AdminError> {
-        let id = key_id(by, self.account.as_ref(), &self.name).await?;
+        let id = key_to_change(by, self.account.as_ref(), &self.name).await?;
         by.keys().rotate(&id).await?;
         shown(by, &id).await
     }
@@ -308,7 +317,7 @@ impl Perform for ShareKmsKey {
     }
 
     async fn perform(self, by: &Administrator) -> Result<KmsKeyInfo, AdminError> {
-        let id = key_id(by, self.account.as_ref(), &self.name).await?;
+        let id = key_to_change(by, self.account.as_ref(), &self.name).await?;
         let with = by.account(Some(&self.with)).await?.row.account;
         match self.allow {
             true => by.keys().share(&id, with).await?,
@@ -329,6 +338,13 @@ impl Perform for DeleteKmsKey {
 
     async fn perform(self, by: &Administrator) -> Result<KmsKeyInfo, AdminError> {
         let id = key_id(by, self.account.as_ref(), &self.name).await?;
+        // If the home deletes a carried key at once, the other region only disables its copy. So that copy can be
+        // deleted although the account is read-only.
+        let is_left_over = matches!(self.when, KmsKeyDeletion::Now(_))
+            && by.keys().find(&id).await.is_ok_and(|found| found.key.state == KmsKeyState::Disabled);
+        if !is_left_over {
+            by.account_to_change(self.account.as_ref()).await?;
+        }
         match self.when {
             KmsKeyDeletion::AfterDays(days) if KEY_DELETION_DAYS.contains(&days) => {
                 let wait = Duration::from_secs(u64::from(days) * 24 * 60 * 60);
@@ -357,7 +373,7 @@ impl Perform for CancelKmsKeyDeletion {
     }
 
     async fn perform(self, by: &Administrator) -> Result<KmsKeyInfo, AdminError> {
-        let id = key_id(by, self.account.as_ref(), &self.name).await?;
+        let id = key_to_change(by, self.account.as_ref(), &self.name).await?;
         by.keys().schedule_deletion(&id, None).await?;
         shown(by, &id).await
     }

@@ -32,6 +32,7 @@ mod catalog;
 mod disk;
 mod disk_control;
 mod error;
+mod failover;
 mod key;
 mod key_pair;
 mod kms;
@@ -42,6 +43,8 @@ mod operator;
 mod policy;
 mod port;
 mod redundancy;
+mod region;
+pub(crate) mod replication;
 mod user;
 
 pub use account::{
@@ -51,6 +54,7 @@ pub use api::{AdminAnswer, AdminApi};
 pub use disk::{AddDisk, AdmitDisk, DiskAdded, DiskReplaced, DrainDisk, RemoveDisk, ReplaceDisk};
 pub use disk_control::{DiskAction, DiskControl, DiskOrder};
 pub use error::AdminFailure;
+pub use failover::{CancelHandover, CarryAccounts, HandOver, HandedOver, HomeLine, HomeList, ListStranded, ShowHomes, StrandedLine, StrandedList, TakeOver, TookOver, Undelivered};
 pub use key::{CreateKey, DeleteKey, KeyCreated, KeyInfo, KeyList, ListKeys, SetKeyState};
 pub use key_pair::{KeyPair, ShownSecret};
 pub use kms::{
@@ -68,6 +72,15 @@ pub use policy::{
     ShowPolicy,
 };
 pub use port::AdminPort;
+pub use region::{
+    Endpoints, InviteRegion, JoinRegion, ListRegions, RegionInfo, RegionInvited, RegionJoined, RegionList, RemoveRegion,
+    SetRegion,
+};
+pub use replication::{
+    AcceptReplication, ChangeReplication, Direction, EnableReplication, FailurePosition, ListDirections,
+    ListReplicationFailures, Place, ReplicationEnabled, ReplicationFailure, ReplicationFailureList, ReplicationMode,
+    RouteAction, RouteChoice, RouteInfo, RouteList, RuleOptions, ShowReplication, VerifyIdentities, VerifyReplication,
+};
 pub use user::{CreateUser, DeleteUser, ListUsers, ShowUser, UserInfo, UserList};
 
 /// The service name in the credential scope of a signature. It differs from `s3`, so an S3 signature is not valid for

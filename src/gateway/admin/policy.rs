@@ -160,7 +160,7 @@ impl Perform for CreatePolicy {
     }
 
     async fn perform(self, by: &Administrator) -> Result<PolicyLine, AdminError> {
-        let account = by.account(self.account.as_ref()).await?.id;
+        let account = by.account_to_change(self.account.as_ref()).await?.id;
         IdentityPolicy::parse(self.document.as_bytes()).map_err(AdminError::BadPolicy)?;
         let put = PutIdentityDocument {
             account: account.clone(),
@@ -224,7 +224,7 @@ impl Perform for DeletePolicy {
     }
 
     async fn perform(self, by: &Administrator) -> Result<Nothing, AdminError> {
-        let account = by.account(self.account.as_ref()).await?.id;
+        let account = by.account_to_change(self.account.as_ref()).await?.id;
         let row = find(by, account.clone(), &self.name).await?;
         // An `AttachPolicy` can run between this check and the deletion. The user then refers to a missing policy,
         // which grants nothing.
@@ -278,7 +278,7 @@ impl Perform for AttachPolicy {
     }
 
     async fn perform(self, by: &Administrator) -> Result<Nothing, AdminError> {
-        let account = by.account(self.account.as_ref()).await?.id;
+        let account = by.account_to_change(self.account.as_ref()).await?.id;
         find(by, account.clone(), &self.name).await?;
         let mut row = by.user(&account, &self.user).await?;
         if has(&row, self.name.as_str()) {
@@ -298,7 +298,7 @@ impl Perform for DetachPolicy {
     }
 
     async fn perform(self, by: &Administrator) -> Result<Nothing, AdminError> {
-        let account = by.account(self.account.as_ref()).await?.id;
+        let account = by.account_to_change(self.account.as_ref()).await?.id;
         let mut row = by.user(&account, &self.user).await?;
         if !has(&row, self.name.as_str()) {
             return Err(AdminError::NotFound(entity(&self.name)));

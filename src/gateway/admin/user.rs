@@ -118,7 +118,7 @@ impl Perform for CreateUser {
 
     async fn perform(self, by: &Administrator) -> Result<UserInfo, AdminError> {
         const LETTERS: &[u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
-        let account = by.account(self.account.as_ref()).await?;
+        let account = by.account_to_change(self.account.as_ref()).await?;
         let context = by.gateway.context();
         let row = UserRow {
             user_id: format!("{ID_PREFIX}{}", draw(&context.entropy, LETTERS, 17)),
@@ -180,7 +180,7 @@ impl Perform for DeleteUser {
     }
 
     async fn perform(self, by: &Administrator) -> Result<Nothing, AdminError> {
-        let account = by.account(self.account.as_ref()).await?.id;
+        let account = by.account_to_change(self.account.as_ref()).await?.id;
         let entity = Entity::User(self.name.to_string());
         let delete = command::DeleteUser { account, name: self.name.to_string(), ..command::DeleteUser::default() };
         let deleted = by.submit(CommandBody::DeleteUser(delete)).await;

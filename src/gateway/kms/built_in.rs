@@ -11,6 +11,7 @@ use cairn_types::{AccountId, HasKind, UnixMillis};
 use parking_lot::RwLock;
 use zeroize::Zeroizing;
 
+use super::settings::DEFAULT_KEY_DESCRIPTION;
 use super::{KeyCatalog, KeyError, KeyId, KeyService, WrappedKey};
 use crate::limits::{KEY_FRESH_MAX, KEY_STALE_MAX, KEYS_KEPT_MAX};
 
@@ -98,7 +99,7 @@ impl BuiltInKeys {
     async fn for_writing(&self, id: &KeyId, by: AccountId) -> Result<Arc<OpenKey>, KeyError> {
         match self.usable(id, by).await {
             Err(KeyError::NotFound(_)) if id.name.is_default() => {
-                match self.catalog.create(id, "the key of requests that name none").await {
+                match self.catalog.create(id, DEFAULT_KEY_DESCRIPTION).await {
                     Ok(()) | Err(KeyError::Exists(_)) => self.usable(id, by).await,
                     Err(error) => Err(error),
                 }

@@ -1,6 +1,8 @@
 //! Stores KMS keys in the catalog, as documents of the account `root`. In this file, "key" means a KMS key, and its
 //! "material" is the 32 secret bytes that each version of the key has.
 
+use std::collections::BTreeMap;
+
 use cairn_catalog::command::{CommandBody, PutIdentityDocument, VersionCheck};
 use cairn_catalog::query::{Answer, FindAccount, FindIdentityDocument, ListIdentityDocuments, Query};
 use cairn_catalog::reply::Refusal;
@@ -14,9 +16,9 @@ use cairn_types::{AccountId, CanonicalId, ShardId, UnixMillis};
 use tokio::sync::OnceCell;
 use zeroize::Zeroizing;
 
-use super::{KeyError, KeyId};
+use super::{KeyError, KeyId, KeySettings};
 use crate::cluster_key::ClusterKey;
-use crate::limits::{CATALOG_WAIT_MAX, KEY_SHARES_MAX, KEY_VERSIONS_MAX};
+use crate::limits::{CATALOG_WAIT_MAX, KEY_SHARES_MAX, KEY_VERSIONS_MAX, KEYS_LISTED};
 
 /// The KMS keys of all accounts are stored under this account, so that one listing finds them all.
 pub(crate) const ROOT_ACCOUNT: &str = "root";
@@ -100,6 +102,39 @@ impl KeyCatalog {
             found_key(id, row)
         };
         Ok(KeyPage { keys: page.entries.into_iter().map(found).collect::<Result<_, _>>()?, more: page.more })
+    }
+
+    /// Returns the settings of all keys of an account, by name. Leaves out a default key that was never changed.
+    pub(crate) async fn settings_of(&self, account: AccountId) -> Result<BTreeMap<String, KeySettings>, KeyError> {
+        let (mut all, mut after) = (BTreeMap::new(), String::new());
+        loop {
+            let page = self.list(account, &after, KEYS_LISTED).await?;
+            for found in page.keys {
+                after = found.id.name.to_string();
+                if !self.is_due(&found.key) {
+                    all.insert(after.clone(), KeySettings::of(found.key));
+                }
+            }
+            if !page.more {
+                all.retain(|name, settings| !settings.is_implicit(name));
+                return Ok(all);
+            }
+        }
+    }
+
+    /// Gives a key the settings that it has in another region. Creates the key and its missing versions with new
+    /// material. Fails if the key is changed meanwhile.
+    pub(crate) async fn give_settings(&self, id: &KeyId, wanted: &KeySettings) -> Result<(), KeyError> {
+        let (check, mut versions) = match self.read(id).await {
+            Ok(found) if self.is_due(&found.key) => (VersionCheck::Is(found.version), Vec::new()),
+            Ok(found) => (VersionCheck::Is(found.version), found.key.versions),
+            Err(KeyError::NotFound(_)) => (VersionCheck::Absent(Nothing::default()), Vec::new()),
+            Err(error) => return Err(error),
+        };
+        versions.extend((versions.len() as u64 + 1..=wanted.versions).map(|number| self.new_version(id, number)));
+        let KeySettings { state, description, shared_with, delete_at, .. } = wanted.clone();
+        let key = KmsKey { state, versions, description, shared_with, delete_at, ..KmsKey::default() };
+        self.put(id, check, Some(&key)).await
     }
 
     /// Enables or disables a key.

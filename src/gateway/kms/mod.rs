@@ -16,6 +16,7 @@ mod deletion;
 mod error;
 mod key_name;
 mod service;
+mod settings;
 
 pub(crate) use built_in::BuiltInKeys;
 pub(crate) use catalog::{FoundKey, KeyCatalog, ROOT_ACCOUNT};
@@ -23,3 +24,4 @@ pub(crate) use deletion::delete_due_keys;
 pub(crate) use error::KeyError;
 pub(crate) use key_name::{KeyId, KeyName};
 pub(crate) use service::{KeyService, WrappedKey};
+pub(crate) use settings::KeySettings;

@@ -8,7 +8,7 @@ use cairn_s3::operation::{
 };
 use cairn_types::{ObjectKey, UploadId};
 
-use super::right::{ObjectCheck, Right, RightTarget};
+use super::right::{Effect, ObjectCheck, Right, RightTarget};
 use crate::buckets::Freshness;
 
 /// The actions for reading an object: the first for a request without a version id, the second for one with it.
@@ -205,6 +205,55 @@ pub(super) fn checks_of(operation: &Operation) -> (ObjectCheck, Freshness) {
         | Operation::ListResourceTags(_)
         | Operation::TagResource(_)
         | Operation::UntagResource(_) => (ObjectCheck::BeforeHandler, Freshness::Current),
+    }
+}
+
+/// Returns whether an operation changes objects. The match is exhaustive on purpose, as in [`rights_of`].
+pub(super) fn effect_of(operation: &Operation) -> Effect {
+    match operation {
+        Operation::PutObject(_)
+        | Operation::PostObject(_)
+        | Operation::CopyObject(_)
+        | Operation::RenameObject(_)
+        | Operation::DeleteObject(_)
+        | Operation::DeleteObjects(_)
+        | Operation::PutObjectAcl(_)
+        | Operation::PutObjectTagging(_)
+        | Operation::DeleteObjectTagging(_)
+        | Operation::PutObjectRetention(_)
+        | Operation::PutObjectLegalHold(_)
+        | Operation::CreateMultipartUpload(_)
+        | Operation::UploadPart(_)
+        | Operation::UploadPartCopy(_)
+        | Operation::CompleteMultipartUpload(_) => Effect::ChangesObjects,
+        // Uploads are not replicated, so a region that has handed a bucket over must be able to abort its own.
+        Operation::AbortMultipartUpload(_)
+        | Operation::Sts
+        | Operation::GetObjectLockSetting(..)
+        | Operation::GetObject(_)
+        | Operation::HeadObject(_)
+        | Operation::GetObjectAttributes(_)
+        | Operation::GetObjectAcl(_)
+        | Operation::GetObjectTagging(_)
+        | Operation::ListParts(_)
+        | Operation::ListObjects(_)
+        | Operation::ListObjectsV2(_)
+        | Operation::ListObjectVersions(_)
+        | Operation::ListMultipartUploads(_)
+        | Operation::ListBuckets(_)
+        | Operation::Preflight(_)
+        | Operation::CreateBucket(_)
+        | Operation::HeadBucket(_)
+        | Operation::DeleteBucket(_)
+        | Operation::GetBucketLocation(_)
+        | Operation::GetBucketAcl(_)
+        | Operation::PutBucketAcl(_)
+        | Operation::GetBucketConfiguration(_)
+        | Operation::PutBucketConfiguration(_)
+        | Operation::DeleteBucketConfiguration(_)
+        | Operation::ListResourceTags(_)
+        | Operation::TagResource(_)
+        | Operation::UntagResource(_) => Effect::KeepsObjects,
     }
 }
 

@@ -18,9 +18,10 @@ use super::accounts::known_account;
 use super::authorise::rights_of_put;
 use super::errors::{Refused, catalog_failed};
 use super::exchange::Exchange;
-use super::right::{ObjectCheck, Right, RightTarget};
+use super::right::{Effect, ObjectCheck, Right, RightTarget};
 use super::ruling::{TargetState, refusal, rule};
 use crate::buckets::{Bucket, Freshness, Moment, QualifiedName};
+use crate::home::require_writable;
 use crate::limits::{BUCKET_ATTEMPTS_MAX, BUCKET_PAUSE};
 
 /// A bucket that a request is allowed to use, with everything that is needed to repeat the access check.
@@ -39,6 +40,7 @@ pub(crate) struct AuthorisedBucket {
     exchange: Exchange,
     name: QualifiedName,
     rights: Vec<Right>,
+    effect: Effect,
     object_check: ObjectCheck,
     expected_owner: Option<AccountId>,
     bucket: Arc<Bucket>,
@@ -99,6 +101,7 @@ pub(crate) use retry_on_bucket_change;
 pub(super) struct BucketRequirements {
     pub(super) name: QualifiedName,
     pub(super) rights: Vec<Right>,
+    pub(super) effect: Effect,
     pub(super) object_check: ObjectCheck,
     pub(super) expected_owner: Option<AccountId>,
     pub(super) freshness: Freshness,
@@ -110,7 +113,7 @@ impl AuthorisedBucket {
     /// # Errors
     /// `NoSuchBucket`; `AccessDenied`, also if the bucket is not owned by the account that the client expects.
     pub(super) async fn find(exchange: &Exchange, requirements: BucketRequirements) -> Result<Self, S3Error> {
-        let BucketRequirements { name, rights, object_check, expected_owner, freshness } = requirements;
+        let BucketRequirements { name, rights, effect, object_check, expected_owner, freshness } = requirements;
         let since = match freshness {
             Freshness::Cached => Moment::FIRST,
             Freshness::Current => exchange.began,
@@ -120,6 +123,7 @@ impl AuthorisedBucket {
             exchange: exchange.clone(),
             name,
             rights,
+            effect,
             object_check,
             expected_owner,
             bucket,
@@ -155,9 +159,14 @@ impl AuthorisedBucket {
         self.bucket.id
     }
 
-    /// Returns the bucket's id and configuration version as calls to shards need them.
+    /// Returns the bucket's id and configuration version as calls to shards need them. A write to a bucket with a feed
+    /// also names its requester, for the feed's row.
     pub(crate) fn view(&self) -> BucketView {
-        self.bucket.view()
+        let mut view = self.bucket.view();
+        if !self.exchange.circumstances.parts.method.is_safe() && self.bucket.has_replication_rules() {
+            view.requester = Some(Box::new(self.exchange.requester()));
+        }
+        view
     }
 
     /// Looks up the current bucket and authorises the request again. Handlers call this before they refuse a request
@@ -456,7 +465,11 @@ impl AuthorisedBucket {
     async fn decide_by_bucket(&self) -> Result<Vec<Right>, S3Error> {
         self.check_owner().await?;
         self.check_payer()?;
-        self.undecided()
+        let undecided = self.undecided()?;
+        if self.effect == Effect::ChangesObjects {
+            require_writable(&self.exchange.gateway, &self.bucket).await?;
+        }
+        Ok(undecided)
     }
 
     /// Checks the rights that depend only on the bucket. Returns the remaining rights, which need the object or upload.

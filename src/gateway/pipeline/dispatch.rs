@@ -17,7 +17,7 @@ use sha2::{Digest, Sha256};
 
 use super::answer::Answer;
 use super::authenticate::{Authenticated, authenticate, refuse_chunks};
-use super::authorise::{checks_of, rights_of};
+use super::authorise::{checks_of, effect_of, rights_of};
 use super::authorised_bucket::{AuthorisedBucket, BucketRequirements};
 use super::circumstances::{BodyConditionValues, Circumstances};
 use super::cross_origin::meant_namespace;
@@ -83,7 +83,8 @@ pub(super) fn serve(
         }
         let S3Request { operation, expected_bucket_owner, is_requester_paying, .. } = parsed?;
         refuse_insecure(&operation, client, gateway.settings().insecure_sse_c)?;
-        let mut exchange = Exchange { is_paying: is_requester_paying, ..incoming.exchange(caller, signature) };
+        let mut exchange =
+            Exchange { is_paying: is_requester_paying, ..incoming.exchange(operation.name(), caller, signature) };
         let mut unread = UnreadBody { body, headers: &parts.headers, proof, early: None };
         if let Some(read_values) = early_condition_values(&operation) {
             // Policy conditions can test values in this body, so the body is read before the access check. An anonymous
@@ -127,7 +128,12 @@ pub(super) struct ResolvedCaller {
 }
 
 impl IncomingRequest<'_> {
-    pub(super) fn exchange(&self, caller: Caller, signature: Option<SignatureFacts>) -> Exchange {
+    pub(super) fn exchange(
+        &self,
+        operation: &'static str,
+        caller: Caller,
+        signature: Option<SignatureFacts>,
+    ) -> Exchange {
         let clock = &self.gateway.context().clock;
         let circumstances = Circumstances {
             parts: Arc::clone(self.parts),
@@ -143,6 +149,7 @@ impl IncomingRequest<'_> {
             namespace: resolved.namespace.clone(),
             caller,
             request_id: self.request_id,
+            operation,
             circumstances: Arc::new(circumstances),
             is_paying: false,
             began: self.gateway.buckets().moment(),
@@ -165,7 +172,7 @@ async fn serve_sts(
     let form = read_document(incoming.gateway, body, head.headers, plan).await?;
     let service = Service::Query { names: STS, body_sha256: Sha256::digest(form.bytes()).into() };
     let Authenticated { caller, signature, .. } = authenticate(incoming.gateway, head, service).await?;
-    let exchange = incoming.exchange(caller, signature);
+    let exchange = incoming.exchange(Operation::Sts.name(), caller, signature);
     authorise(&exchange, &Operation::Sts, None).await?;
     handlers::sts(&exchange, form.bytes())
 }
@@ -196,7 +203,8 @@ pub(super) async fn authorise(
     };
     let name = QualifiedName { namespace: exchange.namespace.clone(), name: name.clone() };
     let (object_check, freshness) = checks_of(operation);
-    let requirements = BucketRequirements { name, rights, object_check, expected_owner, freshness };
+    let effect = effect_of(operation);
+    let requirements = BucketRequirements { name, rights, effect, object_check, expected_owner, freshness };
     AuthorisedBucket::find(exchange, requirements).await.map(Some)
 }
 

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use cairn_catalog::rows::Requester;
 use cairn_policy::{Action, BucketRef, IdentityPolicy, Principal, Resource};
 use cairn_runtime::Instant;
 use cairn_s3::address::{CopySource, Namespace, request_url};
@@ -12,7 +13,7 @@ use super::authorise::READ;
 use super::authorised_bucket::{AuthorisedBucket, BucketRequirements};
 use super::circumstances::Circumstances;
 use super::request_id::RequestId;
-use super::right::{ObjectCheck, Right};
+use super::right::{Effect, ObjectCheck, Right};
 use super::ruling::rule_on_account;
 use crate::buckets::{Freshness, Moment, QualifiedName};
 use crate::gateway::Gateway;
@@ -69,6 +70,8 @@ pub(crate) struct Exchange {
     pub(crate) gateway: Gateway,
     pub(crate) caller: Caller,
     pub(crate) request_id: RequestId,
+    /// The name of the S3 operation, such as `PutObject`.
+    pub(crate) operation: &'static str,
     /// The namespace that the request names, or else the caller's.
     pub(crate) namespace: Namespace,
     /// Facts about the request that policy conditions can test.
@@ -112,6 +115,17 @@ impl Exchange {
         request_url(&self.circumstances.head(), &self.circumstances.client.scheme())
     }
 
+    /// Returns the facts about this request that a row of a feed keeps.
+    pub(super) fn requester(&self) -> Requester {
+        Requester {
+            operation: self.operation.to_owned(),
+            principal: self.caller.principal().arn().unwrap_or_default(),
+            address: self.circumstances.client.address.to_string(),
+            request_id: self.request_id.as_str().to_owned(),
+            ..Requester::default()
+        }
+    }
+
     /// Returns the account that owns the objects that this request writes.
     pub(crate) fn writer(&self) -> CanonicalId {
         let account = self.caller.principal().account();
@@ -136,6 +150,7 @@ impl Exchange {
         let requirements = BucketRequirements {
             name: QualifiedName { namespace: self.namespace.clone(), name: name.clone() },
             rights: Vec::new(),
+            effect: Effect::KeepsObjects,
             object_check: ObjectCheck::BeforeHandler,
             expected_owner: None,
             freshness: Freshness::Current,
@@ -156,6 +171,7 @@ impl Exchange {
                 name: source.bucket.clone(),
             },
             rights: vec![Right::on_version(READ, &source.key, source.version_id)],
+            effect: Effect::KeepsObjects,
             object_check: ObjectCheck::ByHandler,
             expected_owner,
             freshness: Freshness::Cached,

@@ -37,6 +37,13 @@ pub(crate) enum ObjectCheck {
     ByHandler,
 }
 
+/// Says whether a request changes objects. Only a bucket's writing region takes such a request.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Effect {
+    ChangesObjects,
+    KeepsObjects,
+}
+
 impl Right {
     pub(crate) fn on_bucket(action: Action) -> Self {
         Self { action, target: RightTarget::Bucket }

@@ -1,0 +1,140 @@
+//! The commands of `cairn admin region` that carry accounts, and that move accounts and buckets between regions.
+
+use anyhow::Result;
+use cairn_gateway::admin::{
+    AccountReference, CancelHandover, CarryAccounts, HandOver, HandedOver, HomeLine, HomeList, ListStranded, ShowHomes,
+    StrandedLine, StrandedList, TakeOver, TookOver, Undelivered,
+};
+use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
+
+use super::arguments::{api_command, required};
+use super::show::{OutputFormat, fields, table};
+use super::signed_client::SignedClient;
+
+pub(super) fn commands() -> [Command; 5] {
+    let region = Arg::new("region").value_name("REGION").required(true).help("name of the other region");
+    let command = |name, about| api_command(name, about).arg(region.clone());
+    let accounts = Arg::new("accounts")
+        .long("accounts")
+        .value_name("ACCOUNT,…")
+        .value_delimiter(',')
+        .action(ArgAction::Append)
+        .required(true)
+        .help("accounts of this region");
+    let wait = Arg::new("wait")
+        .long("wait")
+        .value_name("SECONDS")
+        .default_value("60")
+        .value_parser(value_parser!(u32))
+        .help("give up if the last writes are not delivered within this time");
+    let cancel = Arg::new("cancel")
+        .long("cancel")
+        .action(ArgAction::SetTrue)
+        .help("open this region again after a handover was interrupted");
+    [
+        command("carry", "Lets accounts of this region work in a linked region too").arg(accounts),
+        command("homes", "Shows which region holds each carried account and takes each bucket's writes"),
+        command("handover", "Moves writes and carried accounts to a linked region, without a loss")
+            .args([wait, cancel]),
+        command("takeover", "Takes the writes and carried accounts of a region that is lost"),
+        command("stranded", "Lists the versions that a lost region delivered after the takeover"),
+    ]
+}
+
+pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, matches: &ArgMatches) -> Result<()> {
+    let region = required(matches, "region").to_owned();
+    match verb {
+        "carry" => {
+            let names = matches.get_many::<String>("accounts").into_iter().flatten();
+            let accounts = names.map(|name| AccountReference::parse(name)).collect::<Result<_, _>>()?;
+            output.print(&client.call(&CarryAccounts { region, accounts })?, homes)
+        }
+        "homes" => output.print(&client.call(&ShowHomes { region })?, homes),
+        "handover" if matches.get_flag("cancel") => output.print(&client.call(&CancelHandover { region })?, homes),
+        "handover" => {
+            let wait_seconds = *matches.get_one("wait").expect("the argument has a default");
+            output.print(&client.call(&HandOver { region, wait_seconds })?, handed_over)
+        }
+        "takeover" => output.print(&client.call(&TakeOver { region })?, took_over),
+        "stranded" => output.print(&all_stranded(client, &region)?, stranded),
+        other => unreachable!("clap knows no admin region {other}"),
+    }
+}
+
+fn all_stranded(client: &SignedClient, region: &str) -> Result<StrandedList> {
+    let mut list = StrandedList { versions: Vec::new(), next: Some(String::new()) };
+    while let Some(after) = list.next.take() {
+        let page = client.call(&ListStranded { region: region.to_owned(), after })?;
+        list.versions.extend(page.versions);
+        list.next = page.next;
+    }
+    Ok(list)
+}
+
+fn homes(list: &HomeList) -> String {
+    let row = |kind: &str, line: &HomeLine| {
+        [kind.to_owned(), line.name.clone(), line.region.clone().unwrap_or_else(|| "this region".to_owned())]
+    };
+    let accounts = list.accounts.iter().map(|line| row("account", line));
+    let rows: Vec<_> = accounts.chain(list.buckets.iter().map(|line| row("bucket", line))).collect();
+    let frozen = "This region is frozen by a handover. If none is running, repeat it, or end it with --cancel.\n";
+    table(["KIND", "NAME", "CHANGED IN"], &rows)
+        + &list.undelivered.as_ref().map(announcement).unwrap_or_default()
+        + if list.handing_over { frozen } else { "" }
+}
+
+fn announcement(last: &Undelivered) -> String {
+    format!(
+        "{} s ago, the other region announced {} undelivered versions with {} bytes, up to {} s old.\n",
+        last.announced_seconds_ago, last.versions, last.bytes, last.seconds
+    )
+}
+
+fn names(names: &[String]) -> String {
+    if names.is_empty() { "-".to_owned() } else { names.join(", ") }
+}
+
+fn handed_over(done: &HandedOver) -> String {
+    let region = &done.region;
+    if done.accounts.is_empty() && done.buckets.is_empty() {
+        return format!("This region holds nothing that could move to {region}.\n");
+    }
+    fields(&[
+        ("accounts", &names(&done.accounts)),
+        ("buckets", &names(&done.buckets)),
+        ("versions compared", &done.versions.to_string()),
+        ("writes refused for", &format!("{:.1} s", done.frozen_seconds)),
+    ]) + &format!("Nothing was lost: {region} has every replicated version. Send the clients to {region}.\n")
+}
+
+fn took_over(done: &TookOver) -> String {
+    let region = &done.region;
+    let mut text = match done.accounts.is_empty() && done.buckets.is_empty() {
+        true => format!("{region} holds nothing that could move to this region.\n"),
+        false => {
+            fields(&[("accounts", &names(&done.accounts)), ("buckets", &names(&done.buckets))])
+                + "This region takes the writes now. Send the clients here.\n"
+        }
+    };
+    text += &match &done.undelivered {
+        Some(last) => announcement(last) + "Anything that it took after that is missing here too.\n",
+        None => format!("{region} has never announced its backlog, so it is unknown what is missing here.\n"),
+    };
+    text + &match done.region_knows {
+        true => format!("{region} has answered, and refuses writes now.\n"),
+        false => format!("{region} has not answered. If clients still reach it, it goes on taking their writes.\n"),
+    }
+}
+
+fn stranded(list: &StrandedList) -> String {
+    if list.versions.is_empty() {
+        return "No version has arrived since the takeover.\n".to_owned();
+    }
+    let row = |line: &StrandedLine| {
+        let size = if line.delete_marker { "delete marker".to_owned() } else { line.size.to_string() };
+        let latest = if line.latest { "yes" } else { "no" }.to_owned();
+        let key = line.key.escape_debug().to_string();
+        [line.bucket.clone(), key, line.version_id.clone(), line.written.clone(), size, latest]
+    };
+    table(["BUCKET", "KEY", "VERSION", "WRITTEN", "SIZE", "LATEST"], &list.versions.iter().map(row).collect::<Vec<_>>())
+}
