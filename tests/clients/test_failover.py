@@ -1,0 +1,329 @@
+"""Carried accounts, buckets with one writing region, and the runbooks of "Fail over to another region"."""
+
+import itertools
+import json
+import subprocess
+import threading
+import time
+
+import pytest
+from botocore.exceptions import ClientError
+
+from harness import manual
+from harness.accounts import Refused, admin_cli
+from harness.errors import refused
+from harness.processes import cairn_binary
+from harness.regions import admin_environment, administer, versions_of, wait_for_object
+from harness.waiting import wait_until
+
+PHOTOS = {"Bucket": "photos"}
+ALLOW_ALL = {"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "s3:*", "Resource": "*"}]}
+PUBLIC_READ = {
+    "Version": "2012-10-17",
+    "Statement": [{"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::photos/*"}],
+}
+
+
+def follow(store, heading, words=""):
+    """Runs a block of the manual against a region, and returns the output."""
+    return manual.run(heading, words, environment=admin_environment(store), seconds=120)
+
+
+def prepare(regions):
+    """Links the regions, and lets the account `shop` with its bucket `photos` fail over. Returns the account."""
+    shop = admin_cli(regions.link().east).account("shop")
+    shop.client(regions.east).create_bucket(**PHOTOS)
+    follow(regions.east, "Prepare for a failover")
+    regions.wait_in_step("photos")
+    return shop
+
+
+def status_of(call, **request):
+    try:
+        return call(**request)["ResponseMetadata"]["HTTPStatusCode"]
+    except ClientError as error:
+        return error.response["ResponseMetadata"]["HTTPStatusCode"]
+
+
+def assert_refuses_writes(s3, bucket="photos"):
+    with refused(503, "ServiceUnavailable") as caught:
+        s3.put_object(Bucket=bucket, Key="refused", Body=b"x")
+    assert int(caught.value.response["ResponseMetadata"]["HTTPHeaders"]["retry-after"]) > 0
+
+
+def assert_same_versions(regions, shop):
+    regions.wait_in_step("photos")
+    east, west = (shop.client(store).list_object_versions(**PHOTOS) for store in (regions.east, regions.west))
+    assert east["Versions"] == west["Versions"]
+    verified = regions.verify("photos")
+    assert verified["equal"], verified
+
+
+def test_a_carried_account_works_in_both_regions_and_changes_only_at_home(own_regions):
+    east, west = own_regions.east, own_regions.west
+    at_home, abroad = admin_cli(east), admin_cli(west)
+    shop, private = at_home.account("shop"), at_home.account("private")
+    ann, of = shop.user("ann"), ["--account", "shop"]
+    shop.policy(ALLOW_ALL, ann, name="all")
+    at_home.call("kms", "create", "pictures", *of)
+    own_regions.link("--accounts", "shop")
+
+    assert abroad.call("account", "show", "shop") == at_home.call("account", "show", "shop")
+    assert status_of(ann.client(west).list_buckets) == 200
+    assert status_of(private.client(west).list_buckets) == 403
+    for change in (
+        ["account", "disable", "shop"],
+        ["account", "delete", "shop"],
+        ["user", "create", "bob", *of],
+        ["user", "delete", "ann", *of],
+        ["key", "create", *of],
+        ["key", "disable", ann.access_key],
+        ["key", "delete", ann.access_key],
+        ["policy", "detach", "all", "--user", "ann", *of],
+        ["policy", "delete", "all", *of],
+        ["kms", "create", "other", *of],
+        ["kms", "rotate", "pictures", *of],
+        ["kms", "delete", "pictures", "--now", "pictures", *of],
+    ):
+        with pytest.raises(Refused, match="its home is region east"):
+            abroad.call(*change)
+
+    at_home.call("kms", "disable", "pictures", *of)
+    at_home.call("key", "delete", ann.access_key)
+    wait_until(lambda: status_of(ann.client(west).list_buckets) == 403, "west refuses the revoked key", 10)
+    wait_until(lambda: abroad.call("kms", "show", "pictures", *of)["state"] == "disabled", "the KMS key follows", 10)
+    assert ann.secret_key not in east.logs() + west.logs()
+
+    at_home.call("user", "delete", "ann", *of)
+    at_home.call("account", "delete", "shop")
+    wait_until(lambda: abroad.run("account", "show", "shop").returncode, "west deletes the account", 10)
+
+    with pytest.raises(Refused, match="administrator"):
+        at_home.call("region", "carry", "west", "--accounts", "root")
+    namesake = abroad.account("private")
+    with pytest.raises(Refused, match="an account of its own"):
+        at_home.call("region", "carry", "west", "--accounts", "private")
+    assert abroad.call("account", "show", "private")["canonical_id"] == namesake.canonical_id
+    namesake.user("still-changeable")
+    assert at_home.call("region", "homes", "west")["accounts"] == []
+
+
+def test_the_other_region_serves_reads_with_the_configuration_of_the_home(own_regions):
+    shop = prepare(own_regions)
+    east, west = shop.client(own_regions.east), shop.client(own_regions.west)
+    shop.admin.call("kms", "create", "pictures", "--account", "shop")
+    east.put_bucket_policy(**PHOTOS, Policy=json.dumps(PUBLIC_READ))
+    wait_until(lambda: status_of(west.get_bucket_policy, **PHOTOS) == 200, "the policy is copied", 10)
+    with refused(403, "AccessDenied"):
+        west.delete_bucket_policy(**PHOTOS)
+
+    cat = {**PHOTOS, "Key": "cat"}
+    east.put_object(**cat, Body=b"meow", ServerSideEncryption="aws:kms", SSEKMSKeyId="pictures")
+    assert wait_for_object(west, **cat)["SSEKMSKeyId"].endswith(f"{shop.account_id}:key/pictures")
+    assert west.get_object(**cat)["Body"].read() == b"meow"
+
+    before = west.list_object_versions(**PHOTOS)["Versions"]
+    assert_refuses_writes(west)
+    for write, request in (
+        (west.delete_object, cat),
+        (west.delete_objects, {**PHOTOS, "Delete": {"Objects": [{"Key": "cat"}]}}),
+        (west.copy_object, {**PHOTOS, "Key": "copy", "CopySource": cat}),
+        (west.create_multipart_upload, cat),
+        (west.put_object_tagging, {**cat, "Tagging": {"TagSet": []}}),
+        (west.put_object_acl, {**cat, "ACL": "private"}),
+    ):
+        assert status_of(write, **request) == 503, write
+    assert west.list_object_versions(**PHOTOS)["Versions"] == before
+
+    east.delete_bucket_policy(**PHOTOS)
+    wait_until(lambda: status_of(west.get_bucket_policy, **PHOTOS) == 404, "the removal is copied", 10)
+
+    # West keeps its copy of a KMS key that the home has deleted at once, until an administrator deletes it there too.
+    shred = ["kms", "delete", "pictures", "--now", "pictures", "--account", "shop"]
+    shop.admin.call(*shred)
+    assert any("KMS key 'pictures'" in line for line in own_regions.verify("photos")["identities"])
+    wait_until(lambda: admin_cli(own_regions.west).run(*shred).returncode == 0, "west lets the key be deleted", 10)
+    assert own_regions.verify("photos")["identities"] == []
+
+    administer(own_regions.east, "replication", "disable", "photos")
+    assert status_of(west.put_object, **cat, Body=b"free") == 200
+
+
+def test_a_bucket_keeps_its_policy_when_it_is_replicated_to_the_home_of_its_owner(own_regions):
+    shop = admin_cli(own_regions.east).account("shop")
+    own_regions.link("--accounts", "shop")
+    east, west = shop.client(own_regions.east), shop.client(own_regions.west)
+    west.create_bucket(**PHOTOS)
+    west.put_bucket_policy(**PHOTOS, Policy=json.dumps(PUBLIC_READ))
+    administer(own_regions.west, "replication", "enable", "photos", "--to", "east", "--two-way")
+    assert own_regions.verify("photos", "--repair")["equal"]
+    assert [json.loads(s3.get_bucket_policy(**PHOTOS)["Policy"]) for s3 in (east, west)] == [PUBLIC_READ] * 2
+
+
+def test_a_handover_under_load_and_the_failback_lose_no_write(own_regions):
+    shop = prepare(own_regions)
+    east, west = shop.client(own_regions.east), shop.client(own_regions.west)
+    own_regions.set_round_trip(0.1)
+    acknowledged, last_answers = [], []
+
+    def write_until_refused(writer):
+        for number in itertools.count():
+            key = f"{writer}-{number}"
+            status = status_of(east.put_object, **PHOTOS, Key=key, Body=b"x")
+            if status != 200:
+                return last_answers.append(status)
+            acknowledged.append(key)
+
+    writers = [threading.Thread(target=write_until_refused, args=(writer,), daemon=True) for writer in range(3)]
+    for writer in writers:
+        writer.start()
+    wait_until(lambda: len(acknowledged) > 30, "the writers have begun", 30)
+    late = shop.user("late")
+    said = follow(own_regions.east, "Hand over", "handover west\n")
+    arrived = [key for page in west.get_paginator("list_objects_v2").paginate(**PHOTOS) for key in page["Contents"]]
+    for writer in writers:
+        writer.join(30)
+    assert "Nothing was lost" in said and last_answers == [503] * 3
+    assert sorted(entry["Key"] for entry in arrived) == sorted(acknowledged)
+
+    own_regions.set_round_trip(0)
+    west.put_object(**PHOTOS, Key="from-west", Body=b"w", IfNoneMatch="*")
+    admin_cli(own_regions.west).call("key", "delete", late.access_key)
+    with pytest.raises(Refused, match="its home is region west"):
+        shop.user("too-late")
+    assert "holds nothing" in follow(own_regions.east, "Hand over", "handover west\n")
+    administer(own_regions.east, "replication", "enable", "photos", "--to", "west", "--one-writer")
+    assert_refuses_writes(east)
+
+    assert "Nothing was lost" in follow(own_regions.west, "Fail back")
+    assert east.get_object(**PHOTOS, Key="from-west")["Body"].read() == b"w"
+    assert shop.admin.call("key", "list", "--account", "shop", "--user", "late")["keys"] == []
+    east.put_object(**PHOTOS, Key="from-east", Body=b"e")
+    assert_refuses_writes(west)
+    assert_same_versions(own_regions, shop)
+
+
+def test_a_handover_that_fails_or_is_killed_moves_nothing(own_regions):
+    shop = prepare(own_regions)
+    east, west = shop.client(own_regions.east), shop.client(own_regions.west)
+    # West refuses this version while it cannot use the key, so no handover can deliver it.
+    admin_cli(own_regions.west).call("kms", "create", "default")
+    admin_cli(own_regions.west).call("kms", "disable", "default")
+    own_regions.replicate("logs")
+    own_regions.east.s3().put_object(Bucket="logs", Key="stuck", Body=b"x", ServerSideEncryption="aws:kms")
+
+    with pytest.raises(Refused, match="1 undelivered.*Nothing was handed over"):
+        shop.admin.call("region", "handover", "west", "--wait", "1")
+    east.put_object(**PHOTOS, Key="open-again", Body=b"x")
+
+    command = [cairn_binary(), "admin", "region", "handover", "west"]
+    with subprocess.Popen(command, env=admin_environment(own_regions.east), stderr=subprocess.DEVNULL):
+        wait_until(lambda: status_of(east.put_object, **PHOTOS, Key="k", Body=b"x") == 503, "east freezes", 30)
+        own_regions.east.kill()
+    own_regions.east.start()
+    assert_refuses_writes(east)
+    assert_refuses_writes(west)
+    assert shop.admin.call("region", "homes", "west")["handing_over"]
+    with pytest.raises(Refused, match="being handed over"):
+        shop.user("frozen")
+
+    follow(own_regions.east, "Hand over", "--cancel")
+    east.put_object(**PHOTOS, Key="open-at-last", Body=b"x")
+    shop.user("thawed")
+    assert_refuses_writes(west)
+
+
+def test_a_lost_region_is_taken_over_and_delivers_its_stranded_versions_when_it_returns(own_regions):
+    shop = prepare(own_regions)
+    east, west = shop.client(own_regions.east), shop.client(own_regions.west)
+    ann = shop.user("ann")
+    shop.policy(ALLOW_ALL, ann)
+    east.put_object(**PHOTOS, Key="delivered", Body=b"x")
+    wait_until(lambda: status_of(ann.client(own_regions.west).head_object, **PHOTOS, Key="delivered") == 200, "all", 30)
+
+    # While the bucket is paused, east announces its backlog and delivers nothing.
+    administer(own_regions.east, "replication", "pause", "photos")
+    stranded = {key: east.put_object(**PHOTOS, Key=key, Body=b"east")["VersionId"] for key in ("alone", "both")}
+
+    def is_announced():
+        return (administer(own_regions.west, "region", "homes", "east")["undelivered"] or {}).get("versions") == 2
+
+    wait_until(is_announced, "east announces its backlog", 30)
+    own_regions.cut()
+    administer(own_regions.east, "replication", "resume", "photos")
+    own_regions.east.kill()
+
+    said = follow(own_regions.west, "Take over")
+    assert "announced 2 undelivered versions with 8 bytes" in said and "east has not answered" in said, said
+    assert "holds nothing" in follow(own_regions.west, "Take over")
+    west.put_object(**PHOTOS, Key="both", Body=b"west")
+    admin_cli(own_regions.west).call("key", "delete", ann.access_key)
+    admin_cli(own_regions.west).call("kms", "create", "new-in-west", "--account", "shop")
+
+    # The slow network keeps east's replicator from learning of the takeover before the first write arrives.
+    own_regions.restore()
+    own_regions.set_round_trip(0.4)
+    own_regions.east.start()
+    assert_refuses_writes(east)
+    own_regions.set_round_trip(0)
+    wait_until(lambda: status_of(ann.client(own_regions.east).list_buckets) == 403, "east refuses the revoked key", 10)
+    assert_same_versions(own_regions, shop)
+    assert shop.admin.call("kms", "show", "new-in-west", "--account", "shop")["state"] == "active"
+
+    said = follow(own_regions.east, "When the lost region returns")
+    assert all(version in said for version in stranded.values()), said
+    listed = administer(own_regions.west, "region", "stranded", "east")["versions"]
+    assert [(line["key"], line["latest"]) for line in listed] == [("alone", True), ("both", False)]
+
+    assert "Nothing was lost" in follow(own_regions.west, "Fail back")
+    east.put_object(**PHOTOS, Key="after", Body=b"x")
+    wait_for_object(west, **PHOTOS, Key="after")
+    assert administer(own_regions.east, "region", "stranded", "west")["versions"] == listed
+
+
+def test_a_region_that_is_cut_off_writes_until_it_hears_of_the_takeover(own_regions):
+    regions = own_regions.link()
+    east, west = regions.east.s3(), regions.west.s3()
+    regions.replicate("one-way", "--deletes")
+    regions.replicate("two-way", "--two-way")
+    for wire in regions.wires:
+        wire.freeze()
+
+    east.put_object(Bucket="one-way", Key="first", Body=b"waits for the question to west")
+    began = time.monotonic()
+    east.put_object(Bucket="one-way", Key="second", Body=b"does not wait")
+    assert time.monotonic() - began < 2
+
+    regions.cut()
+    assert administer(regions.west, "region", "takeover", "east")["buckets"] == ["one-way"]
+    mistake = west.put_object(Bucket="one-way", Key="mistake", Body=b"w")["VersionId"]
+    west.put_object(Bucket="one-way", Key="k", Body=b"west")
+    east.put_object(Bucket="one-way", Key="k", Body=b"east")
+
+    regions.restore()
+    wait_until(lambda: status_of(east.put_object, Bucket="one-way", Key="late") == 503, "east freezes", 15)
+    wait_for_object(east, Bucket="one-way", Key="mistake")
+    west.delete_object(Bucket="one-way", Key="mistake", VersionId=mistake)
+    regions.assert_equal("one-way")
+    assert [version[0] for version in versions_of(regions.east, "one-way")].count("k") == 2
+    for s3 in (east, west):
+        s3.put_object(Bucket="two-way", Key="k", Body=b"needs no failover")
+
+    administer(regions.east, "region", "remove", "west")
+    wait_until(lambda: status_of(east.put_object, Bucket="one-way", Key="alone") == 200, "east is on its own", 15)
+
+
+def test_a_stranded_version_survives_although_the_new_home_lacks_its_kms_key(own_regions):
+    shop = prepare(own_regions)
+    east, west = shop.client(own_regions.east), shop.client(own_regions.west)
+    key, secret = ["last-moment", "--account", "shop"], {**PHOTOS, "Key": "secret"}
+    own_regions.cut()
+    shop.admin.call("kms", "create", *key)
+    east.put_object(**secret, Body=b"stranded", ServerSideEncryption="aws:kms", SSEKMSKeyId="last-moment")
+    administer(own_regions.west, "region", "takeover", "east")
+    own_regions.restore()
+    wait_until(lambda: shop.admin.call("kms", "show", *key)["state"] == "disabled", "east disables the key", 15)
+
+    admin_cli(own_regions.west).call("kms", "create", *key)
+    wait_for_object(west, 90, **secret)
+    assert [s3.get_object(**secret)["Body"].read() for s3 in (east, west)] == [b"stranded"] * 2
