@@ -25,10 +25,6 @@ pytestmark = pytest.mark.xdist_group("regions")
 @pytest.fixture(scope="module")
 def linked(request, work_directory):
     with two_regions(work_directory, request.config.stash[DEPLOYMENTS]) as regions:
-        for store in (regions.east, regions.west):
-            assert store.stop() == 0
-            store.settings["CAIRN_INSECURE_SSE_C"] = "true"
-            store.start()
         yield regions.link()
 
 
@@ -208,7 +204,7 @@ def test_regions_that_both_write_during_a_cut_agree_afterwards(regions, east, we
     for turn in range(6):
         last = put((east, west)[turn % 2], two_way, "contested", f"turn {turn}".encode())
     set_tags(west, shared, by="west")
-    set_tags(east, shared, by="east, later")
+    set_tags(east, shared, by="east again")
     assert west.head_object(**last)["ReplicationStatus"] == "PENDING"
     wait_until(lambda: regions.route(two_way)["reason"], "the status says what is wrong", 30)
     route = regions.route(two_way)
@@ -216,7 +212,7 @@ def test_regions_that_both_write_during_a_cut_agree_afterwards(regions, east, we
     regions.restore()
     regions.assert_equal(two_way)
     assert len(versions_of(regions.east, two_way)) == 7
-    assert tags_of(east, shared) == tags_of(west, shared) == {"by": "east, later"}
+    assert tags_of(east, shared) == tags_of(west, shared) == {"by": "east again"}
 
 
 def test_corrupted_bytes_on_the_wire_never_reach_a_replica(regions, east, one_way):
