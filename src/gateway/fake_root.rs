@@ -20,7 +20,7 @@ use cairn_objects::{Objects, Settings};
 use cairn_placement::ClusterMap;
 use cairn_runtime::{Context, Instant};
 use cairn_storage::{FragmentService, FragmentServices};
-use cairn_types::{DiskId, KIB, LogIndex, MIB, NodeId, SessionId, ShardId};
+use cairn_types::{ClusterId, DiskId, KIB, LogIndex, MIB, NodeId, SessionId, ShardId};
 use parking_lot::Mutex;
 
 use crate::{ClusterKey, Components, Gateway, GatewaySettings};
@@ -58,16 +58,21 @@ impl FakeRoot {
 
     /// Returns a gateway that sends all its queries to this shard.
     pub(crate) async fn gateway(&self, context: &Context) -> Gateway {
-        let owner = SessionOwner::new(NodeId(1), "test");
-        let deadline = context.clock.now() + Duration::from_secs(1);
-        let session = WriterSession::open(self.client(context), owner, deadline).await.expect("a session opens");
-        let settings = Settings::small_for_tests(4 * KIB, 256 * KIB, 16 * MIB);
-        let objects = Objects::new(context.clone(), session, Arc::new(NoDisks), settings);
-        let cluster_key = ClusterKey::generate(&context.entropy);
-        let cluster_key = ClusterKey::parse(&cluster_key, context.entropy.clone()).expect("a valid key");
-        let settings = GatewaySettings::new("us-east-1").expect("a region");
-        Gateway::new(Components { context: context.clone(), objects, cluster_key }, settings)
+        gateway_without_disks(context, self.client(context), ClusterId([1; 16])).await
     }
+}
+
+/// Returns a gateway with a new cluster key, in a cluster that has only metadata.
+pub(crate) async fn gateway_without_disks(context: &Context, client: MetadataClient, cluster: ClusterId) -> Gateway {
+    let owner = SessionOwner::new(NodeId(1), "test");
+    let deadline = context.clock.now() + Duration::from_secs(1);
+    let session = WriterSession::open(client, owner, deadline).await.expect("a session opens");
+    let settings = Settings::small_for_tests(4 * KIB, 256 * KIB, 16 * MIB);
+    let objects = Objects::new(context.clone(), session, Arc::new(NoDisks), settings);
+    let cluster_key = ClusterKey::generate(&context.entropy);
+    let cluster_key = ClusterKey::parse(&cluster_key, context.entropy.clone()).expect("a valid key");
+    let settings = GatewaySettings::new("us-east-1").expect("a region");
+    Gateway::new(Components { context: context.clone(), cluster, objects, cluster_key }, settings)
 }
 
 /// A cluster without disks.

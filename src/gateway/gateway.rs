@@ -7,10 +7,14 @@ use std::time::Duration;
 
 use cairn_metadata::MetadataClient;
 use cairn_objects::Objects;
+use cairn_replication::link::Link;
+use cairn_replication::regions::Regions;
+use cairn_replication::{Replication, ReplicationParts};
 use cairn_runtime::net::{BoxStream, Listener};
 use cairn_runtime::select::{Either, Either3, select, select3};
 use cairn_runtime::{Context, OnExit};
 use cairn_s3::auth::SigningKeyCache;
+use cairn_types::ClusterId;
 use futures::FutureExt;
 use http::Request;
 use hyper::body::Incoming;
@@ -21,19 +25,23 @@ use crate::buckets::Buckets;
 use crate::cluster_key::ClusterKey;
 use crate::connections::{Connection, Connections};
 use crate::encryption::Vault;
-use crate::entrance::Entered;
-use crate::http1::{Guarded, serve_connection};
+use crate::entrance::{Accepted, Entered, Traffic};
+use crate::home::Watches;
+use crate::http1::{EitherBody, Guarded, serve_connection};
 use crate::identity::Identities;
 use crate::kms::{BuiltInKeys, KeyCatalog, delete_due_keys};
 use crate::leaving::Leaving;
 use crate::limits::ACCEPT_PAUSE;
+use crate::link::{HttpLink, LinkPort, LinkSecrets, answer_call, is_call};
 use crate::metrics::Metrics;
 use crate::pipeline::{DocumentMemory, HttpDate, MinioPages, RefusalLog, RequestIdSource, answer};
 use crate::renames::Renames;
+use crate::replication_host::{GatewayHost, HostParts};
 use crate::settings::GatewaySettings;
 
 pub struct Components {
     pub context: Context,
+    pub cluster: ClusterId,
     /// The data path. Its metadata session is also used to submit bucket changes.
     pub objects: Objects,
     /// Encrypts the secrets in the catalog.
@@ -51,10 +59,13 @@ struct Core {
     cluster_key: Arc<ClusterKey>,
     identities: Identities,
     key_catalog: Arc<KeyCatalog>,
-    vault: Vault,
-    buckets: Buckets,
+    vault: Arc<Vault>,
+    buckets: Arc<Buckets>,
+    replication: Replication,
+    link_port: LinkPort,
     account_names: AccountNames,
     renames: Renames,
+    watches: Watches,
     signing_keys: SigningKeyCache,
     documents: DocumentMemory,
     archive_memory: ArchiveMemory,
@@ -71,23 +82,50 @@ impl Gateway {
     /// Builds a gateway and starts the background task that carries out scheduled KMS key deletions. Requests are
     /// served once [`Gateway::serve`] runs.
     pub fn new(components: Components, settings: GatewaySettings) -> Self {
-        let Components { context, objects, cluster_key } = components;
+        Self::build(components, settings, None)
+    }
+
+    /// As [`Gateway::new`], but calls other regions through `link` instead of HTTPS. For simulations, which pass the
+    /// calls to [`Gateway::link_service`].
+    pub fn with_link(components: Components, settings: GatewaySettings, link: Arc<dyn Link>) -> Self {
+        Self::build(components, settings, Some(link))
+    }
+
+    fn build(components: Components, settings: GatewaySettings, link: Option<Arc<dyn Link>>) -> Self {
+        let Components { context, cluster, objects, cluster_key } = components;
         let metadata = objects.metadata().clone();
         let cluster_key = Arc::new(cluster_key);
         let key_catalog = Arc::new(KeyCatalog::new(context.clone(), objects.session().clone(), &cluster_key));
         let keys = BuiltInKeys::new(context.clone(), Arc::clone(&key_catalog));
-        let vault = Vault::new(context.clone(), &cluster_key, Arc::new(keys), settings.region.clone());
+        let vault = Arc::new(Vault::new(context.clone(), &cluster_key, Arc::new(keys), settings.region.clone()));
         let deletions = delete_due_keys(context.clone(), Arc::clone(&key_catalog));
         context.tasks.spawn("key deletions", OnExit::Report, deletions);
         let identities = Identities::new(context.clone(), metadata.clone(), Arc::clone(&cluster_key));
+        let buckets = Arc::new(Buckets::new(metadata.clone()));
+        let regions = Regions::new(context.clone(), metadata.clone());
+        let secrets = LinkSecrets::new(&cluster_key, context.entropy.clone());
+        let link_port = LinkPort::new(cluster, regions.clone(), secrets.clone());
+        let link = link.unwrap_or_else(|| Arc::new(HttpLink::new(context.clone(), cluster, regions.clone(), secrets)));
+        let host = Arc::new(GatewayHost::new(HostParts {
+            context: context.clone(),
+            metadata,
+            vault: Arc::clone(&vault),
+            buckets: Arc::clone(&buckets),
+            encrypt_all: settings.encrypt_all,
+        }));
+        let parts =
+            ReplicationParts { context: context.clone(), objects: objects.clone(), cluster, regions, link, host };
         Self(Arc::new(Core {
             cluster_key,
             identities,
             key_catalog,
             vault,
-            buckets: Buckets::new(metadata),
+            buckets,
+            replication: Replication::new(parts),
+            link_port,
             account_names: AccountNames::default(),
             renames: Renames::default(),
+            watches: Watches::default(),
             signing_keys: SigningKeyCache::default(),
             documents: DocumentMemory::new(settings.limits.document_memory_bytes),
             archive_memory: ArchiveMemory::new(settings.limits.archive_memory_bytes),
@@ -162,23 +200,28 @@ impl Gateway {
     /// answers the requests.
     async fn serve_peer(self, stream: BoxStream, peer: IpAddr, connection: Connection) {
         let (clock, entrance, leaving) = (&self.0.context.clock, &self.0.settings.entrance, &self.0.leaving);
-        let Entered { stream, client } =
-            match select(entrance.enter(clock, stream, peer), connection.told_to_end()).await {
+        let stopped = || select(leaving.until_connection_may_close(&connection), connection.told_to_end());
+        let accepted = Accepted { stream, peer, idle_timeout: self.0.settings.limits.idle_timeout };
+        let Entered { stream, client, traffic } =
+            match select(entrance.enter(clock, accepted, self.0.link_port.acceptor()), stopped()).await {
                 Either::Left(Ok(entered)) => entered,
                 Either::Left(Err(error)) => return self.0.refusal_log.log_connection(clock.now(), peer, &error),
-                Either::Right(()) => return,
+                Either::Right(_) => return,
             };
         let handler = |link, mut request: Request<Incoming>| {
             let busy = connection.begin_request();
-            request.extensions_mut().insert(busy.unauthenticated_sender());
             let client = entrance.proxies.client_of(client, request.headers());
-            let answered = answer(self.clone(), link, client, request);
+            let answered = if traffic == Traffic::Link || is_call(&request) {
+                let answered = Box::pin(answer_call(self.clone(), link, client, traffic, request));
+                answered.map(|response| response.map(EitherBody::Left)).left_future()
+            } else {
+                request.extensions_mut().insert(busy.unauthenticated_sender());
+                let answered = answer(self.clone(), link, client, request);
+                answered.map(|response| response.map(EitherBody::Right)).right_future()
+            };
             answered.map(|response| leaving.mark_last(response).map(|body| Guarded::new(body, busy)))
         };
-        let stopped = async {
-            select(leaving.until_connection_may_close(&connection), connection.told_to_end()).await;
-        };
-        serve_connection(clock.clone(), self.0.settings.limits, stream, stopped, handler).await;
+        serve_connection(clock.clone(), self.0.settings.limits, stream, stopped().map(drop), handler).await;
     }
 
     async fn finish(&self) {
@@ -223,12 +266,25 @@ impl Gateway {
         &self.0.buckets
     }
 
+    /// The parts that replication needs: the linked regions, the link, and the buckets of all clusters.
+    pub fn replication(&self) -> &Replication {
+        &self.0.replication
+    }
+
+    pub(crate) fn link_port(&self) -> &LinkPort {
+        &self.0.link_port
+    }
+
     pub(crate) fn account_names(&self) -> &AccountNames {
         &self.0.account_names
     }
 
     pub(crate) fn renames(&self) -> &Renames {
         &self.0.renames
+    }
+
+    pub(crate) fn watches(&self) -> &Watches {
+        &self.0.watches
     }
 
     pub(crate) fn signing_keys(&self) -> &SigningKeyCache {

@@ -1,7 +1,7 @@
 //! The settings of a gateway that an operator can change.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
-
 use std::time::Duration;
 
 use cairn_s3::address::{AddressStyles, Addressing, AddressingError};
@@ -25,6 +25,7 @@ pub struct GatewaySettings {
     pub(crate) encrypt_all: EncryptAll,
     pub(crate) insecure_sse_c: InsecureSseC,
     pub(crate) entrance: Entrance,
+    pub(crate) own_addresses: Vec<SocketAddr>,
     pub(crate) access_log: Option<Arc<dyn AccessLog>>,
 }
 
@@ -100,6 +101,7 @@ impl GatewaySettings {
             encrypt_all: EncryptAll::default(),
             insecure_sse_c: InsecureSseC::default(),
             entrance: Entrance::default(),
+            own_addresses: Vec::new(),
             access_log: None,
         })
     }
@@ -137,6 +139,13 @@ impl GatewaySettings {
     #[must_use]
     pub fn with_entrance(mut self, entrance: Entrance) -> Self {
         self.entrance = entrance;
+        self
+    }
+
+    /// Sets the addresses of the S3 port. Other regions use them, unless the administrator names other endpoints.
+    #[must_use]
+    pub fn with_own_addresses(mut self, own_addresses: Vec<SocketAddr>) -> Self {
+        self.own_addresses = own_addresses;
         self
     }
 

@@ -7,6 +7,7 @@ mod client;
 mod collect;
 mod disk;
 mod exposition;
+mod failover;
 mod heal;
 mod health;
 pub(crate) mod http;
@@ -19,6 +20,8 @@ mod node;
 mod policy;
 mod problems;
 mod recover;
+mod region;
+mod replication;
 mod restore;
 mod root_key;
 mod show;
@@ -82,6 +85,8 @@ pub(crate) fn command() -> Command {
         .subcommand(kms::command())
         .subcommand(disk::command())
         .subcommand(node::command())
+        .subcommand(region::command())
+        .subcommand(replication::command())
         .subcommand(root_key::command())
         .subcommand(
             Command::new("metadata")
@@ -163,6 +168,8 @@ pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
                 "key" => key::run(client, output, verb, matches),
                 "policy" => policy::run(client, output, verb, matches),
                 "kms" => kms::run(client, output, verb, matches),
+                "region" => region::run(client, output, verb, matches),
+                "replication" => replication::run(client, output, verb, matches),
                 "disk" if verb == "list" => disk::list(client, output),
                 "node" if verb == "list" => node::list(client, output),
                 "disk" => disk::run(client, output, verb, matches),

@@ -23,8 +23,8 @@ pub(crate) use keys::{keys_of, reference};
 pub(crate) use print::print;
 pub(crate) use resolve::{Resolved, resolve};
 pub(crate) use typed::{
-    Common, DiskLimits, GatewayConfig, MemberSettings, MetadataConfig, RootPairSource, RootPairUse, S3Settings, Secret,
-    ServerConfig, StorageConfig, check, directories,
+    Common, DataPathSettings, DiskLimits, GatewayConfig, MemberSettings, MetadataConfig, ReplicatorConfig,
+    RootPairSource, RootPairUse, S3Settings, Secret, ServerConfig, StorageConfig, check, directories,
 };
-pub(crate) use value::duration;
+pub(crate) use value::{duration, size, size_text};
 pub(crate) use warnings::warnings;

@@ -40,7 +40,7 @@ pub(crate) fn size(text: &str, least: u64, most: u64) -> Result<u64, String> {
 }
 
 /// Writes a size in the largest unit that divides it, such as `256MiB`.
-fn size_text(bytes: u64) -> String {
+pub(crate) fn size_text(bytes: u64) -> String {
     let (name, unit) = SIZE_UNITS.iter().find(|(_, unit)| bytes.is_multiple_of(*unit)).expect("the last unit is 1");
     format!("{}{name}", bytes / unit)
 }

@@ -2,6 +2,7 @@
 //! `server` share them.
 
 use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,17 +20,19 @@ use cairn_s3::address::AddressStyles;
 use cairn_s3::auth::SigV2;
 use cairn_storage::{FragmentService, FragmentServices, StorageDirectory};
 use cairn_tls::HttpsAcceptor;
-use cairn_types::NodeId;
+use cairn_types::{ClusterId, NodeId};
 
 use super::backup_jobs::BackupJobs;
 use super::disk_orders::OrderSender;
 use super::frame::{Process, Stop};
 use super::local_disks::LocalDisks;
 use super::minio_pages::ProcessPages;
+use super::replicator;
 use super::status::ClusterStatus;
+use super::weak_secrets::addresses_behind;
 use crate::admin::{AdminListener, Job};
 use crate::backup_file::BackupEncoder;
-use crate::config::{Common, S3Settings};
+use crate::config::{Common, DataPathSettings, S3Settings};
 use crate::telemetry::access_log::BufferedLog;
 
 /// How long to wait for the registration of a session.
@@ -47,6 +50,7 @@ const VERIFY_WAIT_MAX: Duration = Duration::from_secs(3_600);
 /// The inputs of [`start_edge`].
 pub(super) struct Edge {
     pub(super) client: MetadataClient,
+    pub(super) cluster: ClusterId,
     pub(super) node: NodeId,
     pub(super) region: String,
     pub(super) cluster_key: ClusterKey,
@@ -57,16 +61,43 @@ pub(super) struct Edge {
     pub(super) jobs: BTreeMap<&'static str, Job>,
 }
 
-impl Edge {
-    /// Returns a handle for reaching the disks of all storage nodes.
-    pub(super) fn services(&self, process: &Process, disk_calls_max: usize) -> Arc<dyn FragmentServices> {
-        let context = &process.context;
-        let transport: Arc<dyn Transport> =
-            Arc::new(HttpTransport::new(context.clone(), process.security()).with_disk_calls_max(disk_calls_max));
-        let local = self.local.iter().map(|disks| (self.node, disks.storage() as Arc<dyn FragmentService>));
-        let directory = Arc::new(StorageDirectory::new(context.clone(), transport, local.collect()));
-        directory.watch();
-        directory
+/// Returns a handle for reaching the disks of all storage nodes. `local` is the storage node of this process, if it has
+/// one.
+pub(super) fn fragment_services(
+    process: &Process,
+    local: Option<(NodeId, Arc<dyn FragmentService>)>,
+    disk_calls_max: usize,
+) -> Arc<dyn FragmentServices> {
+    let context = &process.context;
+    let transport: Arc<dyn Transport> =
+        Arc::new(HttpTransport::new(context.clone(), process.security()).with_disk_calls_max(disk_calls_max));
+    let directory = Arc::new(StorageDirectory::new(context.clone(), transport, local.into_iter().collect()));
+    directory.watch();
+    directory
+}
+
+/// Opens a session for `owner`, and builds the data path that writes with this session.
+pub(super) async fn open_data_path(
+    context: &Context,
+    client: MetadataClient,
+    owner: SessionOwner,
+    services: Arc<dyn FragmentServices>,
+    settings: &DataPathSettings,
+) -> Result<Objects> {
+    let DataPathSettings { inline_bytes_max, upload_bytes, download_bytes, .. } = *settings;
+    let settings = Settings::new(inline_bytes_max, BLOB_BYTES_DEFAULT, upload_bytes, download_bytes)
+        .context("upload-memory or inline-limit is not valid")?;
+    let deadline = context.clock.now() + SESSION_WAIT_MAX;
+    let session = WriterSession::open(client, owner, deadline).await.context("cannot open a session")?;
+    let objects = Objects::new(context.clone(), session, services, settings);
+    objects.refresh_placement().await.context("cannot read the map of placement groups")?;
+    Ok(objects)
+}
+
+/// Ends the session of a stopping process.
+pub(super) async fn close_session(context: &Context, session: &WriterSession) {
+    if let Err(error) = session.close(context.clock.now() + Duration::from_secs(2)).await {
+        tracing::info!(%error, "the session could not be closed; it ends when its lease expires");
     }
 }
 
@@ -105,11 +136,10 @@ pub(super) async fn start_edge(
     listeners: Listeners,
 ) -> Result<Stop> {
     let context = process.context.clone();
-    let deadline = context.clock.now() + SESSION_WAIT_MAX;
     let owner = SessionOwner { node: edge.node, purpose: "gateway".to_owned(), release: crate::release::own() };
-    let session = WriterSession::open(edge.client.clone(), owner, deadline).await.context("cannot open a session")?;
-    let objects = Objects::new(context.clone(), session.clone(), Arc::clone(&services), data_path(&edge.settings)?);
-    objects.refresh_placement().await.context("cannot read the map of placement groups")?;
+    let objects =
+        open_data_path(&context, edge.client.clone(), owner, Arc::clone(&services), &edge.settings.data_path).await?;
+    let session = objects.session().clone();
     objects.start_reencoding();
     let collector = Collector::new(context.clone(), edge.client.clone(), services, edge.settings.collector);
     let (background, own_session) = (collector.clone(), session.clone());
@@ -123,10 +153,12 @@ pub(super) async fn start_edge(
         encoder: BackupEncoder::new(&edge.cluster_key, context.entropy.clone()),
         is_server: edge.local.is_some(),
     };
-    let components = Components { context: context.clone(), objects, cluster_key: edge.cluster_key };
+    let components =
+        Components { context: context.clone(), cluster: edge.cluster, objects, cluster_key: edge.cluster_key };
     let gateway = Gateway::new(
         components,
         gateway_settings(&edge.region, &edge.settings)?
+            .with_own_addresses(own_addresses(listeners.s3.local_address()?))
             .with_entrance(listeners.entrance)
             .with_access_log(listeners.access_log.clone().map(|log| log as _)),
     );
@@ -140,6 +172,8 @@ pub(super) async fn start_edge(
         node: edge.node,
         started: context.clock.now(),
     });
+    // In a cluster of many processes, the replicator is a role of its own.
+    let stop_replicator = edge.local.is_some().then(|| replicator::run_in(&context, &gateway));
     let orders = OrderSender {
         status: Arc::clone(&status),
         context: context.clone(),
@@ -175,16 +209,23 @@ pub(super) async fn start_edge(
         {
             tracing::warn!("the access log is too slow: its last lines are lost");
         }
-        let deadline = context.clock.now() + Duration::from_secs(2);
-        if let Err(error) = session.close(deadline).await {
-            tracing::info!(%error, "the session could not be closed; it ends when its lease expires");
+        if let Some(stop) = stop_replicator {
+            stop.await;
         }
+        close_session(&context, &session).await;
     }))
 }
 
-fn data_path(settings: &S3Settings) -> Result<Settings> {
-    Settings::new(settings.inline_bytes_max, BLOB_BYTES_DEFAULT, settings.upload_bytes, settings.download_bytes)
-        .context("upload-memory or inline-limit is not valid")
+/// Returns the addresses at which other regions may reach a listener. Loopback addresses are left out if there are
+/// others: a region on another machine would reach itself there.
+fn own_addresses(listener: SocketAddr) -> Vec<SocketAddr> {
+    let mut all = addresses_behind(listener.ip()).unwrap_or_default();
+    // A link-local IPv6 address is useless without the name of the caller's interface.
+    all.retain(|ip| !matches!(ip, IpAddr::V6(v6) if v6.is_unicast_link_local()));
+    if all.iter().any(|ip| !ip.is_loopback()) {
+        all.retain(|ip| !ip.is_loopback());
+    }
+    all.into_iter().map(|ip| SocketAddr::new(ip, listener.port())).collect()
 }
 
 fn gateway_settings(region: &str, settings: &S3Settings) -> Result<GatewaySettings> {
@@ -200,7 +241,7 @@ fn gateway_settings(region: &str, settings: &S3Settings) -> Result<GatewaySettin
     let checked = GatewaySettings::new(region)?
         .with_addressing(settings.domains.iter().cloned(), styles)?
         .with_sigv2(sigv2)
-        .with_encrypt_all(settings.encrypt_all)
+        .with_encrypt_all(settings.data_path.encrypt_all)
         .with_insecure_sse_c(settings.insecure_sse_c)
         .with_limits(settings.limits)
         .with_connections_max(settings.connections_max)?;

@@ -32,7 +32,7 @@ pub(super) fn check(pair: &RootPair, config: &ServerConfig) -> Result<()> {
 
 /// Returns the addresses at which a listener is reached. `0.0.0.0` stands for all IPv4 addresses, and `::` for all IPv4
 /// and IPv6 addresses.
-fn addresses_behind(listen: IpAddr) -> Result<Vec<IpAddr>> {
+pub(super) fn addresses_behind(listen: IpAddr) -> Result<Vec<IpAddr>> {
     if !listen.is_unspecified() {
         return Ok(vec![listen]);
     }

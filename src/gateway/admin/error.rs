@@ -7,6 +7,8 @@ use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::AliasKind;
 use cairn_metadata::MetadataError;
 use cairn_policy::PolicyError;
+use cairn_replication::link::LinkError;
+use cairn_replication::site::SiteError;
 use cairn_s3::S3Error;
 use cairn_types::{ErrorKind, HasKind};
 use http::StatusCode;
@@ -25,7 +27,7 @@ pub struct AdminFailure {
 }
 
 #[derive(Debug, thiserror::Error)]
-pub(super) enum AdminError {
+pub(crate) enum AdminError {
     /// The request is not signed by an administrator.
     #[error("{0}")]
     Denied(String),
@@ -71,13 +73,19 @@ pub(super) enum AdminError {
     Changed(Entity),
     #[error("the key service failed: {0}")]
     KeyService(String),
+    /// A call to a linked region failed.
+    #[error("{0}")]
+    Link(#[from] LinkError),
+    /// One of two buckets that replicate cannot be read or written now.
+    #[error("{0}")]
+    Replication(SiteError),
     #[error("the catalog failed: {0}")]
-    Catalog(#[source] MetadataError),
+    Catalog(#[from] MetadataError),
 }
 
 /// The target of an operation, as named in error and log messages.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) enum Entity {
+pub(crate) enum Entity {
     Account(String),
     User(String),
     Key(String),
@@ -85,6 +93,8 @@ pub(super) enum Entity {
     KmsKey(String),
     Disk(String),
     Node(String),
+    Region(String),
+    Bucket(String),
 }
 
 impl Entity {
@@ -92,6 +102,7 @@ impl Entity {
         match self {
             Self::Disk(_) => ": see `cairn admin disk list`",
             Self::Node(_) => ": see `cairn admin node list`",
+            Self::Region(_) => ": see `cairn admin region list`",
             _ => "",
         }
     }
@@ -113,6 +124,8 @@ impl fmt::Display for Entity {
             Self::Key(id) => ("access key", id),
             Self::Policy(name) => ("policy", name),
             Self::KmsKey(name) => ("key", name),
+            Self::Region(name) => ("region", name),
+            Self::Bucket(name) => ("bucket", name),
             Self::Disk(id) => return write!(f, "disk {id}"),
             Self::Node(id) => return write!(f, "node {id}"),
         };
@@ -176,7 +189,8 @@ impl AdminError {
             | Self::Refused(_)
             | Self::Changed(_) => StatusCode::CONFLICT,
             Self::Unfinished { cause, .. } => cause.status(),
-            Self::KeyLookupFailed(_) => StatusCode::SERVICE_UNAVAILABLE,
+            Self::KeyLookupFailed(_) | Self::Replication(_) => StatusCode::SERVICE_UNAVAILABLE,
+            Self::Link(_) => StatusCode::BAD_GATEWAY,
             Self::KeyService(_) => StatusCode::INTERNAL_SERVER_ERROR,
             Self::Catalog(error) => match error.kind() {
                 ErrorKind::Invalid => StatusCode::BAD_REQUEST,
@@ -189,7 +203,7 @@ impl AdminError {
     pub(super) fn failure(&self) -> AdminFailure {
         let code = match self {
             Self::Denied(_) => "AccessDenied",
-            Self::KeyLookupFailed(_) => "Unavailable",
+            Self::KeyLookupFailed(_) | Self::Replication(_) => "Unavailable",
             Self::NoSuchOperation(_) => "NoSuchOperation",
             Self::BadBody => "BadBody",
             Self::Malformed(_) => "MalformedRequest",
@@ -205,6 +219,7 @@ impl AdminError {
             Self::Unfinished { .. } => "Unfinished",
             Self::Changed(_) => "ConcurrentModification",
             Self::KeyService(_) => "KeyServiceFailed",
+            Self::Link(_) => "LinkFailed",
             Self::Catalog(_) => "CatalogFailed",
         };
         AdminFailure { code: code.to_owned(), message: self.to_string() }

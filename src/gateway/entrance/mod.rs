@@ -1,5 +1,8 @@
 //! The steps between accepting a connection and reading its first request: the PROXY header, then the TLS handshake.
 //!
+//! A client that asks for the link's server name gets TLS on every port, even on one that otherwise speaks plain HTTP.
+//! Its connection then serves only the link between regions.
+//!
 //! # Invariants
 //! Only a trusted proxy can change what policies and logs see of a client's address and its use of TLS. X2: the steps
 //! end within [`HANDSHAKE_MAX`]. Meanwhile the connection counts as idle, so a new connection may close it when the
@@ -11,17 +14,18 @@ mod proxy_protocol;
 
 use std::io;
 use std::net::IpAddr;
+use std::time::Duration;
 
-use cairn_runtime::Clock;
 use cairn_runtime::net::BoxStream;
-use cairn_tls::HttpsAcceptor;
+use cairn_runtime::{Clock, Instant};
+use cairn_tls::{Greeted, HttpsAcceptor, LinkAcceptor};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 
 pub(crate) use client::Client;
 use client::{TlsVersion, Transport};
 pub use proxies::{ProxyReport, TrustedProxies};
 
-use crate::limits::HANDSHAKE_MAX;
+use crate::limits::{FIRST_READ_BYTES, HANDSHAKE_MAX};
 
 /// The first byte of every TLS connection (RFC 8446, section 5.1). No HTTP request begins with this byte.
 const TLS_HANDSHAKE: u8 = 22;
@@ -38,34 +42,79 @@ pub struct Entrance {
 pub(crate) struct Entered {
     pub(crate) stream: BoxStream,
     pub(crate) client: Client,
+    pub(crate) traffic: Traffic,
+}
+
+/// The requests that a connection may carry.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Traffic {
+    /// S3 requests. A load balancer that ends TLS also sends the calls of regions on such a connection.
+    S3,
+    /// Only the calls of regions.
+    Link,
+}
+
+/// A connection that was just accepted.
+pub(crate) struct Accepted {
+    pub(crate) stream: BoxStream,
+    pub(crate) peer: IpAddr,
+    /// How long a plain connection may stay silent before its first request.
+    pub(crate) idle_timeout: Duration,
 }
 
 impl Entrance {
-    /// Reads the PROXY header and makes the TLS handshake, each only if it is configured.
-    pub(crate) async fn enter(&self, clock: &Clock, stream: BoxStream, peer: IpAddr) -> io::Result<Entered> {
-        let client = Client::plain(peer);
-        if self.tls.is_none() && !self.proxies.sends_proxy_header(client.address) {
-            return Ok(Entered { stream, client });
+    /// Reads the PROXY header and makes the TLS handshake, each only if it is needed. `link` is awaited only if the
+    /// client asks for the link.
+    pub(crate) async fn enter(
+        &self,
+        clock: &Clock,
+        accepted: Accepted,
+        link: impl Future<Output = io::Result<LinkAcceptor>>,
+    ) -> io::Result<Entered> {
+        let Accepted { stream, peer, idle_timeout } = accepted;
+        let mut client = Client::plain(peer);
+        let has_proxy_header = self.proxies.sends_proxy_header(client.address);
+        let mut stream = if self.tls.is_some() || has_proxy_header {
+            cairn_tls::buffered(stream)
+        } else {
+            BufReader::with_capacity(FIRST_READ_BYTES, stream)
+        };
+        let deadline = clock.now() + HANDSHAKE_MAX;
+        if has_proxy_header {
+            client = until(clock, deadline, proxy_protocol::read_header(&mut stream)).await?.unwrap_or(client);
         }
-        within_handshake_time(clock, self.handshake(stream, client)).await
+        if self.tls.is_some() {
+            return until(clock, deadline, Box::pin(self.handshake(stream, client, link))).await;
+        }
+        let silent = |_| io::Error::from(io::ErrorKind::UnexpectedEof);
+        if !clock.within(idle_timeout, begins_with_tls(&mut stream)).await.map_err(silent)?? {
+            return Ok(Entered { stream: Box::new(stream), client, traffic: Traffic::S3 });
+        }
+        let stream = cairn_tls::buffered(Box::new(stream) as BoxStream);
+        within_handshake_time(clock, Box::pin(self.handshake(stream, client, link))).await
     }
 
-    async fn handshake(&self, stream: BoxStream, mut client: Client) -> io::Result<Entered> {
-        let mut stream = cairn_tls::buffered(stream);
-        if self.proxies.sends_proxy_header(client.address) {
-            client = proxy_protocol::read_header(&mut stream).await?.unwrap_or(client);
-        }
-        let Some(acceptor) = &self.tls else { return Ok(Entered { stream: Box::new(stream), client }) };
+    async fn handshake(
+        &self,
+        mut stream: BufReader<BoxStream>,
+        mut client: Client,
+        link: impl Future<Output = io::Result<LinkAcceptor>>,
+    ) -> io::Result<Entered> {
         if !begins_with_tls(&mut stream).await? {
             return refuse_plain_http(stream).await;
         }
-        let accepted = acceptor.accept(Box::new(stream)).await?;
+        let greeted = Greeted::read(Box::new(stream)).await?;
+        let (accepted, traffic) = match &self.tls {
+            _ if greeted.wants_link() => (link.await?.accept(greeted).await?, Traffic::Link),
+            Some(acceptor) => (acceptor.finish(greeted).await?, Traffic::S3),
+            None => return refuse_tls(greeted.into_stream()).await,
+        };
         // If the PROXY header has reported the client's TLS, keep that report. The handshake above was then made with
         // the proxy, not with the client.
         if !client.uses_tls() {
             client.transport = Transport::Tls(TlsVersion::from_number(accepted.version));
         }
-        Ok(Entered { stream: accepted.stream, client })
+        Ok(Entered { stream: accepted.stream, client, traffic })
     }
 }
 
@@ -74,8 +123,12 @@ pub(crate) async fn within_handshake_time<T>(
     clock: &Clock,
     steps: impl Future<Output = io::Result<T>>,
 ) -> io::Result<T> {
+    until(clock, clock.now() + HANDSHAKE_MAX, steps).await
+}
+
+async fn until<T>(clock: &Clock, deadline: Instant, steps: impl Future<Output = io::Result<T>>) -> io::Result<T> {
     let too_slow = |_| Err(io::Error::new(io::ErrorKind::TimedOut, "the handshake took too long"));
-    clock.within(HANDSHAKE_MAX, steps).await.unwrap_or_else(too_slow)
+    clock.until(deadline, steps).await.unwrap_or_else(too_slow)
 }
 
 /// Waits for the next byte, and returns whether it starts a TLS handshake. The byte stays in the stream.
@@ -96,14 +149,23 @@ pub(crate) async fn refuse_plain_http<T>(mut stream: BufReader<BoxStream>) -> io
     Err(io::Error::new(io::ErrorKind::InvalidData, "the port needs TLS, but the client sent something else"))
 }
 
+/// Answers a TLS client in plain HTTP. TLS libraries recognise that mistake and name it. Always returns an error.
+async fn refuse_tls<T>(mut stream: BoxStream) -> io::Result<T> {
+    stream.write_all(b"HTTP/1.1 400 Bad Request\r\nconnection: close\r\ncontent-length: 0\r\n\r\n").await?;
+    stream.shutdown().await?;
+    Err(io::Error::new(io::ErrorKind::InvalidData, "the client began TLS, but the port speaks plain HTTP"))
+}
+
 #[cfg(test)]
 mod tests {
+    use std::future::pending;
     use std::io::ErrorKind;
 
     use cairn_runtime::sim;
     use tokio::io::{AsyncWriteExt, duplex};
 
-    use super::{Entrance, HANDSHAKE_MAX, ProxyReport, TrustedProxies};
+    use super::{Accepted, Entrance, HANDSHAKE_MAX, ProxyReport, TrustedProxies};
+    use crate::limits::IDLE_MAX;
 
     #[test]
     fn a_stalled_handshake_ends_after_its_time_limit() {
@@ -114,7 +176,8 @@ mod tests {
             let (mut client, server) = duplex(100);
             client.write_all(b"PROXY TCP4 192.").await.unwrap();
             let began = context.clock.now();
-            let entered = entrance.enter(&context.clock, Box::new(server), [10, 0, 0, 1].into()).await;
+            let accepted = Accepted { stream: Box::new(server), peer: [10, 0, 0, 1].into(), idle_timeout: IDLE_MAX };
+            let entered = entrance.enter(&context.clock, accepted, pending()).await;
             assert_eq!(entered.err().map(|error| error.kind()), Some(ErrorKind::TimedOut));
             assert_eq!((context.clock.now() - began).as_secs(), HANDSHAKE_MAX.as_secs());
         });

@@ -140,6 +140,7 @@ impl<S> Gate<S> {
         let is_enough = match self.phase {
             // A head has a single timeout, which begins with its first byte.
             Phase::Head => is_first || self.held.is_empty(),
+            Phase::Chunked if self.link.outlasts_chunks() => true,
             Phase::Body(_) | Phase::Chunked => self.since_progress >= BODY_PROGRESS_BYTES,
             Phase::Refused => true,
         };
@@ -156,6 +157,7 @@ impl<S> Gate<S> {
         let limit = match self.phase {
             Phase::Head if self.held.is_empty() => self.limits.idle_timeout,
             Phase::Head => HEAD_MAX,
+            Phase::Chunked if self.link.outlasts_chunks() => self.limits.idle_timeout,
             Phase::Body(_) | Phase::Chunked => self.limits.upload_timeout,
             Phase::Refused => return Poll::Pending,
         };

@@ -19,6 +19,8 @@ pub(crate) struct Link {
     /// Whether the client may still be sending when the connection ends. If so, the gate reads and discards the input
     /// for a while. Closing at once would reset the connection, and the client could lose the answer.
     lingers: AtomicBool,
+    /// Whether more requests may follow a chunked one. The gate passes them to hyper unchecked.
+    outlasts_chunks: AtomicBool,
 }
 
 impl Link {
@@ -43,6 +45,16 @@ impl Link {
     /// Notes that the client may still be sending when the connection ends.
     pub(crate) fn linger(&self) {
         self.lingers.store(true, Ordering::Release);
+    }
+
+    /// Lets more requests follow a chunked one. Only for connections of the link between regions: their calls are
+    /// usually chunked, and no proxy can have read the connection in another way than hyper does.
+    pub(crate) fn outlast_chunks(&self) {
+        self.outlasts_chunks.store(true, Ordering::Release);
+    }
+
+    pub(super) fn outlasts_chunks(&self) -> bool {
+        self.outlasts_chunks.load(Ordering::Acquire)
     }
 
     /// Counts a request that has reached the handler, and returns its number.

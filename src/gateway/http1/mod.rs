@@ -20,4 +20,4 @@ mod stall_timer;
 pub(crate) use connection::serve_connection;
 pub(crate) use link::Link;
 pub(crate) use request_body::RequestBody;
-pub(crate) use response_body::{BodyCut, Guarded, ResponseBody};
+pub(crate) use response_body::{BodyCut, EitherBody, Guarded, ResponseBody};

@@ -118,3 +118,42 @@ impl<B: Body<Data = Bytes, Error = BodyCut> + Unpin, G: Unpin> Body for Guarded<
         self.body.size_hint()
     }
 }
+
+/// One of two kinds of body.
+pub(crate) enum EitherBody<L, R> {
+    Left(L),
+    Right(R),
+}
+
+impl<L, R> Body for EitherBody<L, R>
+where
+    L: Body<Data = Bytes, Error = BodyCut> + Unpin,
+    R: Body<Data = Bytes, Error = BodyCut> + Unpin,
+{
+    type Data = Bytes;
+    type Error = BodyCut;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut PollContext<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, BodyCut>>> {
+        match &mut *self {
+            Self::Left(body) => Pin::new(body).poll_frame(context),
+            Self::Right(body) => Pin::new(body).poll_frame(context),
+        }
+    }
+
+    fn is_end_stream(&self) -> bool {
+        match self {
+            Self::Left(body) => body.is_end_stream(),
+            Self::Right(body) => body.is_end_stream(),
+        }
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        match self {
+            Self::Left(body) => body.size_hint(),
+            Self::Right(body) => body.size_hint(),
+        }
+    }
+}

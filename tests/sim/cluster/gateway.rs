@@ -39,7 +39,7 @@ pub(super) async fn start(host: SimNode, metadata: Vec<SimNode>, secrets: Arc<Se
         objects.start_reencoding();
     }
     let components =
-        Components { context: context.clone(), objects, cluster_key: secrets.cluster_key(context.entropy.clone()) };
+        Components { context: context.clone(), cluster: cluster.cluster, objects, cluster_key: secrets.cluster_key(context.entropy.clone()) };
     let gateway = Gateway::new(components, GatewaySettings::new(REGION).expect("it is a region"));
     let listener = context.net.listen(SocketAddr::new(host.address(), S3_PORT)).await.expect("the port is free");
     context.tasks.spawn("s3", OnExit::Report, async move { gateway.serve(listener).await });

@@ -1,0 +1,179 @@
+//! The commands of `cairn admin region`.
+
+use std::path::PathBuf;
+
+use anyhow::{Context as _, Result, ensure};
+use cairn_gateway::admin::{
+    AccountReference, Endpoints, InviteRegion, JoinRegion, ListRegions, RegionInfo, RegionInvited, RegionJoined,
+    RegionList, RemoveRegion, SetRegion,
+};
+use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
+
+use super::arguments::{api_command, required};
+use super::show::{OutputFormat, fields, table};
+use super::signed_client::SignedClient;
+use crate::config;
+
+pub(super) fn command() -> Command {
+    let name = |help| Arg::new("name").long("name").value_name("NAME").help(help);
+    let region = || Arg::new("region").value_name("REGION").required(true).help("name in `cairn admin region list`");
+    let here = "URL at which the other region reaches this cluster's S3 port, such as https://s3.example.org:9000; can \
+                be repeated [default: the addresses of the gateway that runs the command]";
+    let there =
+        "URL at which this cluster reaches the region's S3 port; can be repeated, and replaces all earlier URLs";
+    let valid_for = Arg::new("valid-for")
+        .long("valid-for")
+        .value_name("SECONDS")
+        .default_value("3600")
+        .value_parser(value_parser!(u64))
+        .help("lifetime of the token, an hour at most");
+    let token = Arg::new("token").value_name("TOKEN").required(true).help("output of `cairn admin region invite`");
+    let accounts = Arg::new("accounts")
+        .long("accounts")
+        .value_name("ACCOUNT,...")
+        .value_delimiter(',')
+        .action(ArgAction::Append)
+        .help("accounts of this cluster to carry to the other region, with their users, keys and policies");
+    let bandwidth = Arg::new("bandwidth")
+        .long("bandwidth")
+        .value_name("SIZE")
+        .value_parser(|text: &str| config::size(text, 0, u64::MAX))
+        .help("bytes per second that all replicators together may send, such as 50MiB; 0 for no limit");
+    let requests = Arg::new("requests")
+        .long("requests")
+        .value_name("NUMBER")
+        .value_parser(value_parser!(u64))
+        .help("calls per second that all replicators together may make; 0 for no limit");
+    let plain = |name, about| api_command(name, about).mut_arg("endpoint", |admin| admin.alias("admin-endpoint"));
+    Command::new("region")
+        .about("Links this cluster with other regions, and moves applications between them")
+        .subcommand_required(true)
+        .subcommand(
+            with_endpoints("invite", "Prints a token with which one other cluster can join this one", here)
+                .arg(name("name for the joining region in this cluster [default: its S3 region name]"))
+                .arg(valid_for),
+        )
+        .subcommand(
+            with_endpoints("join", "Links this cluster with the cluster that has printed the token", here).args([
+                token,
+                name("name for the inviting region in this cluster").required(true),
+                accounts,
+            ]),
+        )
+        .subcommand(plain("list", "Lists the linked regions, and shows whether each of them answers"))
+        .subcommand(
+            with_endpoints("set", "Changes the name, the endpoints or the limits of a linked region", there).args([
+                region(),
+                name("new name for the region in this cluster"),
+                bandwidth,
+                requests,
+            ]),
+        )
+        .subcommand(
+            plain("remove", "Ends the link with a region and revokes its key. Rules and replicas stay").arg(region()),
+        )
+        .subcommands(super::failover::commands())
+}
+
+/// Returns a command whose `--endpoint` names an end of the link. Its admin listener is `--admin-endpoint`.
+fn with_endpoints(name: &'static str, about: &'static str, help: &'static str) -> Command {
+    let urls = Arg::new("link-endpoint").long("endpoint").value_name("URL").action(ArgAction::Append).help(help);
+    let ca = Arg::new("ca")
+        .long("ca")
+        .value_name("FILE")
+        .requires("link-endpoint")
+        .value_parser(value_parser!(PathBuf))
+        .help("PEM file with the CA of a load balancer that ends TLS at --endpoint");
+    api_command(name, about).mut_arg("endpoint", |admin| admin.long("admin-endpoint")).args([urls, ca])
+}
+
+pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, matches: &ArgMatches) -> Result<()> {
+    let text = |name| required(matches, name).to_owned();
+    match verb {
+        "invite" => {
+            let invite = InviteRegion {
+                name: matches.get_one("name").cloned(),
+                endpoints: endpoints(matches)?.unwrap_or_default(),
+                valid_for_seconds: *matches.get_one("valid-for").expect("clap has a default"),
+            };
+            output.print(&client.call(&invite)?, invited)
+        }
+        "join" => {
+            let accounts = matches.get_many::<String>("accounts").into_iter().flatten();
+            let join = JoinRegion {
+                token: text("token"),
+                name: text("name"),
+                endpoints: endpoints(matches)?.unwrap_or_default(),
+                accounts: accounts.map(|account| AccountReference::parse(account)).collect::<Result<_, _>>()?,
+            };
+            output.print(&client.call(&join)?, joined)
+        }
+        "list" => output.print(&client.call(&ListRegions {})?, |all: &RegionList| list(&all.regions)),
+        "set" => {
+            let set = SetRegion {
+                name: text("region"),
+                new_name: matches.get_one("name").cloned(),
+                endpoints: endpoints(matches)?,
+                bytes_per_second: matches.get_one("bandwidth").copied(),
+                requests_per_second: matches.get_one("requests").copied(),
+            };
+            output.print(&client.call(&set)?, |region| list(std::slice::from_ref(region)))
+        }
+        "remove" => {
+            let name = text("region");
+            let removed = client.call(&RemoveRegion { name: name.clone() })?;
+            output.print(&removed, |_| format!("region '{name}' is removed, and its link key is revoked\n"))
+        }
+        _ => super::failover::run(client, output, verb, matches),
+    }
+}
+
+/// Returns the values of `--endpoint` and `--ca`, if they are given.
+fn endpoints(matches: &ArgMatches) -> Result<Option<Endpoints>> {
+    let Some(urls) = matches.get_many::<String>("link-endpoint") else { return Ok(None) };
+    let read = |path: &PathBuf| {
+        let pem = std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
+        ensure!(!pem.contains("PRIVATE KEY"), "{} holds a private key: pass only the CA's certificate", path.display());
+        Ok(pem)
+    };
+    Ok(Some(Endpoints { urls: urls.cloned().collect(), ca: matches.get_one("ca").map(read).transpose()? }))
+}
+
+fn invited(invited: &RegionInvited) -> String {
+    format!(
+        "Run this in the other region before {}. NAME is the name that this cluster will have there.\n\
+         The token is a secret and works once. It names the endpoints {}.\n\n\
+         cairn admin region join {} --name NAME\n",
+        invited.expires,
+        invited.endpoints.join(", "),
+        invited.token
+    )
+}
+
+fn joined(joined: &RegionJoined) -> String {
+    let accounts = if joined.accounts.is_empty() { "-".to_owned() } else { joined.accounts.join(", ") };
+    fields(&[
+        ("linked with", &joined.name),
+        ("cluster", &joined.cluster),
+        ("endpoints", &joined.endpoints.join(", ")),
+        ("our name there", &joined.known_there_as),
+        ("carried accounts", &accounts),
+    ])
+}
+
+fn list(regions: &[RegionInfo]) -> String {
+    let or_dash = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
+    let row = |region: &RegionInfo| {
+        [
+            region.name.clone(),
+            region.state.clone(),
+            or_dash(region.round_trip_ms.map(|millis| format!("{millis} ms"))),
+            or_dash(region.bytes_per_second.map(|bytes| format!("{}/s", config::size_text(bytes)))),
+            or_dash(region.requests_per_second.map(|requests| format!("{requests}/s"))),
+            region.endpoints.join(", "),
+        ]
+    };
+    let titles = ["NAME", "STATE", "ROUND TRIP", "BANDWIDTH LIMIT", "REQUEST LIMIT", "ENDPOINTS"];
+    let problems = regions.iter().filter_map(|region| Some(format!("{}: {}\n", region.name, region.problem.as_ref()?)));
+    std::iter::once(table(titles, &regions.iter().map(row).collect::<Vec<_>>())).chain(problems).collect()
+}

@@ -1,0 +1,70 @@
+//! The [`Link`] of a real cluster: finds a region's address and key, and calls the region over HTTPS.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use cairn_replication::link::{Link, LinkBody, LinkError};
+use cairn_replication::regions::{Region, Regions};
+use cairn_runtime::Context;
+use cairn_types::ClusterId;
+use parking_lot::Mutex;
+
+use super::peer::{Caller, Peer};
+use super::secrets::LinkSecrets;
+
+pub(crate) struct HttpLink {
+    context: Context,
+    cluster: ClusterId,
+    regions: Regions,
+    secrets: LinkSecrets,
+    peers: Mutex<BTreeMap<ClusterId, KnownPeer>>,
+}
+
+struct KnownPeer {
+    /// The stored region from which `peer` was made.
+    region: Arc<Region>,
+    peer: Arc<Peer>,
+}
+
+impl HttpLink {
+    pub(crate) fn new(context: Context, cluster: ClusterId, regions: Regions, secrets: LinkSecrets) -> Self {
+        Self { context, cluster, regions, secrets, peers: Mutex::default() }
+    }
+
+    /// Returns the connections to a region. If the region's endpoints, CAs or key have changed, drops the old ones.
+    async fn peer(&self, cluster: ClusterId) -> Result<Arc<Peer>, LinkError> {
+        let found = self.regions.find(cluster).await;
+        let found = found.map_err(|error| LinkError::Local(format!("cannot read the linked regions: {error}")))?;
+        let mut peers = self.peers.lock();
+        let Some(region) = found else {
+            peers.remove(&cluster);
+            return Err(LinkError::NotLinked);
+        };
+        if let Some(known) = peers.get(&cluster)
+            && known.region.contact == region.contact
+            && known.region.key_digest == region.key_digest
+        {
+            return Ok(Arc::clone(&known.peer));
+        }
+        let key = self.secrets.key_of(&region).map_err(|error| LinkError::Local(error.to_string()))?;
+        let caller = Caller { cluster: self.cluster, key: &key, invitation: None };
+        let peer = Peer::new(self.context.clone(), &caller, cluster, &region.contact).map_err(LinkError::Local)?;
+        peers.insert(cluster, KnownPeer { region, peer: Arc::clone(&peer) });
+        Ok(peer)
+    }
+}
+
+#[async_trait]
+impl Link for HttpLink {
+    async fn call(
+        &self,
+        region: ClusterId,
+        service: &'static str,
+        head: Bytes,
+        body: LinkBody,
+    ) -> Result<(Bytes, LinkBody), LinkError> {
+        self.peer(region).await?.call(service, head, body).await
+    }
+}

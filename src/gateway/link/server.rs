@@ -1,0 +1,266 @@
+//! Answers the calls of other regions on the S3 port.
+
+use std::io;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cairn_metadata::MetadataError;
+use cairn_replication::link::{LinkBody, LinkError, LinkService};
+use cairn_replication::regions::{Region, Regions};
+use cairn_runtime::permits::ByteBudget;
+use cairn_runtime::select::{Either, select};
+use cairn_tls::{Authority, LinkAcceptor};
+use cairn_types::ClusterId;
+use futures::{FutureExt, StreamExt, TryStreamExt, stream};
+use http::header::{AUTHORIZATION, CONNECTION};
+use http::request::Parts;
+use http::{HeaderValue, Method, Request, Response, StatusCode};
+use hyper::body::Incoming;
+use parking_lot::Mutex;
+
+use super::joining::{JOIN, Joiner, admit};
+use super::secrets::{LinkSecrets, Secret};
+use super::wire::{self, FROM, HEAD_BYTES, INVITATION, PATH_PREFIX, TO, VERSIONS, Versions};
+use crate::entrance::{Client, Traffic};
+use crate::gateway::Gateway;
+use crate::http1::{Link as ConnectionState, ResponseBody};
+use crate::limits::{LINK_HEAD_MEMORY_BYTES, LINK_REMOVAL_CHECK_PAUSE};
+
+/// The part of a gateway that takes the connections and calls of other regions.
+pub(crate) struct LinkPort {
+    cluster: ClusterId,
+    regions: Regions,
+    pub(super) secrets: LinkSecrets,
+    certificate: Mutex<Option<Certificate>>,
+    /// The memory for the heads of the calls that are being answered.
+    heads: ByteBudget,
+}
+
+struct Certificate {
+    /// The stored link CA that has issued the certificate.
+    wrapped_ca: Option<Bytes>,
+    acceptor: LinkAcceptor,
+}
+
+impl LinkPort {
+    pub(crate) fn new(cluster: ClusterId, regions: Regions, secrets: LinkSecrets) -> Self {
+        Self {
+            cluster,
+            regions,
+            secrets,
+            certificate: Mutex::default(),
+            heads: ByteBudget::new(LINK_HEAD_MEMORY_BYTES),
+        }
+    }
+
+    /// Returns the means to finish the TLS handshake of a client that asks for the link.
+    pub(crate) async fn acceptor(&self) -> io::Result<LinkAcceptor> {
+        let wrapped_ca = self.regions.wrapped_ca().await.map_err(io::Error::other)?;
+        let mut certificate = self.certificate.lock();
+        if let Some(known) = certificate.as_ref().filter(|known| known.wrapped_ca == wrapped_ca) {
+            return Ok(known.acceptor.clone());
+        }
+        // A cluster without a link CA shows a certificate that nobody trusts. The caller can still read from it that
+        // it has reached another cluster.
+        let ca = match &wrapped_ca {
+            Some(wrapped) => self.secrets.unwrap_ca(wrapped).map_err(io::Error::other)?,
+            None => Authority::generate().map_err(io::Error::other)?,
+        };
+        let acceptor = LinkAcceptor::new(&ca, self.cluster).map_err(io::Error::other)?;
+        *certificate = Some(Certificate { wrapped_ca, acceptor: acceptor.clone() });
+        Ok(acceptor)
+    }
+}
+
+/// Returns whether a request is a call of a region. The path alone is not enough: with a bucket in the host name, it
+/// could be an object key.
+pub(crate) fn is_call<B>(request: &Request<B>) -> bool {
+    request.uri().path().starts_with(PATH_PREFIX) && request.headers().contains_key(VERSIONS)
+}
+
+/// Why a call gets no answer from its service.
+#[derive(Debug, thiserror::Error)]
+enum Refusal {
+    #[error("this is not a call of a linked region")]
+    NoCall,
+    #[error(
+        "the gateway cannot see that the link uses TLS: if a load balancer ends TLS, name it in the setting \
+         trusted-proxies"
+    )]
+    NoTls,
+    #[error("this cluster speaks the link versions {}", Versions::OWN)]
+    Versions,
+    #[error("this is another cluster")]
+    OtherCluster,
+    #[error("the link key or the invitation is not valid")]
+    Key,
+    #[error("there is no such service")]
+    NoService,
+    #[error("the region cannot read its metadata: {0}")]
+    Metadata(#[from] MetadataError),
+    #[error(transparent)]
+    Failed(#[from] LinkError),
+}
+
+impl Refusal {
+    fn status(&self) -> StatusCode {
+        match self {
+            Self::NoCall => StatusCode::BAD_REQUEST,
+            Self::NoTls => StatusCode::FORBIDDEN,
+            Self::Versions => StatusCode::UPGRADE_REQUIRED,
+            Self::OtherCluster => StatusCode::MISDIRECTED_REQUEST,
+            Self::Key => StatusCode::UNAUTHORIZED,
+            Self::NoService => StatusCode::NOT_IMPLEMENTED,
+            Self::Metadata(_) => StatusCode::SERVICE_UNAVAILABLE,
+            Self::Failed(_) => StatusCode::INTERNAL_SERVER_ERROR,
+        }
+    }
+}
+
+/// Answers a request for which [`is_call`] holds, or any request on a connection that is only for the link.
+pub(crate) async fn answer_call(
+    gateway: Gateway,
+    connection: Arc<ConnectionState>,
+    client: Client,
+    traffic: Traffic,
+    request: Request<Incoming>,
+) -> Response<ResponseBody> {
+    let number = connection.next();
+    if traffic == Traffic::Link {
+        connection.outlast_chunks();
+    }
+    let answered = if is_call(&request) { perform(&gateway, client, request).await } else { Err(Refusal::NoCall) };
+    let keeps_connection = match traffic {
+        Traffic::Link => answered.is_ok(),
+        Traffic::S3 => answered.is_ok() && !connection.is_last(number),
+    };
+    let mut response = match answered {
+        Ok((head, body)) => {
+            let head_bytes = wire::value_of(head.len());
+            let mut response = Response::new(wire::http_body(head, body));
+            response.headers_mut().insert(HEAD_BYTES, head_bytes);
+            response
+        }
+        Err(refusal) => {
+            connection.linger();
+            refuse(&gateway, client, &refusal)
+        }
+    };
+    response.headers_mut().insert(VERSIONS, wire::value_of(Versions::OWN));
+    if !keeps_connection {
+        response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+    }
+    response
+}
+
+fn refuse(gateway: &Gateway, client: Client, refusal: &Refusal) -> Response<ResponseBody> {
+    let error = refusal.to_string();
+    if let Some(left_out) = gateway.refusal_log().admit_administrative(gateway.context().clock.now()) {
+        let left_out = (left_out > 0).then_some(left_out);
+        tracing::info!(from = %client.address, error, left_out, "call over the link refused");
+    }
+    let mut response = Response::new(ResponseBody::Whole(error.into()));
+    *response.status_mut() = refusal.status();
+    response
+}
+
+/// The headers of a call that is meant for this cluster. The key has not been checked yet.
+struct Call<'a> {
+    service: &'a str,
+    from: ClusterId,
+    key: Secret,
+    head_bytes: usize,
+}
+
+impl<'a> Call<'a> {
+    fn parse(parts: &'a Parts, own_cluster: ClusterId) -> Result<Self, Refusal> {
+        let headers = &parts.headers;
+        if !wire::versions_of(headers).ok_or(Refusal::NoCall)?.overlaps(Versions::OWN) {
+            return Err(Refusal::Versions);
+        }
+        let cluster_in = |name| wire::text_of(headers, &name).and_then(ClusterId::parse).ok_or(Refusal::NoCall);
+        if cluster_in(TO)? != own_cluster {
+            return Err(Refusal::OtherCluster);
+        }
+        let service = parts.uri.path().strip_prefix(PATH_PREFIX).filter(|_| parts.method == Method::POST);
+        let key = wire::text_of(headers, &AUTHORIZATION).and_then(|value| value.strip_prefix("Bearer "));
+        Ok(Self {
+            service: service.ok_or(Refusal::NoCall)?,
+            from: cluster_in(FROM)?,
+            key: key.and_then(Secret::of_hex).ok_or(Refusal::Key)?,
+            head_bytes: wire::head_bytes_of(headers).ok_or(Refusal::NoCall)?,
+        })
+    }
+}
+
+async fn perform(gateway: &Gateway, client: Client, request: Request<Incoming>) -> Result<(Bytes, LinkBody), Refusal> {
+    if !client.uses_tls() {
+        return Err(Refusal::NoTls);
+    }
+    let (port, (parts, incoming)) = (gateway.link_port(), request.into_parts());
+    let call = Call::parse(&parts, port.cluster)?;
+    let region = port.regions.with_key(call.from, &call.key.digest()).await?;
+    if call.service == JOIN {
+        let invitation = wire::text_of(&parts.headers, &INVITATION).and_then(Secret::of_hex).ok_or(Refusal::Key)?;
+        let now = gateway.context().clock.wall();
+        // A region that repeats its join is recognised by its key, because its invitation is used up.
+        if region.is_none()
+            && port.regions.invitation(&invitation.digest()).await?.is_none_or(|open| open.expires < now)
+        {
+            return Err(Refusal::Key);
+        }
+        let _memory = port.heads.take(call.head_bytes as u64).await;
+        let (head, _) = wire::split_head(wire::received(incoming), call.head_bytes).await?;
+        return Ok(admit(gateway, &Joiner { cluster: call.from, key: call.key, invitation }, head).await?);
+    }
+    let region = region.ok_or(Refusal::Key)?;
+    let service = gateway.link_service(call.service).ok_or(Refusal::NoService)?;
+    let mut removed = until_removed(gateway.clone(), Arc::clone(&region)).boxed();
+    let served = async {
+        let _memory = port.heads.take(call.head_bytes as u64).await;
+        serve(service.as_ref(), &region, wire::received(incoming), call.head_bytes).await
+    };
+    let (head, body) = match select(&mut removed, served).await {
+        Either::Left(()) => return Err(Refusal::Key),
+        Either::Right(served) => served?,
+    };
+    if wire::is_empty(&body) {
+        return Ok((head, body));
+    }
+    let rest = stream::try_unfold((body, removed), |(mut body, mut removed)| async move {
+        match select(&mut removed, body.try_next()).await {
+            Either::Left(()) => Err(LinkError::KeyRefused),
+            Either::Right(piece) => Ok(piece?.map(|piece| (piece, (body, removed)))),
+        }
+    });
+    Ok((head, rest.boxed()))
+}
+
+/// Passes a call to its service, and then reads whatever the service has left of the call. Otherwise hyper would close
+/// the connection, and the caller could lose this answer or its next call.
+async fn serve(
+    service: &dyn LinkService,
+    from: &Region,
+    call: LinkBody,
+    head_bytes: usize,
+) -> Result<(Bytes, LinkBody), LinkError> {
+    let (head, body) = wire::split_head(call, head_bytes).await?;
+    let kept = Arc::new(Mutex::new(body.fuse()));
+    let lent = Arc::clone(&kept);
+    let body = stream::poll_fn(move |context| lent.lock().poll_next_unpin(context));
+    let answer = service.serve(from, head, body.boxed()).await?;
+    if let Some(mut rest) = Arc::into_inner(kept).map(Mutex::into_inner) {
+        while rest.try_next().await?.is_some() {}
+    }
+    Ok(answer)
+}
+
+/// Waits until the root shard no longer has `region` with its key.
+async fn until_removed(gateway: Gateway, region: Arc<Region>) {
+    loop {
+        gateway.context().clock.sleep(LINK_REMOVAL_CHECK_PAUSE).await;
+        if matches!(gateway.link_port().regions.with_key(region.cluster, &region.key_digest).await, Ok(None)) {
+            return;
+        }
+    }
+}
