@@ -209,6 +209,11 @@ async fn begin_change(cluster: &mut TestCluster, shard: ShardId) -> usize {
         };
         let change = |change| ChangeMembersCall { shard, change, ..ChangeMembersCall::default() };
         let _ = service.change_members(change(MemberChange::Add(new)), cluster.deadline(5)).await;
+        // The cluster spreads its members at the same time, and may just have deleted the copy on the new node.
+        cluster.sleep(std::time::Duration::from_millis(50)).await;
+        if !cluster.node(new.0 as usize - 1).status().shards.iter().any(|status| status.shard == shard) {
+            continue;
+        }
         let stays = from.iter().copied().find(|node| *node != id(leader));
         let to: Vec<NodeId> = [id(leader), new].into_iter().chain(stays).collect();
         let voters = VoterChange { from, to, ..VoterChange::default() };
@@ -327,9 +332,13 @@ async fn fill_memory_during_copy(world: &SimWorld) -> (TestCluster, Load, Writer
     cluster.sleep(seconds(2)).await;
     for _ in 0..=ENTRIES_IN_BUDGET {
         let body = publish(load.bucket, "more", "x", Precondition::default());
-        if let Err(error) = session.submit(Route::Shard(shard), body, cluster.deadline(1)).await {
-            assert_eq!(error, MetadataError::Busy { shard });
-            return (cluster, load, session);
+        match session.submit(Route::Shard(shard), body, cluster.deadline(1)).await {
+            // The client repeats a refused command, and the deadline may fall into one of these attempts.
+            Ok(_) | Err(MetadataError::Unknown { .. }) => {}
+            Err(error) => {
+                assert_eq!(error, MetadataError::Busy { shard });
+                return (cluster, load, session);
+            }
         }
     }
     panic!("the log has outgrown its memory, and writers go on");
