@@ -1,0 +1,140 @@
+//! Finds the buckets that the ARNs of an S3 configuration mean.
+
+use std::collections::BTreeSet;
+
+use cairn_catalog::rows::{BucketAddress, VersioningMode};
+use cairn_s3::replication::{BucketArn, ReplicationConfiguration};
+use cairn_s3::{S3Error, S3ErrorCode};
+use cairn_types::ClusterId;
+use futures::future::{join_all, try_join_all};
+
+use super::{Options, Rule, Rules};
+use crate::Replication;
+use crate::limits::DESTINATION_WAIT_MAX;
+use crate::link::LinkError;
+use crate::site::{BucketDescription, SiteError};
+
+/// The bucket that gets a new configuration.
+#[derive(Clone, Copy)]
+pub struct Source<'a> {
+    pub address: &'a BucketAddress,
+    /// The S3 region name of this cluster.
+    pub region: &'a str,
+    /// The bucket's present rules.
+    pub rules: &'a Rules,
+}
+
+/// Turns the document of a `PutBucketReplication` into rules. A pause stays. A rule keeps its options if it keeps its
+/// id, filter and destination, so that reading a configuration and writing it back changes nothing.
+///
+/// # Errors
+/// `InvalidRequest` if a destination is missing, ambiguous, without versioning, or the source itself.
+/// `ServiceUnavailable` if a region that may have a destination does not answer.
+pub async fn resolve(
+    replication: &Replication,
+    source: Source<'_>,
+    configuration: ReplicationConfiguration,
+) -> Result<Rules, S3Error> {
+    let arns: BTreeSet<BucketArn> = configuration.rules.iter().map(|rule| rule.destination.bucket.clone()).collect();
+    let addresses = try_join_all(arns.iter().map(|arn| Search { replication, source, arn }.run())).await?;
+    let rules = configuration.rules.into_iter().map(|s3| {
+        let (_, address) = (arns.iter().zip(&addresses))
+            .find(|(arn, _)| **arn == s3.destination.bucket)
+            .expect("every ARN has been resolved");
+        let is_same = |old: &&Rule| old.s3.id == s3.id && old.s3.scope == s3.scope && old.destination == *address;
+        let options = source.rules.rules.iter().find(is_same).map_or_else(Options::default, |old| old.options.clone());
+        Rule::new(s3, address.clone(), options)
+    });
+    Ok(Rules { role: configuration.role, rules: rules.collect(), paused: source.rules.paused.clone() })
+}
+
+/// The search for the bucket that one ARN means.
+struct Search<'a> {
+    replication: &'a Replication,
+    source: Source<'a>,
+    arn: &'a BucketArn,
+}
+
+impl Search<'_> {
+    async fn run(self) -> Result<BucketAddress, S3Error> {
+        // An ARN keeps its meaning while its bucket exists. If the bucket's region is away, its rules can still be
+        // edited.
+        if let Some(known) = self.source.rules.rules.iter().find(|rule| rule.s3.destination.bucket == *self.arn) {
+            match self.describe(&known.destination).await {
+                Ok(Some(bucket)) => return versioned(known.destination.clone(), &bucket),
+                Ok(None) | Err(SiteError::Link(LinkError::NotLinked)) => {}
+                Err(_) => return Ok(known.destination.clone()),
+            }
+        }
+        let mut names_source = false;
+        for clusters in self.clusters().await? {
+            let mut addresses: Vec<_> = clusters.into_iter().map(|cluster| self.address_in(cluster)).collect();
+            names_source |= addresses.contains(self.source.address);
+            addresses.retain(|address| address != self.source.address);
+            if let Some(address) = self.only_one_of(addresses).await? {
+                return Ok(address);
+            }
+        }
+        Err(refuse(match names_source {
+            true => "Destination bucket cannot be the same as the source bucket.".to_owned(),
+            false => format!("Destination bucket must exist: {}", self.arn),
+        }))
+    }
+
+    /// Returns the clusters that the ARN can mean, as groups in the order of preference. The local name of a linked
+    /// region means that region alone. An S3 region name can fit several clusters, and an ARN without a region fits
+    /// all. Then this cluster comes first.
+    async fn clusters(&self) -> Result<Vec<Vec<ClusterId>>, S3Error> {
+        let regions = self.replication.regions.all().await.map_err(|error| self.unavailable(&error.into()))?;
+        if let Some(named) = regions.iter().find(|region| Some(&region.name) == self.arn.region.as_ref()) {
+            return Ok(vec![vec![named.cluster]]);
+        }
+        let fits = |s3_region: &str| self.arn.region.as_ref().is_none_or(|wanted| wanted == s3_region);
+        let own = fits(self.source.region).then_some(self.replication.cluster);
+        let linked = regions.iter().filter(|region| fits(&region.s3_region)).map(|region| region.cluster);
+        Ok(vec![own.into_iter().collect(), linked.collect()])
+    }
+
+    fn address_in(&self, cluster: ClusterId) -> BucketAddress {
+        let name = self.arn.bucket.as_str().to_owned();
+        BucketAddress { cluster, namespace: self.source.address.namespace.clone(), name }
+    }
+
+    /// Returns the one address at which a bucket exists; `None` if there is no such address.
+    async fn only_one_of(&self, addresses: Vec<BucketAddress>) -> Result<Option<BucketAddress>, S3Error> {
+        let answers = join_all(addresses.iter().map(|address| self.describe(address))).await;
+        let mut found = None;
+        for (address, answer) in addresses.into_iter().zip(answers) {
+            let Some(bucket) = answer.map_err(|error| self.unavailable(&error))? else { continue };
+            if found.replace((address, bucket)).is_some() {
+                let name = self.arn.bucket.as_str();
+                return Err(refuse(format!("Several regions have this bucket. Write arn:aws:s3:REGION::{name}")));
+            }
+        }
+        found.map(|(address, bucket)| versioned(address, &bucket)).transpose()
+    }
+
+    async fn describe(&self, address: &BucketAddress) -> Result<Option<BucketDescription>, SiteError> {
+        let site = self.replication.sites.of(address.cluster);
+        let answer = self.replication.context.clock.within(DESTINATION_WAIT_MAX, site.describe(address)).await;
+        answer.unwrap_or(Err(SiteError::Link(LinkError::TimedOut)))
+    }
+
+    /// Logs the cause, which can name addresses that only administrators should see.
+    fn unavailable(&self, error: &SiteError) -> S3Error {
+        tracing::warn!(%error, destination = %self.arn, "the destination of a replication rule cannot be looked up");
+        let message = format!("A region that may have {} does not answer. Try again, or name the region.", self.arn);
+        S3Error::with_message(S3ErrorCode::ServiceUnavailable, message)
+    }
+}
+
+fn versioned(address: BucketAddress, bucket: &BucketDescription) -> Result<BucketAddress, S3Error> {
+    match bucket.versioning {
+        VersioningMode::Enabled => Ok(address),
+        _ => Err(refuse("Destination bucket must have versioning enabled.".to_owned())),
+    }
+}
+
+fn refuse(message: String) -> S3Error {
+    S3Error::with_message(S3ErrorCode::InvalidRequest, message)
+}

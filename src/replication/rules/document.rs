@@ -1,0 +1,94 @@
+//! The stored form of a bucket's rules.
+
+use bytes::Bytes;
+use cairn_catalog::rows::{BucketAddress, RuleFilter};
+use cairn_s3::replication::ReplicationConfiguration;
+use cairn_types::record::{Record, record};
+use cairn_types::{ErrorKind, HasKind};
+
+use super::{Rule, Rules};
+
+/// The name of the bucket document that holds the rules.
+pub const DOCUMENT: &str = "replication";
+
+/// The stored rules are damaged, or a newer release has written them.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[error("the bucket's replication rules cannot be read ({0}): set them again")]
+pub struct UnreadableRules(String);
+
+impl HasKind for UnreadableRules {
+    fn kind(&self) -> ErrorKind {
+        ErrorKind::Corrupt
+    }
+}
+
+record! {
+    /// The options of a rule that S3's document cannot express.
+    #[derive(Eq)]
+    pub struct Options {
+        /// If not empty, these prefixes replace the prefix of the S3 rule (OSS's `PrefixSet`).
+        1 => pub prefixes: Vec<String>,
+        /// Whether deletes by version id are replicated (OSS's action `ALL` instead of `PUT`).
+        2 => pub removals: bool,
+        /// Whether objects with KMS keys are replicated although the rule names no key for the replicas.
+        3 => pub kms_objects: bool,
+    }
+}
+
+record! {
+    pub struct RulesDocument {
+        /// The S3 configuration, as XML.
+        1 => pub configuration: String,
+        /// One entry for each rule of the configuration, in the same order.
+        2 => pub rules: Vec<RuleEntry>,
+        3 => pub paused: Vec<BucketAddress>,
+    }
+}
+
+record! {
+    pub struct RuleEntry {
+        1 => pub destination: BucketAddress,
+        2 => pub options: Options,
+        3 => pub filters: Vec<RuleFilter>,
+    }
+}
+
+impl Rules {
+    /// Returns the rules among the documents of a bucket. A bucket without the document has no rules.
+    pub fn of_documents(documents: &[(String, Bytes)]) -> Result<Self, UnreadableRules> {
+        match documents.iter().find(|(name, _)| name == DOCUMENT) {
+            Some((_, document)) => Self::decode(document),
+            None => Ok(Self::default()),
+        }
+    }
+
+    pub fn decode(document: &Bytes) -> Result<Self, UnreadableRules> {
+        let stored = RulesDocument::decode(document.clone()).map_err(|error| UnreadableRules(error.to_string()))?;
+        let ReplicationConfiguration { role, rules } = ReplicationConfiguration::parse(stored.configuration.as_bytes())
+            .map_err(|error| UnreadableRules(error.to_string()))?;
+        if rules.len() != stored.rules.len() {
+            return Err(UnreadableRules("the number of destinations differs from the number of rules".to_owned()));
+        }
+        let rules = rules.into_iter().zip(stored.rules).map(|(s3, entry)| {
+            let RuleEntry { destination, options, filters, .. } = entry;
+            Rule { s3, destination, options, filters }
+        });
+        Ok(Self { role, rules: rules.collect(), paused: stored.paused.into_iter().collect() })
+    }
+
+    pub fn encode(&self) -> Bytes {
+        let entry = |rule: &Rule| RuleEntry {
+            destination: rule.destination.clone(),
+            options: rule.options.clone(),
+            filters: rule.filters.clone(),
+            ..RuleEntry::default()
+        };
+        let document = RulesDocument {
+            configuration: self.configuration().to_xml(),
+            rules: self.rules.iter().map(entry).collect(),
+            paused: self.paused.iter().filter(|paused| self.has_destination(paused)).cloned().collect(),
+            ..RulesDocument::default()
+        };
+        document.encode()
+    }
+}

@@ -1,0 +1,141 @@
+//! Works out from which configuration version on each rule applies.
+//!
+//! A rule applies to the versions that are written after it was set. That alone would lose work: if the prefix `a/` is
+//! widened to all keys, the versions under `a/` that still wait in the feed are older than the new rule. So a new rule
+//! inherits a filter from each rule that it replaces. The inherited filter selects the versions that both rules select.
+
+use std::collections::BTreeSet;
+
+use cairn_catalog::rows::{BucketAddress, RuleFilter};
+use cairn_types::ConfigVersion;
+
+use super::{Rule, Rules};
+use crate::limits::INHERITED_FILTERS_MAX;
+
+impl Rules {
+    /// Sets the filters of all rules, which replace `earlier` in the configuration version `since`. Returns the
+    /// destinations that need a backfill.
+    pub(super) fn succeed(&mut self, earlier: &Self, since: ConfigVersion) -> BTreeSet<BucketAddress> {
+        for rule in &mut self.rules {
+            rule.filters = rule.s3.is_enabled().then(|| rule.own_filter(since)).into_iter().collect();
+        }
+        let (kept, replaced): (Vec<&Rule>, Vec<&Rule>) =
+            earlier.by_priority().into_iter().partition(|old| self.rules.iter().any(|new| new.selects_like(old)));
+        let mut backfills = BTreeSet::new();
+        for rule in &mut self.rules {
+            if let Some(same) = kept.iter().find(|old| rule.selects_like(old)) {
+                rule.continue_from(same);
+            } else if rule.inherit(&replaced) == Backfill::Needed {
+                backfills.insert(rule.destination.clone());
+            }
+        }
+        backfills
+    }
+}
+
+#[derive(PartialEq, Eq)]
+enum Backfill {
+    Needed,
+    NotNeeded,
+}
+
+impl Rule {
+    pub(super) fn own_filter(&self, since: ConfigVersion) -> RuleFilter {
+        let conditions = self.s3.scope.conditions();
+        let prefixes = match conditions.prefix {
+            prefix if self.options.prefixes.is_empty() && !prefix.is_empty() => vec![prefix.to_owned()],
+            _ => self.options.prefixes.clone(),
+        };
+        RuleFilter {
+            prefixes,
+            tags: conditions.tags.to_vec(),
+            excluded_prefixes: conditions.excluded_prefixes.to_vec(),
+            excluded_tags: conditions.excluded_tags.to_vec(),
+            since,
+            existing: self.s3.selects_existing(),
+            markers: self.s3.selects_markers(),
+            kms_objects: self.s3.selects_kms_objects() || self.options.kms_objects,
+            replica_modifications: self.s3.selects_replica_modifications(),
+            removals: self.options.removals,
+            ..RuleFilter::default()
+        }
+    }
+
+    /// Returns whether both rules are enabled and send the same versions to the same bucket, apart from their age.
+    fn selects_like(&self, other: &Self) -> bool {
+        let (Some(own), Some(others)) = (self.filters.first(), other.filters.first()) else { return false };
+        self.destination == other.destination && is_alike(own, others)
+    }
+
+    fn continue_from(&mut self, same: &Self) {
+        self.filters[0].since = same.filters[0].since;
+        self.filters.extend_from_slice(&same.filters[1..]);
+    }
+
+    /// Adds a filter for each replaced filter that overlaps this rule.
+    fn inherit(&mut self, replaced: &[&Self]) -> Backfill {
+        let Some(own) = self.filters.first().cloned() else { return Backfill::NotNeeded };
+        if own.existing {
+            return Backfill::Needed;
+        }
+        let replaced = replaced.iter().filter(|old| old.destination == self.destination);
+        for inherited in replaced.flat_map(|old| &old.filters).filter_map(|old| overlap(old, &own)) {
+            match self.filters.last_mut().filter(|last| is_alike(last, &inherited)) {
+                Some(last) => last.since = last.since.min(inherited.since),
+                None => self.filters.push(inherited),
+            }
+        }
+        if self.filters.len() <= 1 + INHERITED_FILTERS_MAX {
+            return Backfill::NotNeeded;
+        }
+        // Too many to keep. Date the rule back instead: it then selects more versions than it must, and misses none.
+        let since = self.filters.iter().map(|filter| filter.since).fold(own.since, ConfigVersion::min);
+        let existing = self.filters.iter().any(|filter| filter.existing);
+        self.filters = vec![own.clone(), RuleFilter { since, existing, ..own }];
+        Backfill::Needed
+    }
+}
+
+/// Returns whether two filters would select the same versions if they were equally old.
+fn is_alike(one: &RuleFilter, other: &RuleFilter) -> bool {
+    one.prefixes == other.prefixes
+        && one.tags == other.tags
+        && one.excluded_prefixes == other.excluded_prefixes
+        && one.excluded_tags == other.excluded_tags
+        && (one.existing, one.markers, one.kms_objects) == (other.existing, other.markers, other.kms_objects)
+}
+
+/// Returns a filter for the versions that `old` has selected and whose keys and tags also meet `new`. Returns `None` if
+/// the prefixes or tags of the two filters exclude each other.
+fn overlap(old: &RuleFilter, new: &RuleFilter) -> Option<RuleFilter> {
+    let contradicts = |(key, value): &(String, String)| new.tags.iter().any(|tag| tag.0 == *key && tag.1 != *value);
+    if old.tags.iter().any(contradicts) {
+        return None;
+    }
+    Some(RuleFilter {
+        prefixes: common_prefixes(&old.prefixes, &new.prefixes)?,
+        tags: union(&new.tags, &old.tags),
+        excluded_prefixes: union(&new.excluded_prefixes, &old.excluded_prefixes),
+        excluded_tags: union(&new.excluded_tags, &old.excluded_tags),
+        since: old.since,
+        existing: old.existing,
+        markers: old.markers && new.markers,
+        kms_objects: old.kms_objects && new.kms_objects,
+        ..new.clone()
+    })
+}
+
+/// Returns the prefixes of the keys that match both lists; `None` if no key does. An empty list matches every key.
+fn common_prefixes(one: &[String], other: &[String]) -> Option<Vec<String>> {
+    if one.is_empty() || other.is_empty() {
+        return Some(union(one, other));
+    }
+    let within = |inner: &[String], outer: &[String]| -> Vec<String> {
+        inner.iter().filter(|long| outer.iter().any(|short| long.starts_with(short.as_str()))).cloned().collect()
+    };
+    Some(union(&within(one, other), &within(other, one))).filter(|common| !common.is_empty())
+}
+
+fn union<T: Clone + PartialEq>(one: &[T], other: &[T]) -> Vec<T> {
+    one.iter().chain(other.iter().filter(|item| !one.contains(item))).cloned().collect()
+}

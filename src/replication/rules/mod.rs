@@ -1,0 +1,166 @@
+//! The replication rules of a bucket: S3's configuration, together with the facts that S3's document has no place for.
+//!
+//! # Invariants
+//! Once [`store`] has succeeded, every later write of the bucket is in a feed that the rule's reader will read.
+//! Editing a rule never drops a version that both the old and the new rule select.
+
+mod destination;
+mod document;
+mod history;
+mod route;
+mod store;
+
+use std::collections::BTreeSet;
+
+use cairn_catalog::rows::{BucketAddress, ReaderId, RuleFilter};
+use cairn_s3::replication::{
+    BucketArn, Destination, Filter, ReplicationConfiguration, ReplicationRule, RuleScope, SourceSelection, Switch,
+};
+use cairn_s3::{S3Error, S3ErrorCode};
+use cairn_types::BucketName;
+
+pub use destination::{Source, resolve};
+pub use document::{DOCUMENT, Options, UnreadableRules};
+pub use route::{Route, Translation, class_to_store, shown_replication};
+pub use store::{RulesError, Stored, change, check_source, store};
+
+use crate::limits::RULE_PREFIXES_MAX;
+
+/// The role of a configuration that an administrator's command has made. S3's document needs one.
+const ADMINISTRATORS_ROLE: &str = "arn:aws:iam::000000000000:role/cairn-replication";
+
+/// All rules of one bucket.
+#[derive(Clone, PartialEq, Default, Debug)]
+pub struct Rules {
+    pub role: String,
+    pub rules: Vec<Rule>,
+    /// The destinations to which nothing is shipped for now. Their changes wait in the feed.
+    pub paused: BTreeSet<BucketAddress>,
+}
+
+#[derive(Clone, PartialEq, Debug)]
+pub struct Rule {
+    /// The rule as `GetBucketReplication` shows it.
+    pub s3: ReplicationRule,
+    /// The bucket that the rule's ARN meant when the rule was set.
+    pub destination: BucketAddress,
+    pub options: Options,
+    /// The rule's own filter, followed by those that it has inherited from earlier rules. Set by [`store`].
+    filters: Vec<RuleFilter>,
+}
+
+/// The rule that `cairn admin replication enable` asks for. It also replicates delete markers, objects with KMS keys,
+/// and changes to replicas.
+#[derive(Clone, PartialEq, Eq, Default, Debug)]
+pub struct NewRule {
+    pub destination: BucketAddress,
+    /// The local name of the destination's region, for the ARN. `None` for a bucket of this cluster.
+    pub region: Option<String>,
+    /// Whether the versions that exist already are replicated too.
+    pub existing: bool,
+    /// The key must begin with one of these prefixes. An empty list matches every key.
+    pub prefixes: Vec<String>,
+    /// Whether deletes by version id are replicated.
+    pub removals: bool,
+}
+
+impl Rules {
+    pub fn is_empty(&self) -> bool {
+        self.rules.is_empty()
+    }
+
+    /// Returns whether a rule, enabled or disabled, has this destination.
+    pub fn has_destination(&self, destination: &BucketAddress) -> bool {
+        self.rules.iter().any(|rule| rule.destination == *destination)
+    }
+
+    /// Returns the configuration that `GetBucketReplication` shows.
+    pub fn configuration(&self) -> ReplicationConfiguration {
+        let rules = self.rules.iter().map(|rule| rule.s3.clone()).collect();
+        ReplicationConfiguration { role: self.role.clone(), rules }
+    }
+
+    /// Adds an administrator's rule, or replaces the one that an earlier call added for the same destination. Other
+    /// rules stay.
+    ///
+    /// # Errors
+    /// `InvalidArgument` for too many prefixes, and for a prefix or name that is invalid. `InvalidRequest` for too many
+    /// rules or destinations.
+    pub fn add(&mut self, new: NewRule) -> Result<(), S3Error> {
+        let id = format!("cairn-{}", ReaderId::of(&new.destination));
+        let mut added = self.clone();
+        added.rules.retain(|rule| rule.s3.id != id);
+        added.use_second_schema();
+        added.rules.push(new.into_rule(id, added.unused_priority())?);
+        if added.role.is_empty() {
+            ADMINISTRATORS_ROLE.clone_into(&mut added.role);
+        }
+        added.configuration().check()?;
+        *self = added;
+        Ok(())
+    }
+
+    /// Removes all rules that have this destination.
+    pub fn remove(&mut self, destination: &BucketAddress) {
+        self.rules.retain(|rule| rule.destination != *destination);
+        self.paused.remove(destination);
+    }
+
+    /// Rewrites the rules of S3's first schema without changing their meaning. S3 forbids mixing the schemas.
+    fn use_second_schema(&mut self) {
+        for (rule, priority) in self.rules.iter_mut().zip(1..) {
+            if let RuleScope::Prefix(prefix) = &rule.s3.scope {
+                rule.s3.scope = RuleScope::Filter(prefix.clone().map_or(Filter::Everything, Filter::Prefix));
+                rule.s3.priority = Some(priority);
+                rule.s3.delete_markers = Some(Switch::Enabled);
+            }
+        }
+    }
+
+    fn unused_priority(&self) -> u32 {
+        let used: BTreeSet<u32> = self.rules.iter().filter_map(|rule| rule.s3.priority).collect();
+        (1..=u32::MAX).find(|priority| !used.contains(priority)).expect("there are fewer rules than numbers")
+    }
+}
+
+impl Rule {
+    pub fn new(s3: ReplicationRule, destination: BucketAddress, options: Options) -> Self {
+        Self { s3, destination, options, filters: Vec::new() }
+    }
+}
+
+impl NewRule {
+    fn into_rule(self, id: String, priority: u32) -> Result<Rule, S3Error> {
+        let invalid = |message: String| S3Error::with_message(S3ErrorCode::InvalidArgument, message);
+        let is_too_long = |prefix: &String| prefix.len() > cairn_types::KEY_BYTES_MAX;
+        if self.prefixes.len() > RULE_PREFIXES_MAX || self.prefixes.iter().any(is_too_long) {
+            return Err(invalid(format!(
+                "A rule can have {RULE_PREFIXES_MAX} prefixes, each at most as long as a key."
+            )));
+        }
+        let name = &self.destination.name;
+        let bucket = BucketName::parse(name).map_err(|_| invalid(format!("{name:?} is not a valid bucket name.")))?;
+        // Parsed once here, so that the stored document can be read again.
+        let arn = BucketArn::parse(&BucketArn::new(self.region, bucket).to_string())?;
+        // S3's document has room for one prefix.
+        let (filter, prefixes) = match self.prefixes.as_slice() {
+            [prefix] => (Filter::Prefix(prefix.clone()), Vec::new()),
+            _ => (Filter::Everything, self.prefixes),
+        };
+        let s3 = ReplicationRule {
+            id,
+            priority: Some(priority),
+            status: Switch::Enabled,
+            scope: RuleScope::Filter(filter),
+            source_selection: Some(SourceSelection { kms_objects: None, replica_modifications: Some(Switch::Enabled) }),
+            existing_objects: self.existing.then_some(Switch::Enabled),
+            delete_markers: Some(Switch::Enabled),
+            destination: Destination::plain(arn),
+        };
+        let options = Options { prefixes, removals: self.removals, kms_objects: true, ..Options::default() };
+        Ok(Rule::new(s3, self.destination, options))
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,126 @@
+//! The rules of a bucket, grouped by destination.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use cairn_catalog::query::{Delivery, DeliveryState};
+use cairn_catalog::rows::{BucketAddress, ReaderId, Selection, StorageClass, VersionRow};
+use cairn_s3::header::StorageClass as S3Class;
+use cairn_s3::replication::{ReplicationStatus, ShownReplication};
+use cairn_types::ObjectKey;
+use cairn_types::record::record;
+
+use super::{Rule, Rules};
+
+/// The enabled rules from one bucket to one destination.
+#[derive(Clone, PartialEq, Debug)]
+pub struct Route {
+    pub destination: BucketAddress,
+    /// The reader that follows the bucket's feed for this route.
+    pub reader: ReaderId,
+    pub selection: Selection,
+    pub paused: bool,
+    /// One entry for each filter of `selection`.
+    translations: Vec<Translation>,
+}
+
+record! {
+    /// The ways in which a rule makes a replica differ from its original.
+    #[derive(Eq)]
+    pub struct Translation {
+        1 => pub class: Option<StorageClass>,
+        /// Whether the replica belongs to the owner of the destination bucket, even if its own account is carried.
+        2 => pub to_bucket_owner: bool,
+        /// The destination's KMS key for the replica of an object that has a KMS key.
+        3 => pub kms_key: Option<String>,
+    }
+}
+
+impl Rules {
+    /// Returns one route for each destination that has an enabled rule, sorted by destination.
+    pub fn routes(&self) -> Vec<Route> {
+        let mut routes = BTreeMap::new();
+        for rule in self.by_priority() {
+            let route = routes.entry(&rule.destination).or_insert_with(|| Route {
+                destination: rule.destination.clone(),
+                reader: ReaderId::of(&rule.destination),
+                selection: Selection::default(),
+                paused: self.paused.contains(&rule.destination),
+                translations: Vec::new(),
+            });
+            route.selection.filters.extend_from_slice(&rule.filters);
+            route.translations.resize(route.selection.filters.len(), rule.translation());
+        }
+        routes.into_values().collect()
+    }
+
+    /// Returns the enabled rules, highest priority first.
+    pub(super) fn by_priority(&self) -> Vec<&Rule> {
+        let mut rules: Vec<&Rule> = self.rules.iter().filter(|rule| rule.s3.is_enabled()).collect();
+        rules.sort_by_key(|rule| Reverse(rule.s3.priority));
+        rules
+    }
+}
+
+impl Rule {
+    fn translation(&self) -> Translation {
+        let destination = &self.s3.destination;
+        Translation {
+            class: destination.class.map(class_to_store),
+            to_bucket_owner: destination.translates_owner,
+            kms_key: destination.kms_key.clone(),
+            ..Translation::default()
+        }
+    }
+}
+
+impl Route {
+    /// Returns the translation of the rule with the highest priority among those that match this key and these tags.
+    pub fn translation(&self, key: &ObjectKey, tags: &[(String, String)]) -> Translation {
+        let mut rules = self.selection.filters.iter().zip(&self.translations);
+        rules
+            .find(|(filter, _)| filter.matches(key, tags))
+            .map(|(_, translation)| translation.clone())
+            .unwrap_or_default()
+    }
+}
+
+/// Returns the replication headers of a version. `deliveries` is the shard's answer for each reader of the bucket. As
+/// on AWS, the status is that of the destination that is worst off.
+pub fn shown_replication(
+    routes: &[Route],
+    key: &ObjectKey,
+    version: &VersionRow,
+    deliveries: &[Delivery],
+) -> ShownReplication {
+    if let Some(replica) = &version.replica {
+        return ShownReplication { status: Some(ReplicationStatus::Replica), arrived: Some(replica.arrived) };
+    }
+    let statuses = routes.iter().filter(|route| route.selection.selects(key, version)).map(|route| {
+        match deliveries.iter().find(|delivery| delivery.reader == route.reader).map(|delivery| delivery.state) {
+            Some(DeliveryState::Completed) => ReplicationStatus::Completed,
+            Some(DeliveryState::Failed) => ReplicationStatus::Failed,
+            Some(DeliveryState::Pending) | None => ReplicationStatus::Pending,
+        }
+    });
+    let worst = statuses.max_by_key(|status| match status {
+        ReplicationStatus::Completed | ReplicationStatus::Replica => 0,
+        ReplicationStatus::Pending => 1,
+        ReplicationStatus::Failed => 2,
+    });
+    ShownReplication { status: worst, arrived: None }
+}
+
+/// Converts a storage class of the S3 protocol to its stored form.
+pub fn class_to_store(class: S3Class) -> StorageClass {
+    match class {
+        S3Class::Standard => StorageClass::Standard,
+        S3Class::ReducedRedundancy => StorageClass::ReducedRedundancy,
+        S3Class::StandardIa => StorageClass::StandardIa,
+        S3Class::OneZoneIa => StorageClass::OneZoneIa,
+        S3Class::IntelligentTiering => StorageClass::IntelligentTiering,
+        S3Class::Glacier => StorageClass::Glacier,
+        S3Class::GlacierIr => StorageClass::GlacierIr,
+        S3Class::DeepArchive => StorageClass::DeepArchive,
+    }
+}

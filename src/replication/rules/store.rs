@@ -1,0 +1,157 @@
+//! Stores the rules of a bucket, and keeps the readers of its feed in step with them.
+//!
+//! # Crash
+//! The readers are added before the document is set, and removed afterwards. So a stored rule always has its reader. A
+//! crash can leave a reader without a rule; the replicator removes such a reader.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use cairn_catalog::command::{AddReader, RemoveReader, SetBucketDocument};
+use cairn_catalog::query::{Answer, BucketFound, FindBucket, Query};
+use cairn_catalog::reply::Refusal;
+use cairn_catalog::rows::{BucketSettings, GapCause, ReaderId, VersioningMode};
+use cairn_metadata::{MetadataClient, MetadataError, WriterSession, set_bucket_document};
+use cairn_runtime::{Instant, OnExit};
+use cairn_s3::{S3Error, S3ErrorCode};
+use cairn_types::planted::Bug;
+use cairn_types::{BucketId, ConfigVersion, ErrorKind, HasKind, ShardId};
+use futures::future::try_join_all;
+
+use super::{DOCUMENT, Rules, UnreadableRules};
+use crate::limits::{PLANTED_READER_DELAY, RULES_CHANGE_ATTEMPTS_MAX};
+
+/// The configuration of a bucket that new rules are based on.
+#[derive(Clone, Copy)]
+pub struct Stored<'a> {
+    pub id: BucketId,
+    pub config_version: ConfigVersion,
+    pub documents: &'a [(String, Bytes)],
+}
+
+/// Why the rules of a bucket were not changed.
+#[derive(Clone, PartialEq, Debug, thiserror::Error)]
+pub enum RulesError {
+    #[error("{}", .0.message)]
+    Invalid(S3Error),
+    #[error(transparent)]
+    Unreadable(#[from] UnreadableRules),
+    #[error(transparent)]
+    Metadata(#[from] MetadataError),
+}
+
+impl HasKind for RulesError {
+    fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Invalid(_) => ErrorKind::Invalid,
+            Self::Unreadable(error) => error.kind(),
+            Self::Metadata(error) => error.kind(),
+        }
+    }
+}
+
+impl<'a> Stored<'a> {
+    pub fn of(found: &'a BucketFound) -> Self {
+        Self { id: found.bucket, config_version: found.row.config_version, documents: &found.documents }
+    }
+}
+
+/// Checks that a bucket with these settings may have rules.
+///
+/// # Errors
+/// `InvalidRequest`
+pub fn check_source(settings: &BucketSettings) -> Result<(), S3Error> {
+    if settings.versioning == VersioningMode::Enabled {
+        return Ok(());
+    }
+    let message = "Versioning must be 'Enabled' on the bucket to apply a replication configuration";
+    Err(S3Error::with_message(S3ErrorCode::InvalidRequest, message))
+}
+
+/// Reads the rules of a bucket, applies `edit` and stores the result. Begins again if somebody else changes the bucket
+/// meanwhile, so `edit` may run several times.
+pub async fn change(
+    session: &WriterSession,
+    bucket: BucketId,
+    deadline: Instant,
+    edit: impl Fn(&mut Rules) -> Result<(), S3Error>,
+) -> Result<(), RulesError> {
+    let mut attempts = 0;
+    loop {
+        attempts += 1;
+        let query = Query::FindBucket(FindBucket { bucket, ..FindBucket::default() });
+        let Answer::Bucket(found) = session.client().query(cairn_metadata::Route::ROOT, query, deadline).await? else {
+            return Err(MetadataError::UnexpectedAnswer { shard: ShardId::ROOT }.into());
+        };
+        let mut rules = Rules::of_documents(&found.documents)?;
+        edit(&mut rules).map_err(RulesError::Invalid)?;
+        if !rules.is_empty() {
+            check_source(&found.row.settings).and(rules.configuration().check()).map_err(RulesError::Invalid)?;
+        }
+        match store(session, Stored::of(&found), rules, deadline).await {
+            Err(MetadataError::Refused(Refusal::ConfigurationChanged(_))) if attempts < RULES_CHANGE_ATTEMPTS_MAX => {}
+            outcome => return Ok(outcome?),
+        }
+    }
+}
+
+/// Replaces the rules of a bucket. Empty rules remove the document. When this function succeeds, the rules apply to
+/// every later write.
+///
+/// # Errors
+/// `Refusal::ConfigurationChanged` if `bucket` is outdated.
+pub async fn store(
+    session: &WriterSession,
+    bucket: Stored<'_>,
+    mut rules: Rules,
+    deadline: Instant,
+) -> Result<(), MetadataError> {
+    // Setting the rules again is the way to repair a document that cannot be read.
+    let earlier = Rules::of_documents(bucket.documents).unwrap_or_default();
+    let since = bucket.config_version.next();
+    let backfills = rules.succeed(&earlier, since);
+    let routes = rules.routes();
+    let readers = routes.iter().map(|route| AddReader {
+        bucket: bucket.id,
+        destination: route.destination.clone(),
+        added_under: bucket.config_version,
+        gap: backfills.contains(&route.destination).then_some(GapCause::Backfill),
+        ..AddReader::default()
+    });
+    add_readers(session.client(), readers.collect(), deadline).await?;
+    let document = SetBucketDocument {
+        bucket: bucket.id,
+        expected: bucket.config_version,
+        sub_resource: DOCUMENT.to_owned(),
+        document: (!rules.is_empty()).then(|| rules.encode()),
+        ..SetBucketDocument::default()
+    };
+    set_bucket_document(session, document, deadline).await?;
+    let used: BTreeSet<ReaderId> = routes.iter().map(|route| route.reader).collect();
+    for route in earlier.routes().into_iter().filter(|route| !used.contains(&route.reader)) {
+        let removal = RemoveReader { bucket: bucket.id, reader: route.reader, unused_in: since };
+        if let Err(error) = session.client().remove_reader(removal, deadline).await {
+            tracing::debug!(%error, bucket = %bucket.id, "an unused reader is left for the replicator to remove");
+        }
+    }
+    Ok(())
+}
+
+async fn add_readers(client: &MetadataClient, readers: Vec<AddReader>, deadline: Instant) -> Result<(), MetadataError> {
+    if Bug::WriteMissedAfterEnable.is_planted() {
+        add_readers_too_late(client.clone(), readers, deadline);
+        return Ok(());
+    }
+    try_join_all(readers.into_iter().map(|reader| client.add_reader(reader, deadline))).await.map(drop)
+}
+
+/// Plays [`Bug::WriteMissedAfterEnable`]: the readers are added after the caller has answered.
+fn add_readers_too_late(client: MetadataClient, readers: Vec<AddReader>, deadline: Instant) {
+    let context = client.context().clone();
+    context.tasks.spawn("late readers", OnExit::Ignore, async move {
+        client.context().clock.sleep(PLANTED_READER_DELAY).await;
+        for reader in readers {
+            let _ = client.add_reader(reader, deadline).await;
+        }
+    });
+}
