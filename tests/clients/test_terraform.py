@@ -1,14 +1,16 @@
-"""Replays the requests that Terraform's AWS provider sends for one `aws_s3_bucket`, and checks each answer."""
+"""Replays the requests that Terraform's AWS provider sends for a bucket and its replication, and checks the answers."""
 
 import json
 from pathlib import Path
 from urllib.parse import quote
+from xml.etree import ElementTree
 
 import pytest
 from botocore.auth import S3SigV4Auth, SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 
+from conftest import remove_bucket
 from harness.raw_http import Request, send
 
 STEPS = json.loads(Path(__file__).with_name("terraform_requests.json").read_text())
@@ -36,11 +38,11 @@ class Replay:
     def signed(self, stored):
         """Returns the request to send, signed by botocore."""
         query = f"?{stored['query']}" if "query" in stored else ""
-        body = stored.get("body", "").encode()
+        body = self.fill(stored.get("body", "")).encode()
         url = self.store.endpoint + self.fill(stored["path"]) + query
         headers = {name: self.fill(value) for name, value in stored.get("send", {}).items()}
         if body:
-            headers["Content-Type"] = "application/x-www-form-urlencoded; charset=utf-8"
+            headers.setdefault("Content-Type", "application/x-www-form-urlencoded; charset=utf-8")
         request = AWSRequest(stored["method"], url, headers=headers, data=body)
         request.context["payload_signing_enabled"] = True
         service = stored.get("service", "s3")
@@ -104,6 +106,28 @@ def test_a_bucket_is_created_planned_and_destroyed(store, bucket_names):
     state = documents(replay.play("read"))
     assert documents(replay.play("read")) == state, "a second plan must find nothing to change"
     replay.play("destroy")
+
+
+def content_of(element):
+    """Returns the content of an XML element. The order of its children matters only among those with the same name."""
+    children = sorted(element, key=lambda child: child.tag)
+    return element.tag, element.text or "", [content_of(child) for child in children]
+
+
+def test_a_replication_configuration_reads_back_exactly_as_it_was_written(store, s3, bucket, bucket_names):
+    replay = Replay(store, bucket)
+    destination = replay.values["destination"] = bucket_names()
+    s3.create_bucket(Bucket=destination)
+    for name in (bucket, destination):
+        s3.put_bucket_versioning(Bucket=name, VersioningConfiguration={"Status": "Enabled"})
+    answers = dict(replay.play("replicate"))
+    steps = {stored["name"]: stored for stored in STEPS["replicate"]}
+    repeats = {name: steps[stored["repeats"]] for name, stored in steps.items() if "repeats" in stored}
+    assert len(repeats) == 2
+    for name, put in repeats.items():
+        read, written = (ElementTree.fromstring(text) for text in (answers[name].body, replay.fill(put["body"])))
+        assert content_of(read) == content_of(written), name
+    remove_bucket(s3, destination)
 
 
 def test_sts_answers_botocore(store):

@@ -7,11 +7,14 @@ use cairn_catalog::query::BucketFound;
 use cairn_catalog::rows::{BucketSettings, BucketState};
 use cairn_objects::BucketView;
 use cairn_policy::BucketAccess;
+use cairn_replication::homes::{WRITER_DOCUMENT, Writer};
+use cairn_replication::rules::{self, Route, Rules};
 use cairn_s3::configuration::{Payer, VersioningConfiguration, VersioningExclusions};
 use cairn_s3::cors::CorsConfiguration;
 use cairn_s3::encryption::BucketEncryption;
 use cairn_s3::lock::{DefaultRetention, ObjectLockConfiguration};
 use cairn_s3::operation::BucketConfiguration;
+use cairn_types::record::Record;
 use cairn_types::{BucketId, ConfigVersion};
 
 use super::access::{Compiled, Unreadable};
@@ -32,6 +35,8 @@ pub(crate) struct Bucket {
     pub(crate) encryption: Result<BucketEncryption, Unreadable>,
     /// The default retention of new objects. If it cannot be read, all writes are refused.
     pub(crate) retention: Result<Option<DefaultRetention>, Unreadable>,
+    /// Says which region takes client writes. If it cannot be read, all writes are refused.
+    pub(crate) writer: Result<Writer, Unreadable>,
     /// The object keys that are excluded from versioning. If the stored list cannot be read, no key is excluded.
     exclusions: Option<Arc<VersioningExclusions>>,
     /// The stored configuration documents, each with the name of its sub-resource, such as `cors`.
@@ -40,6 +45,8 @@ pub(crate) struct Bucket {
     pub(crate) is_closing: bool,
     /// The CORS rules, parsed on first use.
     cors: OnceLock<Option<CorsConfiguration>>,
+    /// The replication rules by destination, decoded on first use.
+    routes: OnceLock<Vec<Route>>,
 }
 
 impl Bucket {
@@ -66,10 +73,12 @@ impl Bucket {
             settings: row.settings,
             encryption,
             retention,
+            writer: writer_of(&documents),
             exclusions: exclusions_of(&documents),
             documents,
             is_closing: row.state == BucketState::Deleting,
             cors: OnceLock::new(),
+            routes: OnceLock::new(),
         }
     }
 
@@ -81,6 +90,7 @@ impl Bucket {
             versioning: self.settings.versioning,
             exclusions: self.exclusions.clone(),
             object_lock: self.settings.object_lock,
+            requester: None,
         }
     }
 
@@ -101,6 +111,22 @@ impl Bucket {
         self.cors.get_or_init(read).as_ref()
     }
 
+    pub(crate) fn has_replication_rules(&self) -> bool {
+        self.document(rules::DOCUMENT).is_some()
+    }
+
+    /// Returns the enabled replication rules by destination. Rules that cannot be read count as absent, so that objects
+    /// stay readable. They then show no replication status.
+    pub(crate) fn routes(&self) -> &[Route] {
+        self.routes.get_or_init(|| match Rules::of_documents(&self.documents) {
+            Ok(rules) => rules.routes(),
+            Err(error) => {
+                tracing::error!(%error, bucket = self.access.names().name.as_str(), "a bucket is not replicated");
+                Vec::new()
+            }
+        })
+    }
+
     /// Returns the stored document of a sub-resource, such as `cors`.
     pub(crate) fn document(&self, name: &str) -> Option<&Bytes> {
         document_of(&self.documents, name)
@@ -117,6 +143,11 @@ fn encryption_of(documents: &[(String, Bytes)]) -> Result<BucketEncryption, Unre
         Some(document) => BucketEncryption::parse(document)
             .map_err(|error| Unreadable::new("encryption configuration", &error.message)),
     }
+}
+
+fn writer_of(documents: &[(String, Bytes)]) -> Result<Writer, Unreadable> {
+    let document = document_of(documents, WRITER_DOCUMENT).cloned().unwrap_or_default();
+    Writer::decode(document).map_err(|error| Unreadable::new("writing region", &error))
 }
 
 fn exclusions_of(documents: &[(String, Bytes)]) -> Option<Arc<VersioningExclusions>> {

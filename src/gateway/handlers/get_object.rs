@@ -26,7 +26,7 @@ pub(crate) async fn get_object(
     let found = unlocked(exchange, found, read.customer_key.as_ref()).await?;
     let part = part_facts(exchange, bucket, &read, &found).await?;
     let mut facts = facts_for(bucket.bucket(), found.version(), read.customer_key.as_ref());
-    show_settings(bucket, (&read.key, read.version_id), found.version(), &mut facts.settings);
+    show_settings(bucket, (&read.key, read.version_id), &found, &mut facts.settings);
     let answer = read.answer(&facts, |_| part)?;
     let body = bytes_of(&found, answer.bytes).await?;
     Ok(Answer { head: answer.head, body })

@@ -30,7 +30,7 @@ pub(crate) async fn head_object(
     };
     let part = part_facts(exchange, bucket, &read, &found).await?;
     let mut facts = facts_for(bucket.bucket(), found.version(), read.customer_key.as_ref());
-    show_settings(bucket, (&read.key, read.version_id), found.version(), &mut facts.settings);
+    show_settings(bucket, (&read.key, read.version_id), &found, &mut facts.settings);
     let answer = read.answer(&facts, |_| part)?;
     Ok(answer.into_head().into())
 }

@@ -3,13 +3,13 @@
 use cairn_catalog::rows::{
     ObjectLock, ObjectMeta, Retention as RowRetention, RetentionMode as RowMode, StandardHeaders,
 };
+use cairn_replication::rules::class_to_store;
 use cairn_s3::S3Error;
 use cairn_s3::lock::{LegalHold, RequestedLock, Retention, RetentionMode};
 use cairn_s3::operation::ObjectSettings;
 use cairn_s3::tagging::TagSet;
 use cairn_types::UnixMillis;
 
-use super::rows::row_class;
 use crate::buckets::Bucket;
 use crate::pipeline::{AuthorisedBucket, object_lock_off, unreadable};
 
@@ -18,7 +18,7 @@ use crate::pipeline::{AuthorisedBucket, object_lock_off, unreadable};
 pub(super) fn with_settings(meta: ObjectMeta, tags: TagSet, settings: &ObjectSettings) -> ObjectMeta {
     let redirect = settings.website_redirect.as_ref();
     ObjectMeta {
-        class: row_class(settings.storage_class.unwrap_or_default()),
+        class: class_to_store(settings.storage_class.unwrap_or_default()),
         headers: StandardHeaders {
             website_redirect: redirect.map(|location| bytes::Bytes::copy_from_slice(location.as_str().as_bytes())),
             ..meta.headers

@@ -4,7 +4,7 @@ use cairn_catalog::command::{
     DeleteConditions as RowConditions, DeleteTarget, ETagCondition, Precondition, UpdateTarget,
 };
 use cairn_catalog::rows::{
-    BodyFacts, BodyPlace, ChecksumForm, ChecksumKind, ETag as RowETag, ETagKind, Nothing, ObjectMeta,
+    BodyFacts, ChecksumForm, ChecksumKind, ETag as RowETag, ETagKind, Nothing, ObjectMeta,
     StandardHeaders as RowHeaders, StorageClass as RowClass, VersionRow, VersioningMode,
 };
 use cairn_objects::{row_algorithm, row_kind, wire_algorithm, wire_kind, wire_value};
@@ -79,10 +79,7 @@ pub(super) fn facts_for(bucket: &Bucket, version: &VersionRow, customer: Option<
 
 /// Returns the number of parts; `None` if the version was not uploaded in parts.
 pub(super) fn parts_count(version: &VersionRow) -> Option<u32> {
-    match &version.body {
-        BodyPlace::Upload(place) => Some(place.parts.count()),
-        BodyPlace::Absent(_) | BodyPlace::Inline(_) | BodyPlace::Runs(_) => None,
-    }
+    version.body.parts().map(|parts| parts.count())
 }
 
 /// Returns the version id for an answer; `None` if the bucket never had versioning.
@@ -163,19 +160,6 @@ pub(super) fn update_target(id: Option<VersionId>) -> UpdateTarget {
         None => UpdateTarget::Latest(Nothing::default()),
         Some(VersionId::Null) => UpdateTarget::Null(Nothing::default()),
         Some(VersionId::Ordered(order)) => UpdateTarget::Ordered(order),
-    }
-}
-
-pub(super) fn row_class(class: StorageClass) -> RowClass {
-    match class {
-        StorageClass::Standard => RowClass::Standard,
-        StorageClass::ReducedRedundancy => RowClass::ReducedRedundancy,
-        StorageClass::StandardIa => RowClass::StandardIa,
-        StorageClass::OneZoneIa => RowClass::OneZoneIa,
-        StorageClass::IntelligentTiering => RowClass::IntelligentTiering,
-        StorageClass::Glacier => RowClass::Glacier,
-        StorageClass::GlacierIr => RowClass::GlacierIr,
-        StorageClass::DeepArchive => RowClass::DeepArchive,
     }
 }
 

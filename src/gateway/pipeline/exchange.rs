@@ -64,7 +64,7 @@ impl Caller {
     }
 }
 
-/// Everything about an authenticated request except its operation and body.
+/// Everything about an authenticated request except its parameters and body.
 #[derive(Clone)]
 pub(crate) struct Exchange {
     pub(crate) gateway: Gateway,

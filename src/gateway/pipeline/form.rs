@@ -52,7 +52,8 @@ pub(super) async fn serve_form(
     let policy = policy_of(gateway, post, &fields)?;
     let posted = PostedObject::parse(post.bucket.clone(), &fields)?;
     let expected_owner = posted.expected_bucket_owner.or(expected_owner);
-    let mut exchange = Exchange { is_paying: posted.is_requester_paying, ..incoming.exchange(caller, signature) };
+    let mut exchange =
+        Exchange { is_paying: posted.is_requester_paying, ..incoming.exchange("PostObject", caller, signature) };
     if let Some(notes) = Notes::of(&exchange.circumstances.parts) {
         notes.key.get_or_init(|| posted.put.key.clone());
     }

@@ -37,13 +37,14 @@ struct Photos {
     policy: &'static str,
     tag: (&'static str, &'static str),
     key: Option<AccessKeyFound>,
+    is_replicated: bool,
     /// Number of queries for the bucket.
     asked: Arc<AtomicUsize>,
 }
 
 impl Photos {
     fn under(policy: &'static str) -> Self {
-        Self { policy, tag: ("a", "b"), key: None, asked: Arc::default() }
+        Self { policy, tag: ("a", "b"), key: None, is_replicated: false, asked: Arc::default() }
     }
 
     fn answer(&self, query: &Query) -> Answer {
@@ -56,7 +57,8 @@ impl Photos {
                     ..BucketRow::default()
                 };
                 let policy = KeptPolicy { text: self.policy.to_owned(), users: Vec::new() };
-                let documents = vec![("policy".to_owned(), policy.encode())];
+                let mut documents = vec![("policy".to_owned(), policy.encode())];
+                documents.extend(self.is_replicated.then(|| ("replication".to_owned(), bytes::Bytes::new())));
                 Answer::Bucket(Box::new(BucketFound { bucket: BucketId(7), row, documents, ..BucketFound::default() }))
             }
             Query::LookupVersion(_) => {

@@ -1,6 +1,6 @@
 """Sets up the arenas: buckets with known contents, to which the bad requests are sent.
 
-There are three kinds of arena: for ordinary requests, for object locks, and for policies.
+There are four kinds of arena: for ordinary requests, for object locks, for policies, and for replication rules.
 """
 
 import json
@@ -89,4 +89,19 @@ def policy_of(arena):
     }
 
 
-FILL = {"plain": fill_plain, "locked": fill_locked, "policy": fill_policy}
+def fill_replicated(s3, arena):
+    """Makes a bucket with a replication rule, and a second one without versioning. The rule's destination belongs to
+    another account. The objects are older than the rule, so their replication status never changes."""
+    for bucket in (arena.bucket, arena.other):
+        s3.create_bucket(Bucket=bucket)
+        s3.put_object(Bucket=bucket, Key="object", Body=b"o" * 100)
+    foreign = new_account(arena.store).client(arena.store)
+    destination = arena.ids["destination"] = f"{arena.bucket}-foreign"
+    foreign.create_bucket(Bucket=destination)
+    for client, bucket in ((s3, arena.bucket), (foreign, destination)):
+        client.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    rule = {"Prefix": "kept/", "Status": "Enabled", "Destination": {"Bucket": f"arn:aws:s3:::{destination}"}}
+    s3.put_bucket_replication(Bucket=arena.bucket, ReplicationConfiguration={"Role": "kept", "Rules": [rule]})
+
+
+FILL = {"plain": fill_plain, "locked": fill_locked, "policy": fill_policy, "replicated": fill_replicated}

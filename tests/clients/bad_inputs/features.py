@@ -164,7 +164,7 @@ def unknown_method(arena, method):
 
 
 CONFIGURATIONS = [
-    "lifecycle", "website", "replication", "notification", "logging", "accelerate",
+    "lifecycle", "website", "notification", "logging", "accelerate",
 ]  # fmt: skip
 
 

@@ -7,6 +7,7 @@ mod object_lock;
 mod ownership;
 mod policy;
 mod public_access_block;
+mod replication;
 mod request_payment;
 mod tagging;
 mod versioning;
@@ -19,6 +20,7 @@ use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::BucketSettings;
 use cairn_metadata::{MetadataError, set_bucket_document};
 use cairn_objects::BucketRefusal;
+use cairn_replication::rules::{self, Rules};
 use cairn_s3::operation::{
     BucketConfiguration, DeleteBucketConfiguration, GetBucketConfiguration, PutBucketConfiguration, UnsetAnswer,
 };
@@ -26,6 +28,8 @@ use cairn_s3::response::Response;
 use cairn_s3::{S3Error, S3ErrorCode};
 use http::StatusCode;
 
+use crate::buckets::Bucket;
+use crate::home::require_configurable;
 use crate::pipeline::{Answer, AuthorisedBucket, Exchange, Refused, catalog_failed, retry_on_bucket_change};
 
 pub(super) use tagging::document_to_store as tags_to_store;
@@ -42,6 +46,8 @@ enum DocumentChange {
     Unchanged,
     Set(Bytes),
     Removed,
+    /// New replication rules. Empty rules remove the document.
+    Rules(Rules),
 }
 
 impl Change {
@@ -80,6 +86,7 @@ pub(crate) fn get_bucket_configuration(
         BucketConfiguration::OwnershipControls => ownership::shown(bucket)?,
         BucketConfiguration::Policy => policy::shown(bucket),
         BucketConfiguration::PolicyStatus => policy::shown_status(bucket),
+        BucketConfiguration::Replication => replication::shown(bucket)?,
         BucketConfiguration::Versioning => Some(versioning::shown(bucket)),
         kind => bucket.document(kind.parameter()).map(|document| Response::xml(StatusCode::OK, document.clone())),
     };
@@ -126,6 +133,7 @@ async fn change(
         BucketConfiguration::OwnershipControls => ownership::change(bucket.bucket(), document)?,
         BucketConfiguration::Policy => policy::change(exchange, bucket, put, document).await?,
         BucketConfiguration::PublicAccessBlock => public_access_block::change(document)?,
+        BucketConfiguration::Replication => Box::pin(replication::change(exchange, bucket, document)).await?,
         BucketConfiguration::RequestPayment => request_payment::change(document)?,
         BucketConfiguration::ObjectLock => object_lock::change(bucket.bucket(), document)?,
         BucketConfiguration::Tagging => tagging::change(document)?,
@@ -145,6 +153,7 @@ pub(crate) async fn delete_bucket_configuration(
     retry_on_bucket_change!(bucket, |_view| {
         let change = match delete.kind {
             BucketConfiguration::OwnershipControls => ownership::removal(bucket.bucket()),
+            BucketConfiguration::Replication => replication::removal(),
             _ => Change::removal(),
         };
         apply(exchange, bucket, delete.kind, change)
@@ -162,22 +171,11 @@ pub(super) async fn apply(
     change: Change,
 ) -> Result<(), Refused> {
     let bucket = authorised.bucket();
-    let (sub_resource, document) = match change.document {
-        DocumentChange::Unchanged => ("", None),
-        DocumentChange::Set(document) => (kind.parameter(), Some(document)),
-        DocumentChange::Removed => (kind.parameter(), None),
-    };
-    let change = SetBucketDocument {
-        bucket: bucket.id,
-        expected: bucket.config_version,
-        sub_resource: sub_resource.to_owned(),
-        document,
-        settings: change.settings,
-        ..SetBucketDocument::default()
-    };
-    let session = exchange.gateway.objects().session();
-    match set_bucket_document(session, change, exchange.deadline).await {
-        Ok(_) => {
+    if !matches!(kind, BucketConfiguration::Replication | BucketConfiguration::Versioning) {
+        Box::pin(require_configurable(&exchange.gateway, bucket)).await?;
+    }
+    match store(exchange, bucket, kind, change).await {
+        Ok(()) => {
             exchange.gateway.buckets().forget(authorised.qualified_name());
             Ok(())
         }
@@ -188,18 +186,46 @@ pub(super) async fn apply(
     }
 }
 
+async fn store(
+    exchange: &Exchange,
+    bucket: &Bucket,
+    kind: BucketConfiguration,
+    change: Change,
+) -> Result<(), MetadataError> {
+    let session = exchange.gateway.objects().session();
+    let (sub_resource, document) = match change.document {
+        DocumentChange::Unchanged => ("", None),
+        DocumentChange::Set(document) => (kind.parameter(), Some(document)),
+        DocumentChange::Removed => (kind.parameter(), None),
+        DocumentChange::Rules(new) => {
+            return Box::pin(rules::store(session, replication::stored(bucket), new, exchange.deadline)).await;
+        }
+    };
+    let change = SetBucketDocument {
+        bucket: bucket.id,
+        expected: bucket.config_version,
+        sub_resource: sub_resource.to_owned(),
+        document,
+        settings: change.settings,
+        ..SetBucketDocument::default()
+    };
+    set_bucket_document(session, change, exchange.deadline).await.map(drop)
+}
+
 #[cfg(test)]
 mod tests {
     use cairn_catalog::query::BucketFound;
 
-    use super::{Bytes, S3ErrorCode, ownership, tagging};
+    use super::{Bytes, S3ErrorCode, ownership, replication, tagging};
     use crate::buckets::Bucket;
 
     #[test]
     fn an_unreadable_document_is_neither_shown_as_unset_nor_blamed_on_the_client() {
-        let documents = ["ownershipControls", "tagging"].map(|name| (name.to_owned(), Bytes::from("<Newer/>")));
+        let documents =
+            ["ownershipControls", "replication", "tagging"].map(|name| (name.to_owned(), Bytes::from("<Newer/>")));
         let bucket = Bucket::of(BucketFound { documents: documents.into(), ..BucketFound::default() });
         assert_eq!(ownership::shown(&bucket).err().map(|error| error.code), Some(S3ErrorCode::InternalError));
+        assert_eq!(replication::shown(&bucket).err().map(|error| error.code), Some(S3ErrorCode::InternalError));
         assert_eq!(tagging::pairs(&bucket).err().map(|error| error.code), Some(S3ErrorCode::InternalError));
     }
 }

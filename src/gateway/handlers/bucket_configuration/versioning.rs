@@ -26,7 +26,7 @@ pub(super) fn shown(bucket: &Bucket) -> Response {
 }
 
 /// Enables or suspends versioning. A bucket with object lock must keep versioning enabled for all keys, since locks
-/// protect versions.
+/// protect versions. A bucket with replication rules must keep it enabled, since only versions are replicated.
 pub(super) fn change(bucket: &Bucket, document: &[u8]) -> Result<Change, S3Error> {
     let wanted = VersioningConfiguration::parse(document)?;
     let versioning = match wanted.status {
@@ -36,6 +36,11 @@ pub(super) fn change(bucket: &Bucket, document: &[u8]) -> Result<Change, S3Error
     if bucket.settings.object_lock && (versioning != VersioningMode::Enabled || !wanted.exclusions.is_empty()) {
         let message =
             "An Object Lock configuration is present on this bucket, so the versioning state cannot be changed.";
+        return Err(S3Error::with_message(S3ErrorCode::InvalidBucketState, message));
+    }
+    if bucket.has_replication_rules() && versioning != VersioningMode::Enabled {
+        let message = "A replication configuration is present on this bucket, so you cannot change the versioning \
+                       state. To change the versioning state, first delete the replication configuration.";
         return Err(S3Error::with_message(S3ErrorCode::InvalidBucketState, message));
     }
     let settings = BucketSettings { versioning, ..bucket.settings.clone() };

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cairn_catalog::query::AccessKeyFound;
-use cairn_catalog::rows::{AccessKeyRow, ObjectMeta, UserRow, VersionRow};
+use cairn_catalog::rows::{AccessKeyRow, ObjectMeta, Requester, UserRow, VersionRow};
 use cairn_policy::{AclTarget, CannedAcl};
 use cairn_runtime::{Context, sim};
 use cairn_s3::auth::SecretKey;
@@ -54,6 +54,7 @@ fn exchange(gateway: &Gateway, caller: Caller) -> Exchange {
         namespace: caller.namespace(),
         caller,
         request_id: gateway.request_ids().next(),
+        operation: "GetObject",
         circumstances: Arc::new(circumstances),
         is_paying: false,
         began: gateway.buckets().moment(),
@@ -148,6 +149,28 @@ fn tags_of_a_new_bucket_need_a_right_of_their_own() {
             // The fake root shard creates no buckets, so an allowed request fails with another error.
             let answered = code(handlers::create_bucket(&exchange, create, document).await);
             assert_eq!(answered == Some(S3ErrorCode::AccessDenied), is_refused, "{policy} {answered:?}");
+        }
+    });
+}
+
+#[test]
+fn only_a_write_to_a_replicated_bucket_names_its_requester() {
+    sim::run(1, |context| async move {
+        for (is_replicated, method, is_named) in
+            [(true, Method::PUT, true), (true, Method::GET, false), (false, Method::PUT, false)]
+        {
+            let mut exchange = known(&context, Photos { is_replicated, ..Photos::under(SILENT) }, None).await;
+            Arc::make_mut(&mut Arc::make_mut(&mut exchange.circumstances).parts).method = method.clone();
+            exchange.operation = "PutObject";
+            let bucket = decide(&exchange, &method, "/photos/k").await.expect("the caller owns the bucket");
+            let expected = Requester {
+                operation: "PutObject".to_owned(),
+                principal: exchange.caller.principal().arn().expect("the caller has an account"),
+                address: "127.0.0.1".to_owned(),
+                request_id: exchange.request_id.as_str().to_owned(),
+                ..Requester::default()
+            };
+            assert_eq!(bucket.view().requester, is_named.then(|| Box::new(expected)), "{is_replicated} {method}");
         }
     });
 }
