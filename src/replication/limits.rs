@@ -69,8 +69,8 @@ pub const BATCH_BYTES_WANTED: u64 = 2 << 20;
 /// The first and the longest pause before a batch that got no answer is sent again.
 pub const BATCH_RETRY_PAUSES: std::ops::Range<std::time::Duration> =
     std::time::Duration::from_millis(100)..std::time::Duration::from_secs(3);
-/// Failed attempts, each overtaken by a later batch, after which a batch is set aside.
-pub const BATCH_STRIKES_MAX: u32 = 3;
+/// Failures after which a batch is set aside if a later batch has arrived. With their pauses they take 1.5 s.
+pub const BATCH_FAILURES_MAX: u32 = 5;
 /// Time after which a batch is set aside if a later batch has arrived.
 pub const BATCH_SLOW_AFTER: std::time::Duration = std::time::Duration::from_secs(5);
 /// Shortest time between two commands that move the cursors of a busy feed. Each is a write to the Raft log.

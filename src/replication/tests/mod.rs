@@ -4,4 +4,5 @@ mod admission;
 mod replicator;
 mod rules;
 mod shipping;
+mod simulation;
 pub(crate) mod support;

@@ -1,0 +1,260 @@
+//! A replicator during one epoch of the roster: finds the readers that have work, and wakes their jobs.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use cairn_catalog::command::{AdvanceReader, RemoveReader, SetBucketDocument};
+use cairn_catalog::query::{BucketNews, ListedReader};
+use cairn_catalog::rows::VersionName;
+use cairn_metadata::{MetadataClient, MetadataError, set_bucket_document};
+use cairn_runtime::{Clock, Context, Instant, Tasks};
+use cairn_types::{BucketId, ClusterId, ShardId};
+use futures::future::BoxFuture;
+use parking_lot::Mutex;
+use tokio::sync::{Notify, Semaphore};
+
+use super::assignment::Assignment;
+use super::jobs::{Jobs, Next};
+use super::meter::{Backlogs, Meter, RouteName};
+use super::peers::{Peer, THIS_CLUSTER};
+use super::{aside, follow, mend, peers};
+use crate::Replication;
+use crate::homes::FollowHomes;
+use crate::limits::{
+    HOMES_PAUSE, JOB_LOADS_MAX, JOB_RETRY_PAUSE, MEND_RETRY_PAUSE, NEWS_MEMORY_MAX, NEWS_PAUSE, REPLICATOR_WAIT_MAX,
+    UNUSED_READER_WAIT,
+};
+use crate::rules::Rules;
+use crate::ship::Shipper;
+use crate::site::{LocalBucket, SiteError};
+
+pub(super) struct Member {
+    pub(super) replication: Replication,
+    pub(super) assignment: Assignment,
+    pub(super) meter: Meter,
+    pub(super) jobs: Jobs<Job>,
+    /// The set-aside versions that are being shipped.
+    pub(super) transfers: Mutex<BTreeSet<(ShareReader, VersionName)>>,
+    peers: Mutex<BTreeMap<ClusterId, Arc<Peer>>>,
+    loads: Semaphore,
+}
+
+/// Names a reader of a bucket's feed in one shard.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(super) struct ShareReader {
+    pub(super) shard: ShardId,
+    pub(super) route: RouteName,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(super) enum Job {
+    /// Asks a shard for news.
+    News(ShardId),
+    Follow(ShareReader),
+    Aside(ShareReader),
+    Mend(RouteName),
+    /// Removes a reader that no rule needs.
+    Unused(RouteName),
+    /// Announces the backlog to a region, or asks for the region's recovery mark.
+    Announce(ClusterId),
+    /// Searches for readers whose comparison is due.
+    DueSearch,
+}
+
+/// All that a job needs to ship versions for one reader.
+pub(super) struct Work {
+    pub(super) shipper: Shipper,
+    pub(super) peer: Arc<Peer>,
+}
+
+impl Member {
+    pub(super) fn new(replication: Replication, assignment: Assignment, tasks: Tasks) -> Arc<Self> {
+        Arc::new(Self {
+            jobs: Jobs::new(Context { tasks, ..replication.context.clone() }),
+            meter: Meter::new(replication.context.clock.clone()),
+            transfers: Mutex::default(),
+            peers: Mutex::default(),
+            loads: Semaphore::new(JOB_LOADS_MAX),
+            replication,
+            assignment,
+        })
+    }
+
+    pub(super) fn start(self: Arc<Self>, homes: Option<Arc<dyn FollowHomes>>, backlogs: Arc<Backlogs>) {
+        self.jobs.spawn("replication rounds", peers::run_rounds(Arc::clone(&self), backlogs));
+        self.wake(Job::DueSearch);
+        if self.assignment.is_coordinator() {
+            self.jobs.spawn("replication janitor", mend::run_janitor_daily(Arc::clone(&self)));
+            if let Some(homes) = homes {
+                self.jobs.spawn("follow homes", Arc::clone(&self).follow_homes(homes));
+            }
+        }
+    }
+
+    /// Makes sure that `job` runs a round after this call.
+    pub(super) fn wake(self: &Arc<Self>, job: Job) {
+        let member = Arc::clone(self);
+        self.jobs.wake(job, move |woken| Arc::clone(&member).round(job, woken));
+    }
+
+    pub(super) fn metadata(&self) -> &MetadataClient {
+        self.replication.metadata()
+    }
+
+    pub(super) fn clock(&self) -> &Clock {
+        &self.replication.context.clock
+    }
+
+    pub(super) fn deadline(&self) -> Instant {
+        self.clock().now() + REPLICATOR_WAIT_MAX
+    }
+
+    /// Returns this member's state about a cluster that holds destinations, which may be this cluster.
+    pub(super) fn peer(&self, cluster: ClusterId) -> Arc<Peer> {
+        let name = || if cluster == self.replication.cluster { THIS_CLUSTER.to_owned() } else { cluster.to_string() };
+        Arc::clone(
+            self.peers.lock().entry(cluster).or_insert_with(|| Arc::new(Peer::new(self.clock().clone(), name()))),
+        )
+    }
+
+    /// Reads the present rules of a route. Returns `None` if nothing must be shipped: the bucket is gone, the route is
+    /// paused, or no rule needs the reader.
+    pub(super) async fn load(self: &Arc<Self>, name: RouteName) -> Result<Option<Work>, SiteError> {
+        let Some(source) = self.bucket(name.bucket).await? else { return Ok(None) };
+        let Some(route) = source.routes.iter().find(|route| route.reader == name.reader).cloned() else {
+            if self.assignment.looks_after(name.bucket) {
+                self.wake(Job::Unused(name));
+            }
+            return Ok(None);
+        };
+        if route.paused {
+            return Ok(None);
+        }
+        let peer = self.peer(route.destination.cluster);
+        if let Some(region) = self.replication.regions.find(route.destination.cluster).await? {
+            peer.follow(&region, self.assignment);
+        }
+        let (replication, epoch, throttle) = (self.replication.clone(), self.assignment.epoch, peer.throttle.clone());
+        Ok(Some(Work { shipper: Shipper { replication, source, route, epoch, throttle }, peer }))
+    }
+
+    pub(super) async fn reader(&self, name: ShareReader) -> Result<Option<ListedReader>, MetadataError> {
+        let _permit = self.loads.acquire().await;
+        let readers = self.metadata().readers_in(name.shard, Some(name.route.bucket), self.deadline()).await?;
+        Ok(readers.into_iter().find(|reader| reader.id == name.route.reader))
+    }
+
+    /// Stores progress of a reader. `progress` need not name the bucket and the reader.
+    pub(super) async fn advance(&self, name: ShareReader, progress: AdvanceReader) -> Result<(), MetadataError> {
+        let command = AdvanceReader { bucket: name.route.bucket, reader: name.route.reader, ..progress };
+        self.metadata().advance_reader(name.shard, command, self.deadline()).await
+    }
+
+    async fn bucket(&self, id: BucketId) -> Result<Option<Arc<LocalBucket>>, SiteError> {
+        let _permit = self.loads.acquire().await;
+        self.replication.bucket_by_id(id).await
+    }
+
+    /// Runs one round of a job. The future is boxed, because jobs wake each other.
+    fn round(self: Arc<Self>, job: Job, woken: Arc<Notify>) -> BoxFuture<'static, Next> {
+        Box::pin(async move {
+            let result = match job {
+                Job::News(shard) => Ok(self.watch_news(shard).await),
+                Job::Follow(name) => Box::pin(follow::take_turn(&self, name, &woken)).await,
+                Job::Aside(name) => Box::pin(aside::scan(&self, name)).await,
+                Job::Mend(name) => Box::pin(mend::mend(&self, name)).await,
+                Job::Unused(name) => Box::pin(self.remove_unused(name)).await,
+                Job::Announce(cluster) => Ok(Box::pin(peers::announce(&self, cluster)).await),
+                Job::DueSearch => Box::pin(mend::search_due(&self)).await,
+            };
+            result.unwrap_or_else(|error| self.after_failure(job, &error))
+        })
+    }
+
+    fn after_failure(&self, job: Job, error: &SiteError) -> Next {
+        tracing::debug!(?job, %error, "a job of the replicator has failed; trying again");
+        match job {
+            Job::Mend(route) => {
+                self.meter.failed(route, error);
+                Next::After(MEND_RETRY_PAUSE)
+            }
+            _ => Next::After(JOB_RETRY_PAUSE),
+        }
+    }
+
+    /// Asks a shard for news again and again, and wakes the jobs whose news have changed. Never returns.
+    async fn watch_news(self: &Arc<Self>, shard: ShardId) -> Next {
+        let mut known: BTreeMap<BucketId, BucketNews> = BTreeMap::new();
+        let mut forget_at = self.clock().now();
+        loop {
+            let began = self.clock().now();
+            if began >= forget_at {
+                known.clear();
+                forget_at = began + NEWS_MEMORY_MAX;
+            }
+            // Ignore errors: other tasks already log that a shard does not answer.
+            if let Ok(mut news) = self.metadata().news(shard, self.deadline()).await {
+                news.retain(|news| !news.sealed);
+                news.iter().for_each(|news| self.wake_jobs_of(shard, news, known.get(&news.bucket)));
+                known = news.into_iter().map(|news| (news.bucket, news)).collect();
+            }
+            self.clock().sleep(NEWS_PAUSE).await;
+        }
+    }
+
+    fn wake_jobs_of(self: &Arc<Self>, shard: ShardId, news: &BucketNews, before: Option<&BucketNews>) {
+        let (bucket, feed) = (news.bucket, &news.feed);
+        let before = before.filter(|before| before.config_version == news.config_version).map(|before| &before.feed);
+        if before == Some(feed) || self.assignment.lanes(bucket).is_empty() {
+            return;
+        }
+        for route in feed.readers.iter().map(|reader| RouteName { bucket, reader: *reader }) {
+            if feed.rows() > 0 && before.is_none_or(|before| before.head != feed.head) {
+                self.wake(Job::Follow(ShareReader { shard, route }));
+            }
+            if feed.set_aside > 0 && before.is_none_or(|before| before.set_aside < feed.set_aside) {
+                self.wake(Job::Aside(ShareReader { shard, route }));
+            }
+            if feed.gaps > 0
+                && before.is_none_or(|before| before.gaps != feed.gaps)
+                && self.assignment.looks_after(bucket)
+            {
+                self.wake(Job::Mend(route));
+            }
+        }
+    }
+
+    /// Removes a reader that no rule needs. Such a reader is left if a gateway crashes while it changes the rules.
+    async fn remove_unused(&self, name: RouteName) -> Result<Next, SiteError> {
+        let Some(bucket) = self.bucket(name.bucket).await? else { return Ok(Next::Done) };
+        // Rules that this release cannot read may need the reader.
+        let Ok(rules) = Rules::of_documents(&bucket.documents) else { return Ok(Next::Done) };
+        let readers = self.metadata().readers_of(name.bucket, self.deadline()).await?;
+        let own = readers.iter().filter(|(_, reader)| reader.id == name.reader).map(|(_, reader)| &reader.row);
+        let Some(row) = own.max_by_key(|row| row.added_under) else { return Ok(Next::Done) };
+        if rules.routes().iter().any(|route| route.reader == name.reader) {
+            return Ok(Next::Done);
+        }
+        let seen = bucket.row.config_version;
+        if seen > row.added_under {
+            let remove = RemoveReader { bucket: name.bucket, reader: name.reader, unused_in: seen };
+            self.metadata().remove_reader(remove, self.deadline()).await?;
+            return Ok(Next::Done);
+        }
+        // The rule may be just about to be stored. Raising the configuration version makes that attempt fail for good.
+        if self.clock().wall().0.saturating_sub(row.added.0) >= UNUSED_READER_WAIT.as_millis() as u64 {
+            let raise = SetBucketDocument { bucket: name.bucket, expected: seen, ..SetBucketDocument::default() };
+            set_bucket_document(self.replication.session(), raise, self.deadline()).await?;
+        }
+        Ok(Next::After(MEND_RETRY_PAUSE))
+    }
+
+    async fn follow_homes(self: Arc<Self>, homes: Arc<dyn FollowHomes>) {
+        loop {
+            if self.replication.regions.all().await.is_ok_and(|regions| !regions.is_empty()) {
+                homes.follow_homes().await;
+            }
+            self.clock().sleep(HOMES_PAUSE).await;
+        }
+    }
+}

@@ -1,0 +1,194 @@
+//! The replicator: ships the changes of every replicated bucket to the bucket's destinations.
+//!
+//! Any number of replicators may run. Each one reports to the roster in the root shard, and computes its part of the
+//! work from its place there (`assignment`). Whenever the roster changes, every member drops its work and begins again.
+//! A member (`member`) asks the shards for news, and wakes up to three jobs for each reader with news:
+//!
+//! - `follow` ships the changes in the feed, as `schedule` decides.
+//! - `aside` ships the changes that were set aside.
+//! - `mend` compares the two buckets if the feed is not enough.
+//!
+//! # Crash
+//! A replicator stores nothing of its own. All progress is in the readers' rows, and every delivery may be repeated. So
+//! every future here is safe to cancel. Two members may work on one lane for a moment, while one of them has an old
+//! roster. This costs repeated deliveries only.
+
+mod aside;
+mod assignment;
+mod follow;
+mod jobs;
+mod member;
+mod mend;
+mod meter;
+mod peers;
+mod schedule;
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use cairn_catalog::command::{ReportReplicator, SetAsideChange};
+use cairn_catalog::query::{Answer, ListReaders, Query};
+use cairn_catalog::rows::{FeedEvent, Nothing};
+use cairn_metadata::{MetadataError, Route};
+use cairn_runtime::select::select;
+use cairn_runtime::{Instant, Tasks};
+use cairn_types::LogIndex;
+
+use self::assignment::Assignment;
+use self::member::Member;
+use self::meter::Backlogs;
+use crate::Replication;
+use crate::homes::FollowHomes;
+use crate::limits::{BUSY_LOOK_PAUSE, IDLE_LOOK_PAUSE, REPLICATOR_WAIT_MAX, ROSTER_REPORT_PAUSE};
+use crate::ship::{Change, ChangeKind};
+
+/// How long the jobs of an old epoch may take to end. They end at their next poll.
+const JOBS_END_WAIT_MAX: Duration = Duration::from_secs(2);
+
+pub struct Replicator {
+    replication: Replication,
+    homes: Option<Arc<dyn FollowHomes>>,
+    /// This replicator's name in the roster.
+    id: u64,
+    backlogs: Arc<Backlogs>,
+}
+
+/// The work of one epoch, with the tasks that do it.
+struct Shift {
+    assignment: Assignment,
+    tasks: Tasks,
+}
+
+impl Replicator {
+    /// Creates a replicator. Without `homes`, it leaves carried accounts alone.
+    pub fn new(replication: Replication, homes: Option<Arc<dyn FollowHomes>>) -> Self {
+        let id = replication.context.entropy.u64();
+        Self { replication, homes, id, backlogs: Backlogs::shown_in_metrics() }
+    }
+
+    /// Replicates until `tasks` is shut down, then leaves the roster. The jobs run in children of `tasks`.
+    pub async fn run(&self, tasks: &Tasks) {
+        while !tasks.is_shutting_down() {
+            select(tasks.shutdown_requested(), self.wait_for_work()).await;
+            if tasks.is_shutting_down() {
+                return;
+            }
+            let mut shift = None;
+            let work = select(self.follow_roster(tasks, &mut shift), self.wait_for_no_work());
+            select(tasks.shutdown_requested(), work).await;
+            self.end(shift).await;
+            // If the report is lost, the root shard drops this member three seconds later.
+            let leave = ReportReplicator { id: self.id, leaving: true };
+            let _ = self.replication.metadata().report_replicator(leave, self.after(ROSTER_REPORT_PAUSE)).await;
+        }
+    }
+
+    /// Returns when the cluster has a reader or a linked region.
+    ///
+    /// A new rule and a new region both change the root shard. So one query is enough as long as the root shard has
+    /// applied no command, and a cluster without replication pays almost nothing.
+    async fn wait_for_work(&self) {
+        let mut idle_at = None;
+        loop {
+            // Ignore errors: other tasks already log that a shard does not answer.
+            if let Ok(index) = self.root_index().await
+                && idle_at != Some(index)
+            {
+                match self.has_work().await {
+                    Ok(true) => return,
+                    Ok(false) => idle_at = Some(index),
+                    Err(_) => {}
+                }
+            }
+            self.replication.context.clock.sleep_about(IDLE_LOOK_PAUSE).await;
+        }
+    }
+
+    async fn wait_for_no_work(&self) {
+        loop {
+            self.replication.context.clock.sleep_about(BUSY_LOOK_PAUSE).await;
+            if self.has_work().await == Ok(false) {
+                return;
+            }
+        }
+    }
+
+    /// Returns the index of the last command that the root shard has applied.
+    async fn root_index(&self) -> Result<LogIndex, MetadataError> {
+        let (query, deadline) = (Query::Replicators(Nothing::default()), self.after(REPLICATOR_WAIT_MAX));
+        Ok(self.replication.metadata().query_at(Route::ROOT, query, deadline).await?.at)
+    }
+
+    async fn has_work(&self) -> Result<bool, MetadataError> {
+        let (client, deadline) = (self.replication.metadata(), self.after(REPLICATOR_WAIT_MAX));
+        if !self.replication.regions.all().await?.is_empty() {
+            return Ok(true);
+        }
+        for shard in client.data_shards(deadline).await? {
+            let query = Query::ListReaders(ListReaders { bucket: None, after: Bytes::new() });
+            match client.query(Route::Shard(shard), query, deadline).await? {
+                Answer::Readers(page) if page.readers.is_empty() && page.next.is_none() => {}
+                Answer::Readers(_) => return Ok(true),
+                _ => return Err(MetadataError::UnexpectedAnswer { shard }),
+            }
+        }
+        Ok(false)
+    }
+
+    /// Reports to the roster, and begins a new shift whenever the roster has changed. Never returns.
+    async fn follow_roster(&self, tasks: &Tasks, shift: &mut Option<Shift>) {
+        let report = ReportReplicator { id: self.id, leaving: false };
+        loop {
+            let next_report = self.after(ROSTER_REPORT_PAUSE);
+            // Without an answer the work goes on. The destination refuses it if another member has taken over.
+            if let Ok(roster) =
+                self.replication.metadata().report_replicator(report, self.after(REPLICATOR_WAIT_MAX)).await
+            {
+                let assignment = Assignment::of(&roster, self.id);
+                if assignment != shift.as_ref().map(|shift| shift.assignment) {
+                    self.end(shift.take()).await;
+                    *shift = assignment.map(|assignment| self.begin(assignment, tasks.child()));
+                }
+            }
+            self.replication.context.clock.sleep_until(next_report).await;
+        }
+    }
+
+    fn begin(&self, assignment: Assignment, tasks: Tasks) -> Shift {
+        tracing::info!(
+            epoch = assignment.epoch,
+            "this replicator is member {} of {}",
+            assignment.place + 1,
+            assignment.members
+        );
+        Member::new(self.replication.clone(), assignment, tasks.clone())
+            .start(self.homes.clone(), Arc::clone(&self.backlogs));
+        Shift { assignment, tasks }
+    }
+
+    async fn end(&self, shift: Option<Shift>) {
+        if let Some(shift) = shift {
+            shift.tasks.shutdown(JOBS_END_WAIT_MAX).await;
+        }
+        self.backlogs.clear();
+    }
+
+    fn after(&self, duration: Duration) -> Instant {
+        self.replication.context.clock.now() + duration
+    }
+}
+
+/// Returns the pause after the given number of failures. It doubles with each failure, within `pauses`.
+fn growing_pause(pauses: &Range<Duration>, failures: u32) -> Duration {
+    pauses.start.saturating_mul(1 << failures.saturating_sub(1).min(20)).min(pauses.end)
+}
+
+/// Returns the request to ship a version.
+fn change_of(version: &SetAsideChange) -> Change {
+    // After a failure the destination may have the body already, for example if only the answer was lost.
+    let is_new = version.row.event == FeedEvent::Published && version.row.attempts == 0;
+    let kind = if is_new { ChangeKind::Created } else { ChangeKind::Changed };
+    Change { key: version.key.clone(), order: version.order, kind }
+}

@@ -1,0 +1,187 @@
+//! A member's periodic work: keeps in touch with every linked region, and stores the member's report for the status.
+
+use std::num::NonZeroU64;
+use std::sync::Arc;
+
+use cairn_catalog::command::VersionCheck;
+use cairn_catalog::rows::Nothing;
+use cairn_metadata::MetadataError;
+use cairn_runtime::Clock;
+use cairn_runtime::permits::ByteBudget;
+use cairn_types::record::Record;
+use cairn_types::{ClusterId, ShardId};
+use parking_lot::Mutex;
+use tokio::sync::Semaphore;
+
+use super::assignment::Assignment;
+use super::jobs::Next;
+use super::member::{Job, Member};
+use super::meter::Backlogs;
+use crate::limits::{
+    ANNOUNCE_PAUSE, ANNOUNCE_WAIT_MAX, ASIDE_TRANSFERS_PER_REGION_MAX, BATCH_MEMORY_BYTES, FEEDS_PER_REGION_MAX,
+    MENDS_PER_REGION_MAX,
+};
+use crate::link::LinkError;
+use crate::regions::Region;
+use crate::site::Backlog;
+use crate::status::{RegionProblem, Report, backlogs, report_name};
+use crate::throttle::{Rates, Throttle};
+
+/// The value of the metrics' label `region` for destinations in this cluster. No region can have this name.
+pub(super) const THIS_CLUSTER: &str = "(here)";
+
+/// A member's state about one cluster that holds destinations.
+pub(super) struct Peer {
+    pub(super) throttle: Throttle,
+    /// Bounds the batches of all feeds together, from the moment at which their versions are read.
+    pub(super) batch_memory: ByteBudget,
+    /// Places for feeds that are being shipped, for transfers of set-aside versions, and for comparisons.
+    pub(super) feeds: Semaphore,
+    pub(super) transfers: Arc<Semaphore>,
+    pub(super) mends: Semaphore,
+    state: Mutex<PeerState>,
+}
+
+#[derive(Default)]
+struct PeerState {
+    name: String,
+    /// The backlog to announce. Only the coordinator has one.
+    backlog: Option<Backlog>,
+    recovery_mark: Option<u64>,
+    /// Why the last call failed.
+    problem: Option<String>,
+}
+
+impl Peer {
+    /// Creates the state. `name` is used until [`Peer::follow`] finds a better one.
+    pub(super) fn new(clock: Clock, name: String) -> Self {
+        Self {
+            throttle: Throttle::unlimited(clock),
+            batch_memory: ByteBudget::new(BATCH_MEMORY_BYTES),
+            feeds: Semaphore::new(FEEDS_PER_REGION_MAX),
+            transfers: Arc::new(Semaphore::new(ASIDE_TRANSFERS_PER_REGION_MAX)),
+            mends: Semaphore::new(MENDS_PER_REGION_MAX),
+            state: Mutex::new(PeerState { name, ..PeerState::default() }),
+        }
+    }
+
+    /// Takes over the region's present name and limits.
+    pub(super) fn follow(&self, region: &Region, assignment: Assignment) {
+        let rates = Rates {
+            bytes_per_second: region.bytes_per_second.and_then(NonZeroU64::new),
+            requests_per_second: region.requests_per_second.and_then(NonZeroU64::new),
+        };
+        self.throttle.set(rates, assignment.members);
+        self.state.lock().name = region.name.clone();
+    }
+
+    pub(super) fn name(&self) -> String {
+        self.state.lock().name.clone()
+    }
+
+    /// Returns the region's recovery mark; `None` until the region has answered.
+    pub(super) fn recovery_mark(&self) -> Option<u64> {
+        self.state.lock().recovery_mark
+    }
+}
+
+/// Runs the periodic work of a member. Never returns.
+pub(super) async fn run_rounds(member: Arc<Member>, shown: Arc<Backlogs>) {
+    let mut rounds = Rounds { member, shown, shards: Vec::new(), own_mark: None, stored: None };
+    loop {
+        // Ignore errors: other tasks already log that a shard does not answer.
+        let _ = rounds.run().await;
+        rounds.member.clock().sleep_about(ANNOUNCE_PAUSE).await;
+    }
+}
+
+struct Rounds {
+    member: Arc<Member>,
+    shown: Arc<Backlogs>,
+    /// The shards that are asked for news.
+    shards: Vec<ShardId>,
+    /// This cluster's recovery mark.
+    own_mark: Option<u64>,
+    /// The report that was stored last.
+    stored: Option<Report>,
+}
+
+impl Rounds {
+    async fn run(&mut self) -> Result<(), MetadataError> {
+        let member = Arc::clone(&self.member);
+        for shard in member.metadata().data_shards(member.deadline()).await? {
+            if !self.shards.contains(&shard) {
+                self.shards.push(shard);
+                member.wake(Job::News(shard));
+            }
+        }
+        let regions = member.replication.regions.all().await?;
+        regions.iter().for_each(|region| member.peer(region.cluster).follow(region, member.assignment));
+        self.store_report(&regions).await?;
+        if member.assignment.is_coordinator() {
+            let found = backlogs(&member.replication).await?;
+            for region in &regions {
+                let backlog = found.get(&region.cluster).map(|found| found.announced()).unwrap_or_default();
+                member.peer(region.cluster).state.lock().backlog = Some(backlog);
+            }
+            self.shown.set(&found, member.replication.cluster, &regions, member.clock().wall());
+        }
+        // Each region is called in a job of its own, so that a hung one delays nothing.
+        regions.iter().for_each(|region| member.wake(Job::Announce(region.cluster)));
+        let mark = member.metadata().recovery_mark(member.deadline()).await?;
+        if self.own_mark.replace(mark).is_some_and(|before| before != mark) {
+            member.wake(Job::DueSearch);
+        }
+        Ok(())
+    }
+
+    async fn store_report(&mut self, regions: &[Arc<Region>]) -> Result<(), MetadataError> {
+        let member = &self.member;
+        let problem_of = |region: &Arc<Region>| {
+            let problem = member.peer(region.cluster).state.lock().problem.clone()?;
+            Some(RegionProblem { cluster: region.cluster, problem, ..RegionProblem::default() })
+        };
+        let report = Report {
+            epoch: member.assignment.epoch,
+            routes: member.meter.take_rates(),
+            regions: regions.iter().filter_map(problem_of).collect(),
+            ..Report::default()
+        };
+        if self.stored.as_ref() != Some(&report) {
+            let (name, check) = (report_name(member.assignment.place), VersionCheck::Any(Nothing::default()));
+            member.replication.session().put_region_document(&name, check, report.encode(), member.deadline()).await?;
+            self.stored = Some(report);
+        }
+        Ok(())
+    }
+}
+
+/// Calls a region once. The coordinator announces the backlog, and every member learns the region's recovery mark.
+pub(super) async fn announce(member: &Arc<Member>, cluster: ClusterId) -> Next {
+    let (peer, site) = (member.peer(cluster), member.replication.sites.of(cluster));
+    let backlog = peer.state.lock().backlog.clone();
+    let call = async {
+        match backlog {
+            Some(backlog) => site.announce(backlog).await,
+            None => site.recovery_mark().await,
+        }
+    };
+    let answer = member.clock().within(ANNOUNCE_WAIT_MAX, call).await.unwrap_or(Err(LinkError::TimedOut.into()));
+    let (region, mut state) = (peer.name(), peer.state.lock());
+    match answer {
+        Ok(mark) => {
+            if state.problem.take().is_some() {
+                tracing::info!(region, "the region answers again");
+            }
+            if state.recovery_mark.replace(mark) != Some(mark) {
+                member.wake(Job::DueSearch);
+            }
+        }
+        Err(error) => {
+            if state.problem.replace(error.to_string()).is_none() {
+                tracing::warn!(region, %error, "the region does not answer; replication goes on when it does");
+            }
+        }
+    }
+    Next::Done
+}

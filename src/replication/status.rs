@@ -1,0 +1,440 @@
+//! The state of replication, as administrators see it.
+//!
+//! The lag comes from the readers' rows, so it is right even if no replicator runs. Rates and errors come from the
+//! reports that the replicators store in the root shard.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::time::Duration;
+
+use bytes::Bytes;
+use cairn_catalog::query::{ListSetAside, ListedReader};
+use cairn_catalog::rows::{GapCause, ReaderId, ReplicatorRoster, SetAsideReason, SetAsideRow};
+use cairn_metadata::MetadataError;
+use cairn_runtime::Instant;
+use cairn_types::record::{Record, record};
+use cairn_types::{BucketId, ClusterId, ShardId, UnixMillis};
+use serde::{Deserialize, Serialize};
+
+use crate::Replication;
+use crate::limits::{BACKLOG_QUERIES_MAX, REPLICATOR_SILENCE_MAX, REPLICATOR_WAIT_MAX, STATUS_ROWS_MAX};
+use crate::link::LinkError;
+use crate::rules::Route;
+use crate::site::{Backlog, LocalBucket};
+
+/// The reports are region documents whose names begin with this text.
+const REPORT_PREFIX: &str = "replicator-report/";
+
+/// The state of the replication from one bucket to one destination. If several apply, the first one counts.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum RouteState {
+    Paused,
+    /// There is work, and no replicator is running.
+    NoReplicator,
+    /// The destination's region does not answer.
+    Unreachable,
+    /// The destination refuses some versions, or takes none at present.
+    Failing,
+    /// The versions from before the rule are being copied.
+    Backfill,
+    /// A comparison is running, or must run before the destination is complete.
+    Comparing,
+    CatchingUp,
+    /// Every change is delivered.
+    InStep,
+}
+
+impl fmt::Display for RouteState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(match self {
+            Self::Paused => "paused",
+            Self::NoReplicator => "no replicator",
+            Self::Unreachable => "unreachable",
+            Self::Failing => "failing",
+            Self::Backfill => "backfill",
+            Self::Comparing => "comparing",
+            Self::CatchingUp => "catching up",
+            Self::InStep => "in step",
+        })
+    }
+}
+
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct RouteStatus {
+    pub state: RouteState,
+    /// Explains the state.
+    pub reason: Option<String>,
+    /// Age of the oldest undelivered change.
+    pub lag_seconds: f64,
+    /// The undelivered changes, including those that are set aside.
+    pub lag_versions: u64,
+    pub lag_bytes: u64,
+    pub versions_per_second: f64,
+    pub bytes_per_second: f64,
+    /// Time that the undelivered changes need at the present rate; `None` if nothing arrives, or if a comparison has
+    /// yet to find the amount.
+    pub catch_up_seconds: Option<f64>,
+    pub set_aside: u64,
+    /// When a comparison last ended, in milliseconds since 1970.
+    pub compared_at_ms: Option<u64>,
+    /// When a comparison last found no difference.
+    pub proven_equal_at_ms: Option<u64>,
+}
+
+record! {
+    /// The recent work of one replicator.
+    #[derive(Eq)]
+    pub struct Report {
+        /// The roster's epoch. The status ignores reports from other epochs.
+        1 => pub epoch: u64,
+        2 => pub routes: Vec<RouteReport>,
+        /// The regions that did not answer the replicator's last call.
+        3 => pub regions: Vec<RegionProblem>,
+    }
+}
+
+record! {
+    #[derive(Eq)]
+    pub struct RouteReport {
+        1 => pub bucket: BucketId,
+        2 => pub reader: ReaderId,
+        3 => pub versions_per_hour: u64,
+        4 => pub bytes_per_second: u64,
+        /// Why the last attempt failed.
+        5 => pub problem: Option<String>,
+    }
+}
+
+record! {
+    #[derive(Eq)]
+    pub struct RegionProblem {
+        1 => pub cluster: ClusterId,
+        2 => pub problem: String,
+    }
+}
+
+/// Returns the name of the report of the member with this place in the roster.
+pub(crate) fn report_name(place: usize) -> String {
+    format!("{REPORT_PREFIX}{place}")
+}
+
+/// The sum of the work that some readers have left.
+#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
+pub(crate) struct Undelivered {
+    /// Includes the versions that are set aside.
+    pub(crate) versions: u64,
+    pub(crate) bytes: u64,
+    pub(crate) oldest: Option<UnixMillis>,
+    pub(crate) set_aside: u64,
+    pub(crate) failed: u64,
+    pub(crate) gaps: u64,
+}
+
+impl Undelivered {
+    /// Adds a reader. `set_aside` holds some of the reader's set-aside rows.
+    fn add(&mut self, ListedReader { row, lag, .. }: &ListedReader, set_aside: &[SetAsideRow]) {
+        self.versions += lag.changes + row.set_aside;
+        self.bytes = self.bytes.saturating_add(lag.bytes).saturating_add(row.set_aside_bytes);
+        // A row that a comparison has made stands for an old version, to which the promise does not apply.
+        let set_aside = set_aside.iter().filter(|row| row.sequence != 0).map(|row| row.time);
+        self.oldest = set_aside.chain(lag.oldest).chain(self.oldest).min();
+        self.set_aside += row.set_aside;
+        self.failed += row.failed;
+        self.gaps += u64::from(row.gap.is_some());
+    }
+
+    pub(crate) fn lag(&self, wall: UnixMillis) -> Duration {
+        Duration::from_millis(self.oldest.map_or(0, |oldest| wall.0.saturating_sub(oldest.0)))
+    }
+
+    pub(crate) fn announced(&self) -> Backlog {
+        Backlog { versions: self.versions, bytes: self.bytes, oldest: self.oldest, ..Backlog::default() }
+    }
+}
+
+/// Returns the undelivered work for each cluster that has some. Buckets without news cost nothing.
+pub(crate) async fn backlogs(replication: &Replication) -> Result<BTreeMap<ClusterId, Undelivered>, MetadataError> {
+    let (client, deadline) = (replication.metadata(), deadline(replication));
+    let mut found = BTreeMap::<_, Undelivered>::new();
+    for shard in client.data_shards(deadline).await? {
+        let mut news = client.news(shard, deadline).await?;
+        news.retain(|news| !news.sealed);
+        let mut readers = Vec::new();
+        if news.len() > BACKLOG_QUERIES_MAX {
+            readers = client.readers_in(shard, None, deadline).await?;
+        } else {
+            for news in news {
+                readers.extend(client.readers_in(shard, Some(news.bucket), deadline).await?);
+            }
+        }
+        // Only a few readers get a query for their set-aside rows, so these readers come first.
+        readers.sort_by_key(|reader| reader.row.set_aside == 0);
+        for (index, reader) in readers.iter().enumerate() {
+            let rows = if index < BACKLOG_QUERIES_MAX {
+                set_aside_rows(replication, shard, reader).await?
+            } else {
+                Vec::new()
+            };
+            found.entry(reader.row.destination.cluster).or_default().add(reader, &rows);
+        }
+    }
+    Ok(found)
+}
+
+/// Returns the state of the replication from `source` along one of its routes.
+pub async fn route_status(
+    replication: &Replication,
+    source: &LocalBucket,
+    route: &Route,
+) -> Result<RouteStatus, MetadataError> {
+    let (client, deadline, bucket) = (replication.metadata(), deadline(replication), source.view.id);
+    let mut shares = Vec::new();
+    for (shard, reader) in client.readers_of(bucket, deadline).await? {
+        if reader.id == route.reader {
+            shares.push(Share { set_aside: set_aside_rows(replication, shard, &reader).await?, reader });
+        }
+    }
+    let roster = client.replicators(deadline).await?;
+    let documents = client.region_documents(REPORT_PREFIX, deadline).await?;
+    let reports = documents.into_iter().filter_map(|document| Report::decode(document.row.document).ok());
+    let reports: Vec<_> = reports.filter(|report| report.epoch == roster.epoch).collect();
+
+    let cluster = route.destination.cluster;
+    let mut problems = reports.iter().flat_map(|report| &report.regions);
+    let mut region_problem = problems.find(|one| one.cluster == cluster).map(|one| one.problem.clone());
+    if cluster != replication.cluster && replication.regions.find(cluster).await?.is_none() {
+        region_problem = Some(LinkError::NotLinked.to_string());
+    }
+    let routes = reports.into_iter().flat_map(|report| report.routes);
+    let reports = routes.filter(|report| report.bucket == bucket && report.reader == route.reader).collect();
+    let wall = replication.context.clock.wall();
+    Ok(Facts { is_paused: route.paused, shares, roster, reports, region_problem, wall }.status())
+}
+
+/// Returns the first set-aside rows of a reader.
+async fn set_aside_rows(
+    replication: &Replication,
+    shard: ShardId,
+    reader: &ListedReader,
+) -> Result<Vec<SetAsideRow>, MetadataError> {
+    if reader.row.set_aside == 0 {
+        return Ok(Vec::new());
+    }
+    let query = ListSetAside { bucket: reader.bucket, reader: reader.id, after: Bytes::new(), max: STATUS_ROWS_MAX };
+    let page = replication.metadata().set_aside(shard, query, deadline(replication)).await?;
+    Ok(page.changes.into_iter().map(|change| change.row).collect())
+}
+
+fn deadline(replication: &Replication) -> Instant {
+    replication.context.clock.now() + REPLICATOR_WAIT_MAX
+}
+
+/// All that is known about one route.
+#[derive(Default)]
+struct Facts {
+    is_paused: bool,
+    shares: Vec<Share>,
+    roster: ReplicatorRoster,
+    /// One for each replicator that has lately worked on the route.
+    reports: Vec<RouteReport>,
+    region_problem: Option<String>,
+    wall: UnixMillis,
+}
+
+/// A route's reader in one shard, with the first of its set-aside rows.
+#[derive(Default)]
+struct Share {
+    reader: ListedReader,
+    set_aside: Vec<SetAsideRow>,
+}
+
+impl Facts {
+    fn status(&self) -> RouteStatus {
+        let mut left = Undelivered::default();
+        self.shares.iter().for_each(|share| left.add(&share.reader, &share.set_aside));
+        let versions_per_second = self
+            .reports
+            .iter()
+            .map(|report| report.versions_per_hour as f64 / 3_600.0)
+            .fold(0.0, |sum, rate| sum + rate);
+        let bytes_per_second = self.reports.iter().map(|report| report.bytes_per_second).sum::<u64>() as f64;
+        let seconds = |amount: u64, rate: f64| if amount == 0 { 0.0 } else { amount as f64 / rate };
+        let catch_up = seconds(left.versions, versions_per_second).max(seconds(left.bytes, bytes_per_second));
+        // The whole bucket is only as fresh as the share that was compared first.
+        let earliest = |time: fn(&ListedReader) -> UnixMillis| {
+            self.shares.iter().map(|share| time(&share.reader).0).min().filter(|time| *time != 0)
+        };
+        let (state, reason) = self.state(&left);
+        RouteStatus {
+            state,
+            reason,
+            lag_seconds: left.lag(self.wall).as_secs_f64(),
+            lag_versions: left.versions,
+            lag_bytes: left.bytes,
+            versions_per_second,
+            bytes_per_second,
+            catch_up_seconds: Some(catch_up).filter(|seconds| seconds.is_finite() && left.gaps == 0),
+            set_aside: left.set_aside,
+            compared_at_ms: earliest(|reader| reader.row.compared_at),
+            proven_equal_at_ms: earliest(|reader| reader.row.proven_equal_at),
+        }
+    }
+
+    /// Returns the state and its reason.
+    fn state(&self, left: &Undelivered) -> (RouteState, Option<String>) {
+        let rows = || self.shares.iter().map(|share| &share.reader.row);
+        let is_comparing = left.gaps > 0 || rows().any(|row| row.resume.is_some());
+        let has_work = left.versions > 0 || is_comparing;
+        if self.is_paused {
+            return (RouteState::Paused, None);
+        }
+        if self.shares.is_empty() {
+            return (
+                RouteState::Failing,
+                Some("the bucket records no changes for this rule: store the rule again".into()),
+            );
+        }
+        if has_work && self.lacks_replicator() {
+            return (RouteState::NoReplicator, Some("no replicator is running: start `cairn replicator`".into()));
+        }
+        if let Some(problem) = &self.region_problem {
+            return (RouteState::Unreachable, Some(problem.clone()));
+        }
+        if let Some(problem) = self.reports.iter().find_map(|report| report.problem.clone()).filter(|_| has_work) {
+            return (RouteState::Failing, Some(problem));
+        }
+        if left.failed > 0 {
+            return (RouteState::Failing, Some(self.explain_refusals(left.failed)));
+        }
+        match rows().filter_map(|row| row.gap).map(|gap| gap.cause).next() {
+            Some(GapCause::Backfill) => (RouteState::Backfill, None),
+            Some(GapCause::Cut) => (RouteState::Comparing, Some("the feed ran out of space, and lost changes".into())),
+            Some(GapCause::Overflow) => (RouteState::Comparing, Some("too many versions were set aside".into())),
+            Some(GapCause::Recovery) => (RouteState::Comparing, Some("the metadata of one side was recovered".into())),
+            _ if is_comparing => (RouteState::Comparing, None),
+            _ if has_work => (RouteState::CatchingUp, None),
+            _ => (RouteState::InStep, None),
+        }
+    }
+
+    /// Returns whether no replicator has reported lately. An idle replicator needs a moment to notice the first rule.
+    fn lacks_replicator(&self) -> bool {
+        let added = self.shares.iter().map(|share| share.reader.row.added);
+        let last_sign = self.roster.members.iter().map(|member| member.seen).chain(added).max().unwrap_or_default();
+        Duration::from_millis(self.wall.0.saturating_sub(last_sign.0)) > REPLICATOR_SILENCE_MAX
+    }
+
+    fn explain_refusals(&self, failed: u64) -> String {
+        let mut rows = self.shares.iter().flat_map(|share| &share.set_aside);
+        let reason = rows.find_map(|row| match &row.reason {
+            SetAsideReason::Failed(reason) if reason == crate::site::reason::TOO_EARLY => {
+                Some(format!(" ({reason}: this region's clock may be ahead, or a retention has not ended)"))
+            }
+            SetAsideReason::Failed(reason) => Some(format!(" ({reason})")),
+            SetAsideReason::Slow(_) => None,
+        });
+        format!(
+            "refused versions: {failed}{}; `cairn admin replication failures` lists them",
+            reason.unwrap_or_default()
+        )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_catalog::query::Lag;
+    use cairn_catalog::rows::{Gap, ReplicatorEntry};
+
+    use super::{
+        Bytes, Facts, GapCause, Record, RegionProblem, Report, RouteReport, RouteState, SetAsideReason, SetAsideRow,
+        Share, UnixMillis,
+    };
+
+    const NOW: UnixMillis = UnixMillis(100_000);
+
+    fn quiet() -> Facts {
+        let mut facts = Facts { shares: vec![Share::default(), Share::default()], wall: NOW, ..Facts::default() };
+        facts.roster.members.push(ReplicatorEntry { id: 1, seen: NOW });
+        facts
+    }
+
+    fn behind() -> Facts {
+        let mut facts = quiet();
+        facts.shares[1].reader.lag = Lag { changes: 30, bytes: 8_000, oldest: Some(UnixMillis(97_500)) };
+        facts
+    }
+
+    #[test]
+    fn the_lag_and_the_rates_of_all_replicators_give_the_time_to_catch_up() {
+        assert_eq!((quiet().status().state, quiet().status().catch_up_seconds), (RouteState::InStep, Some(0.0)));
+        let mut facts = behind();
+        assert_eq!(facts.status().catch_up_seconds, None);
+        let report = RouteReport { versions_per_hour: 18_000, bytes_per_second: 1_000, ..RouteReport::default() };
+        facts.reports = vec![report.clone(), report];
+        let status = facts.status();
+        assert_eq!((status.state, status.lag_seconds, status.lag_versions), (RouteState::CatchingUp, 2.5, 30));
+        assert_eq!((status.versions_per_second, status.catch_up_seconds), (10.0, Some(4.0)));
+    }
+
+    #[test]
+    fn a_route_is_never_in_step_during_a_backfill_or_a_comparison() {
+        for (cause, state) in [(GapCause::Backfill, RouteState::Backfill), (GapCause::Cut, RouteState::Comparing)] {
+            let mut facts = quiet();
+            facts.shares[1].reader.row.gap = Some(Gap { id: 1, cause, ..Gap::default() });
+            assert_eq!((facts.status().state, facts.status().catch_up_seconds), (state, None));
+        }
+        let mut facts = quiet();
+        facts.shares[0].reader.row.resume = Some(Bytes::new());
+        assert_eq!(facts.status().state, RouteState::Comparing);
+    }
+
+    #[test]
+    fn versions_that_are_set_aside_count_as_lag_and_a_refusal_is_named() {
+        let mut facts = quiet();
+        let share = &mut facts.shares[0];
+        (share.reader.row.set_aside, share.reader.row.set_aside_bytes) = (1, 500);
+        share.set_aside.push(SetAsideRow { sequence: 4, time: UnixMillis(40_000), ..SetAsideRow::default() });
+        let status = facts.status();
+        assert_eq!((status.state, status.lag_seconds, status.lag_bytes), (RouteState::CatchingUp, 60.0, 500));
+        facts.shares[0].reader.row.failed = 1;
+        facts.shares[0].set_aside[0].reason = SetAsideReason::Failed("DstBucketNotFound".into());
+        assert_eq!(facts.status().state, RouteState::Failing);
+        assert!(facts.status().reason.unwrap().contains("DstBucketNotFound"));
+    }
+
+    #[test]
+    fn a_missing_replicator_and_a_silent_region_are_named() {
+        let mut facts = behind();
+        facts.region_problem = Some("wrong CA".into());
+        assert_eq!((facts.status().state, facts.status().reason), (RouteState::Unreachable, Some("wrong CA".into())));
+        facts.roster.members[0].seen = UnixMillis(80_000);
+        assert_eq!(facts.status().state, RouteState::NoReplicator);
+        facts.is_paused = true;
+        assert_eq!(facts.status().state, RouteState::Paused);
+    }
+
+    #[test]
+    fn a_bucket_is_proven_equal_only_if_every_share_is() {
+        let mut facts = quiet();
+        facts.shares[0].reader.row.proven_equal_at = UnixMillis(9);
+        assert_eq!(facts.status().proven_equal_at_ms, None);
+        facts.shares[1].reader.row.proven_equal_at = UnixMillis(7);
+        assert_eq!(facts.status().proven_equal_at_ms, Some(7));
+    }
+
+    #[test]
+    fn a_report_keeps_its_bytes() {
+        let route = RouteReport {
+            versions_per_hour: 3,
+            bytes_per_second: 4,
+            problem: Some("a".into()),
+            ..RouteReport::default()
+        };
+        let region = RegionProblem { problem: "b".into(), ..RegionProblem::default() };
+        let report = Report { epoch: 9, routes: vec![route], regions: vec![region], ..Report::default() };
+        let golden = Bytes::from_static(b"\x08\x09\x12\x07\x18\x03\x20\x04\x2a\x01a\x1a\x03\x12\x01b");
+        assert_eq!(report.encode(), golden);
+        assert_eq!(Report::decode(golden).unwrap(), report);
+    }
+}
