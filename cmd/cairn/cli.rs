@@ -46,6 +46,7 @@ fn role_command(role: Role) -> Command {
         Role::Metadata => "Runs a metadata node. A new one waits for `cairn cluster init`",
         Role::Storage => "Runs a storage node, which keeps the fragments of objects on its disks",
         Role::Gateway => "Runs a gateway, which serves S3",
+        Role::Replicator => "Runs a replicator, which copies new versions to other buckets and regions",
     };
     // Every user of the machine can read the arguments of a process, so secrets have no flag.
     let keys = keys_of(role).filter(|key| !key.secret);

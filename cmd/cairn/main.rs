@@ -1,5 +1,5 @@
-//! The `cairn` binary. It runs the roles of a cluster (`server`, `metadata`, `storage`, `gateway`) and the commands of
-//! its operators (`cluster`, `admin`, `config`, `bench`).
+//! The `cairn` binary. It runs the roles of a cluster (`server`, `metadata`, `storage`, `gateway`, `replicator`) and
+//! the commands of its operators (`cluster`, `admin`, `config`, `bench`).
 
 mod admin;
 mod backup_file;

@@ -162,6 +162,14 @@ groups:
           summary: "A restore is not finished, so deleted objects keep their space."
           runbook_url: docs/operations.md#cairnrestoreunfinished
 
+      - alert: CairnReplicationLate
+        expr: max by (job, region) (cairn_replication_lag_seconds) > 60
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A change has not reached the region {{ $labels.region }} within 60 s."
+          runbook_url: docs/operations.md#cairnreplicationlate
+
       - alert: CairnClockDrifts
         expr: abs(cairn_clock_timestamp_seconds - timestamp(cairn_clock_timestamp_seconds)) > 5
         for: 10m

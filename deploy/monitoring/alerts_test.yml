@@ -311,3 +311,17 @@ tests:
             exp_annotations:
               summary: A task of a has ended because of a bug.
               runbook_url: docs/operations.md#cairntaskpanicked
+
+  - interval: 1m
+    input_series:
+      - {series: 'cairn_replication_lag_seconds{job="cairn-good",instance="a",region="west"}', values: '60x9'}
+      - {series: 'cairn_replication_lag_seconds{job="cairn-bad",instance="a",region="west"}', values: '1+60x9'}
+    alert_rule_test:
+      - {alertname: CairnReplicationLate, eval_time: 1m, exp_alerts: []}
+      - alertname: CairnReplicationLate
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: cairn-bad, severity: warning, region: west}
+            exp_annotations:
+              summary: A change has not reached the region west within 60 s.
+              runbook_url: docs/operations.md#cairnreplicationlate

@@ -76,7 +76,7 @@ def test_the_network_policy_opens_only_s3_to_strangers():
     rendered = objects({})
     pods = [item["spec"]["template"] for item in rendered.values() if "template" in item.get("spec", {})]
     ports = {port["containerPort"] for pod in pods for port in pod["spec"]["containers"][0].get("ports", [])}
-    assert len(pods) == 5
+    assert len(pods) == 6
     for labels in (pod["metadata"]["labels"] for pod in pods):
         assert selects(rendered["NetworkPolicy", "cairn"]["spec"]["podSelector"], labels)
         assert open_ports(rendered, "cairn", labels) == ports

@@ -132,7 +132,7 @@ def test_a_secret_cannot_be_given_as_a_flag(flag):
 
 def test_the_help_lists_every_subcommand():
     said = run([cairn_binary(), "--help"]).stdout.decode()
-    for word in ("server", "metadata", "storage", "gateway", "cluster", "config", "admin", "bench"):
+    for word in ("server", "metadata", "storage", "gateway", "replicator", "cluster", "config", "admin", "bench"):
         assert word in said
 
 
@@ -526,7 +526,7 @@ def test_ctrl_c_stops_a_cluster_and_it_starts_again(own_cluster):
     own_cluster.s3().create_bucket(Bucket=bucket)
     own_cluster.s3().put_object(Bucket=bucket, Key="object", Body=b"kept" * 30_000)
     pids = [process["pid"] for process in own_cluster.processes()]
-    assert len(pids) == 11
+    assert len(pids) == 12
     second = run([cairn_binary(), "cluster", "up", "--dir", own_cluster.state], check=False)
     assert b"already running" in second.stderr and all(map(pid_alive, pids)), "a second `up` must stop nothing"
     assert own_cluster.stop() == 0

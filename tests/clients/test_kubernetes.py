@@ -119,9 +119,9 @@ def test_running_containers_have_their_own_keys_and_neither_the_authority_nor_a_
         root = Path(f"/proc/{lab.pid_of(pod)}/root")
         files = [path for top in ("etc", "run", "var") for path in (root / top).rglob("*") if path.is_file()]
         assert not [path for path in files if authority_key in path.read_bytes() or path.name == "token"]
-        assert any(path.name == "cluster-key" for path in files) == ("gateway" in name)
+        assert any(path.name == "cluster-key" for path in files) == ("gateway" in name or "replicator" in name)
         keys.add((root / "run/cairn/tls.key").read_text())
-    assert len(keys) == 10
+    assert len(keys) == 11
 
 
 def test_all_roles_roll_without_a_failed_request(lab, cairn, bucket):

@@ -11,7 +11,7 @@ import pytest
 from harness.machines import UNITS
 from harness.processes import cairn_binary, run
 
-ROLES = ("server", "metadata", "storage", "gateway")
+ROLES = ("server", "metadata", "storage", "gateway", "replicator")
 EXPOSURE_MAX = 20  # on systemd's scale, where a unit without hardening has 96
 WATCHDOG_SECONDS = 1
 PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT = 17, 0x4206, 0x4207

@@ -31,7 +31,7 @@ SERVER_WAITS = "can still come back"
 
 def mixed_order(cluster):
     """Returns the names of all processes. The roles alternate, as when Helm upgrades all roles at the same time."""
-    roles = [cluster.processes(role) for role in ("metadata", "gateway", "storage")]
+    roles = [cluster.processes(role) for role in ("metadata", "gateway", "storage", "replicator")]
     return [process["name"] for turn in zip_longest(*roles) for process in turn if process]
 
 
@@ -115,7 +115,7 @@ def test_a_cluster_is_upgraded_rolled_back_and_upgraded_again_without_a_failed_r
     assert quarantined == [] and shards_that_differ(cluster) == []
 
     wait_until(lambda: set(map(format_of, data_directories(cluster))) == {old_format + 1}, "all disks are marked", 30)
-    for role in ("gateway", "storage", "metadata"):
+    for role in ("replicator", "gateway", "storage", "metadata"):
         assert_old_release_is_refused(cluster, cluster.processes(role)[0], status["processes"][0]["release"])
 
 
@@ -138,7 +138,7 @@ def test_finish_waits_for_every_metadata_node_but_not_for_a_stopped_gateway(own_
     cluster.storage_count = cluster.gateway_count = 1
     with running(OLD):
         cluster.start()
-    cluster.stop_processes(cluster.processes("gateway"))
+    cluster.stop_processes(cluster.processes("gateway") + cluster.processes("replicator"))
     with running(NEW):
         for name in ("storage-1", "metadata-1", "metadata-2", "metadata-3"):
             cluster.restart(name)
@@ -157,7 +157,7 @@ def test_finish_sees_an_old_gateway_under_a_shared_name_and_is_completed_after_a
     assert cluster.admin.status()["upgrade"] is None
     configure(cluster.process("gateway-1"), "certificates", f'"{cluster.authority.directory / "gateway-2"}"')
     with running(NEW):
-        for name in ("gateway-1", "storage-1", "metadata-1", "metadata-2", "metadata-3"):
+        for name in ("gateway-1", "replicator-1", "storage-1", "metadata-1", "metadata-2", "metadata-3"):
             cluster.restart(name)
     assert "gateway-2 has release" in refusal_of_finish(cluster)
     assert b"is not finished: the old release can still come back" in cluster.admin.command("status").stdout

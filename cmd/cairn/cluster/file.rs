@@ -26,7 +26,8 @@ pub(crate) struct ProcessEntry {
     /// Role and number, such as `storage-1`.
     pub(crate) name: String,
     pub(crate) role: String,
-    /// The S3 address of a gateway. For other roles, the address for requests from other nodes.
+    /// The S3 address of a gateway. The admin address of a replicator. For other roles, the address for requests from
+    /// other nodes.
     pub(crate) address: String,
     pub(crate) admin_address: String,
     pub(crate) pid: Option<u32>,

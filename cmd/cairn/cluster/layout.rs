@@ -6,12 +6,12 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 use cairn_runtime::Entropy;
-use cairn_tls::Role;
 use clap::ArgMatches;
 use clap::parser::ValueSource;
 
 use super::cert_directory::{CertificateDirectory, OPERATOR};
 use super::file::{ClusterFile, ProcessEntry};
+use crate::config::Role;
 use crate::credentials::{self, ROOT_PAIR_FILE, RootPair};
 use crate::founding;
 
@@ -20,6 +20,7 @@ pub(crate) struct Shape {
     metadata: u16,
     storage: u16,
     gateways: u16,
+    replicators: u16,
     region: String,
     /// Names of the arguments that the operator set explicitly. The other arguments have their default values.
     given: Vec<&'static str>,
@@ -32,10 +33,11 @@ impl Shape {
         let is_given =
             |name: &&str| matches.value_source(name).is_some_and(|source| source != ValueSource::DefaultValue);
         Self {
-            given: ["metadata", "storage", "gateways", "region"].into_iter().filter(is_given).collect(),
+            given: ["metadata", "storage", "gateways", "replicators", "region"].into_iter().filter(is_given).collect(),
             metadata: count("metadata"),
             storage: count("storage"),
             gateways: count("gateways"),
+            replicators: count("replicators"),
             region: matches.get_one::<String>("region").expect("region has a default").clone(),
         }
     }
@@ -48,6 +50,7 @@ impl Shape {
             "metadata" => count("metadata") != usize::from(self.metadata),
             "storage" => count("storage") != usize::from(self.storage),
             "gateways" => count("gateway") != usize::from(self.gateways),
+            "replicators" => count("replicator") != usize::from(self.replicators),
             _ => file.region != self.region,
         };
         let present = |name| match name {
@@ -85,12 +88,16 @@ pub(crate) fn lay_out(
     let certificates = CertificateDirectory::create(&directory.join(CERTIFICATES))?;
     let mut ports = Ports { entropy, held: Vec::new() };
     let mut processes = Vec::new();
-    for (role, count) in
-        [(Role::Metadata, shape.metadata), (Role::Storage, shape.storage), (Role::Gateway, shape.gateways)]
-    {
+    for (role, count) in [
+        (Role::Metadata, shape.metadata),
+        (Role::Storage, shape.storage),
+        (Role::Gateway, shape.gateways),
+        (Role::Replicator, shape.replicators),
+    ] {
         for number in 1..=count {
             let process = entry(directory, role.name(), number, &mut ports)?;
-            certificates.issue_if_missing(role, &process.name)?;
+            certificates
+                .issue_if_missing(role.in_certificate().expect("only a server has no certificate"), &process.name)?;
             processes.push(process);
         }
     }
@@ -120,9 +127,10 @@ fn entry(directory: &Path, role: &str, number: u16, ports: &mut Ports<'_>) -> Re
     for directory in data.iter().chain([&home]) {
         std::fs::create_dir_all(directory).with_context(|| format!("cannot create {}", directory.display()))?;
     }
+    let admin_address = ports.take()?;
     Ok(ProcessEntry {
-        address: ports.take()?,
-        admin_address: ports.take()?,
+        address: if role == "replicator" { admin_address.clone() } else { ports.take()? },
+        admin_address,
         pid: None,
         started: None,
         data,
@@ -144,6 +152,8 @@ fn write_config(directory: &Path, process: &ProcessEntry, file: &ClusterFile) ->
         text += &format!("listen = {:?}\ncluster-key-file = {:?}\n", process.address, cluster_key_file(directory));
         // A trial cluster has no load balancer to wait for.
         text += "stop-delay = \"0s\"\n";
+    } else if process.role == "replicator" {
+        text += &format!("cluster-key-file = {:?}\n", cluster_key_file(directory));
     } else {
         text += &format!("node-listen = {:?}\ndata = {:?}\n", process.address, process.data);
     }

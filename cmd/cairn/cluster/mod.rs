@@ -52,6 +52,10 @@ pub(crate) fn command() -> Command {
                 .arg(count("storage", "CAIRN_STORAGE_NODES", "6", "number of storage nodes"))
                 .arg(count("gateways", "CAIRN_GATEWAYS", "2", "number of gateways"))
                 .arg(
+                    count("replicators", "CAIRN_REPLICATORS", "1", "number of replicators")
+                        .value_parser(value_parser!(u16).range(0..=64)),
+                )
+                .arg(
                     Arg::new("region")
                         .long("region")
                         .env("CAIRN_REGION")

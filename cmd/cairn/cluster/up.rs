@@ -1,8 +1,8 @@
 //! `cairn cluster up` and `start`: run a cluster of many processes on this machine.
 //!
-//! `up` starts metadata nodes, storage nodes and gateways in this order, and stops them in reverse. It never restarts a
-//! process, so that people can experiment with failures. A killed process stays down until someone runs
-//! `cairn cluster start`.
+//! `up` starts metadata nodes, storage nodes, gateways and replicators in this order, and stops them in reverse. It
+//! never restarts a process, so that people can experiment with failures. A killed process stays down until someone
+//! runs `cairn cluster start`.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -109,6 +109,7 @@ impl Supervisor<'_> {
         // idempotent.
         init::grow(&self.file.contacts(), self.file.addresses("storage").len())?;
         self.start_role("gateway", "/health/ready")?;
+        self.start_role("replicator", "/health/ready")?;
         self.announce();
         signals.wait(1);
         Ok(())
@@ -149,14 +150,14 @@ impl Supervisor<'_> {
         println!("press Ctrl-C to stop the cluster");
     }
 
-    /// Stops all processes, gateways first. Reads `cluster.json` again, because `cairn cluster start` may have written
-    /// new process ids.
+    /// Stops all processes, the metadata last. Reads `cluster.json` again, because `cairn cluster start` may have
+    /// written new process ids.
     fn stop(&mut self, signals: &Signals) {
         if let Ok(Some(file)) = ClusterFile::read(self.directory) {
             self.file = file;
         }
         let until = Instant::now() + STOP_WAIT_MAX;
-        for role in ["gateway", "storage", "metadata"] {
+        for role in ["replicator", "gateway", "storage", "metadata"] {
             let entries = self.file.processes.iter().filter(|entry| entry.role == role);
             let processes: Vec<ProcessId> = entries.filter_map(ProcessEntry::process).collect();
             processes.iter().copied().for_each(terminate);

@@ -51,8 +51,8 @@ pub(super) struct Rule {
     pub(super) least: u64,
     /// The largest default size, in bytes. More memory than this rarely helps.
     enough: u64,
-    /// The part's share of the budget, in units of 1/64, for the roles server, metadata, storage and gateway.
-    shares: [u64; 4],
+    /// The part's share of the budget, in units of 1/64, for each role in the order of `Role::ALL`.
+    shares: [u64; 5],
 }
 
 impl Part {
@@ -72,17 +72,17 @@ impl Part {
 
     pub(super) fn rule(self) -> Rule {
         let (key, least, enough, shares) = match self {
-            Self::Uploads => ("upload-memory", STAGE_BYTES_MIN, STAGE_BYTES_DEFAULT, [10, 0, 0, 16]),
-            Self::Downloads => ("download-memory", MIB, READAHEAD_BYTES_DEFAULT, [4, 0, 0, 8]),
-            Self::Documents => ("document-memory", DOCUMENT_MEMORY_MIN, DOCUMENT_MEMORY_DEFAULT, [2, 0, 0, 4]),
-            Self::Archives => ("archive-memory", MIB, ARCHIVE_MEMORY_DEFAULT, [2, 0, 0, 4]),
-            Self::WriteBuffers => ("write-buffer-memory", 16 * MIB, 96 * MIB, [4, 8, 6, 0]),
-            Self::MetadataLog => ("metadata-log-memory", 4 * MIB, LOG_BYTES_BEFORE_FLUSH, [3, 12, 0, 0]),
-            Self::MetadataQueue => ("metadata-queue-memory", 2 * MIB, PROPOSED_BYTES_MAX, [1, 4, 0, 0]),
-            Self::Disk => ("disk-memory", 0, (LEAD_CACHE_BYTES_DEFAULT + DISK_POOL_BYTES) as u64, [2, 0, 6, 0]),
-            Self::Index => ("index-memory", 16 * MIB, 128 * MIB, [0, 0, 6, 0]),
-            Self::Receiving => ("receive-memory", 32 * MIB, RECEIVING_BYTES_MAX, [0, 0, 16, 0]),
-            Self::MetadataCache => ("metadata-memory", 16 * MIB, PART_BYTES_MAX, [16, 16, 0, 0]),
+            Self::Uploads => ("upload-memory", STAGE_BYTES_MIN, STAGE_BYTES_DEFAULT, [10, 0, 0, 16, 16]),
+            Self::Downloads => ("download-memory", MIB, READAHEAD_BYTES_DEFAULT, [4, 0, 0, 8, 8]),
+            Self::Documents => ("document-memory", DOCUMENT_MEMORY_MIN, DOCUMENT_MEMORY_DEFAULT, [2, 0, 0, 4, 0]),
+            Self::Archives => ("archive-memory", MIB, ARCHIVE_MEMORY_DEFAULT, [2, 0, 0, 4, 0]),
+            Self::WriteBuffers => ("write-buffer-memory", 16 * MIB, 96 * MIB, [4, 8, 6, 0, 0]),
+            Self::MetadataLog => ("metadata-log-memory", 4 * MIB, LOG_BYTES_BEFORE_FLUSH, [3, 12, 0, 0, 0]),
+            Self::MetadataQueue => ("metadata-queue-memory", 2 * MIB, PROPOSED_BYTES_MAX, [1, 4, 0, 0, 0]),
+            Self::Disk => ("disk-memory", 0, (LEAD_CACHE_BYTES_DEFAULT + DISK_POOL_BYTES) as u64, [2, 0, 6, 0, 0]),
+            Self::Index => ("index-memory", 16 * MIB, 128 * MIB, [0, 0, 6, 0, 0]),
+            Self::Receiving => ("receive-memory", 32 * MIB, RECEIVING_BYTES_MAX, [0, 0, 16, 0, 0]),
+            Self::MetadataCache => ("metadata-memory", 16 * MIB, PART_BYTES_MAX, [16, 16, 0, 0, 0]),
         };
         Rule { key, least, enough, shares }
     }
@@ -172,7 +172,7 @@ mod tests {
         for role in Role::ALL {
             for (total, disks) in [(512 * MIB, 1), (512 * MIB, 60), (3 * GIB, 6), (256 * GIB, 24)] {
                 let budget = MemoryBudget::divide(total, role, disks, |_| None);
-                let connections = if budget.bytes(Part::Uploads) > 0 { budget.connections() } else { 0 };
+                let connections = if budget.bytes(Part::Documents) > 0 { budget.connections() } else { 0 };
                 assert!(
                     budget.assigned + connections * budget.connection_bytes() <= total / 4 * 3,
                     "{role:?} {budget:?}"

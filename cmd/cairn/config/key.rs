@@ -8,6 +8,7 @@ pub(crate) enum Role {
     Metadata,
     Storage,
     Gateway,
+    Replicator,
 }
 
 impl Role {
@@ -18,10 +19,22 @@ impl Role {
             Self::Metadata => "metadata",
             Self::Storage => "storage",
             Self::Gateway => "gateway",
+            Self::Replicator => "replicator",
         }
     }
 
-    pub(crate) const ALL: [Self; 4] = [Self::Server, Self::Metadata, Self::Storage, Self::Gateway];
+    /// Returns the role that the certificate of such a process must name. `cairn server` has no certificate.
+    pub(crate) fn in_certificate(self) -> Option<cairn_tls::Role> {
+        match self {
+            Self::Server => None,
+            Self::Metadata => Some(cairn_tls::Role::Metadata),
+            Self::Storage => Some(cairn_tls::Role::Storage),
+            // A replicator reads and writes objects, so it needs the same rights as a gateway.
+            Self::Gateway | Self::Replicator => Some(cairn_tls::Role::Gateway),
+        }
+    }
+
+    pub(crate) const ALL: [Self; 5] = [Self::Server, Self::Metadata, Self::Storage, Self::Gateway, Self::Replicator];
 }
 
 /// Whether a key has one value or a list.

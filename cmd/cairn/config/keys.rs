@@ -7,8 +7,9 @@ use super::fixed_limits;
 use super::key::{Count, Key, Role};
 
 const ALL: &[Role] = &Role::ALL;
-const NODES: &[Role] = &[Role::Metadata, Role::Storage, Role::Gateway];
+const NODES: &[Role] = &[Role::Metadata, Role::Storage, Role::Gateway, Role::Replicator];
 const S3: &[Role] = &[Role::Server, Role::Gateway];
+const DATA_PATH: &[Role] = &[Role::Server, Role::Gateway, Role::Replicator];
 const MEMBERS: &[Role] = &[Role::Server, Role::Metadata];
 const DISKS: &[Role] = &[Role::Server, Role::Storage];
 const STORES: &[Role] = &[Role::Server, Role::Metadata, Role::Storage];
@@ -158,7 +159,7 @@ const KEYS: &[Key] = &[
         "false",
         one(
             "encrypt-all",
-            S3,
+            DATA_PATH,
             "true or false",
             "whether all new objects are encrypted: with SSE-S3, unless the request or bucket names another way",
         ),
@@ -188,11 +189,16 @@ const KEYS: &[Key] = &[
     one("root-secret-key-file", &[Role::Server], "path", "file that contains `root-secret-key`"),
     one(
         "cluster-key-file",
-        S3,
+        DATA_PATH,
         "path",
         "file of the cluster key, 32 bytes in hexadecimal; the cluster key encrypts all other secrets",
     ),
-    secret(one("cluster-key", S3, "32 bytes in hexadecimal", "the cluster key itself, instead of `cluster-key-file`")),
+    secret(one(
+        "cluster-key",
+        DATA_PATH,
+        "32 bytes in hexadecimal",
+        "the cluster key itself, instead of `cluster-key-file`",
+    )),
     with_default(
         "1GiB",
         one(
@@ -208,10 +214,10 @@ const KEYS: &[Key] = &[
         "size, 256MiB or more",
         "budget for all caches and buffers; by default the limit of the container, or the memory of the machine",
     ),
-    one("upload-memory", S3, "size, 24MiB or more", "bodies on their way to the disks; further uploads wait"),
+    one("upload-memory", DATA_PATH, "size, 24MiB or more", "bodies on their way to the disks; further uploads wait"),
     one(
         "download-memory",
-        S3,
+        DATA_PATH,
         "size, 1MiB or more",
         "bodies on their way to clients; further downloads are read in smaller steps",
     ),
@@ -272,7 +278,7 @@ const KEYS: &[Key] = &[
         "16",
         one(
             "disk-calls-max",
-            &[Role::Storage, Role::Gateway],
+            &[Role::Storage, Role::Gateway, Role::Replicator],
             "number, 1 to 1024",
             "calls that this process makes at once to one disk of another process; further calls wait",
         ),
@@ -308,7 +314,7 @@ const KEYS: &[Key] = &[
         "16KiB",
         one(
             "inline-limit",
-            S3,
+            DATA_PATH,
             "size, 0 to 64KiB",
             "objects up to this size are stored in the metadata, without fragments",
         ),
@@ -358,6 +364,12 @@ const KEYS: &[Key] = &[
             "duration",
             "time after the first start of a new release during which the old release can come back",
         ),
+    ),
+    one(
+        "feed-space",
+        MEMBERS,
+        "size, 64KiB or more",
+        "space for changes that wait for replication, on each metadata member; by default a tenth of its disk",
     ),
     with_default(
         "5min",

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Result, bail};
 use cairn_gateway::{ClientLimits, EncryptAll, InsecureSseC, ProxyReport, TrustedProxies};
-use cairn_metadata::limits::MEMBER_SILENCE_MAX;
+use cairn_metadata::limits::{FEED_BYTES_MIN, MEMBER_SILENCE_MAX};
 use cairn_repair::CollectorSettings;
 use cairn_runtime::limits::DISK_QUEUE_MAX;
 use cairn_tls::{CertificateFiles, Credentials};
@@ -51,18 +51,11 @@ pub(crate) struct S3Settings {
     pub(crate) virtual_style: bool,
     /// Whether the `Authorization` header may use signature version 2. Presigned URLs may always use it.
     pub(crate) allow_sigv2: bool,
-    pub(crate) encrypt_all: EncryptAll,
+    pub(crate) data_path: DataPathSettings,
     /// Whether clients may send SSE-C keys over plain HTTP.
     pub(crate) insecure_sse_c: InsecureSseC,
-    /// File of the cluster key. Mutually exclusive with `cluster_key`.
-    pub(crate) cluster_key_file: Option<PathBuf>,
-    pub(crate) cluster_key: Option<Secret>,
-    pub(crate) upload_bytes: u64,
-    pub(crate) download_bytes: u64,
     pub(crate) limits: ClientLimits,
     pub(crate) collector: CollectorSettings,
-    /// Objects up to this size are stored in the metadata.
-    pub(crate) inline_bytes_max: u64,
     pub(crate) connections_max: usize,
     /// Time for which connections are still accepted after the signal to stop.
     pub(crate) stop_delay: Duration,
@@ -70,7 +63,20 @@ pub(crate) struct S3Settings {
     pub(crate) default_buckets: Option<DefaultBuckets>,
 }
 
-impl S3Settings {
+/// Settings of the roles that read and write objects: gateway, replicator and server.
+#[derive(Clone, Debug)]
+pub(crate) struct DataPathSettings {
+    pub(crate) encrypt_all: EncryptAll,
+    /// File of the cluster key. Mutually exclusive with `cluster_key`.
+    pub(crate) cluster_key_file: Option<PathBuf>,
+    pub(crate) cluster_key: Option<Secret>,
+    pub(crate) upload_bytes: u64,
+    pub(crate) download_bytes: u64,
+    /// Objects up to this size are stored in the metadata.
+    pub(crate) inline_bytes_max: u64,
+}
+
+impl DataPathSettings {
     /// Returns the configured source of the cluster key, or `None` if no source is configured.
     pub(crate) fn cluster_key_source(&self) -> Result<Option<ClusterKeySource>> {
         match (&self.cluster_key_file, &self.cluster_key) {
@@ -116,6 +122,8 @@ pub(crate) struct MemberSettings {
     pub(crate) memory: MemoryBudget,
     /// Time after which a missing member is replaced.
     pub(crate) replace_after: Duration,
+    /// Space for the feeds of one member, in bytes. `None` means a tenth of the member's disk.
+    pub(crate) feed_space: Option<u64>,
 }
 
 /// Limits of the roles that have disks: storage and server.
@@ -200,6 +208,17 @@ pub(crate) struct GatewayConfig {
     pub(crate) disk_calls_max: usize,
 }
 
+/// Settings of `cairn replicator`.
+#[derive(Clone, Debug)]
+pub(crate) struct ReplicatorConfig {
+    pub(crate) common: Common,
+    pub(crate) certificates: PathBuf,
+    pub(crate) data_path: DataPathSettings,
+    pub(crate) metadata: Vec<Address>,
+    /// Calls that this process makes at once to one disk of another process.
+    pub(crate) disk_calls_max: usize,
+}
+
 /// Checks the values of `role` and its certificate files, without running anything.
 pub(crate) fn check(role: Role, resolved: &Resolved) -> Result<(), Faults> {
     let parsed = match role {
@@ -207,9 +226,10 @@ pub(crate) fn check(role: Role, resolved: &Resolved) -> Result<(), Faults> {
         Role::Metadata => MetadataConfig::from_resolved(resolved).map(drop),
         Role::Storage => StorageConfig::from_resolved(resolved).map(drop),
         Role::Gateway => GatewayConfig::from_resolved(resolved).map(drop),
+        Role::Replicator => ReplicatorConfig::from_resolved(resolved).map(drop),
     };
     let mut faults = parsed.err().unwrap_or_default();
-    if let Some((directory, role)) = resolved.one("certificates").zip(cairn_tls::Role::named(role.name())) {
+    if let Some((directory, role)) = resolved.one("certificates").zip(role.in_certificate()) {
         faults.ok_or_add(
             "certificates",
             Credentials::read(Path::new(directory), role).map_err(|error| error.to_string()),
@@ -318,7 +338,11 @@ impl<'a> Reader<'a> {
 
     fn members(&mut self) -> Option<MemberSettings> {
         let replace_after = self.required("metadata-replace-after", |text| value::duration(text, MEMBER_SILENCE_MAX));
-        Some(MemberSettings { memory: self.memory, replace_after: replace_after? })
+        let feed_space = match self.resolved.one("feed-space") {
+            Some(text) => Some(self.faults.ok_or_add("feed-space", value::size(text, FEED_BYTES_MIN, u64::MAX))?),
+            None => None,
+        };
+        Some(MemberSettings { memory: self.memory, replace_after: replace_after?, feed_space })
     }
 
     fn common(&mut self) -> Option<Common> {
@@ -350,10 +374,9 @@ impl<'a> Reader<'a> {
         let path_style = self.required("path-style", value::boolean);
         let virtual_style = self.required("virtual-style", value::boolean);
         let allow_sigv2 = self.required("allow-sigv2", value::boolean);
-        let encrypt_all = self.required("encrypt-all", value::boolean);
+        let data_path = self.data_path();
         let insecure_sse_c = self.required("insecure-sse-c", insecure_sse_c);
         let (limits, collector) = (self.client_limits(), self.collector("collect-rate"));
-        let inline_bytes_max = self.required("inline-limit", |text| value::size(text, 0, 64 * KIB));
         let connections_max = match self.resolved.one("connections-max") {
             Some(text) => self.faults.ok_or_add("connections-max", value::number(text, 16)),
             None => Some(self.memory.connections()),
@@ -370,19 +393,36 @@ impl<'a> Reader<'a> {
             path_style: path_style?,
             virtual_style: virtual_style?,
             allow_sigv2: allow_sigv2?,
-            encrypt_all: if encrypt_all? { EncryptAll::On } else { EncryptAll::Off },
+            data_path: data_path?,
             insecure_sse_c: insecure_sse_c?,
-            cluster_key_file: self.path("cluster-key-file"),
-            cluster_key: self.resolved.one("cluster-key").map(|key| Secret(key.to_owned())),
-            upload_bytes: self.memory.bytes(Part::Uploads),
-            download_bytes: self.memory.bytes(Part::Downloads),
             limits: limits?,
             collector: collector?,
-            inline_bytes_max: inline_bytes_max?,
             connections_max: usize::try_from(connections_max?).unwrap_or(usize::MAX),
             stop_delay: stop_delay?,
             default_buckets: None,
         })
+    }
+
+    fn data_path(&mut self) -> Option<DataPathSettings> {
+        let encrypt_all = self.required("encrypt-all", value::boolean);
+        let inline_bytes_max = self.required("inline-limit", |text| value::size(text, 0, 64 * KIB));
+        Some(DataPathSettings {
+            encrypt_all: if encrypt_all? { EncryptAll::On } else { EncryptAll::Off },
+            cluster_key_file: self.path("cluster-key-file"),
+            cluster_key: self.resolved.one("cluster-key").map(|key| Secret(key.to_owned())),
+            upload_bytes: self.memory.bytes(Part::Uploads),
+            download_bytes: self.memory.bytes(Part::Downloads),
+            inline_bytes_max: inline_bytes_max?,
+        })
+    }
+
+    fn require_cluster_key(&mut self) {
+        if self.resolved.one("cluster-key-file").is_none() && self.resolved.one("cluster-key").is_none() {
+            self.faults.add(
+                "cluster-key-file: must be set, unless cluster-key is set. Name a copy of the file that \
+                 `cairn cluster init` wrote",
+            );
+        }
     }
 
     fn client_limits(&mut self) -> Option<ClientLimits> {
@@ -576,17 +616,28 @@ impl GatewayConfig {
     pub(crate) fn from_resolved(resolved: &Resolved) -> Result<Self, Faults> {
         let mut reader = Reader::new(Role::Gateway, resolved);
         let (common, s3, metadata) = (reader.common(), reader.s3(), reader.addresses("metadata"));
-        if s3.as_ref().is_some_and(|s3| s3.cluster_key_file.is_none() && s3.cluster_key.is_none()) {
-            reader.faults.add(
-                "cluster-key-file: must be set, unless cluster-key is set. Name a copy of the file that \
-                 `cairn cluster init` wrote",
-            );
-        }
+        reader.require_cluster_key();
         let certificates = reader.certificates();
         let disk_calls_max = reader.disk_calls_max();
         let config = || {
             let (s3, disk_calls_max) = (s3?, disk_calls_max?);
             Some(Self { common: common?, certificates: certificates?, s3, metadata: metadata?, disk_calls_max })
+        };
+        let config = config();
+        reader.finish(config)
+    }
+}
+
+impl ReplicatorConfig {
+    pub(crate) fn from_resolved(resolved: &Resolved) -> Result<Self, Faults> {
+        let mut reader = Reader::new(Role::Replicator, resolved);
+        let (common, data_path, metadata) = (reader.common(), reader.data_path(), reader.addresses("metadata"));
+        reader.require_cluster_key();
+        let certificates = reader.certificates();
+        let disk_calls_max = reader.disk_calls_max();
+        let config = || {
+            let (data_path, disk_calls_max) = (data_path?, disk_calls_max?);
+            Some(Self { common: common?, certificates: certificates?, data_path, metadata: metadata?, disk_calls_max })
         };
         let config = config();
         reader.finish(config)

@@ -1,5 +1,5 @@
-//! The role `server`: metadata, storage and gateway in one process, with the same code as in a cluster of many
-//! processes.
+//! The role `server`: metadata, storage, gateway and replicator in one process, with the same code as in a cluster of
+//! many processes.
 //!
 //! The parts call each other directly, without sockets or encoding. With three or more directories the metadata has
 //! three members, each on a directory of its own.
@@ -29,7 +29,7 @@ use super::local_disks::LocalDisks;
 use super::members::{Members, RunningMembers};
 use super::open_member::MemberOpener;
 use super::registered_node::register_node;
-use super::s3_edge::{Edge, Listeners, start_edge};
+use super::s3_edge::{Edge, Listeners, fragment_services, start_edge};
 use super::upgrade::{self, Participant};
 use super::{member_changes, metadata_nodes, register, weak_secrets};
 use crate::admin::AdminListener;
@@ -112,6 +112,7 @@ async fn serve(process: Process, config: ServerConfig, parts: OpenedCluster) -> 
 
     let edge = Edge {
         client: members.client.clone(),
+        cluster: cluster.cluster,
         node: registered.node,
         region: cluster.region_name.clone(),
         cluster_key: key_source.read(&context.entropy)?,
@@ -119,7 +120,8 @@ async fn serve(process: Process, config: ServerConfig, parts: OpenedCluster) -> 
         settings: config.s3.clone(),
         jobs: metadata_nodes::jobs_of_server(&context, &members.client),
     };
-    let services = edge.services(&process, cairn_rpc::limits::CONNECTIONS_PER_DISK_MAX);
+    let local = (registered.node, disks.storage() as _);
+    let services = fragment_services(&process, Some(local), cairn_rpc::limits::CONNECTIONS_PER_DISK_MAX);
     disks.start(Arc::clone(&services));
     let stop_edge = start_edge(&process, edge, services, listeners).await?;
     let finish_after = config.finish_upgrade_after;
@@ -166,7 +168,7 @@ async fn first_start(
     for directory in &config.data {
         std::fs::create_dir_all(directory).with_context(|| format!("cannot create {}", directory.display()))?;
     }
-    let key_source = match config.s3.cluster_key_source()? {
+    let key_source = match config.s3.data_path.cluster_key_source()? {
         Some(source) => source,
         None => known_cluster_key(&config.data)
             .unwrap_or_else(|| ClusterKeySource::File(config.data[0].join(CLUSTER_KEY_FILE))),
@@ -205,7 +207,8 @@ pub(crate) async fn open_offline(
     data: &[PathBuf],
     nodes: &RunningMembers,
 ) -> Result<MetadataClient> {
-    let settings = MemberSettings { memory: MemoryBudget::of_offline_command(), replace_after: REPLACE_AFTER };
+    let settings =
+        MemberSettings { memory: MemoryBudget::of_offline_command(), replace_after: REPLACE_AFTER, feed_space: None };
     let data = examine(data).await?;
     let open = Members::open(MemberOpener::new(context, settings), &data, nodes);
     let opened = context.clock.within(2 * START_WAIT_MAX, open).await;
@@ -221,7 +224,7 @@ fn readable(data: &[ExaminedDirectory]) -> Vec<PathBuf> {
 
 /// Returns where the key of an existing cluster is: at the configured place, or in one of the directories.
 fn cluster_key_source(config: &ServerConfig, data: &[ExaminedDirectory]) -> Result<ClusterKeySource> {
-    match config.s3.cluster_key_source()? {
+    match config.s3.data_path.cluster_key_source()? {
         Some(source) => Ok(source),
         None => known_cluster_key(&readable(data)).with_context(|| {
             format!(
@@ -235,7 +238,9 @@ fn cluster_key_source(config: &ServerConfig, data: &[ExaminedDirectory]) -> Resu
 /// Returns the text of the cluster key file, of which each disk keeps a copy. Returns `None` if the operator has
 /// configured a place for the key.
 fn key_to_copy(config: &ServerConfig, source: &ClusterKeySource) -> Result<Option<String>> {
-    let (ClusterKeySource::File(file), None) = (source, config.s3.cluster_key_source()?) else { return Ok(None) };
+    let (ClusterKeySource::File(file), None) = (source, config.s3.data_path.cluster_key_source()?) else {
+        return Ok(None);
+    };
     std::fs::read_to_string(file).map(Some).with_context(|| format!("cannot read {}", file.display()))
 }
 

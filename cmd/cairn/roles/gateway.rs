@@ -1,22 +1,28 @@
 //! The role `gateway`: serves S3 from the metadata and storage nodes of a cluster.
 
+use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use bytes::Bytes;
 use cairn_catalog::query::Roster;
 use cairn_catalog::rows::{MapKind, NodeProfile, NodeState};
+use cairn_gateway::ClusterKey;
+use cairn_gateway::admin::AdminPort;
 use cairn_metadata::{Directory, MetadataClient, identity_of};
+use cairn_runtime::Context;
 use cairn_tls::Role;
-use cairn_types::Digest128;
+use cairn_types::{Address, ClusterId, Digest128, NodeId};
 
 use super::frame::{Process, Stop};
 use super::restore_watch::Registration;
-use super::s3_edge::{Edge, Listeners, start_edge};
+use super::s3_edge::{Edge, Listeners, fragment_services, start_edge};
+use super::trust::Trust;
 use super::upgrade::{self, Participant};
 use super::{finder, metadata_nodes, register};
 use crate::admin::AdminListener;
-use crate::config::GatewayConfig;
+use crate::config::{DataPathSettings, GatewayConfig};
 use crate::founding::check_cluster_key;
 use crate::release;
 
@@ -24,33 +30,66 @@ use crate::release;
 const CLUSTER_WAIT_MAX: Duration = Duration::from_secs(600);
 
 pub(crate) async fn start(mut process: Process, config: GatewayConfig) -> Result<Stop> {
-    let context = process.context.clone();
     let trust = process.open_trust(&config.certificates, Role::Gateway)?;
     let listeners = Listeners::bind(&process, &config.common, &config.s3).await?;
-    let directory = Directory::new();
-    let client = MetadataClient::new(context.clone(), directory.clone());
-    finder::find(&context, trust.clone(), config.metadata.clone(), None, directory);
-    trust.follow_roster(client.clone(), None);
-    let key_source = config.s3.cluster_key_source()?.context("neither cluster-key-file nor cluster-key is set")?;
-    let cluster_key = key_source.read(&context.entropy)?;
+    let joining = Joining {
+        trust: &trust,
+        contacts: config.metadata,
+        data_path: &config.s3.data_path,
+        address: config.s3.listen,
+        admin: &listeners.admin,
+        reason: "the gateway waits for the metadata\n",
+    };
+    let Joined { client, cluster, node, region, cluster_key } = joining.join(&process.context).await?;
+    let jobs = metadata_nodes::jobs_of_gateway(&process.context, &client, trust);
+    let edge = Edge { client, cluster, node, region, cluster_key, local: None, settings: config.s3, jobs };
+    start_edge(&process, edge, fragment_services(&process, None, config.disk_calls_max), listeners).await
+}
 
-    let deadline = context.clock.now() + CLUSTER_WAIT_MAX;
-    let reason = "the gateway waits for the metadata\n";
-    let find = register::cluster_with(MapKind::Groups, &client, deadline);
-    let cluster = AdminListener::refuse_during(&context, &listeners.admin, reason, find).await?;
-    check_cluster_key(&cluster, &cluster_key)?;
-    upgrade::check_can_join(&client, &release::own().info(), deadline).await?;
-    upgrade::watch(&context, &client, Participant::Gateway);
-    let profile = register::profile(&trust.name(), config.s3.listen.to_string(), &["gateway"], "");
-    let claim = claim_of(&profile, &trust.read_roster(&client, deadline).await?);
-    let node = register::node(&client, cluster.cluster, claim, profile.clone(), deadline).await?;
-    let restore = cluster.restore.map(|restore| restore.node);
-    Registration { node, profile, storage: None, restore }.watch(&context, client.clone());
-    let jobs = metadata_nodes::jobs_of_gateway(&context, &client, trust);
-    let edge =
-        Edge { client, node, region: cluster.region_name, cluster_key, local: None, settings: config.s3.clone(), jobs };
-    let services = edge.services(&process, config.disk_calls_max);
-    start_edge(&process, edge, services, listeners).await
+/// A process with a gateway's certificate that is about to join its cluster: a gateway or a replicator.
+pub(super) struct Joining<'a> {
+    pub(super) trust: &'a Trust,
+    pub(super) contacts: Vec<Address>,
+    pub(super) data_path: &'a DataPathSettings,
+    /// The address that `cairn admin status` shows for this process.
+    pub(super) address: SocketAddr,
+    pub(super) admin: &'a Arc<AdminPort>,
+    /// The answer of the admin port while the process waits for the metadata.
+    pub(super) reason: &'static str,
+}
+
+pub(super) struct Joined {
+    pub(super) client: MetadataClient,
+    pub(super) cluster: ClusterId,
+    pub(super) node: NodeId,
+    pub(super) region: String,
+    pub(super) cluster_key: ClusterKey,
+}
+
+impl Joining<'_> {
+    /// Waits for the cluster, checks the cluster key and the release, and registers the process as a node.
+    pub(super) async fn join(self, context: &Context) -> Result<Joined> {
+        let Self { trust, contacts, data_path, address, admin, reason } = self;
+        let directory = Directory::new();
+        let client = MetadataClient::new(context.clone(), directory.clone());
+        finder::find(context, trust.clone(), contacts, None, directory);
+        trust.follow_roster(client.clone(), None);
+        let key_source = data_path.cluster_key_source()?.context("neither cluster-key-file nor cluster-key is set")?;
+        let cluster_key = key_source.read(&context.entropy)?;
+
+        let deadline = context.clock.now() + CLUSTER_WAIT_MAX;
+        let find = register::cluster_with(MapKind::Groups, &client, deadline);
+        let cluster = AdminListener::refuse_during(context, admin, reason, find).await?;
+        check_cluster_key(&cluster, &cluster_key)?;
+        upgrade::check_can_join(&client, &release::own().info(), deadline).await?;
+        upgrade::watch(context, &client, Participant::Gateway);
+        let profile = register::profile(&trust.name(), address.to_string(), &["gateway"], "");
+        let claim = claim_of(&profile, &trust.read_roster(&client, deadline).await?);
+        let node = register::node(&client, cluster.cluster, claim, profile.clone(), deadline).await?;
+        let restore = cluster.restore.map(|restore| restore.node);
+        Registration { node, profile, storage: None, restore }.watch(context, client.clone());
+        Ok(Joined { client, cluster: cluster.cluster, node, region: cluster.region_name, cluster_key })
+    }
 }
 
 /// Returns the claim: the bytes by which the root shard recognises this gateway when it registers again. Other nodes

@@ -21,6 +21,7 @@ mod minio_pages;
 mod open_member;
 pub(crate) mod register;
 mod registered_node;
+mod replicator;
 mod restore_watch;
 mod rights;
 mod s3_edge;
@@ -38,7 +39,7 @@ use anyhow::Result;
 use cairn_runtime::Entropy;
 use cairn_runtime::entropy::EntropySource;
 
-use crate::config::{GatewayConfig, MetadataConfig, Resolved, Role, ServerConfig, StorageConfig};
+use crate::config::{GatewayConfig, MetadataConfig, ReplicatorConfig, Resolved, Role, ServerConfig, StorageConfig};
 
 pub(crate) use embedded::{open_offline as open_metadata, start as start_server};
 pub(crate) use examine::examine;
@@ -67,6 +68,10 @@ pub(crate) fn run(role: Role, resolved: &Resolved) -> Result<()> {
         Role::Gateway => {
             let config = GatewayConfig::from_resolved(resolved)?;
             frame::run(role, &config.common.clone(), async |process| gateway::start(process, config).await)
+        }
+        Role::Replicator => {
+            let config = ReplicatorConfig::from_resolved(resolved)?;
+            frame::run(role, &config.common.clone(), async |process| replicator::start(process, config).await)
         }
     }
 }

@@ -1,7 +1,7 @@
 # The section "Kubernetes" of docs/operations.md shows how to use this chart.
 
-# `cluster` runs metadata, storage and gateway pods on three or more machines. `server` runs one pod of `cairn server`.
-# The mode and the region cannot change after the installation.
+# `cluster` runs metadata, storage, gateway and replicator pods on three or more machines. `server` runs one pod of
+# `cairn server`. The mode and the region cannot change after the installation.
 mode: cluster
 region: us-east-1
 
@@ -41,7 +41,7 @@ localVolumes:
   machines: []  # values of the label kubernetes.io/hostname
   path: /mnt/cairn
 
-# Each of the next six sections also takes nodeSelector, tolerations, priorityClassName, podAnnotations, extraVolumes
+# Each of the next seven sections also takes nodeSelector, tolerations, priorityClassName, podAnnotations, extraVolumes
 # and extraVolumeMounts. Cairn sizes its caches and buffers by the memory limit.
 metadata:
   replicas: 3  # at most one on each machine
@@ -63,6 +63,12 @@ gateway:
   replicas: 3
   config: {}
   resources: {requests: {cpu: 250m}, limits: {memory: 1Gi}}
+
+# Replicators copy new versions to other buckets and regions. Without replication rules they are idle.
+replicator:
+  replicas: 1  # a second one takes over within seconds, and shares the work
+  config: {}
+  resources: {requests: {cpu: 50m, memory: 128Mi}, limits: {memory: 1Gi}}
 
 server:
   stopped: false

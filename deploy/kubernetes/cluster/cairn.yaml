@@ -82,6 +82,24 @@ spec:
       app.kubernetes.io/instance: cairn
       app.kubernetes.io/component: gateway
 ---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: cairn-replicator
+  namespace: cairn
+  labels:
+    app.kubernetes.io/name: cairn
+    app.kubernetes.io/instance: cairn
+    app.kubernetes.io/component: replicator
+spec:
+  maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: cairn
+      app.kubernetes.io/instance: cairn
+      app.kubernetes.io/component: replicator
+---
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -208,6 +226,26 @@ spec:
     app.kubernetes.io/name: cairn
     app.kubernetes.io/instance: cairn
     app.kubernetes.io/component: gateway
+  ports:
+    - {name: admin, port: 9002}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: cairn-replicator
+  namespace: cairn
+  labels:
+    app.kubernetes.io/name: cairn
+    app.kubernetes.io/instance: cairn
+    app.kubernetes.io/component: replicator
+spec:
+  clusterIP: None
+  # Peers must reach a pod while it catches up, and `cairn admin` must reach a gateway that is not ready.
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/name: cairn
+    app.kubernetes.io/instance: cairn
+    app.kubernetes.io/component: replicator
   ports:
     - {name: admin, port: 9002}
 ---
@@ -743,6 +781,138 @@ spec:
             - {name: admin, containerPort: 9002}
             - {name: s3, containerPort: 9000}
           args: [gateway]
+          # The start may take half an hour, for example while a disk rebuilds its index.
+          startupProbe:
+            httpGet: {path: /health/live, port: admin, scheme: HTTPS}
+            periodSeconds: 1
+            timeoutSeconds: 5
+            failureThreshold: 1800
+          livenessProbe:
+            httpGet: {path: /health/live, port: admin, scheme: HTTPS}
+            timeoutSeconds: 10
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: {path: /health/ready, port: admin, scheme: HTTPS}
+            periodSeconds: 2
+            timeoutSeconds: 5
+          volumeMounts:
+            - {name: identity, mountPath: /run/cairn, readOnly: true}
+            - {name: key, mountPath: /etc/cairn/key, readOnly: true}
+      volumes:
+        - {name: identity, emptyDir: {medium: Memory, sizeLimit: 1Mi}}
+        - {name: authority, secret: {secretName: cairn-authority}}
+        - {name: key, secret: {secretName: cairn-cluster-key}}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: cairn-replicator
+  namespace: cairn
+  labels:
+    app.kubernetes.io/name: cairn
+    app.kubernetes.io/instance: cairn
+    app.kubernetes.io/component: replicator
+spec:
+  replicas: 1
+  serviceName: cairn-replicator
+  # Pods start together, because they need each other to become ready. Updates still replace one pod at a time.
+  podManagementPolicy: Parallel
+  persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: cairn
+      app.kubernetes.io/instance: cairn
+      app.kubernetes.io/component: replicator
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: cairn
+        app.kubernetes.io/instance: cairn
+        app.kubernetes.io/component: replicator
+      annotations:
+        kubectl.kubernetes.io/default-container: cairn
+        prometheus.io/port: "9002"
+        prometheus.io/scheme: https
+        prometheus.io/scrape: "true"
+    spec:
+      enableServiceLinks: false
+      automountServiceAccountToken: false
+      securityContext:
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      terminationGracePeriodSeconds: 330
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: cairn
+              app.kubernetes.io/instance: cairn
+              app.kubernetes.io/component: replicator
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: cairn
+              app.kubernetes.io/instance: cairn
+              app.kubernetes.io/component: replicator
+      initContainers:
+        - name: prepare
+          image: localhost/cairn:0.1.0
+          imagePullPolicy: IfNotPresent
+          terminationMessagePolicy: FallbackToLogsOnError
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          resources:
+            limits:
+              memory: 1Gi
+            requests:
+              cpu: 50m
+              memory: 128Mi
+          args:
+            - kubernetes
+            - prepare
+            - --role=gateway
+            - --name=$(POD)
+            - --host=cairn
+            - --host=localhost
+          env:
+            - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: MACHINE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+          volumeMounts:
+            - {name: identity, mountPath: /run/cairn}
+            - {name: authority, mountPath: /etc/cairn/authority, readOnly: true}
+      containers:
+        - name: cairn
+          image: localhost/cairn:0.1.0
+          imagePullPolicy: IfNotPresent
+          terminationMessagePolicy: FallbackToLogsOnError
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          resources:
+            limits:
+              memory: 1Gi
+            requests:
+              cpu: 50m
+              memory: 128Mi
+          env:
+            - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - name: CAIRN_ADMIN_LISTEN
+              value: "0.0.0.0:9002"
+            - name: CAIRN_CERTIFICATES
+              value: "/run/cairn"
+            - name: CAIRN_CLUSTER_KEY_FILE
+              value: "/etc/cairn/key/cluster-key"
+            - name: CAIRN_METADATA
+              value: "cairn-metadata-0.cairn-metadata:7000,cairn-metadata-1.cairn-metadata:7000,cairn-metadata-2.cairn-metadata:7000"
+          ports:
+            - {name: admin, containerPort: 9002}
+          args: [replicator]
           # The start may take half an hour, for example while a disk rebuilds its index.
           startupProbe:
             httpGet: {path: /health/live, port: admin, scheme: HTTPS}

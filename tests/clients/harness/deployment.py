@@ -292,11 +292,12 @@ class Server(Deployment):
 
 
 class Cluster(Deployment):
-    """`cairn cluster up` with 3 metadata, 6 storage and 2 gateway processes."""
+    """`cairn cluster up` with 3 metadata, 6 storage, 2 gateway and 1 replicator processes."""
 
     kind = "cluster"
     storage_count = 6
     gateway_count = 2
+    replicator_count = 1
     expects_missing_rights = False
 
     def __init__(self, directory):
@@ -320,6 +321,8 @@ class Cluster(Deployment):
                 str(self.storage_count),
                 "--gateways",
                 str(self.gateway_count),
+                "--replicators",
+                str(self.replicator_count),
                 "--dir",
                 self.state,
             ],

@@ -99,6 +99,7 @@ def pick(answer, names):
 def shrink(store):
     """Gives a store the same numbers of disks and processes as the archived stores. Call it before the store starts."""
     store.disk_count, store.storage_count, store.gateway_count = DISK_COUNT, DISK_COUNT, 1
+    store.replicator_count = 0
     return store
 
 

@@ -39,8 +39,10 @@ const LAYERS: &[(&str, u8)] = &[
     ("xtask", 7),
 ];
 
-/// Allowed dependencies within one layer. `cairn-fragments` stores its segments as journal files.
-const SIDEWAYS: &[(&str, &str)] = &[("cairn-fragments", "cairn-journal"), ("cairn-rpc", "cairn-tls")];
+/// Allowed dependencies within one layer. `cairn-fragments` stores its segments as journal files. The gateway
+/// serves the link and the replication settings of buckets.
+const SIDEWAYS: &[(&str, &str)] =
+    &[("cairn-fragments", "cairn-journal"), ("cairn-rpc", "cairn-tls"), ("cairn-gateway", "cairn-replication")];
 
 /// Libraries that layer 0 may not use, because they bring async, I/O, a clock or randomness.
 const NOT_IN_LAYER_0: &[&str] = &[

@@ -196,6 +196,22 @@ pub(super) const SECTIONS: &[Section] = &[
         ],
     },
     Section {
+        title: "Replication",
+        note: "Replicators and `cairn server` report these. One of them reports the gauges for the whole cluster. \
+               `region` names the\ndestination's region; it is `(here)` for buckets of this cluster.",
+        metrics: &[
+            gauge("cairn_replication_lag_seconds", &["region"], "Age of the oldest undelivered change."),
+            gauge("cairn_replication_lag_versions", &["region"], "Undelivered changes, also those that are set aside."),
+            gauge("cairn_replication_lag_bytes", &["region"], "Size of the undelivered versions."),
+            gauge("cairn_replication_set_aside_versions", &["region"], "Versions that are slow or were refused."),
+            gauge("cairn_replication_failed_versions", &["region"], "Versions that were refused."),
+            gauge("cairn_replication_gaps", &["region"], "Feeds that wait for a backfill or a comparison."),
+            counter("cairn_replication_shipped_versions_total", &["region"], "Delivered changes, without backfills."),
+            counter("cairn_replication_shipped_bytes_total", &["region"], "Delivered bytes, without backfills."),
+            counter("cairn_replication_refusals_total", &["region"], "Attempts that the destination has refused."),
+        ],
+    },
+    Section {
         title: "Processes",
         note: "Every process reports these.",
         metrics: &[

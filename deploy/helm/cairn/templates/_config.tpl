@@ -14,6 +14,8 @@ cluster-key-file: /etc/cairn/key/cluster-key
 tls-certificate: /etc/cairn/s3/tls.crt
 tls-key: /etc/cairn/s3/tls.key
 {{- end }}
+{{- else if not .isNode }}
+cluster-key-file: /etc/cairn/key/cluster-key
 {{- else }}
 node-listen: "{{ .Values.listenAddress }}:7000"
 node-advertise: $(POD).{{ .Release.Name }}-{{ .role }}:7000

@@ -87,7 +87,7 @@ resources: {{- toYaml (index .Values .role).resources | nindent 2 }}
   args:
     - kubernetes
     - prepare
-    - --role={{ get (dict "admin" "operator" "server" "gateway") .role | default .role }}
+    - --role={{ get (dict "admin" "operator" "server" "gateway" "replicator" "gateway") .role | default .role }}
     - --name=$(POD)
     - --host={{ .Release.Name }}
     - --host=localhost

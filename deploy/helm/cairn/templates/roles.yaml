@@ -1,13 +1,14 @@
 {{- /* A headless service, a disruption budget and a StatefulSet for each role. */}}
-{{- range $role := ternary (list "server") (list "metadata" "storage" "gateway") (eq .Values.mode "server") }}
+{{- range $role := ternary (list "server") (list "metadata" "storage" "gateway" "replicator") (eq .Values.mode "server") }}
 {{- with dict "role" $role "Values" $.Values "Release" $.Release "Chart" $.Chart }}
 {{- $own := index .Values $role }}
 {{- $_ := set . "servesS3" (eq $role (include "cairn.s3Role" .)) }}
+{{- $_ = set . "isNode" (has $role (list "metadata" "storage")) }}
 {{- $_ = set . "hasZone" (and (eq $role "storage") .Values.zoneLabel) }}
 {{- $_ = set . "disks" (include "cairn.disks" . | splitList " " | compact) }}
 {{- $labels := include "cairn.labels" . }}
 {{- $secrets := dict }}
-{{- if or .servesS3 $own.stopped }}{{ $_ = set $secrets "key" (include "cairn.keySecret" .) }}{{ end }}
+{{- if or (not .isNode) $own.stopped }}{{ $_ = set $secrets "key" (include "cairn.keySecret" .) }}{{ end }}
 {{- if and .servesS3 .Values.service.tlsSecret }}{{ $_ = set $secrets "s3" .Values.service.tlsSecret }}{{ end }}
 {{- if eq $role "server" }}{{ $_ = set $secrets "root" (include "cairn.rootSecret" .) }}{{ end }}
 ---
@@ -27,7 +28,7 @@ kind: PodDisruptionBudget
 metadata: {{- include "cairn.metadata" . | nindent 2 }}
 spec:
   maxUnavailable: 1
-  unhealthyPodEvictionPolicy: {{ ternary "AlwaysAllow" "IfHealthyBudget" .servesS3 }}
+  unhealthyPodEvictionPolicy: {{ ternary "IfHealthyBudget" "AlwaysAllow" .isNode }}
   selector:
     matchLabels: {{- $labels | nindent 6 }}
 ---
@@ -54,7 +55,7 @@ spec:
       serviceAccountName: {{ .Release.Name }}-storage
       {{- end }}
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
-      {{- if not .servesS3 }}
+      {{- if .isNode }}
       # A machine with two of these pods could never be drained, and its failure would count twice.
       affinity:
         podAntiAffinity:
@@ -82,7 +83,7 @@ spec:
             - {name: admin, containerPort: 9002}
             {{- if .servesS3 }}
             - {name: s3, containerPort: 9000}
-            {{- else }}
+            {{- else if .isNode }}
             - {name: node, containerPort: 7000}
             {{- end }}
           {{- if $own.stopped }}
@@ -101,7 +102,7 @@ spec:
             failureThreshold: 6
           readinessProbe:
             httpGet: {path: /health/ready, port: admin, scheme: HTTPS}
-            {{- if not .servesS3 }}
+            {{- if .isNode }}
             initialDelaySeconds: {{ .Values.dnsCacheSeconds }}
             {{- end }}
             periodSeconds: 2

@@ -12,7 +12,7 @@ from ..processes import run
 from ..steady_load import SteadyLoad
 from .lab import ready_names
 
-ROLES = ("metadata", "storage", "gateway")
+ROLES = ("metadata", "storage", "gateway", "replicator")
 COMMAND_SECONDS = 500
 # boto3 makes five attempts by default.
 SDK_RETRIES = 4
@@ -50,7 +50,7 @@ class Installation(Deployment):
         return self.lab.wait(lambda: json.loads(self.admin(*words, "--json")), f"cairn admin {words} answers")
 
     def pods(self, *roles):
-        """Returns the pods of these roles by name; by default those of all three roles."""
+        """Returns the pods of these roles by name; by default those of all four roles."""
         pods = self.lab.items(f"pods?labelSelector=app.kubernetes.io/component+in+({','.join(roles or ROLES)})")
         return {pod["metadata"]["name"]: pod for pod in pods}
 
