@@ -3,6 +3,7 @@
 //! # Invariants
 //! Bytes are stored as the source stored them: an encrypted body is neither decrypted nor encrypted again. The bytes of
 //! an unencrypted body or part are checked against the CRC-64 that the source computed when its client sent them.
+//! The pieces of a body without parts are checked together, before they become a version.
 //! # Crash
 //! Every call can be repeated. Staged bytes that an arrival does not use are orphans, and will be collected.
 //! # Cancel safety
@@ -13,11 +14,12 @@ use std::error::Error;
 use bytes::Bytes;
 use cairn_catalog::command::{
     AbortArrivingUpload, ArrivalTerms, Arrive, ArrivePart, ArriveRemoval, ArrivingBody, BeginArrivingUpload,
-    CommandBody, ForgetRemoval, PartState, Replacements, Sender, SenderAccess,
+    CommandBody, ForgetRemoval, KeyScope, PartState, Replacements, Sender, SenderAccess,
 };
 use cairn_catalog::reply::{Arrived, Reply};
 use cairn_catalog::rows::{BodyFacts, Nothing, RemovalRow, VersionName, VersionState};
 use cairn_types::{ObjectKey, UploadId, VersionOrder};
+use crc_fast::{CrcAlgorithm, checksum_combine};
 use futures::Stream;
 
 use crate::bucket_view::BucketView;
@@ -102,7 +104,10 @@ impl Objects {
         let (body, held) = match bytes {
             ArrivingBytes::Absent => (ArrivingBody::Absent(Nothing::default()), None),
             ArrivingBytes::ChangeOnly => (ArrivingBody::ChangeOnly(Nothing::default()), None),
-            ArrivingBytes::Upload(upload) => (ArrivingBody::Upload(upload), None),
+            ArrivingBytes::Upload(upload) => {
+                self.check_pieces(&bucket.key_scope(&arrival.key), &state, upload).await?;
+                (ArrivingBody::Upload(upload), None)
+            }
             ArrivingBytes::Staged(staged) => {
                 check_bytes(&state.facts, staged)?;
                 (ArrivingBody::Whole(staged.body()), staged.held())
@@ -111,6 +116,18 @@ impl Objects {
         let command = Arrive { terms: arrival.terms(bucket), state, replacements, body, ..Arrive::default() };
         let scope = bucket.key_scope(&arrival.key);
         arrived(self.0.submit(scope, CommandBody::Arrive(Box::new(command)), held).await?)
+    }
+
+    /// Compares the pieces of a body without parts with the source's CRC-64. The shard refuses an incomplete upload.
+    async fn check_pieces(&self, scope: &KeyScope, state: &VersionState, upload: UploadId) -> Result<(), ArrivalError> {
+        let (None, Some(expected)) = (&state.parts, state.facts.crc64_xz) else { return Ok(()) };
+        let pieces = self.all_parts(scope, upload, None).await?;
+        let is_complete = pieces.iter().map(|piece| piece.length).sum::<u64>() == state.stored_length;
+        // The CRC-64 of no bytes is 0.
+        let measured = pieces.iter().try_fold(0, |whole, piece| {
+            Some(checksum_combine(CrcAlgorithm::Crc64Xz, whole, piece.facts.crc64_xz?, piece.length))
+        });
+        if is_complete && measured != Some(expected) { Err(ArrivalError::BodyDamaged) } else { Ok(()) }
     }
 
     /// Removes a version that the sender has removed. `removal` is the sender's removal row.
@@ -153,8 +170,11 @@ impl Objects {
         part: ArrivingPart,
         staged: &Staged,
     ) -> Result<(), ArrivalError> {
-        let ArrivingPart { order, upload, part } = part;
+        let ArrivingPart { order, upload, mut part } = part;
         check_bytes(&part.facts, staged)?;
+        if part == PartState::piece(part.number, part.length) {
+            part.facts.crc64_xz = Some(staged.measured().crc64_xz);
+        }
         let terms = arrival.terms(bucket);
         let command = ArrivePart { terms, order, upload, part, body: staged.body(), ..ArrivePart::default() };
         let scope = bucket.key_scope(&arrival.key);
@@ -184,6 +204,14 @@ impl Objects {
             Reply::Stepped(stepped) => Ok(!stepped.more),
             _ => Err(ArrivalError::Metadata(unexpected_answer())),
         }
+    }
+
+    /// Takes back an earlier [`Objects::forget_removal`] that has only marked the row.
+    pub async fn keep_removal(&self, bucket: &BucketView, version: &VersionName) -> Result<(), ArrivalError> {
+        let scope = bucket.key_scope(&version.key);
+        let command = ForgetRemoval { scope: scope.clone(), order: version.order, cancel: true, ..Default::default() };
+        self.0.submit(scope, CommandBody::ForgetRemoval(Box::new(command)), None).await?;
+        Ok(())
     }
 }
 

@@ -63,7 +63,7 @@ pub(super) fn arrive_removal<S: CatalogRead>(draft: &mut Draft<'_, S>, command: 
             let mut edit = KeyEdit::read(draft, scope, terms.versioning)?;
             edit.remove_arrived(draft, &mut share, &version)?;
             edit.store(draft, &mut share)?;
-            removal::row_of(&version, draft.now)
+            removal::row_of(&version, &share, draft.now)
         }
         None => {
             let RemovalRow { null, reserved_id, marker, .. } = command.removal;
@@ -127,9 +127,25 @@ fn change<S: CatalogRead>(
         return Ok(Arrived::Unchanged);
     }
     check_lockable(terms, &version)?;
-    share.feed_arrival(draft, &scope.key, &version, FeedEvent::Changed, &terms.sender.source);
+    match terms.access {
+        SenderAccess::Restore => feed_restored(draft, share, terms, &mut version),
+        SenderAccess::Replicas | SenderAccess::OwnVersions => {
+            version.feed = share.feed_arrival(draft, &scope.key, &version, FeedEvent::Changed, &terms.sender.source);
+        }
+    }
     draft.put(version_key(scope.bucket, &scope.key, version.order), &version);
     Ok(Arrived::Changed)
+}
+
+/// Records a version or change that was fetched back like a client's change, because the bucket's other destinations
+/// may lack it. With the event `Changed`, the body goes only to those destinations.
+fn feed_restored<S: CatalogRead>(
+    draft: &mut Draft<'_, S>,
+    share: &mut Share,
+    terms: &ArrivalTerms,
+    version: &mut VersionRow,
+) {
+    version.feed = share.feed(draft, &terms.scope.key, version, FeedEvent::Changed);
 }
 
 /// Copies into `version` every attribute in which `state` is newer. Returns whether there was such an attribute.
@@ -140,9 +156,12 @@ fn merge(version: &mut VersionRow, state: &VersionState, now: UnixMillis) -> Res
     }
     let newer = state.newer_than(&present);
     let (mut lock, arriving_lock) = (present.lock(), state.lock());
+    if newer.tags {
+        version.set_tags(state.meta.tags.clone());
+    }
     let stamps = version.stamps.get_or_insert_default();
     if newer.tags {
-        (version.meta.tags, stamps.tags) = (state.meta.tags.clone(), state.stamps.tags);
+        stamps.tags = state.stamps.tags;
     }
     if newer.acl {
         let acl = match version.replica.as_mut().and_then(|replica| replica.owner.as_mut()) {
@@ -188,8 +207,13 @@ fn create<S: CatalogRead>(draft: &mut Draft<'_, S>, share: &mut Share, command: 
     let mut version = VersionRow { body, ..new_version(command, draft.now)? };
     check_lockable(terms, &version)?;
     let mut edit = KeyEdit::read(draft, scope, terms.versioning)?;
+    if terms.access == SenderAccess::Restore {
+        feed_restored(draft, share, terms, &mut version);
+    }
     edit.insert_arrived(draft, share, &mut version)?;
-    share.feed_arrival(draft, &scope.key, &version, FeedEvent::Published, &terms.sender.source);
+    if terms.access != SenderAccess::Restore {
+        share.feed_arrival(draft, &scope.key, &version, FeedEvent::Published, &terms.sender.source);
+    }
     edit.store(draft, share)?;
     Ok(Arrived::Created)
 }
@@ -211,7 +235,7 @@ fn new_version(command: &Arrive, now: UnixMillis) -> Result<VersionRow, Halt> {
         appends: state.appends,
         config_version: terms.scope.config_version,
         // The mark makes the bucket's present rules select a restored version.
-        feed: is_own.then(|| FeedMark { written_under: terms.scope.config_version, ..FeedMark::default() }),
+        feed: is_own.then_some(FeedMark { written_under: terms.scope.config_version, sequence: 0, restored: true }),
         replica: (!is_own).then(|| Box::new(replica)),
         stamps: (state.stamps != Stamps::default()).then(|| Box::new(state.stamps.clone())),
         ..VersionRow::default()

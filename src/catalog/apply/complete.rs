@@ -5,12 +5,12 @@
 //! stores the upload id and an index of its parts. A repeated CompleteMultipartUpload is answered from the version that
 //! the first call made.
 
-use cairn_types::UploadId;
+use cairn_types::{UploadId, VersionOrder};
 
 use super::conditions::check_precondition;
 use super::draft::Draft;
 use super::halt::{Halt, refuse};
-use super::key_edit::{KeyEdit, OldBody};
+use super::key_edit::{KeyEdit, OldBody, order_of_id};
 use super::multipart::{end_upload, open_upload};
 use super::publish::version_name;
 use super::share::Share;
@@ -37,8 +37,7 @@ pub(super) fn complete_upload<S: CatalogRead>(
     let mut version = VersionRow {
         order: edit.next_order(draft),
         null: command.versioning != VersioningMode::Enabled,
-        reserved_id: Some(upload.reserved_id)
-            .filter(|id| command.versioning == VersioningMode::Enabled && id.is_reserved_id()),
+        reserved_id: usable_id(draft, command, upload.reserved_id)?,
         kind: VersionKind::Object,
         facts: command.facts.clone(),
         meta: upload.meta.clone(),
@@ -53,6 +52,20 @@ pub(super) fn complete_upload<S: CatalogRead>(
     edit.store(draft, &mut share)?;
     share.store(draft);
     Ok(completed(&version))
+}
+
+/// Returns the id that the upload has reserved, if the new version can have it. The id is taken if a recovery has lost
+/// the upload's first completion, and that version was then fetched back from another region.
+fn usable_id<S: CatalogRead>(
+    draft: &Draft<'_, S>,
+    command: &CompleteUpload,
+    id: VersionOrder,
+) -> Result<Option<VersionOrder>, ReadError> {
+    if command.versioning != VersioningMode::Enabled || !id.is_reserved_id() {
+        return Ok(None);
+    }
+    let holder = order_of_id(draft.state, command.scope.bucket, &command.scope.key, id)?;
+    Ok(holder.is_none().then_some(id))
 }
 
 /// Gives a repeated CompleteMultipartUpload the same reply as the first call. Searches the key's newest versions for

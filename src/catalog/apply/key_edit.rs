@@ -98,7 +98,7 @@ impl KeyEdit {
         (event, old_body): (FeedEvent, OldBody),
     ) -> Result<(), Halt> {
         let replaced = self.head.as_ref().and_then(|head| head.null).filter(|_| version.null);
-        (version.replica, version.stamps) = (None, None);
+        (version.replica, version.stamps, version.first_tags) = (None, None, None);
         version.unversioned = self.versioning == VersioningMode::Excluded;
         version.feed = share.feed(draft, &self.key, version, event);
         self.insert(draft, share, version);
@@ -216,7 +216,7 @@ impl KeyEdit {
         if version.replica.is_none() && (version.unversioned || !share.has_readers()) {
             return Ok(());
         }
-        let row = removal::row_of(version, draft.now);
+        let row = removal::row_of(version, share, draft.now);
         removal::record(draft, share, removal_key(self.bucket, &self.key, version.order), &row)
     }
 

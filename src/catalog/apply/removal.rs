@@ -18,7 +18,7 @@ use crate::rows::{BucketGarbage, GarbageRow, RemovalRow, ShareRow, VersionRow};
 use crate::state::{CatalogRead, ReadError, contradiction};
 
 /// Builds the removal row of a version.
-pub(super) fn row_of(version: &VersionRow, now: UnixMillis) -> RemovalRow {
+pub(super) fn row_of(version: &VersionRow, share: &Share, now: UnixMillis) -> RemovalRow {
     RemovalRow {
         removed: now,
         source: version.replica.as_ref().map(|replica| replica.source.clone()),
@@ -28,6 +28,8 @@ pub(super) fn row_of(version: &VersionRow, now: UnixMillis) -> RemovalRow {
         tags: version.meta.tags.clone(),
         lock: version.meta.lock.clone(),
         stamps: version.stamps.as_deref().cloned(),
+        config_version: share.row.config_version,
+        first_tags: version.first_tags.clone(),
         ..RemovalRow::default()
     }
 }
@@ -47,13 +49,16 @@ pub(super) fn record<S: CatalogRead>(
 }
 
 /// Marks a removal row as unneeded, or deletes the row if it was marked long enough ago. The reply says whether the
-/// command must be sent again.
+/// row is still there.
 pub(super) fn forget<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ForgetRemoval) -> Result<Reply, Halt> {
     let mut share = Share::enter(draft, &command.scope)?;
     let key = removal_key(command.scope.bucket, &command.scope.key, command.order);
     let Some(row) = draft.get::<RemovalRow>(&key)? else { return Ok(Reply::Stepped(Stepped::default())) };
-    let is_due = row.unneeded_since.is_some_and(|since| draft.now.0 >= since.0.saturating_add(REMOVAL_KEPT_MS));
-    if is_due {
+    let is_old = |since: UnixMillis| draft.now.0 >= since.0.saturating_add(REMOVAL_KEPT_MS);
+    let is_due = !command.cancel && row.unneeded_since.is_some_and(is_old);
+    if command.cancel {
+        draft.put(key, &RemovalRow { unneeded_since: None, ..row });
+    } else if is_due {
         let left = share.row.removals.checked_sub(1);
         share.row.removals = left.ok_or_else(|| contradiction(&key, "the share counts no removal rows"))?;
         draft.delete(key);

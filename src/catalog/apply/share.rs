@@ -14,7 +14,7 @@ use crate::command::{BucketScope, KeyScope};
 use crate::keys::{feed_key, news_key, share_key};
 use crate::reply::{Refusal, SealedBy};
 use crate::rows::{
-    BucketAddress, FeedEvent, FeedMark, FeedPosition, FeedRow, FeedState, Nothing, Requester, Row, ShareRow,
+    BucketAddress, FeedEvent, FeedMark, FeedPosition, FeedRow, FeedState, Nothing, ReaderId, Requester, Row, ShareRow,
     ShareState, VersionRow, lane_of,
 };
 use crate::state::{CatalogRead, ReadError, contradiction};
@@ -151,18 +151,25 @@ impl Share {
         version: &VersionRow,
         event: FeedEvent,
     ) -> Option<FeedMark> {
-        let has_new_order = version.order.index == draft.index.0 && version.order.region == draft.shard.region;
+        // After a recovery the log uses its indexes again, so a restored version can have this command's index.
+        let has_new_order = version.order.index == draft.index.0
+            && version.order.region == draft.shard.region
+            && version.order.time >= draft.now.0;
         let is_new = event == FeedEvent::Published || has_new_order;
         if !self.has_readers() {
             return version.feed.filter(|_| !is_new);
         }
-        let written_under =
-            if is_new { self.row.config_version } else { version.feed.unwrap_or_default().written_under };
+        let mark = match is_new {
+            true => FeedMark { written_under: self.row.config_version, ..FeedMark::default() },
+            false => version.feed.unwrap_or_default(),
+        };
         let row = FeedRow { requester: self.requester.clone(), ..describe(key, version, event) };
-        Some(FeedMark { written_under, sequence: self.append(draft, row) })
+        Some(FeedMark { sequence: self.append(draft, row), ..mark })
     }
 
-    /// Adds a change that arrived from the bucket `origin` to the feed, if a reader wants such changes.
+    /// Adds a change that arrived from the bucket `origin` to the feed, if a reader wants such changes. A change of an
+    /// own version is also added if the bucket has another destination than `origin`, which must learn of it. Returns
+    /// the mark with which the version must be stored.
     pub(super) fn feed_arrival<S: CatalogRead>(
         &mut self,
         draft: &mut Draft<'_, S>,
@@ -170,10 +177,14 @@ impl Share {
         version: &VersionRow,
         event: FeedEvent,
         origin: &BucketAddress,
-    ) {
-        if self.row.feed.as_ref().is_some_and(|feed| feed.arrival_readers > 0) {
-            self.append(draft, FeedRow { origin: Some(origin.clone()), ..describe(key, version, event) });
+    ) -> Option<FeedMark> {
+        let Some(feed) = &self.row.feed else { return version.feed };
+        let goes_on = version.replica.is_none() && feed.readers.iter().any(|reader| *reader != ReaderId::of(origin));
+        if !goes_on && feed.arrival_readers == 0 {
+            return version.feed;
         }
+        let sequence = self.append(draft, FeedRow { origin: Some(origin.clone()), ..describe(key, version, event) });
+        if goes_on { Some(FeedMark { sequence, ..version.feed.unwrap_or_default() }) } else { version.feed }
     }
 
     /// Completes a feed row and writes it. Returns its sequence number.

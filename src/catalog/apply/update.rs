@@ -77,7 +77,7 @@ fn apply<S: CatalogRead>(
 ) -> Result<(), Halt> {
     let meta = &mut version.meta;
     match change {
-        VersionChange::Tags(set) => meta.tags = set.tags.clone(),
+        VersionChange::Tags(set) => version.set_tags(set.tags.clone()),
         VersionChange::Acl(change) => meta.acl = change.acl.clone(),
         VersionChange::Encryption(encryption) => rewrap(&mut meta.encryption, encryption)?,
         VersionChange::Retention(_) | VersionChange::LegalHold(_) if !command.object_lock => {

@@ -159,5 +159,7 @@ record! {
     pub struct ForgetRemoval {
         1 => pub scope: KeyScope,
         2 => pub order: VersionOrder,
+        /// Clears the mark instead, because the row is needed after all.
+        3 => pub cancel: bool,
     }
 }

@@ -43,8 +43,10 @@ record! {
     pub struct FeedMark without unknown {
         /// The bucket's configuration version when the version was created; 0 if the feed was off at that time.
         1 => pub written_under: ConfigVersion,
-        /// Sequence number of the last change that a client of this bucket made to the version.
+        /// Sequence number of the version's last change that a destination must learn of.
         2 => pub sequence: u64,
+        /// Whether the version was lost, and then fetched back from a destination.
+        3 => pub restored: bool,
     }
 }
 

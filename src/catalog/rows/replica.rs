@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use cairn_types::record::record;
-use cairn_types::{CanonicalId, UnixMillis, UploadId, VersionOrder};
+use cairn_types::{CanonicalId, ConfigVersion, UnixMillis, UploadId, VersionOrder};
 
 use super::bucket_address::BucketAddress;
 use super::lock::ObjectLock;
@@ -79,6 +79,18 @@ record! {
         9 => pub stamps: Option<Stamps>,
         /// When `ForgetRemoval` first named this row.
         10 => pub unneeded_since: Option<UnixMillis>,
+        /// The bucket's configuration version at the time of the removal.
+        11 => pub config_version: ConfigVersion,
+        /// The version's `first_tags`.
+        12 => pub first_tags: Option<Box<FirstTags>>,
+    }
+}
+
+record! {
+    /// The tags with which a version was written. A rule that has selected the version by them goes on selecting it.
+    #[derive(Eq)]
+    pub struct FirstTags {
+        1 => pub tags: Vec<(String, String)>,
     }
 }
 

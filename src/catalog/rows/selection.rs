@@ -32,6 +32,8 @@ record! {
         9 => pub replica_modifications: bool,
         /// Whether removals by version id are replicated (OSS's `ALL`).
         10 => pub removals: bool,
+        /// The configuration version from which on `removals` applies. Earlier removals stay in this bucket.
+        11 => pub removals_since: ConfigVersion,
     }
 }
 
@@ -55,8 +57,7 @@ impl Selection {
         if version.replica.is_some() || version.unversioned {
             return None;
         }
-        let applies = |filter: &RuleFilter| filter.is_in_force_for(version) && filter.matches(key, &version.meta.tags);
-        let position = self.filters.iter().position(applies)?;
+        let position = self.filters.iter().position(|filter| filter.applies_to(key, version))?;
         self.filters[position].takes_kind_of(version).then_some(position)
     }
 
@@ -68,9 +69,12 @@ impl Selection {
     }
 
     /// Returns whether the destination should remove its copy too. If the removed version was a replica, the caller
-    /// must check that the destination is the replica's source.
+    /// must check that the destination is the replica's source. A rule never applies to removals that are older than
+    /// the rule: whoever made those expected the other copy to stay.
     pub fn selects_removal(&self, key: &ObjectKey, removal: &RemovalRow) -> bool {
-        self.first_match(key, &removal.tags).is_some_and(|filter| filter.removals)
+        let by_first_tags = || self.first_match(key, &removal.first_tags.as_ref()?.tags);
+        let filter = self.first_match(key, &removal.tags).or_else(by_first_tags);
+        filter.is_some_and(|filter| filter.removals && removal.config_version >= filter.removals_since)
     }
 
     fn first_match(&self, key: &ObjectKey, tags: &[(String, String)]) -> Option<&RuleFilter> {
@@ -88,8 +92,11 @@ impl RuleFilter {
             && !self.excluded_tags.iter().any(|tag| tags.contains(tag))
     }
 
-    fn is_in_force_for(&self, version: &VersionRow) -> bool {
-        self.existing || version.feed.as_ref().is_some_and(|mark| mark.written_under >= self.since)
+    /// A version that met the rule when it was written stays selected, whatever happens to its tags.
+    fn applies_to(&self, key: &ObjectKey, version: &VersionRow) -> bool {
+        let is_newer = version.feed.as_ref().is_some_and(|mark| mark.written_under >= self.since);
+        ((self.existing || is_newer) && self.matches(key, &version.meta.tags))
+            || (is_newer && version.first_tags.as_ref().is_some_and(|first| self.matches(key, &first.tags)))
     }
 
     fn takes_kind_of(&self, version: &VersionRow) -> bool {

@@ -11,7 +11,7 @@ use super::feed::FeedMark;
 use super::lock::ObjectLock;
 use super::nothing::Nothing;
 use super::part_index::PartIndex;
-use super::replica::{Replica, Stamps};
+use super::replica::{FirstTags, Replica, Stamps};
 use super::storage_class::StorageClass;
 
 record_enum! {
@@ -206,6 +206,8 @@ record! {
         13 => pub stamps: Option<Box<Stamps>>,
         /// Whether the version was written while its key was excluded from versioning. It is never replicated.
         14 => pub unversioned: bool,
+        /// Present once the tags have changed, if the version was written here while the feed was on.
+        15 => pub first_tags: Option<Box<FirstTags>>,
     }
 }
 
@@ -218,6 +220,15 @@ record! {
 }
 
 impl VersionRow {
+    /// Replaces the tags. Keeps the first ones if a replication rule may have selected the version by them.
+    pub(crate) fn set_tags(&mut self, tags: Vec<(String, String)>) {
+        let tags = std::mem::replace(&mut self.meta.tags, tags);
+        let had_rules = self.feed.is_some_and(|mark| mark.written_under != ConfigVersion::default());
+        if had_rules && self.first_tags.is_none() {
+            self.first_tags = Some(Box::new(FirstTags { tags, ..FirstTags::default() }));
+        }
+    }
+
     /// Returns the version id that clients see.
     pub fn id(&self) -> VersionId {
         VersionId::of(self.order, self.null, self.reserved_id)

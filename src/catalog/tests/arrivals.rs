@@ -287,6 +287,82 @@ fn a_removal_row_is_forgotten_an_hour_after_the_first_request() {
     assert_eq!(seen, [(true, 1), (true, 1), (false, 0), (false, 0)]);
 }
 
+#[test]
+fn a_cancelled_request_to_forget_does_not_count() {
+    let (mut east, _, name) = replicated();
+    east.remove(&name);
+    for cancel in [false, true, false] {
+        let command = ForgetRemoval { scope: scope("key"), order: name.order, cancel, ..ForgetRemoval::default() };
+        east.send(CommandBody::ForgetRemoval(Box::new(command)));
+        east.shard.now += REMOVAL_KEPT_MS;
+        assert_eq!(east.shard.usage().removals, 1);
+    }
+}
+
+#[test]
+fn a_version_that_was_written_with_a_rules_tag_stays_selected_without_it() {
+    let (mut east, tagged) = (Site::new(1), vec![("tag".to_owned(), "copy".to_owned())]);
+    let mut command = put("key", VersioningMode::Enabled, "tag", inline("body"));
+    command.meta.tags.clone_from(&tagged);
+    let name = east.write(command);
+    east.change(&name, tags("other"));
+    east.change(&name, tags("third"));
+    let rules = |since| {
+        let filter = RuleFilter { tags: tagged.clone(), since, existing: true, removals: true, ..Default::default() };
+        Selection { filters: vec![filter], ..Selection::default() }
+    };
+    let (older, newer) = (rules(BUCKET_SCOPE.config_version), rules(BUCKET_SCOPE.config_version.next()));
+    let row = east.row(&name).expect("a version");
+    assert_eq!([&older, &newer].map(|rules| rules.selects(&name.key, &row)), [true, false]);
+    east.remove(&name);
+    assert!(matches!(east.export(&name).content, Exported::Removed(row) if older.selects_removal(&name.key, &row)));
+}
+
+#[test]
+fn what_comes_back_from_one_destination_enters_the_feed_only_for_another() {
+    for (destination, rows) in [(2, 0), (3, 1)] {
+        let (mut east, mut west) = (Site::plain(1), Site::plain(2));
+        let reader = AddReader { bucket: BUCKET, destination: address(destination), ..AddReader::default() };
+        east.send(CommandBody::AddReader(Box::new(reader)));
+        let name = east.put("key", "body");
+        west.receive(&east.export(&name));
+        let head = |site: &Site| site.shard.usage().feed.expect("a feed").head.sequence;
+        west.change(&name, VersionChange::LegalHold(true));
+        east.receive(&west.export(&name));
+        assert_eq!(
+            (head(&east), east.row(&name).and_then(|row| row.feed).map(|mark| mark.sequence)),
+            (1 + rows, Some(1 + rows))
+        );
+        west.change(&name, VersionChange::LegalHold(false));
+        west.remove(&name);
+        east.receive(&west.export(&name));
+        assert_eq!(head(&east), 1 + 2 * rows);
+    }
+}
+
+#[test]
+fn an_upload_does_not_take_the_id_of_a_restored_version() {
+    let (mut east, _, name) = replicated();
+    let (scope, upload) = (scope("key"), upload(1));
+    east.send(CommandBody::CreateUpload(Box::new(CreateUpload { scope: scope.clone(), upload, ..Default::default() })));
+    let (facts, body) = (facts(4, "part"), inline("part"));
+    let part =
+        PublishPart { scope: scope.clone(), upload, number: 1, facts: facts.clone(), body, ..Default::default() };
+    east.send(CommandBody::PublishPart(Box::new(part)));
+    let id = recount::table::<UploadRow>(&east.shard, Table::Upload)[0].1.reserved_id;
+    let attempt = Some(recount::table::<PartRow>(&east.shard, Table::Part)[0].1.attempt);
+    let restored = edited(east.arrival(&east.export(&name)), |command| {
+        (command.terms.access, command.state.order.time, command.state.reserved_id) =
+            (SenderAccess::Restore, 5, Some(id));
+    });
+    assert_eq!(east.arrive(restored), Reply::Arrived(Arrived::Created));
+    let (parts, versioning) = (vec![ListedPart { number: 1, attempt }], VersioningMode::Enabled);
+    let complete = CompleteUpload { scope, versioning, upload, parts, facts, ..CompleteUpload::default() };
+    assert!(matches!(east.send(CommandBody::CompleteUpload(Box::new(complete))), Reply::Completed(_)));
+    assert_eq!(east.versions().iter().map(|(_, row)| row.reserved_id).collect::<Vec<_>>(), [None, None, Some(id)]);
+    recount::everything(&east.shard);
+}
+
 /// A version of two parts on its way to a site. The second part is an append.
 struct Transfer {
     site: Site,

@@ -562,7 +562,7 @@ fn feeds(golden: &mut Golden, bucket: BucketId, key: &ObjectKey) {
         ..FeedRow::default()
     };
     golden.row("feed", feed_key(ShardId(3), bucket, 8), row);
-    let feed = Some(FeedMark { written_under: ConfigVersion(5), sequence: 8 });
+    let feed = Some(FeedMark { written_under: ConfigVersion(5), sequence: 8, restored: false });
     golden.row("version in a feed", version_key(bucket, key, order(1)), VersionRow { feed, ..VersionRow::default() });
     golden.row("news", news_key(ShardId(3), bucket), Nothing::default());
     let members = vec![ReplicatorEntry { id: 2, seen: UnixMillis(3) }];

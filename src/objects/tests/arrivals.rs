@@ -4,7 +4,7 @@ use cairn_catalog::command::{PartState, Precondition, Replacements, Sender, Send
 use cairn_catalog::query::{Exported, RangeDigest, VersionCursor, VersionFilter};
 use cairn_catalog::reply::Arrived;
 use cairn_catalog::rows::{
-    EncryptionMode, RemovalRow, RuleFilter, Selection, VersionName, VersionRow, VersionState, VersioningMode,
+    BodyFacts, EncryptionMode, RemovalRow, RuleFilter, Selection, VersionName, VersionRow, VersionState, VersioningMode,
 };
 use cairn_encryption::{PartSalt, SEGMENT_BYTES};
 use cairn_types::MIB;
@@ -51,13 +51,16 @@ async fn arrive(cluster: &Cluster, row: &VersionRow, bytes: ArrivingBytes<'_>) -
 async fn arrive_in_parts(cluster: &Cluster, row: &VersionRow, parts: Vec<PartState>) {
     let (objects, bucket, arrival) = (&cluster.objects, &cluster.bucket, arrival(cluster));
     let upload = objects.begin_arriving_upload(bucket, &arrival, row.order).await.unwrap().upload;
-    let mut offset = 0;
-    for (done, part) in parts.iter().enumerate() {
+    let (mut offset, mut stored) = (0, Vec::new());
+    for part in &parts {
         let resumed = objects.begin_arriving_upload(bucket, &arrival, row.order).await.unwrap();
-        assert_eq!((resumed.upload, &resumed.parts[..]), (upload, &parts[..done]));
+        assert_eq!((resumed.upload, &resumed.parts[..]), (upload, &stored[..]));
         assert_eq!(arrive(cluster, row, ArrivingBytes::Upload(upload)).await, Err(ArrivalError::WrongParts));
         let staged = restage(cluster, row, offset..offset + part.length).await;
         offset += part.length;
+        // A piece is stored with the CRC-64 of the bytes that came.
+        let crc64_xz = if row.body.parts().is_some() { part.facts.crc64_xz } else { Some(staged.measured().crc64_xz) };
+        stored.push(PartState { facts: BodyFacts { crc64_xz, ..part.facts.clone() }, ..part.clone() });
         let part = ArrivingPart { order: row.order, upload, part: part.clone() };
         objects.arrive_part(bucket, &arrival, part, &staged).await.unwrap();
     }
@@ -80,6 +83,26 @@ fn a_body_arrives_as_it_is_stored_and_damaged_bytes_are_refused() {
             let staged = restage(&cluster, &row, 0..size as u64).await;
             assert_eq!(arrive(&cluster, &row, ArrivingBytes::Staged(&staged)).await, Ok(Arrived::Created));
             assert!(cluster.get(COPY).await.unwrap() == body(size, 1));
+        }
+    });
+}
+
+#[test]
+fn pieces_with_a_damaged_byte_do_not_become_a_version() {
+    on_cluster(1, |cluster| async move {
+        let cluster = versioned(cluster);
+        let (objects, bucket, arrival) = (&cluster.objects, &cluster.bucket, arrival(&cluster));
+        cluster.put("key", b"one two").await;
+        let row = original(&cluster).await;
+        let upload = objects.begin_arriving_upload(bucket, &arrival, row.order).await.unwrap().upload;
+        for (last, outcome) in [(&b"twn"[..], Err(ArrivalError::BodyDamaged)), (b"two", Ok(Arrived::Created))] {
+            for (number, bytes) in (1..).zip([&b"one "[..], last]) {
+                let length = bytes.len() as u64;
+                let staged = objects.stage_stored(bucket, &key(COPY), length, pieces(bytes)).await.unwrap();
+                let part = ArrivingPart { order: row.order, upload, part: PartState::piece(number, length) };
+                objects.arrive_part(bucket, &arrival, part, &staged).await.unwrap();
+            }
+            assert_eq!(arrive(&cluster, &row, ArrivingBytes::Upload(upload)).await, outcome);
         }
     });
 }

@@ -19,7 +19,7 @@ use crate::link::LinkError;
 use crate::rules::Rules;
 use crate::site::{LocalBucket, SiteError, reason};
 
-/// Tidies every bucket once. A removal row goes in the second pass that finds it unneeded. A bucket that fails does not
+/// Tidies every bucket once. A removal row goes when two passes in a row find it unneeded. A bucket that fails does not
 /// stop the others, and the last error is returned.
 ///
 /// # Cancel safety
@@ -69,6 +69,11 @@ async fn forget_removals(replication: &Replication, bucket: &Arc<LocalBucket>) -
         let unneeded = page.entries.iter().filter(|entry| !needed.contains(&entry.name));
         let commands: Vec<_> = unneeded.map(|entry| forget(replication, bucket, &entry.name)).collect();
         stream::iter(commands).buffered(REMOVALS_FORGOTTEN_AT_ONCE).try_collect::<()>().await?;
+        let marked = page.entries.iter().filter(|entry| entry.row.unneeded_since.is_some());
+        for entry in marked.filter(|entry| needed.contains(&entry.name)) {
+            let kept = replication.objects.keep_removal(&bucket.view, &entry.name).await;
+            kept.map_err(|error| SiteError::unavailable(&error))?;
+        }
         from = page.next;
     }
     Ok(())
@@ -99,8 +104,9 @@ async fn held_elsewhere(
     for (other, names) in questions {
         match replication.counterpart(bucket, other).holds(&names).await {
             Ok(answers) => held.extend(names.into_iter().zip(answers).filter(|pair| pair.1).map(|pair| pair.0)),
+            // The region may be linked again.
+            Err(SiteError::Link(LinkError::NotLinked)) => held.extend(names),
             // The other bucket is gone, and its versions with it.
-            Err(SiteError::Link(LinkError::NotLinked)) => {}
             Err(SiteError::Refused(failure)) if failure.reason == reason::DST_BUCKET_NOT_FOUND => {}
             Err(error) => return Err(error),
         }

@@ -58,6 +58,7 @@ impl Comparison {
             let evidence = Evidence {
                 name: &candidate.name,
                 selection: &route.selection,
+                destination_address: &route.destination,
                 source: &own.state,
                 destination: &destination,
                 is_leaving: own.delivery == Delivery::InFlight,

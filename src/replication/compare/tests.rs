@@ -15,10 +15,11 @@ use cairn_types::{ConfigVersion, ShardId, UnixMillis};
 use futures::future::join_all;
 
 use super::{Comparison, DifferenceKind as Kind, Options, Progress, Tally, is_due, mend_route, run_janitor};
-use crate::limits::{BATCHED_BODY_BYTES_MAX, COMPARISON_PERIOD};
+use crate::limits::{BATCHED_BODY_BYTES_MAX, COMPARISON_PERIOD, FETCH_BACK_PAUSE};
 use crate::rules::NewRule;
 use crate::ship::Shipper;
 use crate::site::{LocalBucket, SiteError};
+use crate::status::{RouteState, route_status};
 use crate::tests::support::{Bucket, INLINE, World, body, changed, created, in_two_regions, rule_to};
 
 const REPAIR: Options = Options { deep: false, repair: true };
@@ -187,6 +188,43 @@ fn a_delete_that_stays_local_is_named_and_leaves_the_buckets_equal() {
 }
 
 #[test]
+fn turning_deletes_on_removes_nothing_that_was_deleted_before() {
+    in_two_regions(async |world| {
+        let (east, west) = world.one_way().await;
+        east.add(NewRule { removals: false, ..rule_to(&west) }).await;
+        let (copy, original) = (replicated(&east, &west, "a").await, replicated(&east, &west, "b").await);
+        east.remove(&copy).await;
+        west.remove(&original).await;
+        pass_changes(&east).await;
+        east.add_rule(&west).await;
+        east.accept(&west).await;
+        west.add(NewRule { existing: true, ..rule_to(&east) }).await;
+        mend(&east, &west).await;
+        mend(&west, &east).await;
+        assert_eq!((west.row(&copy).await.is_some(), east.row(&original).await.is_some()), (true, true));
+    });
+}
+
+#[test]
+fn a_removal_from_one_destination_reaches_the_other() {
+    in_two_regions(async |world| {
+        let ((east, west), third) = (world.two_way().await, world.west.bucket("third").await);
+        third.accept(&east).await;
+        east.add_rule(&third).await;
+        let name = replicated(&east, &west, "a").await;
+        east.shipper(&third).await.ship(&[created(&name)]).await.unwrap();
+        west.remove(&name).await;
+        west.shipper(&east).await.ship(&[changed(&name)]).await.unwrap();
+        let found = verify(&east, &third).await;
+        assert_eq!((found.in_flight, found.noted), (1, 0));
+        let back = east.shipper(&west).await.ship(&[changed(&name)]).await.unwrap();
+        assert_eq!(back, [crate::ship::Outcome::NothingToDo]);
+        east.shipper(&third).await.ship(&[changed(&name)]).await.unwrap();
+        assert!(third.row(&name).await.is_none());
+    });
+}
+
+#[test]
 fn only_the_ranges_that_differ_are_listed() {
     in_two_regions(async |world| {
         let (east, west) = world.one_way().await;
@@ -330,6 +368,67 @@ fn after_a_recovery_lost_versions_come_back_and_removed_ones_do_not() {
     });
 }
 
+async fn state(source: &Bucket) -> RouteState {
+    let local = source.local().await;
+    route_status(&source.cluster.replication, &local, &local.routes[0]).await.unwrap().state
+}
+
+#[test]
+fn a_refused_fetch_back_is_shown_and_tried_again() {
+    in_two_regions(async |world| {
+        let (east, west) = world.one_way().await;
+        let lost = lost_version(&world, &east, &west, "lost").await;
+        let marks = RecoveryMarks { source: 5, destination: 0 };
+        let note = ComparisonNote::Mended(Mended { config_version: ConfigVersion(1), marks, equal: false });
+        comparison(&east, &west, REPAIR).await.note(&[reader(&east).await], note).await.unwrap();
+        world.east.host.refuse_bodies(true);
+        mend(&east, &west).await;
+        verify(&east, &west).await;
+        assert!(east.row(&lost).await.is_none());
+        assert_eq!(state(&east).await, RouteState::Differs);
+        let (row, now) = (reader(&east).await.1.row, world.context.clock.wall());
+        assert!(!is_due(&row, RecoveryMarks::default(), now));
+        assert!(is_due(&row, RecoveryMarks::default(), UnixMillis(now.0 + FETCH_BACK_PAUSE.as_millis() as u64)));
+
+        world.east.host.refuse_bodies(false);
+        mend(&east, &west).await;
+        assert_eq!(east.get(&lost).await, body(INLINE * 3, 1));
+        assert_eq!(state(&east).await, RouteState::InStep);
+    });
+}
+
+#[test]
+fn a_difference_that_remains_is_shown_until_a_comparison_finds_none() {
+    in_two_regions(async |world| {
+        let (east, west) = world.one_way().await;
+        let name = replicated(&east, &west, "gone").await;
+        east.put("missing", b"body").await;
+        pass_changes(&east).await;
+        assert_eq!((mend(&east, &west).await.repaired, state(&east).await), (1, RouteState::InStep));
+        west.remove(&name).await;
+        mend(&east, &west).await;
+        assert_eq!(state(&east).await, RouteState::Differs);
+        east.remove(&name).await;
+        pass_changes(&east).await;
+        verify(&east, &west).await;
+        assert_eq!(state(&east).await, RouteState::InStep);
+    });
+}
+
+#[test]
+fn a_repair_that_the_destination_asks_for_fetches_nothing_back() {
+    in_two_regions(async |world| {
+        let (east, west) = world.one_way().await;
+        let invented = lost_version(&world, &east, &west, "invented").await;
+        let mut recovered = Comparison { is_recovered: true, ..comparison(&east, &west, REPAIR).await };
+        recovered.never_fetch_back();
+        let mut progress = Progress::default();
+        recovered.step(&mut progress).await.unwrap();
+        assert_eq!(named(&progress.tally), [("invented", Kind::Extra)]);
+        assert!(east.row(&invented).await.is_none());
+    });
+}
+
 #[test]
 fn a_resync_keeps_a_version_that_the_source_has_not_seen() {
     let test = || {
@@ -405,6 +504,38 @@ fn the_janitor_keeps_a_removal_row_while_the_other_bucket_may_hold_the_version()
         run_janitor(&east.cluster.replication).await.unwrap();
         let marked = [("held", false), ("replica", false), ("unheld", true)];
         assert_eq!(removals(&east).await, marked.map(|(key, is_marked)| (key.to_owned(), is_marked)));
+    });
+}
+
+#[test]
+fn the_janitor_keeps_a_removal_row_while_the_rule_is_disabled_and_clears_a_wrong_mark() {
+    in_two_regions(async |world| {
+        let (east, west) = world.one_way().await;
+        let name = replicated(&east, &west, "a").await;
+        west.remove(&name).await;
+        west.objects().forget_removal(&west.local().await.view, &name).await.unwrap();
+        let disable = |rules: &mut crate::rules::Rules| {
+            rules.rules[0].s3.status = cairn_s3::replication::Switch::Disabled;
+            Ok(())
+        };
+        let id = east.local().await.view.id;
+        crate::rules::change(east.objects().session(), id, east.cluster.deadline(), disable).await.unwrap();
+        world.context.clock.sleep(Duration::from_secs(60)).await;
+        run_janitor(&west.cluster.replication).await.unwrap();
+        assert_eq!(removals(&west).await, [("a".to_owned(), false)]);
+    });
+}
+
+#[test]
+fn the_janitor_keeps_the_removal_rows_for_a_region_that_is_not_linked() {
+    in_two_regions(async |world| {
+        let (east, west) = world.one_way().await;
+        let (name, view) = (east.put("a", b"body").await, west.local().await.view.clone());
+        let mut arrival = arrival(&east, &name);
+        arrival.sender.source.cluster = cairn_types::ClusterId([99; 16]);
+        west.objects().arrive_removal(&view, &arrival, name.order, Default::default()).await.unwrap();
+        run_janitor(&west.cluster.replication).await.unwrap();
+        assert_eq!(removals(&west).await, [("a".to_owned(), false)]);
     });
 }
 

@@ -1,9 +1,9 @@
 //! Judges one version from its states in the two buckets. This file has no I/O.
 
 use cairn_catalog::query::Exported;
-use cairn_catalog::rows::{RemovalRow, Selection, VersionName, VersionRow, VersionState};
-use cairn_types::UnixMillis;
+use cairn_catalog::rows::{BucketAddress, RemovalRow, RetentionMode, Selection, VersionName, VersionRow, VersionState};
 use cairn_types::planted::Bug;
+use cairn_types::{UnixMillis, VersionOrder};
 
 use super::DifferenceKind;
 
@@ -11,6 +11,7 @@ use super::DifferenceKind;
 pub(super) struct Evidence<'a> {
     pub(super) name: &'a VersionName,
     pub(super) selection: &'a Selection,
+    pub(super) destination_address: &'a BucketAddress,
     pub(super) source: &'a Exported,
     pub(super) destination: &'a Exported,
     /// Whether the source's last change is on its way to the destination.
@@ -60,22 +61,22 @@ impl Evidence<'_> {
     }
 
     fn on_both_sides(&self, own: &VersionRow, replica: &VersionRow) -> Verdict {
+        let is_restored = own.feed.is_some_and(|mark| mark.restored);
         let (own, replica) = (VersionState::of(own.clone()), VersionState::of(replica.clone()));
         if own.fingerprint() == replica.fingerprint() {
             return Verdict::Same;
         }
-        let is_only_replica_newer = own.is_same_version(&replica)
-            && replica.has_newer_change_than(&own)
-            && !own.has_newer_change_than(&replica);
-        // A stamp names the region that made the change. So the source has made this change, and then lost it.
-        let is_lost_change = replica.stamps.newest().region == own.order.region;
-        match is_only_replica_newer {
+        let is_replica_newer = own.is_same_version(&replica) && replica.has_newer_change_than(&own);
+        // While a version was lost, the changes that the destination sent back for it were dropped.
+        let has_lost_change = is_restored || has_change_by_source(&replica, &own);
+        if is_replica_newer && has_lost_change && self.recovered_with_removals_since.is_some() {
+            // The source's own newer changes need no remedy: after the merge, the feed ships the whole state.
+            return Verdict::Differs(DifferenceKind::Different, Remedy::FetchBack);
+        }
+        match is_replica_newer && !own.has_newer_change_than(&replica) {
             _ if self.is_leaving => Verdict::InFlight,
             false => Verdict::Differs(DifferenceKind::Different, Remedy::Ship),
             true if self.is_returning => Verdict::InFlight,
-            true if is_lost_change && self.recovered_with_removals_since.is_some() => {
-                Verdict::Differs(DifferenceKind::Different, Remedy::FetchBack)
-            }
             true => Verdict::Differs(DifferenceKind::ChangedAtDestination, Remedy::Keep),
         }
     }
@@ -90,7 +91,7 @@ impl Evidence<'_> {
     }
 
     fn removed_at_source(&self, removal: &RemovalRow) -> Verdict {
-        let is_own_removal = removal.source.is_none() && removal.sent_by.is_none();
+        let is_own_removal = removal.source.is_none() && removal.sent_by.as_ref() != Some(self.destination_address);
         match is_own_removal && self.selection.selects_removal(&self.name.key, removal) {
             false => Verdict::Differs(DifferenceKind::RemovedAtSource, Remedy::Keep),
             true if self.is_leaving => Verdict::InFlight,
@@ -110,10 +111,29 @@ impl Evidence<'_> {
     }
 }
 
+/// Returns whether the replica has a change that the source made and then lost. A stamp names the region of its change.
+fn has_change_by_source(replica: &VersionState, own: &VersionState) -> bool {
+    let is_lost = |theirs: VersionOrder, ours: VersionOrder| theirs.region == own.order.region && theirs > ours;
+    let (theirs, ours) = (&replica.stamps, &own.stamps);
+    // An older compliance retention can win against a newer retention.
+    let is_retention_lost = theirs.retention.region == own.order.region
+        && theirs.retention != ours.retention
+        && replica
+            .meta
+            .lock
+            .as_ref()
+            .is_some_and(|lock| lock.retention.is_some_and(|kept| kept.mode == RetentionMode::Compliance));
+    is_retention_lost
+        || is_lost(theirs.tags, ours.tags)
+        || is_lost(theirs.acl, ours.acl)
+        || is_lost(theirs.retention, ours.retention)
+        || is_lost(theirs.legal_hold, ours.legal_hold)
+}
+
 #[cfg(test)]
 mod tests {
     use cairn_catalog::query::ExportedVersion;
-    use cairn_catalog::rows::{RuleFilter, Stamps};
+    use cairn_catalog::rows::{FeedMark, RuleFilter, Stamps};
     use cairn_types::{RegionNumber, VersionOrder};
 
     use super::{
@@ -160,6 +180,7 @@ mod tests {
             let evidence = Evidence {
                 name: &VersionName { order: ORDER, ..VersionName::default() },
                 selection: &Selection { filters: vec![filter], ..Selection::default() },
+                destination_address: &Default::default(),
                 source,
                 destination,
                 is_leaving: self.is_leaving,
@@ -218,6 +239,18 @@ mod tests {
             since(0).verdict(&plain(), &tagged_in(SOURCE)),
             Verdict::Differs(Kind::Different, Remedy::FetchBack)
         );
+    }
+
+    #[test]
+    fn a_lost_change_is_fetched_back_even_while_a_newer_one_is_in_flight() {
+        let busy = Case { is_leaving: true, recovered: Some(UnixMillis(0)), ..Case::default() };
+        let acl = VersionOrder { time: 300, region: SOURCE, index: 3 };
+        let own = version(|row| row.stamps = Some(Box::new(Stamps { acl, ..Stamps::default() })));
+        assert_eq!(busy.verdict(&own, &tagged_in(SOURCE)), Verdict::Differs(Kind::Different, Remedy::FetchBack));
+        assert_eq!(busy.verdict(&own, &tagged_in(DESTINATION)), Verdict::InFlight);
+        let restored = version(|row| row.feed = Some(FeedMark { restored: true, ..FeedMark::default() }));
+        let verdict = busy.verdict(&restored, &tagged_in(DESTINATION));
+        assert_eq!(verdict, Verdict::Differs(Kind::Different, Remedy::FetchBack));
     }
 
     #[test]

@@ -29,13 +29,16 @@ pub(super) async fn take_turn(member: &Arc<Member>, name: ShareReader, woken: &N
     let peer = Arc::clone(&work.peer);
     let _place = peer.feeds.acquire().await;
     let Some(reader) = member.reader(name).await? else { return Ok(Next::Done) };
+    if reader.row.findings.destination == Default::default() && member.assignment.looks_after(name.route.bucket) {
+        member.wake(Job::Mend(name.route));
+    }
     let lanes = member.assignment.lanes(name.route.bucket);
     if lanes.iter().all(|lane| reader.row.cursor(*lane) >= reader.head) {
         return Ok(Next::Done);
     }
     let now = member.clock().now();
     let turn = Turn {
-        schedule: Schedule::new(lanes.iter().map(|lane| (*lane, reader.row.cursor(*lane))).collect()),
+        schedule: Schedule::new(reader.id, lanes.iter().map(|lane| (*lane, reader.row.cursor(*lane))).collect()),
         member,
         name,
         work: &work,

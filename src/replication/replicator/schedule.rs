@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use cairn_catalog::command::{AdvanceReader, CursorMove, SetAsideChange};
 use cairn_catalog::limits::SET_ASIDE_PER_COMMAND_MAX;
 use cairn_catalog::query::{FeedPage, FollowedChange};
-use cairn_catalog::rows::{FeedEvent, FeedPosition, Nothing, SetAsideReason, SetAsideRow, lane_of};
+use cairn_catalog::rows::{FeedEvent, FeedPosition, Nothing, ReaderId, SetAsideReason, SetAsideRow, lane_of};
 use cairn_runtime::Instant;
 use cairn_types::planted::Bug;
 use cairn_types::{ObjectKey, UnixMillis, VersionOrder};
@@ -30,6 +30,7 @@ use crate::ship::{Change, Outcome};
 
 /// The work on some lanes of one feed, for one destination.
 pub(super) struct Schedule {
+    reader: ReaderId,
     /// The stored cursor of each lane that this schedule works on.
     cursors: BTreeMap<u8, FeedPosition>,
     /// The feed was read up to this position.
@@ -98,9 +99,10 @@ pub(super) struct Shipment {
 
 impl Schedule {
     /// Begins at the stored cursors of the lanes that the caller works on.
-    pub(super) fn new(cursors: BTreeMap<u8, FeedPosition>) -> Self {
+    pub(super) fn new(reader: ReaderId, cursors: BTreeMap<u8, FeedPosition>) -> Self {
         let start = cursors.values().copied().min().unwrap_or_default();
         Self {
+            reader,
             cursors,
             read: start,
             settled: start,
@@ -145,8 +147,8 @@ impl Schedule {
     pub(super) fn add_page(&mut self, page: FeedPage) {
         for change in page.changes {
             let is_passed = self.cursors.get(&lane_of(&change.row.key)).is_none_or(|cursor| change.position <= *cursor);
-            let is_arrival = change.row.origin.is_some() && !Bug::ReplicaShippedBack.is_planted();
-            if !is_passed && !is_arrival {
+            let came_from_there = change.row.origin.as_ref().is_some_and(|origin| ReaderId::of(origin) == self.reader);
+            if !is_passed && (!came_from_there || Bug::ReplicaShippedBack.is_planted()) {
                 self.add_change(change);
             }
         }

@@ -3,6 +3,8 @@
 //! A rule applies to the versions that are written after it was set. That alone would lose work: if the prefix `a/` is
 //! widened to all keys, the versions under `a/` that still wait in the feed are older than the new rule. So a new rule
 //! inherits a filter from each rule that it replaces. The inherited filter selects the versions that both rules select.
+//!
+//! A removal by id cannot be undone. So no edit of the rules ever makes an earlier removal travel.
 
 use std::collections::BTreeSet;
 
@@ -29,7 +31,34 @@ impl Rules {
                 backfills.insert(rule.destination.clone());
             }
         }
+        let dates: Vec<_> = self.rules.iter().map(|rule| self.removals_since(rule, earlier).unwrap_or(since)).collect();
+        for (rule, date) in self.rules.iter_mut().zip(dates) {
+            rule.filters.iter_mut().filter(|filter| filter.removals).for_each(|filter| filter.removals_since = date);
+        }
         backfills
+    }
+
+    /// Returns since when `earlier` has replicated the removals that `rule` selects. Returns `None` if `rule` may
+    /// select a removal that has stayed local so far.
+    fn removals_since(&self, rule: &Rule, earlier: &Self) -> Option<ConfigVersion> {
+        let own = rule.filters.first()?;
+        let above = self.filters_to(&rule.destination).take_while(|filter| !std::ptr::eq(*filter, own));
+        let keeping: Vec<_> = above.filter(|filter| !filter.removals).collect();
+        for old in earlier.filters_to(&rule.destination) {
+            if old.removals && has_same_conditions(old, own) {
+                return Some(old.removals_since);
+            }
+            if !old.removals && !keeping.iter().any(|new| has_same_conditions(old, new)) {
+                return None;
+            }
+        }
+        None
+    }
+
+    /// Returns the own filter of each enabled rule for a destination, highest priority first.
+    fn filters_to(&self, destination: &BucketAddress) -> impl Iterator<Item = &RuleFilter> {
+        let rules = self.by_priority().into_iter().filter(move |rule| rule.destination == *destination);
+        rules.filter_map(|rule| rule.filters.first())
     }
 }
 
@@ -98,11 +127,15 @@ impl Rule {
 
 /// Returns whether two filters would select the same versions if they were equally old.
 fn is_alike(one: &RuleFilter, other: &RuleFilter) -> bool {
+    has_same_conditions(one, other)
+        && (one.existing, one.markers, one.kms_objects) == (other.existing, other.markers, other.kms_objects)
+}
+
+fn has_same_conditions(one: &RuleFilter, other: &RuleFilter) -> bool {
     one.prefixes == other.prefixes
         && one.tags == other.tags
         && one.excluded_prefixes == other.excluded_prefixes
         && one.excluded_tags == other.excluded_tags
-        && (one.existing, one.markers, one.kms_objects) == (other.existing, other.markers, other.kms_objects)
 }
 
 /// Returns a filter for the versions that `old` has selected and whose keys and tags also meet `new`. Returns `None` if

@@ -7,8 +7,8 @@ use cairn_catalog::query::{Delivery, DeliveryState};
 use cairn_catalog::rows::{BucketAddress, ReaderId, Selection, StorageClass, VersionRow};
 use cairn_s3::header::StorageClass as S3Class;
 use cairn_s3::replication::{ReplicationStatus, ShownReplication};
-use cairn_types::ObjectKey;
 use cairn_types::record::record;
+use cairn_types::{CanonicalId, ObjectKey};
 
 use super::{Rule, Rules};
 
@@ -16,6 +16,7 @@ use super::{Rule, Rules};
 #[derive(Clone, PartialEq, Debug)]
 pub struct Route {
     pub destination: BucketAddress,
+    pub destination_owner: Option<CanonicalId>,
     /// The reader that follows the bucket's feed for this route.
     pub reader: ReaderId,
     pub selection: Selection,
@@ -43,6 +44,7 @@ impl Rules {
         for rule in self.by_priority() {
             let route = routes.entry(&rule.destination).or_insert_with(|| Route {
                 destination: rule.destination.clone(),
+                destination_owner: rule.destination_owner.clone(),
                 reader: ReaderId::of(&rule.destination),
                 selection: Selection::default(),
                 paused: self.paused.contains(&rule.destination),
@@ -75,6 +77,13 @@ impl Rule {
 }
 
 impl Route {
+    /// Returns the translation for a version. Its first tags decide if no rule matches its present ones.
+    pub fn translation_of(&self, key: &ObjectKey, version: &VersionRow) -> Translation {
+        let is_matched = self.selection.filters.iter().any(|filter| filter.matches(key, &version.meta.tags));
+        let first = version.first_tags.as_ref().filter(|_| !is_matched);
+        self.translation(key, first.map_or(&version.meta.tags, |first| &first.tags))
+    }
+
     /// Returns the translation of the rule with the highest priority among those that match this key and these tags.
     pub fn translation(&self, key: &ObjectKey, tags: &[(String, String)]) -> Translation {
         let mut rules = self.selection.filters.iter().zip(&self.translations);

@@ -43,7 +43,7 @@ fn parse(rules: &str) -> Rules {
 }
 
 fn written_under(version: u64) -> VersionRow {
-    let feed = FeedMark { written_under: ConfigVersion(version), sequence: 1 };
+    let feed = FeedMark { written_under: ConfigVersion(version), sequence: 1, restored: false };
     VersionRow { feed: Some(feed), ..VersionRow::default() }
 }
 
@@ -106,6 +106,29 @@ fn switching_delete_markers_on_selects_only_later_markers() {
     let marker = |version| VersionRow { kind: VersionKind::DeleteMarker, ..written_under(version) };
     assert_eq!((bucket.selects("k", &marker(1)), bucket.selects("k", &marker(2))), (false, true));
     assert_eq!(bucket.selected("k"), [1, 2]);
+}
+
+#[test]
+fn no_edit_makes_an_earlier_removal_travel() {
+    let mut bucket = Edited::default();
+    // Stores rules, of which the last `deleting` ones replicate removals. Returns the configuration versions under
+    // which a removal of `a/1` is selected then.
+    let mut set = |text: &str, deleting: usize| -> Vec<u64> {
+        let mut rules = parse(text);
+        rules.rules.iter_mut().rev().take(deleting).for_each(|rule| rule.options.removals = true);
+        bucket.store(rules);
+        let selection = &bucket.rules.routes()[0].selection;
+        let removal =
+            |version| cairn_catalog::rows::RemovalRow { config_version: ConfigVersion(version), ..Default::default() };
+        (0..=bucket.version.0).filter(|version| selection.selects_removal(&key("a/1"), &removal(*version))).collect()
+    };
+    assert!(set(&rule(1, ""), 0).is_empty());
+    assert_eq!(set(&rule(1, ""), 1), [2]);
+    assert_eq!(set(&with_existing(&rule(1, "")), 1), [2, 3]);
+    assert!(set(&(rule(2, "a/") + &rule(1, "")), 1).is_empty());
+    assert_eq!(set(&rule(1, ""), 1), [5], "the rule that kept the removals local is gone");
+    assert_eq!(set(&(rule(2, "b/") + &rule(1, "")), 1), [5, 6]);
+    assert_eq!(set(&(rule(2, "b/") + &rule(1, "")), 1), [5, 6, 7]);
 }
 
 #[test]

@@ -105,7 +105,14 @@ impl Shipper {
 
     /// Copies a replica from the destination into the source bucket, as a version of the source's own.
     pub async fn fetch_back(&self, name: &VersionName) -> Result<Outcome, SiteError> {
-        Box::pin(Transfer::incoming(self, name.clone()).run()).await.or_else(refusal_as_outcome)
+        let fetch = async || Box::pin(Transfer::incoming(self, name.clone()).run()).await.or_else(refusal_as_outcome);
+        let outcome = fetch().await?;
+        // A client may have changed the replica meanwhile. Its change was dropped if it came back before the version
+        // did, so merge the state once more. No body travels for that.
+        if matches!(outcome, Outcome::Delivered { .. }) {
+            fetch().await?;
+        }
+        Ok(outcome)
     }
 
     /// Decides what the destination must learn about a version; `None` for nothing.
@@ -115,7 +122,10 @@ impl Shipper {
         match exported {
             Exported::Absent(_) => None,
             Exported::Removed(row) => {
-                let goes_there = row.sent_by.is_none() && row.source.as_ref().is_none_or(is_destination);
+                let goes_there = match &row.source {
+                    Some(source) => row.sent_by.is_none() && is_destination(source),
+                    None => !row.sent_by.as_ref().is_some_and(is_destination),
+                };
                 (goes_there && selection.selects_removal(key, &row)).then(|| {
                     let item = RemovalItem { name: name.clone(), row: *row, ..RemovalItem::default() };
                     Planned { item: Item::Removal(Box::new(item)), row: None, inline: None }
@@ -131,7 +141,7 @@ impl Shipper {
                 }),
                 None if !selection.selects(key, &version.row) => None,
                 Some(_) | None => {
-                    let translation = self.route.translation(key, &version.row.meta.tags);
+                    let translation = self.route.translation_of(key, &version.row);
                     let item = Item::Version(Box::new(VersionItem { translation, ..Stored::item(key, &version.row) }));
                     let row = Some(version.row).filter(|row| !row.is_marker());
                     Some(Planned { item, row, inline: version.inline })

@@ -15,7 +15,7 @@ use futures::TryStreamExt;
 use futures::future::join_all;
 use zeroize::Zeroizing;
 
-use super::admission::Visit;
+use super::admission::{Visit, not_permitted};
 use super::calls::{
     Answer, Batch, BeginUpload, BegunUpload, DeliverPart, Effect, Entries, Item, ItemBody, RemovalItem, Verdict,
     Verdicts, VersionItem,
@@ -149,7 +149,15 @@ impl Delivery<'_> {
     async fn remove(&self, item: RemovalItem) -> Result<Arrived, SiteError> {
         let Visit { site, bucket, .. } = self.visit;
         self.visit.require(ReplicationRight::Delete, &item.name.key).await?;
-        Ok(site.objects.arrive_removal(&bucket.view, &self.arrival(item.name.key), item.name.order, item.row).await?)
+        let arrival = Arrival { access: self.visit.access_for_removals(), ..self.arrival(item.name.key) };
+        match site.objects.arrive_removal(&bucket.view, &arrival, item.name.order, item.row).await {
+            Err(ArrivalError::Conflict) if arrival.access != self.visit.access => {
+                let message = "the original stays unless its bucket replicates deletes too (`replication enable \
+                               --deletes`) and accepts this bucket (`replication accept`)";
+                Err(SiteError::refused(reason::DST_DELETE_NOT_PERMITTED, message))
+            }
+            arrived => Ok(arrived?),
+        }
     }
 
     async fn merge(&self, item: VersionItem, body: &mut LinkBody) -> Result<Arrived, SiteError> {
@@ -168,12 +176,26 @@ impl Delivery<'_> {
         };
         let name = VersionName { key: item.key, order: item.state.order };
         let version = ArrivingVersion { state: item.state, replacements };
-        let arrived = site.objects.arrive(&bucket.view, &self.arrival(name.key.clone()), version, bytes).await;
-        if let (Err(ArrivalError::WrongParts), ItemBody::Upload(upload)) = (&arrived, item.body) {
-            // The next attempt begins a new upload.
-            site.objects.abort_arriving_upload(&bucket.view, &name, upload).await?;
+        let mut arrival = self.arrival(name.key.clone());
+        // `admit` lets any ACL pass on a new replica of a foreign owner. Such an item must not reach an original.
+        let may_create = !matches!(item.body, ItemBody::ChangeOnly(_));
+        if arrival.access == SenderAccess::OwnVersions && may_create && version.state.meta.acl.is_some() {
+            arrival.access = SenderAccess::Replicas;
         }
-        Ok(arrived?)
+        let arrived = site.objects.arrive(&bucket.view, &arrival, version, bytes).await;
+        if let (Err(ArrivalError::WrongParts | ArrivalError::BodyDamaged), ItemBody::Upload(upload)) =
+            (&arrived, &item.body)
+        {
+            // The next attempt begins a new upload.
+            site.objects.abort_arriving_upload(&bucket.view, &name, *upload).await?;
+        }
+        let is_restricted = self.visit.access_for_changes() != self.visit.access;
+        match (arrived, item.body) {
+            (Err(ArrivalError::Conflict), ItemBody::ChangeOnly(_)) if is_restricted => {
+                Err(not_permitted(ReplicationRight::Object))
+            }
+            (arrived, _) => Ok(arrived?),
+        }
     }
 
     /// Checks everything that can be checked before a byte of the body is stored.
@@ -187,8 +209,9 @@ impl Delivery<'_> {
             visit.require(ReplicationRight::Tags, &item.key).await?;
         }
         let may_create = !matches!(item.body, ItemBody::ChangeOnly(_));
-        // The ACL of an owner that is unknown here grants nothing, unless it comes back to the original.
-        let acl = state.meta.acl.as_ref().filter(|_| !may_create || self.is_shared(&state.meta.owner));
+        // The ACL of an owner that is unknown here grants nothing, unless it reaches an original.
+        let reaches_original = !may_create || visit.access == SenderAccess::Restore;
+        let acl = state.meta.acl.as_ref().filter(|_| reaches_original || self.is_shared(&state.meta.owner));
         if let Some(acl) = acl
             && !visit.site.host.accepts_acl(&visit.bucket, acl).await?
         {
@@ -235,7 +258,7 @@ impl Delivery<'_> {
     }
 
     fn arrival(&self, key: ObjectKey) -> Arrival {
-        Arrival { key, sender: self.sender.clone(), access: self.visit.access }
+        Arrival { key, sender: self.sender.clone(), access: self.visit.access_for_changes() }
     }
 }
 

@@ -1,8 +1,7 @@
 //! The calls that read. They show a caller only the replicas of its own bucket.
 
 use bytes::Bytes;
-use cairn_catalog::command::SenderAccess;
-use cairn_catalog::query::{Exported, VersionFilter};
+use cairn_catalog::query::{Exported, VersionCursor, VersionFilter};
 use cairn_catalog::rows::{Nothing, VersionName, VersionRow};
 use cairn_types::record::Record;
 use futures::{StreamExt, TryStreamExt};
@@ -16,10 +15,11 @@ use super::{ReplicationRight, SiteError, Stored};
 use crate::compare::{Cursors, Delivery};
 use crate::limits::{CALL_ENTRIES_MAX, CALL_HEAD_BYTES, PIECE_BYTES};
 use crate::link::{LinkBody, LinkError, empty_body};
-use crate::rules::Translation;
+use crate::rules::{Rules, Translation};
 
 impl Visit<'_> {
     pub(super) async fn digests(&self, ranges: DigestRanges) -> Result<Answer, SiteError> {
+        self.require_any_right().await?;
         let (from, ends) = (ranges.from, ranges.ends.0);
         if ends.first().is_none_or(|first| *first <= from) || !ends.is_sorted_by(|before, after| before < after) {
             return Err(SiteError::protocol("the ends of the ranges do not ascend"));
@@ -28,10 +28,23 @@ impl Visit<'_> {
         Ok(Answer::Digests(Digests { ranges: Entries(ranges), ..Digests::default() }))
     }
 
+    /// The place at which a scan stops can be the key of any version. So the answer names only the end of the range, or
+    /// the place just after a replica of the caller.
     pub(super) async fn list(&self, range: ListRange) -> Result<Answer, SiteError> {
-        let page =
-            self.site.objects.list_fingerprints(&self.bucket.view, &self.filter(), range.from..range.until).await?;
-        Ok(Answer::Listed(Listed { entries: Entries(page.entries), next: page.next, ..Listed::default() }))
+        self.require_any_right().await?;
+        let (ListRange { mut from, until, .. }, filter) = (range, self.filter());
+        loop {
+            let page = self.site.objects.list_fingerprints(&self.bucket.view, &filter, from..until.clone()).await?;
+            let next = match page.entries.last() {
+                _ if page.next >= until || page.next.is_end() => until,
+                Some(last) => just_after(&last.name),
+                None => {
+                    from = page.next;
+                    continue;
+                }
+            };
+            return Ok(Answer::Listed(Listed { entries: Entries(page.entries), next, ..Listed::default() }));
+        }
     }
 
     /// Answers with as many of the versions as fit in one head.
@@ -51,8 +64,11 @@ impl Visit<'_> {
     /// Says which of the versions could still travel to the caller or from it. The caller keeps its removal rows for
     /// them.
     pub(super) async fn holds(&self, names: &[VersionName]) -> Result<Answer, SiteError> {
+        // A disabled rule counts too, because it can be enabled again.
+        let rules = Rules::of_documents(&self.bucket.documents).map_err(|error| SiteError::unavailable(&error))?;
+        let has_rule = rules.rules.iter().any(|rule| rule.destination == self.caller.bucket);
         let is_held = |exported: Exported| match exported {
-            Exported::Version(version) if version.row.replica.is_none() => self.access == SenderAccess::OwnVersions,
+            Exported::Version(version) if version.row.replica.is_none() => has_rule,
             Exported::Version(version) => self.is_callers_replica(&version.row),
             Exported::Absent(_) | Exported::Removed(_) => false,
         };
@@ -150,6 +166,10 @@ impl Visit<'_> {
     fn stored(&self) -> Stored<'_> {
         Stored { site: self.site, bucket: &self.bucket }
     }
+}
+
+fn just_after(name: &VersionName) -> VersionCursor {
+    VersionCursor { raw: [&VersionCursor::before(&name.key, name.order).raw[..], &[0]].concat().into() }
 }
 
 fn not_found() -> Answer {

@@ -4,7 +4,7 @@ use std::time::Duration;
 use cairn_catalog::command::AdvanceReader;
 use cairn_catalog::limits::LANES;
 use cairn_catalog::query::{FeedPage, FollowedChange};
-use cairn_catalog::rows::{BucketAddress, FeedEvent, FeedPosition, FeedRow, SetAsideReason, lane_of};
+use cairn_catalog::rows::{BucketAddress, FeedEvent, FeedPosition, FeedRow, ReaderId, SetAsideReason, lane_of};
 use cairn_runtime::sim::SimWorld;
 use cairn_runtime::{Context, Instant};
 use cairn_types::planted::Bug;
@@ -29,9 +29,13 @@ struct Bench {
 
 fn with_bench(seed: u64, test: impl FnOnce(Bench) + Send + 'static) {
     SimWorld::run(seed, |_| async {
-        let schedule = Schedule::new((0..LANES).map(|lane| (lane, FeedPosition::default())).collect());
+        let schedule = Schedule::new(reader(), (0..LANES).map(|lane| (lane, FeedPosition::default())).collect());
         test(Bench { schedule, head: 0, now: Context::current().clock.now(), cursor: 0 });
     });
+}
+
+fn reader() -> ReaderId {
+    ReaderId::of(&BucketAddress::default())
 }
 
 fn key(text: &str) -> ObjectKey {
@@ -120,6 +124,15 @@ fn arrivals_are_skipped_and_the_cursor_passes_them() {
 }
 
 #[test]
+fn a_change_from_another_destination_is_passed_on() {
+    with_bench(1, |mut bench| {
+        let origin = Some(BucketAddress { name: "third".to_owned(), ..BucketAddress::default() });
+        bench.write([FeedRow { origin, event: FeedEvent::Changed, ..put("a", 1) }]);
+        assert_eq!(bench.next().as_ref().map(versions), Some(vec![1]));
+    });
+}
+
+#[test]
 fn the_versions_of_a_key_wait_for_its_batch_and_then_travel_together() {
     with_bench(1, |mut bench| {
         let first = bench.send(put("hot", 1));
@@ -151,7 +164,7 @@ fn the_changes_of_one_version_travel_as_one() {
 fn a_lane_that_is_ahead_repeats_nothing_and_other_lanes_are_left_alone() {
     with_bench(1, |mut bench| {
         let in_lane = |lane| (0..).map(|number| format!("{number}")).find(|name| lane_of(&key(name)) == lane).unwrap();
-        bench.schedule = Schedule::new(BTreeMap::from([(0, position(0)), (1, position(4))]));
+        bench.schedule = Schedule::new(reader(), BTreeMap::from([(0, position(0)), (1, position(4))]));
         bench.write([put(&in_lane(0), 1), put(&in_lane(1), 2), put(&in_lane(2), 3)]);
         let shipment = bench.next().unwrap();
         assert_eq!(versions(&shipment), [1]);
