@@ -98,6 +98,7 @@ const EXAMPLES: &[&str] = &[
     "cairn bench run --access-key AKEXAMPLE --size 1MiB",
     "cairn bench table --dir /srv/bench",
     "cairn bench healing --dir /srv/bench",
+    "cairn bench replication --dir /srv/bench",
     "cairn bench tls --dir /srv/bench --binary-without-tls ./cairn-without-tls",
     "cairn bench floor --dir /srv/bench",
 ];

@@ -9,6 +9,7 @@ use crate::endpoint::Endpoint;
 use crate::limits::RUN_TIME_MAX;
 use crate::load::Workload;
 use crate::payload::PayloadMode;
+use crate::replication::DIFFERENCES;
 use crate::server_use::MetricsAddress;
 use crate::size::ByteSize;
 
@@ -29,6 +30,8 @@ pub enum BenchCommand {
     Table(TableArguments),
     /// Start a server, take disks away and add one, and measure how it heals.
     Healing(HealingArguments),
+    /// Start two servers, link them as regions, and measure replication between them.
+    Replication(ReplicationArguments),
     /// Measure the same loads with and without TLS, for S3 and between processes.
     Tls(TlsArguments),
     /// Measure the best rates of this machine's cores and disk.
@@ -139,6 +142,26 @@ pub struct HealingArguments {
     pub objects: u64,
 }
 
+/// Start two servers, link them as regions, and measure replication between them.
+#[derive(Args)]
+pub struct ReplicationArguments {
+    /// Directory in which the servers' data is created and then removed. Use a real disk.
+    #[arg(long)]
+    pub dir: PathBuf,
+    /// The servers' binary. By default, the running one.
+    #[arg(long)]
+    pub binary: Option<PathBuf>,
+    /// Most seconds for each load. The most objects that a load writes grow in proportion.
+    #[arg(long, default_value = "10", value_parser = seconds)]
+    pub seconds: Duration,
+    /// Number of versions that the row "verify" compares.
+    #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u64).range(DIFFERENCES..))]
+    pub versions: u64,
+    /// Measure only the rows whose name contains one of these texts, such as feed,backlog,lag.
+    #[arg(long, value_delimiter = ',')]
+    pub only: Vec<String>,
+}
+
 /// Measure the same loads with and without TLS, for S3 and between processes.
 #[derive(Args)]
 pub struct TlsArguments {
@@ -170,7 +193,7 @@ mod tests {
 
     #[test]
     fn a_time_that_cannot_be_waited_for_is_refused() {
-        for command in ["run --access-key k", "table --dir d", "floor --dir d"] {
+        for command in ["run --access-key k", "table --dir d", "floor --dir d", "replication --dir d"] {
             for seconds in ["0.5", "-1", "0", "NaN", "inf", "1e19"] {
                 let line = format!("bench {command} --seconds={seconds}");
                 let parsed = BenchArguments::augment_args(Command::new("bench")).try_get_matches_from(line.split(' '));

@@ -32,6 +32,7 @@ pub fn run(arguments: BenchArguments) -> Result<()> {
         BenchCommand::Run(arguments) => run_one(&arguments),
         BenchCommand::Table(arguments) => run_table(&arguments),
         BenchCommand::Healing(arguments) => crate::healing::run(&arguments),
+        BenchCommand::Replication(arguments) => crate::replication::run(&arguments),
         BenchCommand::Tls(arguments) => crate::tls_cost::run(&arguments),
         BenchCommand::Floor(arguments) => run_floor(&arguments),
     }

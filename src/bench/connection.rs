@@ -35,6 +35,17 @@ pub(crate) struct Answer {
     pub length: u64,
     /// The body, if it was kept.
     pub body: Vec<u8>,
+    /// The status line and the headers. Kept only for HEAD.
+    head: Bytes,
+}
+
+impl Answer {
+    /// Returns the value of a header in the answer to a HEAD request.
+    pub(crate) fn header(&self, name: &str) -> Result<&str> {
+        let mut headers = std::str::from_utf8(&self.head)?.lines().filter_map(|line| line.split_once(':'));
+        let found = headers.find(|header| header.0.eq_ignore_ascii_case(name));
+        Ok(found.with_context(|| format!("the answer has no header {name}"))?.1.trim())
+    }
 }
 
 /// A connection that opens on first use and reopens after an error.
@@ -63,7 +74,11 @@ impl Connection {
         let mut socket = self.socket.take().context("the connection was just opened")?;
         socket.stream.write_all_buf(&mut request).await.context("could not send the request")?;
         socket.stream.flush().await.context("could not send the request")?;
-        let head = socket.final_head().await?;
+        let (head, mut head_bytes) = socket.final_head().await?;
+        if handling != BodyHandling::Absent {
+            // These bytes are a part of the socket's buffer, which cannot be reused while they are held.
+            head_bytes = Bytes::new();
+        }
         let mut kept = Vec::new();
         let keeps = handling == BodyHandling::Keep || head.status >= 300;
         let length = match handling {
@@ -77,7 +92,7 @@ impl Connection {
         if !head.closes && !ends_with_connection {
             self.socket = Some(socket);
         }
-        Ok(Answer { status: head.status, length, body: kept })
+        Ok(Answer { status: head.status, length, body: kept, head: head_bytes })
     }
 }
 
@@ -95,12 +110,13 @@ impl Socket {
         Ok(Self { stream, ahead: BytesMut::with_capacity(READ_BYTES), scratch: Vec::new() })
     }
 
-    /// Returns the head of the final response. Skips interim ones (`100 Continue`).
-    async fn final_head(&mut self) -> Result<Head> {
+    /// Returns the head of the final response, parsed and as bytes. Skips interim ones (`100 Continue`).
+    async fn final_head(&mut self) -> Result<(Head, Bytes)> {
         loop {
-            let head = Head::parse(&self.head_bytes().await?)?;
+            let bytes = self.head_bytes().await?;
+            let head = Head::parse(&bytes)?;
             if head.status >= 200 {
-                return Ok(with_true_framing(head));
+                return Ok((with_true_framing(head), bytes));
             }
         }
     }

@@ -41,6 +41,17 @@ pub fn drive(load: &Load, target: &Target) -> Result<Outcome> {
     Ok(total)
 }
 
+/// Runs a load in which every operation must succeed.
+pub(crate) fn checked(load: &Load, target: &Target) -> Result<Outcome> {
+    let outcome = drive(load, target)?;
+    let Outcome { errors, missed, first_error, .. } = &outcome;
+    if errors + missed > 0 {
+        let first = first_error.as_deref().unwrap_or("none");
+        bail!("{errors} operations failed, {missed} never started; first error: {first}");
+    }
+    Ok(outcome)
+}
+
 /// Creates the target's bucket, unless it exists.
 pub(crate) fn make_bucket(load: &Load, target: &Target) -> Result<()> {
     run_request(load, target, async |worker| worker.make_bucket().await)
@@ -51,12 +62,12 @@ pub(crate) fn set_policy(load: &Load, policy: BucketPolicy, target: &Target) -> 
     run_request(load, target, async move |worker| worker.set_policy(policy).await)
 }
 
-/// Sends one request that does not belong to a load.
-fn run_request(
+/// Sends requests that do not belong to a load, over one connection.
+pub(crate) fn run_request<T: Send>(
     load: &Load,
     target: &Target,
-    request: impl AsyncFnOnce(&mut Worker) -> Result<()> + Send,
-) -> Result<()> {
+    request: impl AsyncFnOnce(&mut Worker) -> Result<T> + Send,
+) -> Result<T> {
     let mut worker = Worker::new(&Arc::new(load.clone()), target, 0);
     let runtime = runtime()?;
     thread::scope(|scope| {
@@ -91,6 +102,9 @@ impl Shared {
         match stop {
             Stop::After(time) => start.elapsed() < time,
             Stop::Operations(count) => self.started.fetch_add(1, Ordering::Relaxed) < count,
+            Stop::Either { time, operations } => {
+                self.may_start(Stop::After(time), start) && self.may_start(Stop::Operations(operations), start)
+            }
         }
     }
 }
@@ -162,6 +176,7 @@ fn run_time(load: &Load, interval: Duration) -> Duration {
     match load.stop {
         Stop::After(time) => time,
         Stop::Operations(count) => interval.mul_f64(count as f64),
+        Stop::Either { time, operations } => time.min(interval.mul_f64(operations as f64)),
     }
 }
 

@@ -35,6 +35,7 @@ mod payload;
 mod pieces;
 mod policy;
 mod random;
+mod replication;
 mod response;
 mod server_process;
 mod server_use;
@@ -48,7 +49,8 @@ mod tls_cost;
 mod tests;
 
 pub use arguments::{
-    BenchArguments, BenchCommand, FloorArguments, HealingArguments, RunArguments, TableArguments, TlsArguments,
+    BenchArguments, BenchCommand, FloorArguments, HealingArguments, ReplicationArguments, RunArguments, TableArguments,
+    TlsArguments,
 };
 pub use command::run;
 pub use drive::drive;

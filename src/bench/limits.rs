@@ -30,3 +30,5 @@ pub const START_TIMEOUT: Duration = Duration::from_secs(60);
 pub const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 /// Longest wait until a server has healed.
 pub const HEAL_TIMEOUT: Duration = Duration::from_secs(900);
+/// Longest wait until a region has delivered all its changes. There may be a million of them.
+pub const DELIVERY_TIMEOUT: Duration = Duration::from_secs(1_800);

@@ -39,6 +39,8 @@ pub enum Stop {
     After(Duration),
     /// After this many operations.
     Operations(u64),
+    /// After this time or this many operations, whichever comes first.
+    Either { time: Duration, operations: u64 },
 }
 
 #[derive(Debug, Clone)]

@@ -136,11 +136,38 @@ impl Worker {
         if policy == BucketPolicy::None {
             return expect(&self.send("DELETE", &path, "policy=", BodyHandling::Keep).await?, 204);
         }
-        let body = largest_policy(self.signer.bucket());
+        expect(&self.configure("policy=", largest_policy(self.signer.bucket())).await?, 204)
+    }
+
+    /// Turns the versioning of the bucket on.
+    pub(crate) async fn enable_versioning(&mut self) -> Result<()> {
+        let body = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
+        expect(&self.configure("versioning=", body.to_owned()).await?, 200)
+    }
+
+    /// Returns the answer to a HEAD request for an object that must exist.
+    pub(crate) async fn describe(&mut self, number: u64) -> Result<Answer> {
+        let path = self.path(number);
+        let answer = self.send("HEAD", &path, "", BodyHandling::Absent).await?;
+        expect(&answer, 200)?;
+        self.expect_whole(&answer)?;
+        Ok(answer)
+    }
+
+    /// Deletes the latest version of an object by its id.
+    pub(crate) async fn delete_version(&mut self, number: u64) -> Result<()> {
+        let query = format!("versionId={}", self.describe(number).await?.header("x-amz-version-id")?);
+        let path = self.path(number);
+        expect(&self.send("DELETE", &path, &query, BodyHandling::Keep).await?, 204)
+    }
+
+    /// Stores the configuration of the bucket that `query` names.
+    async fn configure(&mut self, query: &str, body: String) -> Result<Answer> {
+        let path = format!("/{}", self.signer.bucket());
         let head = self.signer.sign(&UnsignedRequest {
             method: "PUT",
             path: &path,
-            query: "policy=",
+            query,
             payload: &hex::encode(Sha256::digest(&body)),
             decoded_length: None,
             body_length: body.len() as u64,
@@ -149,7 +176,7 @@ impl Worker {
         let mut request = Pieces::default();
         request.push(head.bytes);
         request.push(Bytes::from(body));
-        expect(&self.connection.exchange(request, BodyHandling::Keep).await?, 204)
+        self.connection.exchange(request, BodyHandling::Keep).await
     }
 
     async fn put(&mut self, number: u64) -> Result<OperationCounts> {
@@ -184,10 +211,7 @@ impl Worker {
     }
 
     async fn head(&mut self, number: u64) -> Result<OperationCounts> {
-        let path = self.path(number);
-        let answer = self.send("HEAD", &path, "", BodyHandling::Absent).await?;
-        expect(&answer, 200)?;
-        self.expect_whole(&answer).map(|_| OperationCounts { items: 1, bytes: 0 })
+        self.describe(number).await.map(|_| OperationCounts { items: 1, bytes: 0 })
     }
 
     fn expect_whole(&self, answer: &Answer) -> Result<OperationCounts> {

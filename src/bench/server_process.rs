@@ -4,7 +4,7 @@
 use std::fs;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command, Output, Stdio};
 
 use anyhow::{Context, Result, bail};
 use cairn_s3::auth::SecretKey;
@@ -71,15 +71,19 @@ impl ServerProcess {
 
     /// Runs `cairn admin` with `words` against the server, and returns the output.
     pub(crate) fn administer(&self, words: &[&str]) -> Result<String> {
-        let mut command = Command::new(&self.binary);
-        command.arg("admin").args(words).args(["--endpoint", &format!("http://{}", self.admin.address())]);
-        command.env_remove("CAIRN_CERTIFICATES");
-        let output =
-            command.env("CAIRN_ROOT_ACCESS_KEY", ACCESS_KEY).env("CAIRN_ROOT_SECRET_KEY", SECRET_KEY).output()?;
+        let output = self.admin_output(words)?;
         if !output.status.success() {
             bail!("`cairn admin {}` failed: {}", words.join(" "), String::from_utf8_lossy(&output.stderr));
         }
         Ok(String::from_utf8(output.stdout)?)
+    }
+
+    /// Like [`Self::administer`], but leaves the exit status to the caller.
+    pub(crate) fn admin_output(&self, words: &[&str]) -> Result<Output> {
+        let mut command = Command::new(&self.binary);
+        command.arg("admin").args(words).env("CAIRN_ADMIN_ENDPOINT", format!("http://{}", self.admin.address()));
+        command.env_remove("CAIRN_CERTIFICATES");
+        Ok(command.env("CAIRN_ROOT_ACCESS_KEY", ACCESS_KEY).env("CAIRN_ROOT_SECRET_KEY", SECRET_KEY).output()?)
     }
 }
 

@@ -11,8 +11,8 @@ use crate::command;
 use crate::places::Places;
 use crate::run::{Profile, binary};
 
-/// Builds the binary and runs three benchmarks: the standard table, healing and TLS. If there are `arguments`, runs
-/// only `cairn bench table`, with these arguments.
+/// Builds the binary and runs four benchmarks: the standard table, healing, replication and TLS. If there are
+/// `arguments`, runs only `cairn bench table`, with these arguments.
 pub(crate) fn bench(places: &Places, arguments: &[String]) -> Result<()> {
     let binary = binary(places, Profile::Release)?;
     // Avoid /tmp: on many machines it is an in-memory file system, where syncs cost nothing and would distort the
@@ -24,6 +24,7 @@ pub(crate) fn bench(places: &Places, arguments: &[String]) -> Result<()> {
         return Ok(());
     }
     measure(&binary, "healing", &directory, &[])?;
+    measure(&binary, "replication", &directory, &[])?;
     let without_tls = binary_without_tls(places, &binary)?.display().to_string();
     measure(&binary, "tls", &directory, &["--binary-without-tls".to_owned(), without_tls])
 }

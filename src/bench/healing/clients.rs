@@ -5,10 +5,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
-use anyhow::{Result, anyhow, bail};
+use anyhow::{Result, anyhow};
 use cairn_types::{KIB, MIB};
 
-use crate::drive::{drive, make_bucket};
+use crate::drive::{checked, make_bucket};
 use crate::keys::KeySet;
 use crate::load::{Load, Stop, Workload};
 use crate::outcome::Outcome;
@@ -72,17 +72,6 @@ fn repeat(load: &Load, target: &Target, is_over: &AtomicBool) -> Result<Outcome>
         total.add(slice)?;
     }
     Ok(total)
-}
-
-/// Runs a load in which every operation must succeed.
-fn checked(load: &Load, target: &Target) -> Result<Outcome> {
-    let outcome = drive(load, target)?;
-    let Outcome { errors, missed, first_error, .. } = &outcome;
-    if errors + missed > 0 {
-        let first = first_error.as_deref().unwrap_or("none");
-        bail!("{errors} operations failed, {missed} never started; first error: {first}");
-    }
-    Ok(outcome)
 }
 
 fn puts(name: &str, size: ByteSize, objects: u64) -> Load {
