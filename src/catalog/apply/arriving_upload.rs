@@ -15,12 +15,14 @@ use super::multipart::{stored_length, write_part};
 use super::sender;
 use super::share::Share;
 use crate::command::{
-    AbortArrivingUpload, ArrivalTerms, Arrive, ArrivePart, BeginArrivingUpload, KeyScope, PublishPart,
+    AbortArrivingUpload, ArrivalTerms, Arrive, ArrivePart, BeginArrivingUpload, KeyScope, PublishPart, SenderAccess,
 };
 use crate::keys::{ObjectRowKey, arriving_upload_key, parts_prefix, prefix_range};
 use crate::limits::{ARRIVING_PART_METADATA_BYTES_MAX, PART_ROW_NUMBER_MAX};
 use crate::reply::{Refusal, Reply, WrongPart};
-use crate::rows::{ArrivingUploadRow, BodyPlace, GarbageRow, PartIndex, PartRow, UploadGarbage, UploadPlace};
+use crate::rows::{
+    ArrivingUploadRow, BodyPlace, BucketAddress, GarbageRow, PartIndex, PartRow, UploadGarbage, UploadPlace,
+};
 use crate::state::{CatalogRead, ReadError, contradiction, decode_row};
 
 /// Begins an upload, or returns the id of the upload that the version has already.
@@ -30,10 +32,10 @@ pub(super) fn begin<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &BeginArr
     sender::check_not_ahead(draft, command.order.time)?;
     let key = row_key(&terms.scope, command.order);
     match draft.get::<ArrivingUploadRow>(&key)? {
-        Some(row) if row.source == terms.sender.source => Ok(Reply::ArrivingUpload(row.upload)),
+        Some(row) if row.source == uploader(terms) => Ok(Reply::ArrivingUpload(row.upload)),
         Some(_) => refuse(Refusal::VersionConflict),
         None => {
-            let (upload, source) = (command.upload, terms.sender.source.clone());
+            let (upload, source) = (command.upload, uploader(terms));
             draft.put(key, &ArrivingUploadRow { upload, source, begun: draft.now, ..ArrivingUploadRow::default() });
             share.row.arriving_uploads += 1;
             share.store(draft);
@@ -91,7 +93,7 @@ pub(super) fn discard_unneeded<S: CatalogRead>(
         return Ok(());
     }
     match draft.get::<ArrivingUploadRow>(&row_key(&terms.scope, order))? {
-        Some(row) if row.source == terms.sender.source => discard(draft, share, &terms.scope, order, &row),
+        Some(row) if row.source == uploader(terms) => discard(draft, share, &terms.scope, order, &row),
         Some(_) | None => Ok(()),
     }
 }
@@ -127,6 +129,15 @@ pub(super) fn finish<S: CatalogRead>(
     Ok(BodyPlace::Upload(UploadPlace { upload, parts, pieces: state.parts.is_none(), ..UploadPlace::default() }))
 }
 
+/// Returns the name under which a sender's upload is stored. The comparisons with several destinations may fetch one
+/// lost version back at the same time. They share one upload, under an empty name that no bucket has.
+fn uploader(terms: &ArrivalTerms) -> BucketAddress {
+    match terms.access {
+        SenderAccess::Restore => BucketAddress::default(),
+        SenderAccess::Replicas | SenderAccess::OwnVersions => terms.sender.source.clone(),
+    }
+}
+
 fn row_key(scope: &KeyScope, order: VersionOrder) -> Bytes {
     arriving_upload_key(scope.bucket, &scope.key, order)
 }
@@ -138,7 +149,7 @@ fn find<S: CatalogRead>(
     upload: UploadId,
 ) -> Result<ArrivingUploadRow, Halt> {
     match draft.get::<ArrivingUploadRow>(&row_key(&terms.scope, order))? {
-        Some(row) if row.upload == upload && row.source == terms.sender.source => Ok(row),
+        Some(row) if row.upload == upload && row.source == uploader(terms) => Ok(row),
         Some(_) | None => refuse(Refusal::NoSuchUpload),
     }
 }
