@@ -244,13 +244,15 @@ async fn status(source: &Bucket, destination: &Bucket) -> RouteStatus {
     route_status(&source.cluster.replication, &local, local.route_to(&destination.address).unwrap()).await.unwrap()
 }
 
-/// Reads the status of a route, with the given pause, until it is in step. Returns how long that took.
+/// Reads the status of a route, with the given pause, until it has nothing left to do. Returns how long that took.
+///
+/// A route may then say that its buckets differ, for example because of the stranded replica. The checks judge that.
 async fn wait_until_in_step(source: &Bucket, destination: &Bucket, pause: Duration) -> Duration {
     let clock = Context::current().clock;
     let began = clock.now();
     loop {
         let (status, waited) = (status(source, destination).await, clock.now() - began);
-        if status.state == RouteState::InStep {
+        if matches!(status.state, RouteState::InStep | RouteState::Differs) && status.lag_versions == 0 {
             return waited;
         }
         assert!(waited < CATCH_UP_MAX, "liveness is broken: the route to {:?} stays {status:?}", destination.address);
