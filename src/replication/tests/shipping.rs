@@ -319,6 +319,7 @@ fn lost_versions_are_fetched_back_as_own_versions() {
             assert!(matches!(shipper.fetch_back(name).await.unwrap(), Outcome::Delivered { .. }));
             let row = source.row(name).await.unwrap();
             assert!(row.replica.is_none() && row.meta.owner == world.east.owner);
+            assert!(row.feed.is_some_and(|mark| mark.sequence > 0), "other destinations must learn of the version");
             assert_equal(&destination, &source, name).await;
         }
         assert_eq!(get_encrypted(&source, &source, &names[1]).await, b"secret");
