@@ -111,9 +111,7 @@ impl Cluster {
         let services = Arc::new(StorageDirectory::new(context.clone(), Arc::new(NoTransport), nodes));
         let session = WriterSession::open(client.clone(), SessionOwner::new(NodeId(100), "test"), deadline).await;
         let session = session.unwrap();
-        let row = AccountRow { account: AccountId { number: 2 }, name: "shared".into(), ..AccountRow::default() };
-        let put = PutAccount { id: shared_account(), row, ..PutAccount::default() };
-        session.submit(Route::ROOT, CommandBody::PutAccount(Box::new(put)), deadline).await.unwrap();
+        add_shared_account(&session, deadline).await;
         let settings = Settings::small_for_tests(INLINE as u64, 4 * MIB, 256 * MIB);
         let host = Arc::new(SimpleHost::new(cluster, vec![owner.clone(), shared_account()]));
         let replication = Replication::new(ReplicationParts {
@@ -301,6 +299,12 @@ pub(crate) fn shared_account() -> CanonicalId {
     account(0xcc)
 }
 
+pub(super) async fn add_shared_account(session: &WriterSession, deadline: Instant) {
+    let row = AccountRow { account: AccountId { number: 2 }, name: "shared".into(), ..AccountRow::default() };
+    let put = PutAccount { id: shared_account(), row, ..PutAccount::default() };
+    session.submit(Route::ROOT, CommandBody::PutAccount(Box::new(put)), deadline).await.unwrap();
+}
+
 /// Returns bytes that depend on the seed. The period is a prime, so a misplaced piece changes the bytes.
 pub(crate) fn body(length: usize, seed: u8) -> Vec<u8> {
     let period: Vec<u8> = (0..10_007_u32).map(|place| (place.wrapping_mul(2_654_435_761) >> 13) as u8 ^ seed).collect();
@@ -310,7 +314,7 @@ pub(crate) fn body(length: usize, seed: u8) -> Vec<u8> {
 }
 
 /// A transport that reaches nobody. All nodes run in this process.
-struct NoTransport;
+pub(super) struct NoTransport;
 
 #[async_trait::async_trait]
 impl Transport for NoTransport {
@@ -326,6 +330,12 @@ async fn start_metadata(context: &Context, number: u8, deadline: Instant) -> Met
     let parts = NodeParts { context: context.clone(), disk, kv: SimKv::new().mount(), directory: directory.clone() };
     let settings = NodeSettings { log_file_bytes: 4 * MIB, ..NodeSettings::default() };
     directory.put(NodeId(1), MetadataNode::open(parts, settings).await.unwrap().service());
+    found_cluster(&client, number, NodeProfile::default(), deadline).await;
+    client
+}
+
+/// Makes the metadata node 1, which has the given profile, the only member of a new cluster.
+pub(super) async fn found_cluster(client: &MetadataClient, number: u8, profile: NodeProfile, deadline: Instant) {
     let init = InitCluster {
         cluster: ClusterId([number; 16]),
         region: RegionNumber(number.into()),
@@ -334,12 +344,11 @@ async fn start_metadata(context: &Context, number: u8, deadline: Instant) -> Met
         access_key_id: "AKIDTESTTESTTESTTEST".into(),
         ..InitCluster::default()
     };
-    let founder = Founder { node: NodeId(1), profile: NodeProfile::default(), claim: Bytes::from_static(b"the first") };
-    create_cluster(&client, NewCluster { init, founders: vec![founder], data_shards: 2 }, deadline).await.unwrap();
-    client
+    let founder = Founder { node: NodeId(1), profile, claim: Bytes::from_static(b"the first") };
+    create_cluster(client, NewCluster { init, founders: vec![founder], data_shards: 2 }, deadline).await.unwrap();
 }
 
-async fn start_storage(
+pub(super) async fn start_storage(
     context: &Context,
     client: &MetadataClient,
     device: &SimDisk,
