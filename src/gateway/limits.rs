@@ -173,8 +173,9 @@ pub const HOME_ANSWER_BYTES_MAX: usize = 8 * MIB as usize;
 pub const HOME_STEPS_AT_ONCE: usize = 16;
 /// Maximum number of users, access keys or policies in one page from the catalog.
 pub const IDENTITIES_PER_QUERY: u32 = 1_000;
-/// Maximum number of buckets that a bucket is paired with. Every write looks at each of them.
-pub const BUCKET_PARTNERS_MAX: usize = 32;
+/// How far the term of another region's move may be ahead of the clock. The bound keeps room for a higher term, and so
+/// for a takeover. A day is far more than two working clocks differ.
+pub const MOVE_TERM_AHEAD_MAX: Duration = Duration::from_secs(24 * 3_600);
 /// Longest wait for the answer to "have you taken over?". The first write to a paired bucket may wait this long.
 pub const MOVE_ASK_WAIT_MAX: Duration = Duration::from_secs(3);
 /// Pause before a gateway asks a region that question again.
@@ -222,7 +223,7 @@ pub const LINK_IDLE_CONNECTIONS_MAX: usize = 128;
 pub const LINK_IDLE_MAX: Duration = Duration::from_secs(30);
 /// Longest wait for an idle connection to finish its last call. After that, another connection is taken.
 pub const LINK_REUSE_WAIT_MAX: Duration = Duration::from_millis(100);
-/// Memory for the heads of the calls that a gateway is answering: 16 of the largest size. Further calls wait.
+/// Memory for the heads of one region's calls that a gateway is answering: 16 of the largest size. Further calls wait.
 pub const LINK_HEAD_MEMORY_BYTES: u64 = 64 * MIB;
 /// Longest text of another region that is shown in an error.
 pub const LINK_MESSAGE_CHARS_MAX: usize = 1_000;
@@ -243,6 +244,9 @@ const _: () = assert!(MOVE_ASK_PAUSE.as_millis() + MOVE_ASK_WAIT_MAX.as_millis()
 
 /// Most buckets on one bucket's list of accepted sources.
 pub const ACCEPTED_BUCKETS_MAX: usize = 256;
+
+/// Most buckets that one linked region may have created for root without the agreement of an administrator.
+pub const CREATED_BUCKETS_MAX: usize = 256;
 
 /// Most attempts of an administrative operation on a bucket whose configuration keeps changing.
 pub const BUCKET_CHANGE_ATTEMPTS_MAX: usize = 8;

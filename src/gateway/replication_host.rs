@@ -9,12 +9,14 @@ use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{AliasKind, Encryption, EncryptionMode};
 use cairn_metadata::{MetadataClient, MetadataError, Route};
 use cairn_policy::{
-    Acl, Action, Allowed, ConditionKey, Decision, Fact, ObjectState, Principal, Question, RequestContext, Resource,
-    Value, Values, decide,
+    Acl, Action, Allowed, ConditionKey, Decision, Denied, Fact, ObjectState, Principal, Question, RequestContext,
+    Resource, Value, Values, decide,
 };
 use cairn_replication::homes::is_carried;
 use cairn_replication::limits::SITE_CATALOG_WAIT_MAX;
-use cairn_replication::site::{DataKey, Host, LocalBucket, PolicyQuestion, ReplicationRight, SiteError, reason};
+use cairn_replication::site::{
+    DataKey, Host, LocalBucket, PolicyAnswer, PolicyQuestion, ReplicationRight, SiteError, reason,
+};
 use cairn_runtime::{Context, Instant};
 use cairn_s3::address::Namespace;
 use cairn_s3::encryption::BlockedEncryption;
@@ -120,7 +122,7 @@ impl Host for GatewayHost {
         Ok(is_carried(&self.parts.metadata, account, region, self.deadline()).await?)
     }
 
-    async fn policy_allows(&self, question: PolicyQuestion<'_>) -> Result<bool, SiteError> {
+    async fn ask_policy(&self, question: PolicyQuestion<'_>) -> Result<PolicyAnswer, SiteError> {
         let bucket = self.compiled(question.bucket).await?;
         let decision = decide(&Question {
             principal: &Principal::Account { id: question.account.clone(), account: question.number },
@@ -133,8 +135,17 @@ impl Host for GatewayHost {
             resource: Resource::Object { bucket: &bucket.access, key: question.key, state: ObjectState::Absent },
             context: &ArrivalContext(self.parts.context.clock.wall()),
         });
-        // An ACL lets an account write objects of its own. It says nothing about replication.
-        Ok(bucket.fault.is_none() && matches!(decision, Decision::Allow(Allowed::BucketPolicy { .. })))
+        Ok(match decision {
+            _ if bucket.fault.is_some() => PolicyAnswer::Deny,
+            Decision::Deny(Denied::BucketPolicy { .. }) => PolicyAnswer::Deny,
+            Decision::Allow(Allowed::BucketPolicy { .. }) => PolicyAnswer::Allow,
+            // An ACL lets an account write objects of its own. It says nothing about replication.
+            _ => PolicyAnswer::Silent,
+        })
+    }
+
+    async fn has_policy(&self, bucket: &LocalBucket) -> Result<bool, SiteError> {
+        Ok(self.compiled(bucket).await?.access.policy.is_some())
     }
 
     async fn accepts_encryption(&self, bucket: &LocalBucket, row: Option<&Encryption>) -> Result<bool, SiteError> {

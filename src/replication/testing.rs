@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -16,7 +17,7 @@ use parking_lot::Mutex;
 use crate::limits::LINK_HEAD_BYTES_MAX;
 use crate::link::{Link, LinkBody, LinkError, LinkService};
 use crate::regions::Region;
-use crate::site::{DataKey, Host, LocalBucket, PolicyQuestion, SiteError, reason};
+use crate::site::{DataKey, Host, LocalBucket, PolicyAnswer, PolicyQuestion, SiteError, reason};
 
 /// Connects clusters of one process. Clones share all state.
 #[derive(Clone)]
@@ -129,12 +130,16 @@ impl Link for MemoryLink {
     }
 }
 
+/// The one ACL that a [`SimpleHost`] refuses.
+pub const BLOCKED_ACL: &[u8] = b"public";
+
 /// A host whose buckets have no policies, and which wraps every data key with one key.
 pub struct SimpleHost {
     /// The accounts of this cluster. An account's 12-digit id is its position here, counted from 1.
     accounts: Vec<CanonicalId>,
     carried: Mutex<BTreeSet<CanonicalId>>,
     wrapping: WrappingKey,
+    refuses_bodies: AtomicBool,
 }
 
 impl SimpleHost {
@@ -142,7 +147,17 @@ impl SimpleHost {
     pub fn new(cluster: ClusterId, accounts: Vec<CanonicalId>) -> Self {
         let mut secret = [0; 32];
         secret[..16].copy_from_slice(&cluster.0);
-        Self { accounts, carried: Mutex::default(), wrapping: WrappingKey::new(secret.into()) }
+        Self {
+            accounts,
+            carried: Mutex::default(),
+            wrapping: WrappingKey::new(secret.into()),
+            refuses_bodies: false.into(),
+        }
+    }
+
+    /// Makes all buckets refuse new versions because of their encryption, or take them again.
+    pub fn refuse_bodies(&self, refuses: bool) {
+        self.refuses_bodies.store(refuses, Ordering::Relaxed);
     }
 
     /// Shares an account with all regions.
@@ -165,16 +180,20 @@ impl Host for SimpleHost {
         Ok(self.carried.lock().contains(account))
     }
 
-    async fn policy_allows(&self, _question: PolicyQuestion<'_>) -> Result<bool, SiteError> {
+    async fn ask_policy(&self, _question: PolicyQuestion<'_>) -> Result<PolicyAnswer, SiteError> {
+        Ok(PolicyAnswer::Silent)
+    }
+
+    async fn has_policy(&self, _bucket: &LocalBucket) -> Result<bool, SiteError> {
         Ok(false)
     }
 
     async fn accepts_encryption(&self, _bucket: &LocalBucket, _row: Option<&Encryption>) -> Result<bool, SiteError> {
-        Ok(true)
+        Ok(!self.refuses_bodies.load(Ordering::Relaxed))
     }
 
-    async fn accepts_acl(&self, _bucket: &LocalBucket, _acl: &Bytes) -> Result<bool, SiteError> {
-        Ok(true)
+    async fn accepts_acl(&self, _bucket: &LocalBucket, acl: &Bytes) -> Result<bool, SiteError> {
+        Ok(acl != BLOCKED_ACL)
     }
 
     async fn unwrap_key(&self, _bucket: &LocalBucket, row: &Encryption) -> Result<DataKey, SiteError> {

@@ -191,7 +191,9 @@ def test_a_handover_under_load_and_the_failback_lose_no_write(own_regions):
     admin_cli(own_regions.west).call("key", "delete", late.access_key)
     with pytest.raises(Refused, match="its home is region west"):
         shop.user("too-late")
-    assert "holds nothing" in follow(own_regions.east, "Hand over", "handover west\n")
+    said = follow(own_regions.east, "Hand over", "handover west\n")
+    assert "holds nothing" in said and "west already holds shop, photos" in said, said
+    assert "No handover is open" in follow(own_regions.east, "Hand over", "--cancel")
     administer(own_regions.east, "replication", "enable", "photos", "--to", "west", "--one-writer")
     assert_refuses_writes(east)
 
@@ -226,6 +228,9 @@ def test_a_handover_that_fails_or_is_killed_moves_nothing(own_regions):
     assert shop.admin.call("region", "homes", "west")["handing_over"]
     with pytest.raises(Refused, match="being handed over"):
         shop.user("frozen")
+    own_regions.east.s3().create_bucket(Bucket="late")
+    with pytest.raises(Refused, match="a handover is running"):
+        shop.admin.call("replication", "enable", "late", "--to", "west")
 
     follow(own_regions.east, "Hand over", "--cancel")
     east.put_object(**PHOTOS, Key="open-at-last", Body=b"x")
@@ -256,6 +261,8 @@ def test_a_lost_region_is_taken_over_and_delivers_its_stranded_versions_when_it_
     said = follow(own_regions.west, "Take over")
     assert "announced 2 undelivered versions with 8 bytes" in said and "east has not answered" in said, said
     assert "holds nothing" in follow(own_regions.west, "Take over")
+    said = admin_cli(own_regions.west).text("region", "stranded", "east")
+    assert "since the takeover at 2" in said and "east does not answer, and may hold more" in said, said
     west.put_object(**PHOTOS, Key="both", Body=b"west")
     admin_cli(own_regions.west).call("key", "delete", ann.access_key)
     admin_cli(own_regions.west).call("kms", "create", "new-in-west", "--account", "shop")
@@ -313,6 +320,31 @@ def test_a_region_that_is_cut_off_writes_until_it_hears_of_the_takeover(own_regi
     wait_until(lambda: status_of(east.put_object, Bucket="one-way", Key="alone") == 200, "east is on its own", 15)
 
 
+def test_a_one_way_destination_removes_an_original_only_after_the_source_has_agreed(own_regions):
+    regions = own_regions.link()
+    east, west = regions.east.s3(), regions.west.s3()
+    regions.replicate("photos", "--deletes")
+    first = {**PHOTOS, "Key": "first"}
+    first["VersionId"] = east.put_object(**first, Body=b"x")["VersionId"]
+    wait_for_object(west, **first)
+
+    administer(regions.west, "region", "takeover", "east")
+    west.delete_object(**first)
+    failures = wait_until(lambda: administer(regions.west, "replication", "failures", "photos")["failures"], "one", 30)
+    assert failures[0]["reason"].startswith("DstDelObjNotPermitted")
+    assert status_of(east.head_object, **first) == 200
+    administer(regions.east, "replication", "accept", "photos", "--from", "west")
+    wait_until(lambda: status_of(east.head_object, **first) == 404, "the delete arrives", 60)
+    assert "Nothing was lost" in follow(regions.west, "Fail back")
+
+    regions.replicate("handed", "--deletes")
+    handed = {"Bucket": "handed", "Key": "k"}
+    handed["VersionId"] = east.put_object(**handed, Body=b"x")["VersionId"]
+    administer(regions.east, "region", "handover", "west")
+    west.delete_object(**handed)
+    wait_until(lambda: status_of(east.head_object, **handed) == 404, "a handover is an agreement", 30)
+
+
 def test_a_stranded_version_survives_although_the_new_home_lacks_its_kms_key(own_regions):
     shop = prepare(own_regions)
     east, west = shop.client(own_regions.east), shop.client(own_regions.west)
@@ -327,3 +359,128 @@ def test_a_stranded_version_survives_although_the_new_home_lacks_its_kms_key(own
     admin_cli(own_regions.west).call("kms", "create", *key)
     wait_for_object(west, 90, **secret)
     assert [s3.get_object(**secret)["Body"].read() for s3 in (east, west)] == [b"stranded"] * 2
+
+
+def test_linking_again_does_not_bring_back_a_key_that_was_revoked_meanwhile(own_regions):
+    east, west = own_regions.east, own_regions.west
+    at_home, abroad = admin_cli(east), admin_cli(west)
+    ann, untouched = at_home.account("shop").user("ann"), at_home.account("untouched")
+    own_regions.link("--accounts", "shop,untouched")
+    abroad.call("region", "remove", "east")
+    at_home.call("region", "remove", "west")
+    abroad.call("key", "delete", ann.access_key)
+    untouched.user("bob")
+
+    own_regions.link()
+    at_home.call("region", "carry", "west", "--accounts", "untouched")
+    abroad.call("user", "show", "bob", "--account", "untouched")
+    assert abroad.call("key", "list", "--account", "shop", "--user", "ann")["keys"] == []
+
+    def carried():
+        return [line["name"] for line in at_home.call("region", "homes", "west")["accounts"]]
+
+    wait_until(lambda: carried() == ["untouched"], "east learns that shop is no longer carried", 10)
+    with pytest.raises(Refused, match="an account of its own"):
+        at_home.call("region", "carry", "west", "--accounts", "shop")
+    abroad.call("user", "delete", "ann", "--account", "shop")
+    abroad.call("account", "delete", "shop")
+    at_home.call("region", "carry", "west", "--accounts", "shop")
+    assert sorted(carried()) == ["shop", "untouched"]
+
+
+def test_a_bucket_fails_over_to_only_one_other_bucket(own_regions):
+    east = admin_cli(own_regions.link().east)
+    own_regions.replicate("photos")
+    second = ["replication", "enable", "photos", "--to", "west", "--bucket", "second"]
+    with pytest.raises(Refused, match="only one other bucket"):
+        east.call(*second, "--one-writer")
+    east.call(*second)
+    own_regions.east.s3().put_object(**PHOTOS, Key="k", Body=b"x")
+    wait_for_object(own_regions.west.s3(), Bucket="second", Key="k")
+    assert administer(own_regions.west, "region", "takeover", "east")["buckets"] == ["photos"]
+
+
+def test_the_other_region_cannot_undo_a_disable(own_regions):
+    east, west = admin_cli(own_regions.link().east), admin_cli(own_regions.west)
+    own_regions.replicate("one-way")
+    east.call("replication", "disable", "one-way")
+    with pytest.raises(Refused, match="replication accept"):
+        west.call("replication", "enable", "one-way", "--to", "east", "--one-writer")
+    with pytest.raises(Refused, match="replication accept"):
+        west.call("replication", "enable", "one-way", "--to", "east")
+    west.call("region", "takeover", "east")
+    own_regions.east.s3().put_object(Bucket="one-way", Key="k", Body=b"stays in east")
+    assert east.call("replication", "status", "one-way")["routes"] == []
+
+    own_regions.replicate("two-way", "--two-way")
+    west.call("replication", "disable", "two-way")
+    with pytest.raises(Refused, match="replication accept"):
+        east.call("replication", "enable", "two-way", "--to", "west", "--two-way")
+    assert west.call("replication", "status", "two-way")["routes"] == []
+    own_regions.east.s3().put_object(Bucket="two-way", Key="k", Body=b"still arrives")
+    wait_for_object(own_regions.west.s3(), Bucket="two-way", Key="k")
+
+
+def test_a_handover_never_opens_a_bucket_that_its_owner_cannot_use(own_regions):
+    admin = admin_cli(own_regions.link().east)
+    shop = admin.account("shop")
+    east, west = shop.client(own_regions.east), shop.client(own_regions.west)
+    east.create_bucket(**PHOTOS)
+    enable = ["replication", "enable", "photos", "--to", "west", "--existing", "--one-writer"]
+    carry, handover = ["region", "carry", "west", "--accounts", "shop"], ["region", "handover", "west"]
+    problem = "bucket 'photos' belongs to account 'shop', but photos in west does not"
+    admin.call(*enable)
+    own_regions.wait_in_step("photos")
+    assert own_regions.verify("photos")["equal"]
+    for command in (carry, handover):
+        with pytest.raises(Refused, match=problem):
+            admin.call(*command)
+
+    # Half of the remedy is not enough: root's bucket is still in west.
+    assert "Both buckets take writes now" in admin.text("replication", "disable", "photos", "--to", "west")
+    admin.call(*carry)
+    administer(own_regions.west, "replication", "accept", "photos", "--from", "east")
+    assert problem in admin.text(*enable)
+    own_regions.wait_in_step("photos")
+    verified = own_regions.verify("photos")
+    assert not verified["equal"] and any(problem in line for line in verified["identities"]), verified
+    with pytest.raises(Refused, match=f"{problem}.*Nothing was handed over"):
+        admin.call(*handover)
+    east.put_object(**PHOTOS, Key="still-open", Body=b"x")
+
+    admin.call("replication", "disable", "photos")
+    administer(own_regions.west, "replication", "disable", "photos")
+    root = own_regions.west.s3()
+    for key, version, *_ in versions_of(own_regions.west, "photos"):
+        root.delete_object(**PHOTOS, Key=key, VersionId=version)
+    root.delete_bucket(**PHOTOS)
+    assert "Warning" not in admin.text(*enable)
+    own_regions.wait_in_step("photos")
+    assert "Nothing was lost" in admin.text(*handover)
+    west.put_object(**PHOTOS, Key="moved", Body=b"x")
+    assert west.get_object(**PHOTOS, Key="still-open")["Body"].read() == b"x"
+
+
+def test_the_commands_name_what_is_not_replicated_and_what_to_do(own_regions):
+    admin = admin_cli(own_regions.east)
+    east = admin.account("shop").client(own_regions.east)
+    own_regions.link("--accounts", "shop")
+    for bucket in ("logs", "norepl"):
+        east.create_bucket(Bucket=bucket)
+    east.put_object(Bucket="logs", Key="old", Body=b"x")
+    admin.call("replication", "enable", "logs", "--to", "west")
+    said = admin.text("replication", "verify", "logs")
+    assert "versions from before the rule" in said and "clients wrote to logs in west" in said, said
+    assert said.endswith("\nequal within the rules\n")
+
+    admin.call("replication", "pause", "logs")
+    with pytest.raises(Refused, match="replication resume logs.*writes go on"):
+        admin.call("region", "handover", "west", "--admin-endpoint", admin.url)
+    admin.call("replication", "resume", "logs")
+    own_regions.wait_in_step("logs")
+    for verb in ("homes", "handover"):
+        said = admin.text("region", verb, "west")
+        assert "bucket norepl: all of it" in said and "bucket logs: any versions from before the rule" in said, said
+
+    assert "replication disable" in admin_cli(own_regions.west).text("region", "remove", "east")
+    wait_until(lambda: own_regions.route("logs")["state"] == "unreachable", "the idle route shows the refusal", 15)

@@ -9,6 +9,7 @@ import pytest
 
 from conftest import DEPLOYMENTS
 from harness.accounts import Refused, admin_cli, random_name
+from harness.errors import refused
 from harness.regions import two_regions, versions_of, wait_for_object
 from harness.waiting import wait_until
 
@@ -248,9 +249,38 @@ def test_a_destination_cannot_widen_the_rule_of_its_source(regions):
     # The destination can verify the direction that leads to it.
     assert [one["versions"] for one in west.call("replication", "verify", east.name)["directions"]] == [1]
 
-    west.call("replication", "enable", east.name, "--to", "east", "--two-way", "--existing")
+    with pytest.raises(Refused, match="must agree"):
+        west.call("replication", "enable", east.name, "--to", "east", "--two-way", "--existing")
     assert east.s3.get_bucket_replication(Bucket=east.name)["ReplicationConfiguration"] == rules
     east.call("disable")
     with pytest.raises(Refused, match="must agree"):
         west.call("replication", "enable", east.name, "--to", "east", "--two-way", "--existing")
     assert [version[0] for version in versions_of(regions.west, east.name)] == ["public/new"]
+
+
+def test_root_cannot_mistake_a_bucket_that_a_region_has_created_for_its_own(regions):
+    east, west = Source(regions.east), regions.west.s3()
+    for _ in range(2):
+        east.call("enable", "--to", "west", "--two-way")
+        with refused(409, "BucketAlreadyExists"):
+            west.create_bucket(Bucket=east.name)
+    admin_cli(regions.west).call("replication", "accept", east.name, "--from", "east")
+    west.create_bucket(Bucket=east.name)
+
+
+@pytest.mark.heavy
+def test_a_region_creates_a_limited_number_of_buckets_for_root(own_regions):
+    east, west = Source(own_regions.link().east), own_regions.west
+
+    def create(number):
+        # The source cannot have a second writer, so the command ends right after the bucket was created.
+        with pytest.raises(Refused) as refusal:
+            east.call("enable", "--to", "west", "--bucket", f"made-{number}", "--one-writer")
+        return "is ready to receive" in str(refusal.value)
+
+    east.call("enable", "--to", "west", "--one-writer")
+    assert all(map(create, range(255)))
+    assert not create(255) and len(west.s3().list_buckets()["Buckets"]) == 256
+    west.s3().delete_bucket(Bucket="made-0")
+    admin_cli(west).call("replication", "accept", east.name, "--from", "east")
+    assert [create(number) for number in (255, 256, 257)] == [True, True, False]

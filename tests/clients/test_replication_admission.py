@@ -4,9 +4,10 @@ import json
 import secrets
 
 import pytest
+from botocore.exceptions import ClientError
 
 from conftest import new_bucket_name
-from harness.accounts import AdminCli, new_account
+from harness.accounts import AdminCli, admin_cli, new_account
 from harness.errors import refused
 from harness.regions import administer, versions_of, wait_for_object
 from harness.waiting import wait_until
@@ -88,6 +89,59 @@ def test_another_account_has_exactly_the_rights_that_the_policy_gives(store, pai
     pair.allow("s3:ReplicateObject", "s3:ReplicateTags", "s3:ReplicateDelete")
     wait_for_failures(store, pair.source)
     assert len(pair.replicas()["Versions"]) == 3 and len(pair.replicas()["DeleteMarkers"]) == 1
+
+
+def test_a_user_sets_rules_only_to_buckets_that_the_user_may_replicate_into(store):
+    account = admin_cli(store).account()
+    s3, user = account.client(store), account.user()
+    scratch, prod = create_versioned(s3, new_bucket_name()), create_versioned(s3, new_bucket_name())
+
+    def allow(action, resource):
+        statement = {"Effect": "Allow", "Action": action, "Resource": f"arn:aws:s3:::{resource}"}
+        account.policy({"Version": "2012-10-17", "Statement": [statement]}, user)
+
+    def may_set(**elements):
+        try:
+            set_rules(user.client(store), scratch, rule(prod, **elements))
+        except ClientError as error:
+            assert error.response["Error"]["Code"] == "AccessDenied"
+            return False
+        return True
+
+    allow("s3:*", f"{scratch}*")
+    user.client(store).head_bucket(Bucket=scratch)
+    assert not may_set()
+    allow("s3:ReplicateObject", f"{prod}/*")
+    wait_until(may_set, "the user may set the rule", 10)
+    assert not may_set(DeleteMarkerReplication=ON)
+    s3.delete_bucket_replication(Bucket=scratch)
+
+
+def test_a_deny_wins_between_buckets_of_one_account(store):
+    s3 = new_account(store).client(store)
+    source, destination = create_versioned(s3, new_bucket_name()), create_versioned(s3, new_bucket_name())
+    statement = {"Effect": "Deny", "Principal": "*", "Action": "s3:*", "Resource": f"arn:aws:s3:::{destination}/app/*"}
+    s3.put_bucket_policy(Bucket=destination, Policy=json.dumps({"Statement": [statement]}))
+    set_rules(s3, source, rule(destination))
+    for key in ("app/main.js", "other"):
+        s3.put_object(Bucket=source, Key=key, Body=b"x")
+    wait_for_failures(store, source, **{"app/main.js": "DstPutObjectNotPermitted"})
+    wait_for_object(s3, Bucket=destination, Key="other")
+    s3.delete_bucket_replication(Bucket=source)
+
+
+def test_an_account_that_takes_the_name_of_a_deleted_destination_gets_nothing(store, pair):
+    pair.source_s3.create_bucket(Bucket=(by_command := new_bucket_name()))
+    pair.destination_s3.delete_bucket(Bucket=pair.destination)
+    administer(store, "replication", "enable", by_command, "--bucket", pair.destination)
+    pair.replicate()
+    pair.source_s3.delete_bucket(Bucket=pair.destination)
+    create_versioned(pair.destination_s3, pair.destination)
+    pair.allow("s3:ReplicateObject")
+    for source in (pair.source, by_command):
+        pair.source_s3.put_object(Bucket=source, Key="secret", Body=b"x")
+        wait_for_failures(store, source, secret="DstBucketNotFound")
+    pair.source_s3.delete_bucket_replication(Bucket=by_command)
 
 
 def test_a_replica_keeps_its_owner_unless_the_rule_gives_it_away(pair):

@@ -144,6 +144,11 @@ def test_reading_and_changing_rules_need_their_own_rights(store, s3, versioned):
     allow("s3:PutReplicationConfiguration")
     with refused(403, "AccessDenied"):
         other.get_bucket_replication(Bucket=source)
+    with refused(403, "AccessDenied"):
+        set_rules(other, source, rule(destination, 2))
+    statement = {"Effect": "Allow", "Principal": {"AWS": account.arn}, "Action": "s3:ReplicateObject"}
+    statement["Resource"] = f"arn:aws:s3:::{destination}/*"
+    s3.put_bucket_policy(Bucket=destination, Policy=json.dumps({"Statement": [statement]}))
     set_rules(other, source, rule(destination, 2))
     assert rules_of(s3, source) == [rule(destination, 2)]
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use cairn_catalog::rows::BucketAddress;
 use cairn_replication::homes::{Homes, Move};
 use cairn_replication::regions::Region;
 use cairn_replication::site::announced;
@@ -12,12 +13,14 @@ use cairn_types::record::Record;
 use cairn_types::{CanonicalId, ClusterId};
 use serde::{Deserialize, Serialize};
 
+use super::LISTED_MAX;
 use super::administrator::Administrator;
 use super::api::Perform;
 use super::error::{AdminError, Entity};
 use super::names::AccountReference;
 use super::operation::Operation;
-use super::replication::verify_direction;
+use super::replication::coverage::{buckets_of, left_out, owner_problem, require_no_earlier_replicas};
+use super::replication::{agree_to_standby, verify_direction};
 use crate::home::{HomeError, Pair, Peer, Standing, StrandedPosition, standing};
 use crate::limits::{HANDOVER_LOOK_PAUSE, HANDOVER_OPEN_WAIT_MAX};
 
@@ -44,6 +47,8 @@ pub struct HomeList {
     pub handing_over: bool,
     /// The changes that a takeover would miss. `None` if the region has never announced its backlog.
     pub undelivered: Option<Undelivered>,
+    /// Describes the data of this region's carried accounts and paired buckets that is not replicated to the region.
+    pub stays: Vec<String>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -71,6 +76,10 @@ pub struct HandedOver {
     pub versions: u64,
     /// The time in which neither region took writes.
     pub frozen_seconds: f64,
+    /// Describes the data of the moved accounts and buckets that is not replicated to the region.
+    pub stays: Vec<String>,
+    /// The accounts and buckets that the region held before.
+    pub already_there: Vec<String>,
 }
 
 /// Opens this region again after a handover was interrupted. Does not undo a handover that has ended.
@@ -121,6 +130,10 @@ pub struct ListStranded {
 pub struct StrandedList {
     pub versions: Vec<StrandedLine>,
     pub next: Option<String>,
+    /// When the last takeover was made, in ISO 8601.
+    pub takeover: Option<String>,
+    /// Whether the other region does not answer. Only the last page says so.
+    pub region_is_away: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -188,7 +201,9 @@ impl Administrator {
     ) -> Result<(), AdminError> {
         let peer = Peer::new(&self.gateway, region.cluster);
         for reference in accounts {
-            peer.carry(self.account(Some(reference)).await?).await?;
+            let account = self.account(Some(reference)).await?;
+            require_no_earlier_replicas(self, &account, region.cluster).await?;
+            peer.carry(account).await?;
         }
         if !accounts.is_empty() {
             peer.ask_to_pull().await?;
@@ -221,8 +236,8 @@ impl Administrator {
 
     async fn failover(&self, name: &str) -> Result<Failover<'_>, AdminError> {
         let regions = self.gateway.replication().regions.all_now().await?;
-        let region = regions.into_iter().find(|region| region.name == name);
-        let region = region.ok_or_else(|| AdminError::NotFound(Entity::Region(name.to_owned())))?;
+        let region = regions.iter().find(|region| region.name == name).cloned();
+        let region = region.ok_or_else(|| AdminError::no_such_region(name, regions.iter().map(Arc::as_ref)))?;
         Ok(Failover { by: self, peer: Peer::new(&self.gateway, region.cluster), region })
     }
 }
@@ -252,7 +267,10 @@ impl Holdings {
 }
 
 fn bucket_name(pair: &Pair) -> String {
-    let address = &pair.bucket.address;
+    address_name(&pair.bucket.address)
+}
+
+fn address_name(address: &BucketAddress) -> String {
     if address.namespace.is_empty() { address.name.clone() } else { format!("{}:{}", address.namespace, address.name) }
 }
 
@@ -282,7 +300,8 @@ impl Failover<'_> {
     async fn list(&self) -> Result<HomeList, AdminError> {
         let handing_over = self.peer.homes().await?.handover.is_some();
         let undelivered = self.undelivered().await?;
-        let mut list = HomeList { accounts: Vec::new(), buckets: Vec::new(), handing_over, undelivered };
+        let stays = self.stays(&self.holdings(self.here()).await?).await?;
+        let mut list = HomeList { accounts: Vec::new(), buckets: Vec::new(), handing_over, undelivered, stays };
         for (cluster, region) in [(self.here(), None), (self.region.cluster, Some(self.region.name.clone()))] {
             let holdings = self.holdings(cluster).await?;
             let line = |name| HomeLine { name, region: region.clone() };
@@ -292,6 +311,44 @@ impl Failover<'_> {
         Ok(list)
     }
 
+    /// Describes the data of this region's `holdings` that the other region does not get.
+    async fn stays(&self, holdings: &Holdings) -> Result<Vec<String>, AdminError> {
+        let mut stays = Vec::new();
+        for id in &holdings.accounts {
+            let reference =
+                AccountReference::parse(&id.digits).map_err(|error| AdminError::Refused(error.to_string()))?;
+            for bucket in buckets_of(self.by, &self.by.account(Some(&reference)).await?).await? {
+                let is_paired = holdings.pairs.iter().any(|pair| pair.bucket.address == bucket.address);
+                let has_rule = bucket.routes.iter().any(|route| route.destination.cluster == self.region.cluster);
+                let has_source =
+                    bucket.sources().sources.iter().any(|source| source.bucket.cluster == self.region.cluster);
+                if !is_paired && !has_rule {
+                    let part = if has_source { "any versions that clients wrote here" } else { "all of it" };
+                    stays.push(format!("bucket {}: {part}", address_name(&bucket.address)));
+                }
+            }
+        }
+        for pair in &holdings.pairs {
+            let kinds = pair.bucket.route_to(&pair.partner.bucket).map(|route| left_out(&route.selection));
+            stays.extend(kinds.into_iter().flatten().map(|kind| format!("bucket {}: {kind}", bucket_name(pair))));
+        }
+        if stays.len() > LISTED_MAX as usize {
+            let more = stays.split_off(LISTED_MAX as usize).len();
+            stays.push(format!("and {more} more"));
+        }
+        Ok(stays)
+    }
+
+    /// Checks that the owner of each bucket can use it in the other region.
+    async fn require_usable(&self, holdings: &Holdings) -> Result<(), AdminError> {
+        for pair in &holdings.pairs {
+            if let Some(problem) = owner_problem(&self.by.gateway, &pair.bucket, &pair.partner.bucket).await? {
+                return Err(AdminError::Refused(problem));
+            }
+        }
+        Ok(())
+    }
+
     /// Adds a move of this region to `homes`.
     fn make_move(&self, homes: &mut Homes, next: Move) {
         let now = self.by.gateway.context().clock.wall();
@@ -299,12 +356,17 @@ impl Failover<'_> {
     }
 
     async fn hand_over(&self, wait: Duration) -> Result<HandedOver, AdminError> {
-        let term = self.peer.exchange_moves().await?.last_move.term;
+        let unchanged =
+            |error| AdminError::Refused(format!("{error}. Nothing was handed over: writes go on as before"));
+        let term = self.peer.exchange_moves().await.map_err(|error| unchanged(AdminError::from(error)))?.last_move.term;
         self.peer.settle_buckets().await?;
         let holdings = self.holdings(self.here()).await?;
         for pair in &holdings.pairs {
-            self.drainable_status(pair).await?;
+            self.drainable_status(pair).await.map_err(unchanged)?;
         }
+        self.require_usable(&holdings).await.map_err(unchanged)?;
+        let (stays, theirs) = (self.stays(&holdings).await?, self.holdings(self.region.cluster).await?);
+        let already_there = [theirs.account_names.clone(), theirs.bucket_names()].concat();
         let (frozen, mut versions) = (self.now(), 0);
         if !holdings.is_empty() {
             let id = self.by.gateway.context().entropy.u64();
@@ -325,7 +387,15 @@ impl Failover<'_> {
         self.open_other_region().await.map_err(|error| error.after(moved()))?;
         let (frozen_seconds, buckets) = ((self.now() - frozen).as_secs_f64(), holdings.bucket_names());
         let region = self.region.name.clone();
-        Ok(HandedOver { region, accounts: holdings.account_names, buckets, versions, frozen_seconds })
+        Ok(HandedOver {
+            region,
+            accounts: holdings.account_names,
+            buckets,
+            versions,
+            frozen_seconds,
+            stays,
+            already_there,
+        })
     }
 
     /// Freezes this region, proves that the other region has everything, and stores the move. Returns the number of
@@ -334,6 +404,8 @@ impl Failover<'_> {
         self.peer.settle_buckets().await?;
         let deadline = self.now() + wait;
         let holdings = self.holdings(self.here()).await?;
+        // A bucket may have been paired since the first check.
+        self.require_usable(&holdings).await?;
         for pair in &holdings.pairs {
             self.drain(pair, deadline).await?;
         }
@@ -350,6 +422,13 @@ impl Failover<'_> {
         let deadline = self.now() + wait;
         for account in &holdings.accounts {
             self.await_copy(account, deadline).await?;
+        }
+        // A bucket whose pairing began just before the handover would move without a proof.
+        if self.holdings(self.here()).await?.bucket_names() != holdings.bucket_names() {
+            return Err(AdminError::Refused("the paired buckets have changed during the handover".to_owned()));
+        }
+        for pair in &holdings.pairs {
+            agree_to_standby(&self.by.gateway, &pair.bucket.address, &pair.partner.bucket).await?;
         }
         let commit = |homes: &mut Homes| {
             if homes.handover != Some(id) {
@@ -405,7 +484,13 @@ impl Failover<'_> {
         let status = route_status(gateway.replication(), &pair.bucket, route).await?;
         if matches!(status.state, RouteState::Paused | RouteState::Backfill) {
             let state = &status.state;
-            return Err(AdminError::Refused(format!("bucket '{name}' is not in step: its state is '{state}'")));
+            let remedy = match state {
+                RouteState::Paused => format!("Run `cairn admin replication resume {name}`"),
+                _ => "Wait until it has ended".to_owned(),
+            };
+            return Err(AdminError::Refused(format!(
+                "bucket '{name}' is not in step: its state is '{state}'. {remedy}"
+            )));
         }
         Ok(status)
     }
@@ -424,10 +509,11 @@ impl Failover<'_> {
         }
     }
 
-    /// Ends the handover with the id `only`, or any handover.
+    /// Ends the handover with the id `only`, or any handover. Without an id it also looks at every bucket again,
+    /// because a process may have frozen a bucket late and then crashed.
     async fn reopen(&self, only: Option<u64>) -> Result<Homes, HomeError> {
         let end = |homes: &mut Homes| {
-            if homes.handover.is_some_and(|running| only.is_none_or(|only| only == running)) {
+            if only.is_none() || homes.handover == only {
                 homes.set_handover(None);
             }
             Ok(())
@@ -552,7 +638,10 @@ impl Perform for ListStranded {
     async fn perform(self, by: &Administrator) -> Result<StrandedList, AdminError> {
         let after = hex::decode(&self.after).ok().and_then(|bytes| StrandedPosition::decode(bytes).ok());
         let after = after.ok_or_else(|| AdminError::Refused("`after` is not the `next` of a page".to_owned()))?;
-        let page = by.failover(&self.region).await?.peer.stranded(after).await?;
+        let peer = by.failover(&self.region).await?.peer;
+        let page = peer.stranded(after).await?;
+        let takeover = peer.homes().await?.takeover.map(|takeover| takeover.began.to_string());
+        let region_is_away = page.next.is_none() && peer.exchange_moves().await.is_err();
         let versions = page.versions.into_iter().map(|version| StrandedLine {
             bucket: version.bucket,
             key: version.key,
@@ -562,6 +651,11 @@ impl Perform for ListStranded {
             delete_marker: version.is_marker,
             latest: version.is_latest,
         });
-        Ok(StrandedList { versions: versions.collect(), next: page.next.map(|next| hex::encode(next.encode())) })
+        Ok(StrandedList {
+            versions: versions.collect(),
+            next: page.next.map(|next| hex::encode(next.encode())),
+            takeover,
+            region_is_away,
+        })
     }
 }

@@ -3,6 +3,8 @@
 //! A *route* leads from one bucket to one destination. A bucket is written `NAME`, or `NAMESPACE:NAME` if it belongs to
 //! an account with its own namespace.
 
+mod consent;
+pub(super) mod coverage;
 mod enable;
 mod peer;
 mod places;
@@ -15,7 +17,8 @@ use cairn_replication::compare::{Options, Progress};
 use cairn_replication::status::RouteStatus;
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::enable::add_return_rule;
+pub(crate) use self::consent::agree_to_standby;
+pub(crate) use self::enable::{add_return_rule, may_pair};
 pub(crate) use self::peer::{PeerService, SERVICE};
 pub(crate) use self::verify::verify_direction;
 use super::operation::{Nothing, Operation};
@@ -96,6 +99,8 @@ pub struct ReplicationEnabled {
     pub two_way: bool,
     pub one_writer: bool,
     pub existing: bool,
+    /// Says why the source's owner, a carried account, could not use the destination.
+    pub owner_problem: Option<String>,
 }
 
 /// Gives or revokes the consent that a bucket of another region is paired with an existing bucket of this cluster. With
@@ -197,6 +202,13 @@ pub struct ListDirections {
     pub routes: RouteChoice,
 }
 
+#[derive(Serialize, Deserialize)]
+pub struct ListedDirection {
+    pub direction: Direction,
+    /// Describes the kinds of versions that the rules leave out. Empty if the direction leads to the bucket.
+    pub left_out: Vec<String>,
+}
+
 /// Does one step of a comparison, which takes a few seconds. The answer is the progress for the next step, or `None` if
 /// the source has no rule for the destination. Its list of differences should be emptied before the next step.
 #[derive(Serialize, Deserialize)]
@@ -208,7 +220,7 @@ pub struct VerifyReplication {
 }
 
 /// Compares the identities of the bucket's owner with those in the linked regions, if the owner is a carried account.
-/// The answer describes each difference that remains.
+/// The answer describes each difference that remains, and each paired bucket that has another owner.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct VerifyIdentities {
@@ -243,7 +255,7 @@ impl Operation for ListReplicationFailures {
 
 impl Operation for ListDirections {
     const PATH: &'static str = "replication/directions";
-    type Answer = Vec<Direction>;
+    type Answer = Vec<ListedDirection>;
 }
 
 impl Operation for VerifyReplication {

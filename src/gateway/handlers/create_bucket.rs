@@ -5,6 +5,7 @@ use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{BucketSettings, Ownership, VersioningMode};
 use cairn_metadata::{MetadataError, NewBucket, create_bucket as create, record_configuration};
 use cairn_policy::{Action, BucketAccess, BucketRef};
+use cairn_replication::site::AcceptedSources;
 use cairn_s3::acl::RequestedAcl;
 use cairn_s3::operation::{BucketConfiguration, CreateBucket, CreateBucketConfiguration};
 use cairn_s3::response::CreateBucketOutput;
@@ -38,7 +39,11 @@ pub(crate) async fn create_bucket(
     let session = exchange.gateway.objects().session();
     let given = ResolvedAcl::of(exchange, &request.acl).await?;
     let new = new_bucket(exchange, &request, &given, (region, &configuration.tags))?;
-    match create(session, new, exchange.deadline).await {
+    let created = create(session, new, exchange.deadline).await;
+    if matches!(created, Err(MetadataError::Refused(Refusal::BucketOwnedByYou(_)))) {
+        refuse_if_made_by_region(exchange, &request).await?;
+    }
+    match created {
         Ok(_) => {}
         // An earlier `CreateBucket` may have failed before every shard knew the bucket. So announce the bucket to all
         // shards again; a repeat is harmless.
@@ -50,6 +55,20 @@ pub(crate) async fn create_bucket(
         Err(error) => return Err(catalog_failed(&error).element("BucketName", request.bucket.as_str())),
     }
     Ok(CreateBucketOutput { bucket: request.bucket }.into_response().into())
+}
+
+/// A linked region can create a bucket for root that replicates to that region. An application that tries to create a
+/// bucket of this name must not take it for its own.
+async fn refuse_if_made_by_region(exchange: &Exchange, request: &CreateBucket) -> Result<(), S3Error> {
+    let bucket = match exchange.own_bucket(&request.bucket).await {
+        Err(error) if error.code == S3ErrorCode::NoSuchBucket => return Ok(()),
+        found => found?,
+    };
+    if !AcceptedSources::of_documents(&bucket.bucket().documents).has_creator() {
+        return Ok(());
+    }
+    let message = "Another region has created this bucket. An administrator can adopt it with `replication accept`.";
+    Err(S3Error::with_message(S3ErrorCode::BucketAlreadyExists, message).element("BucketName", request.bucket.as_str()))
 }
 
 /// Resets the ACL when the owner re-creates an existing bucket, as S3 does in `us-east-1`. All other settings are kept.

@@ -30,9 +30,9 @@ use std::num::NonZeroU64;
 
 use cairn_catalog::command::{ComparisonNote, NoteComparison};
 use cairn_catalog::query::{ListedReader, VersionCursor, VersionFilter};
-use cairn_catalog::rows::BucketAddress;
+use cairn_catalog::rows::{BucketAddress, Findings};
 use cairn_runtime::Instant;
-use cairn_types::{ShardId, UnixMillis};
+use cairn_types::{BucketId, ShardId, UnixMillis};
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::delivery::{Cursors, Delivery};
@@ -62,6 +62,8 @@ pub struct Progress {
     cursor: Vec<u8>,
     /// The comparison covers every change before this time, in milliseconds since 1970.
     covers_until: Option<u64>,
+    /// The destination's id when the comparison began.
+    destination: Option<u64>,
     pub is_done: bool,
     pub tally: Tally,
 }
@@ -115,11 +117,17 @@ impl Comparison {
         Ok(Some(Self { shipper, counterpart, options, is_recovered, retries_failures: true }))
     }
 
+    /// Keeps a repair from fetching versions back. A version that is fetched back becomes an original, with the owner
+    /// and ACL that the destination names. So the destination must not be able to ask for that.
+    pub fn never_fetch_back(&mut self) {
+        self.is_recovered = false;
+    }
+
     pub fn is_paused(&self) -> bool {
         self.shipper.route.paused
     }
 
-    /// Compares the next versions for a few seconds. The last step records in the reader if no difference was found.
+    /// Compares the next versions for a few seconds. The last step records the result in the reader.
     ///
     /// After an error, the comparison can go on from `progress`.
     pub async fn step(&self, progress: &mut Progress) -> Result<(), SiteError> {
@@ -127,15 +135,29 @@ impl Comparison {
             Some(time) => time,
             None => *progress.covers_until.insert(self.delivered_until().await?.0),
         };
+        let destination = match progress.destination {
+            Some(id) => BucketId(id),
+            None => BucketId(*progress.destination.insert(self.destination_id().await?.0)),
+        };
         self.compare_some(progress).await?;
         if !progress.cursor().is_end() {
             return Ok(());
         }
+        let (readers, differs) = (self.readers().await?, progress.tally.lasting > 0);
+        let must_fetch_back = differs && readers.iter().any(|(_, reader)| reader.row.findings.must_fetch_back);
+        self.note(&readers, ComparisonNote::Found(Findings { destination, differs, must_fetch_back })).await?;
         if progress.tally.unequal == 0 {
-            self.note(&self.readers().await?, ComparisonNote::ProvenEqual(UnixMillis(covers_until))).await?;
+            self.note(&readers, ComparisonNote::ProvenEqual(UnixMillis(covers_until))).await?;
         }
         progress.is_done = true;
         Ok(())
+    }
+
+    /// Returns the destination's id in its own cluster; 0 if the bucket does not exist.
+    async fn destination_id(&self) -> Result<BucketId, SiteError> {
+        let address = &self.shipper.route.destination;
+        let found = self.replication().sites.of(address.cluster).describe(address).await?;
+        Ok(found.map(|bucket| bucket.id).unwrap_or_default())
     }
 
     /// Returns the time of the oldest change in flight, or the present time if there is none.

@@ -393,6 +393,7 @@ fn a_refused_fetch_back_is_shown_and_tried_again() {
         world.east.host.refuse_bodies(false);
         mend(&east, &west).await;
         assert_eq!(east.get(&lost).await, body(INLINE * 3, 1));
+        pass_changes(&east).await;
         assert_eq!(state(&east).await, RouteState::InStep);
     });
 }

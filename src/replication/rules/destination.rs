@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use cairn_catalog::rows::{BucketAddress, VersioningMode};
 use cairn_s3::replication::{BucketArn, ReplicationConfiguration};
 use cairn_s3::{S3Error, S3ErrorCode};
-use cairn_types::ClusterId;
+use cairn_types::{CanonicalId, ClusterId};
 use futures::future::{join_all, try_join_all};
 
 use super::{Options, Rule, Rules};
@@ -25,7 +25,8 @@ pub struct Source<'a> {
 }
 
 /// Turns the document of a `PutBucketReplication` into rules. A pause stays. A rule keeps its options if it keeps its
-/// id, filter and destination, so that reading a configuration and writing it back changes nothing.
+/// id, filter and destination, so that reading a configuration and writing it back changes nothing. The owner
+/// that is expected of a destination stays too.
 ///
 /// # Errors
 /// `InvalidRequest` if a destination is missing, ambiguous, without versioning, or the source itself.
@@ -36,16 +37,24 @@ pub async fn resolve(
     configuration: ReplicationConfiguration,
 ) -> Result<Rules, S3Error> {
     let arns: BTreeSet<BucketArn> = configuration.rules.iter().map(|rule| rule.destination.bucket.clone()).collect();
-    let addresses = try_join_all(arns.iter().map(|arn| Search { replication, source, arn }.run())).await?;
+    let found = try_join_all(arns.iter().map(|arn| Search { replication, source, arn }.run())).await?;
     let rules = configuration.rules.into_iter().map(|s3| {
-        let (_, address) = (arns.iter().zip(&addresses))
+        let (_, Found { address, owner }) = (arns.iter().zip(&found))
             .find(|(arn, _)| **arn == s3.destination.bucket)
             .expect("every ARN has been resolved");
         let is_same = |old: &&Rule| old.s3.id == s3.id && old.s3.scope == s3.scope && old.destination == *address;
         let options = source.rules.rules.iter().find(is_same).map_or_else(Options::default, |old| old.options.clone());
-        Rule::new(s3, address.clone(), options)
+        let earlier = source.rules.rules.iter().find(|old| old.destination == *address);
+        let destination_owner = earlier.and_then(|old| old.destination_owner.clone()).or_else(|| owner.clone());
+        Rule { destination_owner, ..Rule::new(s3, address.clone(), options) }
     });
     Ok(Rules { role: configuration.role, rules: rules.collect(), paused: source.rules.paused.clone() })
+}
+
+struct Found {
+    address: BucketAddress,
+    /// `None` if the bucket's region does not answer.
+    owner: Option<CanonicalId>,
 }
 
 /// The search for the bucket that one ARN means.
@@ -56,14 +65,14 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
-    async fn run(self) -> Result<BucketAddress, S3Error> {
+    async fn run(self) -> Result<Found, S3Error> {
         // An ARN keeps its meaning while its bucket exists. If the bucket's region is away, its rules can still be
         // edited.
         if let Some(known) = self.source.rules.rules.iter().find(|rule| rule.s3.destination.bucket == *self.arn) {
             match self.describe(&known.destination).await {
                 Ok(Some(bucket)) => return versioned(known.destination.clone(), &bucket),
                 Ok(None) | Err(SiteError::Link(LinkError::NotLinked)) => {}
-                Err(_) => return Ok(known.destination.clone()),
+                Err(_) => return Ok(Found { address: known.destination.clone(), owner: None }),
             }
         }
         let mut names_source = false;
@@ -71,8 +80,8 @@ impl Search<'_> {
             let mut addresses: Vec<_> = clusters.into_iter().map(|cluster| self.address_in(cluster)).collect();
             names_source |= addresses.contains(self.source.address);
             addresses.retain(|address| address != self.source.address);
-            if let Some(address) = self.only_one_of(addresses).await? {
-                return Ok(address);
+            if let Some(found) = self.only_one_of(addresses).await? {
+                return Ok(found);
             }
         }
         Err(refuse(match names_source {
@@ -101,7 +110,7 @@ impl Search<'_> {
     }
 
     /// Returns the one address at which a bucket exists; `None` if there is no such address.
-    async fn only_one_of(&self, addresses: Vec<BucketAddress>) -> Result<Option<BucketAddress>, S3Error> {
+    async fn only_one_of(&self, addresses: Vec<BucketAddress>) -> Result<Option<Found>, S3Error> {
         let answers = join_all(addresses.iter().map(|address| self.describe(address))).await;
         let mut found = None;
         for (address, answer) in addresses.into_iter().zip(answers) {
@@ -128,9 +137,9 @@ impl Search<'_> {
     }
 }
 
-fn versioned(address: BucketAddress, bucket: &BucketDescription) -> Result<BucketAddress, S3Error> {
+fn versioned(address: BucketAddress, bucket: &BucketDescription) -> Result<Found, S3Error> {
     match bucket.versioning {
-        VersioningMode::Enabled => Ok(address),
+        VersioningMode::Enabled => Ok(Found { address, owner: Some(bucket.owner.clone()) }),
         _ => Err(refuse("Destination bucket must have versioning enabled.".to_owned())),
     }
 }

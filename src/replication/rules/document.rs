@@ -4,7 +4,7 @@ use bytes::Bytes;
 use cairn_catalog::rows::{BucketAddress, RuleFilter};
 use cairn_s3::replication::ReplicationConfiguration;
 use cairn_types::record::{Record, record};
-use cairn_types::{ErrorKind, HasKind};
+use cairn_types::{CanonicalId, ErrorKind, HasKind};
 
 use super::{Rule, Rules};
 
@@ -50,6 +50,7 @@ record! {
         1 => pub destination: BucketAddress,
         2 => pub options: Options,
         3 => pub filters: Vec<RuleFilter>,
+        4 => pub destination_owner: Option<CanonicalId>,
     }
 }
 
@@ -70,8 +71,8 @@ impl Rules {
             return Err(UnreadableRules("the number of destinations differs from the number of rules".to_owned()));
         }
         let rules = rules.into_iter().zip(stored.rules).map(|(s3, entry)| {
-            let RuleEntry { destination, options, filters, .. } = entry;
-            Rule { s3, destination, options, filters }
+            let RuleEntry { destination, destination_owner, options, filters, .. } = entry;
+            Rule { s3, destination, destination_owner, options, filters }
         });
         Ok(Self { role, rules: rules.collect(), paused: stored.paused.into_iter().collect() })
     }
@@ -79,6 +80,7 @@ impl Rules {
     pub fn encode(&self) -> Bytes {
         let entry = |rule: &Rule| RuleEntry {
             destination: rule.destination.clone(),
+            destination_owner: rule.destination_owner.clone(),
             options: rule.options.clone(),
             filters: rule.filters.clone(),
             ..RuleEntry::default()

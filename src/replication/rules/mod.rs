@@ -17,7 +17,7 @@ use cairn_s3::replication::{
     BucketArn, Destination, Filter, ReplicationConfiguration, ReplicationRule, RuleScope, SourceSelection, Switch,
 };
 use cairn_s3::{S3Error, S3ErrorCode};
-use cairn_types::BucketName;
+use cairn_types::{BucketName, CanonicalId};
 
 pub use destination::{Source, resolve};
 pub use document::{DOCUMENT, Options, UnreadableRules};
@@ -44,6 +44,8 @@ pub struct Rule {
     pub s3: ReplicationRule,
     /// The bucket that the rule's ARN meant when the rule was set.
     pub destination: BucketAddress,
+    /// The owner of the destination at that time. Nothing is shipped to a namesake of another owner.
+    pub destination_owner: Option<CanonicalId>,
     pub options: Options,
     /// The rule's own filter, followed by those that it has inherited from earlier rules. Set by [`store`].
     filters: Vec<RuleFilter>,
@@ -100,6 +102,13 @@ impl Rules {
         Ok(())
     }
 
+    /// Records the owner that `destination` must have, in all its rules.
+    pub fn expect_owner(&mut self, destination: &BucketAddress, owner: &CanonicalId) {
+        for rule in self.rules.iter_mut().filter(|rule| rule.destination == *destination) {
+            rule.destination_owner = Some(owner.clone());
+        }
+    }
+
     /// Removes all rules that have this destination.
     pub fn remove(&mut self, destination: &BucketAddress) {
         self.rules.retain(|rule| rule.destination != *destination);
@@ -125,7 +134,7 @@ impl Rules {
 
 impl Rule {
     pub fn new(s3: ReplicationRule, destination: BucketAddress, options: Options) -> Self {
-        Self { s3, destination, options, filters: Vec::new() }
+        Self { s3, destination, destination_owner: None, options, filters: Vec::new() }
     }
 }
 

@@ -1,8 +1,13 @@
 //! Decides whether a bucket takes versions from another bucket.
 //!
-//! A bucket trusts a source completely in three cases: an administrator of this cluster has accepted the source; both
-//! buckets are in this cluster and have one owner; or both belong to one carried account. Any other source has only
-//! the rights that the bucket's policy gives to the source's owner.
+//! A bucket trusts a source in three cases: the source and its owner are on the bucket's list of accepted sources; both
+//! buckets are in this cluster and have one owner; or both belong to one carried account. A trusted source has every
+//! right that the bucket's policy does not deny. Any other source has only the rights that the policy gives to the
+//! source's owner.
+//!
+//! # Invariants
+//! A caller changes a bucket's own versions only if the bucket replicates to the caller, and removes them only if the
+//! bucket replicates its own removals to the caller. A standby does neither.
 
 use std::sync::Arc;
 
@@ -11,7 +16,9 @@ use cairn_types::{AccountId, CanonicalId, ObjectKey};
 
 use super::calls::Caller;
 use super::local::is_well_formed;
-use super::{LocalBucket, LocalSite, Origin, PolicyQuestion, ReplicationRight, SiteError, reason};
+use super::{
+    Acceptance, LocalBucket, LocalSite, Origin, PolicyAnswer, PolicyQuestion, ReplicationRight, SiteError, reason,
+};
 use crate::limits::CANONICAL_ID_BYTES_MAX;
 
 /// One call of a bucket, with everything that is known about the caller's rights.
@@ -27,6 +34,9 @@ pub(super) struct Visit<'a> {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Standing {
     Trusted,
+    /// The destination of this bucket's one-way rule, after a failover. The other region can announce a takeover at any
+    /// time, so it is trusted with its own versions only.
+    Standby,
     /// The bucket's policy decides. Holds the 12-digit id of the caller's owner.
     ByPolicy(AccountId),
     /// The caller has no rights at all.
@@ -54,25 +64,38 @@ impl<'a> Visit<'a> {
 
     /// Checks that the caller has a right on a key.
     pub(super) async fn require(&self, right: ReplicationRight, key: &ObjectKey) -> Result<(), SiteError> {
+        let ask_policy = |number| {
+            let question = PolicyQuestion { bucket: &self.bucket, account: &self.caller.owner, number, right, key };
+            self.site.host.ask_policy(question)
+        };
         let is_allowed = match self.standing {
-            Standing::Trusted => true,
-            Standing::ByPolicy(number) => {
-                let question = PolicyQuestion { bucket: &self.bucket, account: &self.caller.owner, number, right, key };
-                self.site.host.policy_allows(question).await?
-            }
+            _ if self.access == SenderAccess::Restore => true,
+            Standing::Trusted | Standing::Standby => ask_policy(self.caller.number).await? != PolicyAnswer::Deny,
+            Standing::ByPolicy(number) => ask_policy(number).await? == PolicyAnswer::Allow,
             Standing::Stranger => false,
         };
-        if is_allowed {
-            return Ok(());
+        if is_allowed { Ok(()) } else { Err(not_permitted(right)) }
+    }
+
+    /// Returns whether the caller may have a right on some key. If not, the bucket is never scanned for it.
+    pub(super) async fn may_have_rights(&self) -> Result<bool, SiteError> {
+        match self.standing {
+            Standing::Trusted | Standing::Standby => Ok(true),
+            Standing::ByPolicy(_) => self.site.host.has_policy(&self.bucket).await,
+            Standing::Stranger => Ok(false),
         }
-        let (reason, action) = match right {
-            ReplicationRight::Object => (reason::DST_PUT_NOT_PERMITTED, "s3:ReplicateObject"),
-            ReplicationRight::Delete => (reason::DST_DELETE_NOT_PERMITTED, "s3:ReplicateDelete"),
-            ReplicationRight::Tags => (reason::DST_TAGGING_NOT_PERMITTED, "s3:ReplicateTags"),
-        };
-        let message =
-            format!("allow {action} in the policy of the destination, or run `cairn admin replication accept` there");
-        Err(SiteError::refused(reason, message))
+    }
+
+    /// Returns the versions whose attributes the caller may change.
+    pub(super) fn access_for_changes(&self) -> SenderAccess {
+        if self.standing == Standing::Standby { SenderAccess::Replicas } else { self.access }
+    }
+
+    /// Returns the versions that the caller may remove.
+    pub(super) fn access_for_removals(&self) -> SenderAccess {
+        let route = self.bucket.route_to(&self.caller.bucket);
+        let shares_removals = route.is_some_and(|route| route.selection.filters.iter().any(|filter| filter.removals));
+        if shares_removals { self.access_for_changes() } else { SenderAccess::Replicas }
     }
 
     /// Returns whether `account` means the same here as in the caller's cluster.
@@ -81,16 +104,30 @@ impl<'a> Visit<'a> {
     }
 }
 
+pub(super) fn not_permitted(right: ReplicationRight) -> SiteError {
+    let (reason, action) = match right {
+        ReplicationRight::Object => (reason::DST_PUT_NOT_PERMITTED, "s3:ReplicateObject"),
+        ReplicationRight::Delete => (reason::DST_DELETE_NOT_PERMITTED, "s3:ReplicateDelete"),
+        ReplicationRight::Tags => (reason::DST_TAGGING_NOT_PERMITTED, "s3:ReplicateTags"),
+    };
+    let message =
+        format!("allow {action} in the policy of the destination, or run `cairn admin replication accept` there");
+    SiteError::refused(reason, message)
+}
+
 async fn standing_of(site: &LocalSite, caller: &Caller, bucket: &LocalBucket) -> Result<Standing, SiteError> {
     if caller.bucket == bucket.address {
         return Ok(Standing::Stranger);
     }
-    if bucket.sources().sources.contains(&caller.bucket) {
+    let listed = bucket.sources().find(&caller.bucket).filter(|listed| listed.owner == caller.owner).cloned();
+    let acceptance = listed.map(|listed| listed.acceptance);
+    if matches!(acceptance, Some(Acceptance::Agreed | Acceptance::Creator)) {
         return Ok(Standing::Trusted);
     }
     let is_shared = shares_account(site, caller, &caller.owner).await?;
     Ok(match site.host.account_number(&caller.owner).await? {
         Some(_) if is_shared && caller.owner == bucket.row.owner => Standing::Trusted,
+        _ if acceptance.is_some() && bucket.has_failed_over_with(&caller.bucket) => Standing::Standby,
         Some(number) if is_shared => Standing::ByPolicy(number),
         // A region cannot speak for an account of this cluster, under either of the account's ids.
         Some(_) => Standing::Stranger,

@@ -6,19 +6,65 @@ use bytes::Bytes;
 use cairn_catalog::query::BucketFound;
 use cairn_catalog::rows::{BucketAddress, BucketRow};
 use cairn_objects::BucketView;
-use cairn_types::ClusterId;
-use cairn_types::record::{Record, record};
+use cairn_types::record::{Record, record, record_enum};
+use cairn_types::{CanonicalId, ClusterId};
 
+use crate::homes::{WRITER_DOCUMENT, Writer};
 use crate::rules::{Route, Rules};
 
 /// Name of the bucket document that holds [`AcceptedSources`].
 pub const SOURCES_DOCUMENT: &str = "replication-sources";
 
 record! {
-    /// The buckets that may replicate into a bucket because an administrator of this cluster has agreed.
+    /// The buckets that may replicate into a bucket without a right in its policy.
     #[derive(Eq)]
     pub struct AcceptedSources {
-        1 => pub sources: Vec<BucketAddress>,
+        1 => pub sources: Vec<AcceptedSource>,
+    }
+}
+
+record! {
+    #[derive(Eq)]
+    pub struct AcceptedSource {
+        1 => pub bucket: BucketAddress,
+        /// The source's owner. A bucket that another account creates under the same name is not accepted.
+        2 => pub owner: CanonicalId,
+        3 => pub acceptance: Acceptance,
+    }
+}
+
+record_enum! {
+    /// How a source got onto a bucket's list.
+    pub enum Acceptance {
+        /// It is the destination of this bucket's one-way rule. It has no rights until a failover has moved the bucket.
+        /// Then it may add versions, but not change or remove this bucket's own ones.
+        1 => Standby,
+        /// Its region has created this bucket for root, and no administrator of this cluster has agreed yet.
+        2 => Creator,
+        /// An administrator of this cluster has agreed, or both buckets belong to one account.
+        3 => Agreed,
+    }
+}
+
+impl AcceptedSources {
+    pub fn find(&self, bucket: &BucketAddress) -> Option<&AcceptedSource> {
+        self.sources.iter().find(|source| source.bucket == *bucket)
+    }
+
+    /// Returns whether `bucket` is on the list, and more than a standby.
+    pub fn accepts(&self, bucket: &BucketAddress) -> bool {
+        self.find(bucket).is_some_and(|source| source.acceptance != Acceptance::Standby)
+    }
+
+    /// Returns the list among the documents of a bucket. A document that cannot be read accepts nobody.
+    pub fn of_documents(documents: &[(String, Bytes)]) -> Self {
+        let document = documents.iter().find(|(name, _)| name == SOURCES_DOCUMENT);
+        document.and_then(|(_, bytes)| Self::decode(bytes.clone()).ok()).unwrap_or_default()
+    }
+
+    /// Returns whether a linked region has created the bucket without the agreement of an administrator.
+    pub fn has_creator(&self) -> bool {
+        self.sources.iter().any(|source| source.acceptance == Acceptance::Creator)
     }
 }
 
@@ -63,9 +109,13 @@ impl LocalBucket {
         self.routes.iter().find(|route| route.destination == *destination)
     }
 
-    /// Returns the sources that an administrator has accepted. A document that cannot be read accepts nobody.
     pub fn sources(&self) -> AcceptedSources {
-        let document = self.document(SOURCES_DOCUMENT).cloned().unwrap_or_default();
-        AcceptedSources::decode(document).unwrap_or_default()
+        AcceptedSources::of_documents(&self.documents)
+    }
+
+    /// Returns whether a handover or a takeover has ever moved the client writes between this bucket and `partner`.
+    pub(super) fn has_failed_over_with(&self, partner: &BucketAddress) -> bool {
+        let writer = Writer::decode(self.document(WRITER_DOCUMENT).cloned().unwrap_or_default());
+        writer.is_ok_and(|writer| writer.partner(partner).is_some_and(|partner| partner.is_exclusive))
     }
 }

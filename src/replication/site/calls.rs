@@ -7,7 +7,7 @@ use cairn_catalog::command::PartState;
 use cairn_catalog::query::{Exported, ListedFingerprint, RangeDigest, VersionCursor};
 use cairn_catalog::rows::{BucketAddress, Nothing, PartIndex, RemovalRow, VersionName, VersionState, VersioningMode};
 use cairn_types::record::{Field, FieldError, Reader, Writer, record, record_choice, record_enum};
-use cairn_types::{AccountId, CanonicalId, Digest128, ObjectKey, UnixMillis, UploadId};
+use cairn_types::{AccountId, BucketId, CanonicalId, Digest128, ObjectKey, UnixMillis, UploadId};
 
 use super::Failure;
 use crate::limits::CALL_ENTRIES_MAX;
@@ -42,6 +42,8 @@ record! {
         /// The bucket that is called.
         2 => pub bucket: BucketAddress,
         3 => pub request: Request,
+        /// The owner that the called bucket had when the caller's rule was set.
+        4 => pub expected_owner: Option<CanonicalId>,
     }
 }
 
@@ -215,6 +217,9 @@ record! {
     pub struct BucketDescription {
         1 => pub versioning: VersioningMode,
         2 => pub object_lock: bool,
+        3 => pub owner: CanonicalId,
+        /// A bucket that is deleted and created again has another id.
+        4 => pub id: BucketId,
     }
 }
 

@@ -187,7 +187,8 @@ impl Counterpart {
         let owner = self.own.row.owner.clone();
         let number = self.site.sites.local.host.account_number(&owner).await?.unwrap_or_default();
         let caller = Caller { bucket: self.caller.clone(), owner, number, ..Caller::default() };
-        let call = BucketCall { caller, bucket: self.other.clone(), request, ..BucketCall::default() };
+        let expected_owner = self.own.route_to(&self.other).and_then(|route| route.destination_owner.clone());
+        let call = BucketCall { caller, bucket: self.other.clone(), request, expected_owner, ..BucketCall::default() };
         self.site.call(Call::Bucket(Box::new(call)), body).await
     }
 }

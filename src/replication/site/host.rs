@@ -32,6 +32,15 @@ pub struct PolicyQuestion<'a> {
     pub key: &'a ObjectKey,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum PolicyAnswer {
+    Allow,
+    /// A statement denies the right explicitly, or the policy cannot be read.
+    Deny,
+    /// No statement applies.
+    Silent,
+}
+
 /// Answers questions about the accounts, policies and keys of this cluster.
 #[async_trait]
 pub trait Host: Send + Sync {
@@ -44,7 +53,10 @@ pub trait Host: Send + Sync {
     /// Returns whether this cluster and `region` share the account.
     async fn is_carried(&self, account: &CanonicalId, region: ClusterId) -> Result<bool, SiteError>;
 
-    async fn policy_allows(&self, question: PolicyQuestion<'_>) -> Result<bool, SiteError>;
+    async fn ask_policy(&self, question: PolicyQuestion<'_>) -> Result<PolicyAnswer, SiteError>;
+
+    /// Returns whether `bucket` has a policy.
+    async fn has_policy(&self, bucket: &LocalBucket) -> Result<bool, SiteError>;
 
     /// Returns whether `bucket` may store a body with this encryption. `None` stands for a body in clear text.
     async fn accepts_encryption(&self, bucket: &LocalBucket, row: Option<&Encryption>) -> Result<bool, SiteError>;

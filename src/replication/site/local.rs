@@ -101,6 +101,10 @@ impl LocalSite {
             let message = format!("the bucket '{}' does not exist", call.bucket.name);
             return Err(SiteError::refused(reason::DST_BUCKET_NOT_FOUND, message));
         };
+        if call.expected_owner.is_some_and(|expected| expected != bucket.row.owner) {
+            let message = format!("the bucket '{}' was deleted, and another account has its name", call.bucket.name);
+            return Err(SiteError::refused(reason::DST_BUCKET_NOT_FOUND, message));
+        }
         let visit = Visit::begin(self, origin, call.caller, bucket).await?;
         let answer = match call.request {
             Request::Deliver(batch) => visit.deliver(batch, body).await?,
@@ -126,7 +130,14 @@ impl LocalSite {
     async fn describe(&self, address: &BucketAddress) -> Result<Answer, SiteError> {
         let Some(bucket) = self.bucket(address).await? else { return Ok(Answer::NotFound(Nothing::default())) };
         let (versioning, object_lock) = (bucket.view.versioning, bucket.view.object_lock);
-        Ok(Answer::Bucket(BucketDescription { versioning, object_lock, ..BucketDescription::default() }))
+        let owner = bucket.row.owner.clone();
+        Ok(Answer::Bucket(BucketDescription {
+            versioning,
+            object_lock,
+            id: bucket.view.id,
+            owner,
+            ..BucketDescription::default()
+        }))
     }
 
     pub(crate) async fn bucket(&self, address: &BucketAddress) -> Result<Option<Arc<LocalBucket>>, SiteError> {

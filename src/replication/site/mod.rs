@@ -30,7 +30,7 @@ mod stored;
 use std::sync::Arc;
 
 pub use announce::{Announced, announced};
-pub use bucket::{AcceptedSources, LocalBucket, SOURCES_DOCUMENT};
+pub use bucket::{Acceptance, AcceptedSource, AcceptedSources, LocalBucket, SOURCES_DOCUMENT};
 pub use cairn_catalog::rows::VersionName;
 use cairn_catalog::rows::{BucketAddress, Nothing};
 use cairn_types::ClusterId;
@@ -40,7 +40,7 @@ pub use calls::{Backlog, BucketDescription};
 pub use counterpart::Counterpart;
 pub(crate) use error::printable;
 pub use error::{Failure, SiteError, reason};
-pub use host::{DataKey, Host, PolicyQuestion, ReplicationRight};
+pub use host::{DataKey, Host, PolicyAnswer, PolicyQuestion, ReplicationRight};
 pub(crate) use local::{LocalSite, Origin};
 pub use stored::body_digest;
 pub(crate) use stored::{Stored, read_failed};

@@ -7,7 +7,7 @@ use cairn_catalog::command::{Replacements, Sender, SenderAccess};
 use cairn_catalog::reply::Arrived;
 use cairn_catalog::rows::{Encryption, EncryptionMode, Nothing, Ownership, PartIndex, VersionName, VersioningMode};
 use cairn_objects::{
-    Arrival, ArrivalError, ArrivingBytes, ArrivingPart, ArrivingVersion, StageError, Staged, layers_of,
+    Arrival, ArrivalError, ArrivingBytes, ArrivingPart, ArrivingVersion, BlobError, StageError, Staged, layers_of,
 };
 use cairn_types::record::Record;
 use cairn_types::{CanonicalId, HasKind, ObjectKey, UnixMillis, VersionOrder};
@@ -132,6 +132,9 @@ impl Visit<'_> {
     async fn stage(&self, key: &ObjectKey, length: u64, body: &mut LinkBody) -> Result<Staged, SiteError> {
         self.site.objects.stage_stored(&self.bucket.view, key, length, body).await.map_err(|error| match error {
             StageError::TooLong(_) | StageError::TooShort { .. } => SiteError::refused(reason::INVALID_VERSION, error),
+            StageError::Blob(BlobError::NoPlacement | BlobError::BelowFloor { .. }) => {
+                SiteError::Unavailable("too many disks are full or down".to_owned())
+            }
             StageError::Body(_) | StageError::Busy | StageError::Blob(_) => SiteError::unavailable(&error),
         })
     }

@@ -1,7 +1,10 @@
 //! The calls that read. They show a caller only the replicas of its own bucket.
+//!
+//! To a caller without rights, every range looks empty. Its comparison then asks about each of its versions by name,
+//! and sets the missing ones aside with the reason of their refusal.
 
 use bytes::Bytes;
-use cairn_catalog::query::{Exported, VersionCursor, VersionFilter};
+use cairn_catalog::query::{Exported, RangeDigest, VersionCursor, VersionFilter};
 use cairn_catalog::rows::{Nothing, VersionName, VersionRow};
 use cairn_types::record::Record;
 use futures::{StreamExt, TryStreamExt};
@@ -19,20 +22,25 @@ use crate::rules::{Rules, Translation};
 
 impl Visit<'_> {
     pub(super) async fn digests(&self, ranges: DigestRanges) -> Result<Answer, SiteError> {
-        self.require_any_right().await?;
         let (from, ends) = (ranges.from, ranges.ends.0);
         if ends.first().is_none_or(|first| *first <= from) || !ends.is_sorted_by(|before, after| before < after) {
             return Err(SiteError::protocol("the ends of the ranges do not ascend"));
         }
-        let ranges = self.site.objects.digest_ranges(&self.bucket.view, &self.filter(), &from, &ends).await?;
+        let ranges = if self.may_have_rights().await? {
+            self.site.objects.digest_ranges(&self.bucket.view, &self.filter(), &from, &ends).await?
+        } else {
+            ends.into_iter().map(|end| RangeDigest { end, ..RangeDigest::default() }).collect()
+        };
         Ok(Answer::Digests(Digests { ranges: Entries(ranges), ..Digests::default() }))
     }
 
     /// The place at which a scan stops can be the key of any version. So the answer names only the end of the range, or
     /// the place just after a replica of the caller.
     pub(super) async fn list(&self, range: ListRange) -> Result<Answer, SiteError> {
-        self.require_any_right().await?;
         let (ListRange { mut from, until, .. }, filter) = (range, self.filter());
+        if !self.may_have_rights().await? {
+            return Ok(Answer::Listed(Listed { next: until, ..Listed::default() }));
+        }
         loop {
             let page = self.site.objects.list_fingerprints(&self.bucket.view, &filter, from..until.clone()).await?;
             let next = match page.entries.last() {

@@ -1,22 +1,29 @@
 //! Who may write to a bucket, what a caller may see, and calls that break the protocol.
 
 use bytes::Bytes;
+use cairn_catalog::command::{DeleteTarget, SetBucketDocument};
+use cairn_catalog::limits::ROWS_PER_QUERY_MAX;
 use cairn_catalog::query::{Exported, VersionCursor, VersionFilter};
 use cairn_catalog::rows::{
     BucketSettings, Nothing, ObjectLock, ObjectMeta, Ownership, VersionName, VersionState, VersioningMode,
 };
+use cairn_metadata::set_bucket_document;
+use cairn_objects::DeleteRequest;
 use cairn_types::record::Record;
 use cairn_types::{CanonicalId, VersionOrder};
 
-use super::support::{Bucket, World, changed, created, in_two_regions, key, shared_account};
+use super::support::{Bucket, World, changed, created, in_two_regions, key, rule_to, shared_account};
+use crate::homes::{Partner, WRITER_DOCUMENT, Writer};
 use crate::limits::CALL_ENTRIES_MAX;
 use crate::link::whole_body;
+use crate::rules::{self, NewRule};
 use crate::ship::Outcome;
-use crate::site::SERVICE;
 use crate::site::calls::{
     Answer, Batch, BucketCall, Call, Caller, DigestRanges, Entries, Item, ItemBody, Names, Request, Verdict,
     VersionItem,
 };
+use crate::site::{Acceptance, SERVICE};
+use crate::testing::BLOCKED_ACL;
 
 fn versioned() -> BucketSettings {
     BucketSettings { versioning: VersioningMode::Enabled, ..BucketSettings::default() }
@@ -132,6 +139,8 @@ fn a_caller_sees_only_the_replicas_of_its_own_bucket() {
         assert!(other.list(everything()).await.unwrap().entries.is_empty());
         assert!(other.offer(&replica).await.unwrap().is_none());
         destination.accept(&stranger).await;
+        assert!(counterpart.list(everything()).await.unwrap().entries.is_empty(), "the bucket was scanned");
+        assert_ne!(counterpart.digests(&from, &ends).await.unwrap(), expected, "the bucket was scanned");
         assert!(counterpart.offer(&replica).await.is_err(), "a source that is no longer accepted got a data key");
     });
 }
@@ -147,6 +156,124 @@ fn a_destination_changes_the_originals_only_if_the_source_accepts_it() {
         let outcomes = west.shipper(&east).await.ship(&[changed(&name)]).await.unwrap();
         assert!(matches!(&outcomes[0], Outcome::Refused(failure) if failure.reason == "DstDelObjNotPermitted"));
         assert!(east.row(&name).await.is_some());
+    });
+}
+
+/// Ships the present state of a version, and returns the reason of the refusal if there is one.
+async fn refusal_of(from: &Bucket, to: &Bucket, name: &VersionName) -> Option<String> {
+    match from.shipper(to).await.ship(&[created(name)]).await.unwrap().remove(0) {
+        Outcome::Refused(failure) => Some(failure.reason),
+        _ => None,
+    }
+}
+
+#[test]
+fn a_standby_adds_versions_after_a_failover_and_touches_no_original_until_it_is_accepted() {
+    in_two_regions(|world| async move {
+        let (east, west) = world.one_way().await;
+        east.list_source(&west, Acceptance::Standby).await;
+        west.add_rule(&east).await;
+        let (removed, tagged) = (east.put("removed", b"body").await, east.put("tagged", b"body").await);
+        east.shipper(&west).await.ship(&[created(&removed), created(&tagged)]).await.unwrap();
+        west.remove(&removed).await;
+        west.tag(&tagged, "red").await;
+        assert_eq!(try_to_ship(&west, &east, west.meta().await).await, refused("DstPutObjectNotPermitted"));
+
+        let partner = Partner { bucket: west.address.clone(), is_exclusive: true, ..Partner::default() };
+        let failover = SetBucketDocument {
+            bucket: east.local().await.view.id,
+            sub_resource: WRITER_DOCUMENT.to_owned(),
+            document: Some(Writer { partners: vec![partner], ..Writer::default() }.encode()),
+            ..SetBucketDocument::default()
+        };
+        set_bucket_document(east.objects().session(), failover, east.cluster.deadline()).await.unwrap();
+        assert_eq!(try_to_ship(&west, &east, west.meta().await).await, Ok(world.east.owner.clone()));
+        assert_eq!(refusal_of(&west, &east, &removed).await.as_deref(), Some("DstDelObjNotPermitted"));
+        assert_eq!(refusal_of(&west, &east, &tagged).await.as_deref(), Some("DstPutObjectNotPermitted"));
+        assert!(east.row(&removed).await.is_some() && east.row(&tagged).await.unwrap().meta.tags.is_empty());
+
+        east.accept(&west).await;
+        assert_eq!((refusal_of(&west, &east, &removed).await, refusal_of(&west, &east, &tagged).await), (None, None));
+        assert!(east.row(&removed).await.is_none() && !east.row(&tagged).await.unwrap().meta.tags.is_empty());
+    });
+}
+
+#[test]
+fn an_original_is_removed_only_if_its_own_bucket_replicates_removals() {
+    in_two_regions(|world| async move {
+        let (east, west) = world.two_way().await;
+        east.add(NewRule { removals: false, ..rule_to(&west) }).await;
+        let name = east.put("key", b"body").await;
+        east.shipper(&west).await.ship(&[created(&name)]).await.unwrap();
+        west.remove(&name).await;
+        assert_eq!(refusal_of(&west, &east, &name).await.as_deref(), Some("DstDelObjNotPermitted"));
+        assert!(east.row(&name).await.is_some());
+    });
+}
+
+#[test]
+fn a_bucket_of_another_owner_does_not_take_the_place_of_a_deleted_one() {
+    in_two_regions(|world| async move {
+        let (east, west) = world.two_way().await;
+        let (id, deadline) = (east.local().await.view.id, east.cluster.deadline());
+        let expect = |rules: &mut rules::Rules| {
+            rules.expect_owner(&west.address, &world.west.owner);
+            Ok(())
+        };
+        rules::change(east.objects().session(), id, deadline, expect).await.unwrap();
+        let id = west.local().await.view.id;
+        cairn_metadata::delete_bucket(west.objects().session(), id, deadline).await.unwrap();
+        let namesake = world.west.bucket_with(&west.address.name, &shared_account(), versioned()).await;
+        namesake.accept(&east).await;
+
+        let secret = east.put("secret", b"body").await;
+        assert_eq!(refusal_of(&east, &namesake, &secret).await.as_deref(), Some("DstBucketNotFound"));
+        assert_eq!(try_to_ship(&namesake, &east, namesake.meta().await).await, refused("DstPutObjectNotPermitted"));
+    });
+}
+
+#[test]
+fn a_listing_never_names_the_key_of_a_foreign_version() {
+    in_two_regions(|world| async move {
+        let (source, destination) = world.one_way().await;
+        let names = [source.put("a", b"").await, source.put("z", b"").await];
+        source.shipper(&destination).await.ship(&names.each_ref().map(created)).await.unwrap();
+        // More rows than one query of the catalog reads.
+        let (view, owner) = (destination.local().await.view.clone(), world.west.owner.clone());
+        let hide = |number| {
+            let (key, target) = (key(&format!("secret-{number}")), DeleteTarget::Latest(Nothing::default()));
+            let (conditions, owner) = (Default::default(), owner.clone());
+            let delete = DeleteRequest { key, target, conditions, bypass_governance: false, owner };
+            destination.objects().delete(&view, delete)
+        };
+        for first in (0..=ROWS_PER_QUERY_MAX).step_by(250) {
+            futures::future::try_join_all((first..first + 250).map(hide)).await.unwrap();
+        }
+
+        let counterpart = world.east.replication.counterpart(&source.local().await, &destination.address);
+        let (mut from, mut listed) = (VersionCursor::start(), Vec::new());
+        while !from.is_end() {
+            let page = counterpart.list(from..VersionCursor::end()).await.unwrap();
+            assert!(!page.next.raw.starts_with(b"secret"), "{:?}", page.next);
+            listed.extend(page.entries.into_iter().map(|entry| entry.name));
+            from = page.next;
+        }
+        assert_eq!(listed, names);
+    });
+}
+
+#[test]
+fn a_version_that_is_fetched_back_brings_no_blocked_acl() {
+    in_two_regions(|world| async move {
+        let (east, west) = world.one_way().await;
+        let meta = ObjectMeta { acl: Some(Bytes::from_static(BLOCKED_ACL)), ..east.meta().await };
+        let name = east.put_with(east.target("key").await, meta, b"body").await;
+        assert_eq!(refusal_of(&east, &west, &name).await, None);
+        let east = east.emptied(std::slice::from_ref(&name)).await;
+        east.add_rule(&west).await;
+        let outcome = east.shipper(&west).await.fetch_back(&name).await.unwrap();
+        assert!(matches!(&outcome, Outcome::Refused(why) if why.reason == "DstPutAclNotPermitted"), "{outcome:?}");
+        assert!(east.row(&name).await.is_none());
     });
 }
 

@@ -35,7 +35,7 @@ use futures::{TryStreamExt, stream};
 use crate::regions::{Region, Regions};
 use crate::rules::{self, NewRule};
 use crate::ship::{Change, ChangeKind, Shipper};
-use crate::site::{self, AcceptedSources, LocalBucket, SOURCES_DOCUMENT};
+use crate::site::{self, Acceptance, AcceptedSource, AcceptedSources, LocalBucket, SOURCES_DOCUMENT};
 use crate::testing::{MemoryNetwork, SimpleHost};
 use crate::throttle::Throttle;
 use crate::{Replication, ReplicationParts};
@@ -167,7 +167,13 @@ impl Bucket {
 
     /// Records an administrator's consent to `source`, in place of all earlier sources.
     pub(crate) async fn accept(&self, source: &Self) {
-        let sources = AcceptedSources { sources: vec![source.address.clone()], ..AcceptedSources::default() };
+        self.list_source(source, Acceptance::Agreed).await;
+    }
+
+    pub(crate) async fn list_source(&self, source: &Self, acceptance: Acceptance) {
+        let (bucket, owner) = (source.address.clone(), source.local().await.row.owner.clone());
+        let listed = AcceptedSource { bucket, owner, acceptance, ..AcceptedSource::default() };
+        let sources = AcceptedSources { sources: vec![listed], ..AcceptedSources::default() };
         let change = SetBucketDocument {
             bucket: self.local().await.view.id,
             sub_resource: SOURCES_DOCUMENT.to_owned(),

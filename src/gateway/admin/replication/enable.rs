@@ -1,12 +1,4 @@
-//! `replication enable` and `replication accept`: pairs two buckets.
-//!
-//! A bucket has two lists of other buckets. Its *sources* may deliver versions to it. The buckets that have its
-//! *consent* may also ask it to turn versioning on and to write the rule for the way back. The second list exists
-//! because that rule lets the other region read the bucket.
-//!
-//! # Invariants
-//! A linked region gets a place on these lists in three ways only: this cluster's administrator grants it, the region
-//! creates the bucket, or both buckets belong to the same carried account.
+//! `replication enable`: pairs two buckets. `consent.rs` has the lists that say which bucket may ask for what.
 //!
 //! # Crash
 //! Every step can be repeated, and rules are written last. So an interrupted `enable` is finished by running it again.
@@ -18,31 +10,27 @@ use cairn_catalog::rows::{BucketAddress, BucketSettings, Ownership, VersioningMo
 use cairn_metadata::{MetadataError, NewBucket, Route, create_bucket, record_configuration, set_bucket_document};
 use cairn_replication::homes::is_carried;
 use cairn_replication::rules::{self, NewRule, Rules, RulesError};
-use cairn_replication::site::{AcceptedSources, LocalBucket, SOURCES_DOCUMENT};
+use cairn_replication::site::{Acceptance, AcceptedSource, AcceptedSources, LocalBucket, SOURCES_DOCUMENT};
 use cairn_s3::S3Error;
 use cairn_s3::operation::BucketConfiguration;
 use cairn_types::record::Record;
 use cairn_types::{BucketName, CanonicalId};
 use serde::{Deserialize, Serialize};
 
+use super::consent::{CONSENTS_DOCUMENT, Consents, count_creation, has_consent, list_source, owner_of, set_consent};
+use super::coverage::carried_owner_problem;
 use super::peer::{Pair, Task, ask};
 use super::places::{bucket_text, cluster_of, deadline, existing_bucket, named_bucket, parse_address};
-use super::{
-    AcceptReplication, EnableReplication, Place, ReplicationEnabled, ReplicationMode, RouteChoice, RuleOptions,
-};
+use super::{EnableReplication, Place, ReplicationEnabled, ReplicationMode, RouteChoice, RuleOptions};
 use crate::admin::administrator::Administrator;
 use crate::admin::api::Perform;
 use crate::admin::catalog::UNEXPECTED;
 use crate::admin::error::{AdminError, Entity};
 use crate::admin::names::AccountReference;
-use crate::admin::operation::Nothing;
 use crate::gateway::Gateway;
 use crate::home::{self, Writers};
 use crate::kms::ROOT_ACCOUNT;
-use crate::limits::{ACCEPTED_BUCKETS_MAX, BUCKET_CHANGE_ATTEMPTS_MAX};
-
-/// The bucket document that lists the buckets with consent. It has the same encoding as the list of sources.
-const CONSENTS_DOCUMENT: &str = "replication-consents";
+use crate::limits::BUCKET_CHANGE_ATTEMPTS_MAX;
 
 /// Describes a source bucket to its destination.
 #[derive(Serialize, Deserialize)]
@@ -85,8 +73,23 @@ impl Perform for EnableReplication {
         let destination = Place::of(gateway, &there).await?;
         let paired = pair_prepared(gateway, pair, mode, &options).await;
         paired.map_err(|error| error.after(format!("bucket {destination} is ready to receive")))?;
+        if is_remote && is_shared_with(gateway, &source.row.owner, &there).await? {
+            // Copy the bucket's configuration now, or an immediate `verify` would find a difference. If this fails,
+            // the replicator's next round copies it.
+            let _ = home::repair_identities(gateway, there.cluster).await;
+        }
+        let owner_problem = carried_owner_problem(gateway, &source, &there).await;
+        let owner_problem = owner_problem.map_err(|error| error.after("the rules are written".to_owned()))?;
         let (source, one_writer) = (Place::of(gateway, here).await?, mode == ReplicationMode::OneWriter);
-        Ok(ReplicationEnabled { source, destination, created, two_way, one_writer, existing: options.existing })
+        Ok(ReplicationEnabled {
+            source,
+            destination,
+            created,
+            two_way,
+            one_writer,
+            existing: options.existing,
+            owner_problem,
+        })
     }
 }
 
@@ -98,8 +101,11 @@ async fn pair_prepared(
     options: &RuleOptions,
 ) -> Result<(), AdminError> {
     turn_versioning_on(gateway, pair.here).await?;
-    // A one-way source accepts its destination too, so that a failover needs no further consent.
-    set_listed(gateway, pair, SOURCES_DOCUMENT, true).await?;
+    let acceptance = |known: Option<Acceptance>| match mode {
+        ReplicationMode::OneWay => known.unwrap_or(Acceptance::Standby),
+        ReplicationMode::TwoWay | ReplicationMode::OneWriter => Acceptance::Agreed,
+    };
+    list_source(gateway, pair, &owner_of(gateway, pair.there).await?, acceptance).await?;
     if pair.there.cluster != pair.here.cluster {
         let writers = match mode {
             ReplicationMode::OneWay => Writers::OneWay { deletes: options.deletes },
@@ -109,7 +115,7 @@ async fn pair_prepared(
         home::pair_bucket(gateway, pair.here, pair.there, writers).await?;
     }
     let rule = new_rule(gateway, pair.there, options).await?;
-    change_rules(gateway, &*existing_bucket(gateway, pair.here).await?, |rules| rules.add(rule.clone())).await?;
+    add_rule(gateway, &*existing_bucket(gateway, pair.here).await?, rule).await?;
     match mode {
         ReplicationMode::OneWay => Ok(()),
         ReplicationMode::TwoWay | ReplicationMode::OneWriter => {
@@ -120,7 +126,7 @@ async fn pair_prepared(
 
 /// Returns the address of the bucket that `choice` pairs with `bucket`. Unless the choice names a namespace, the other
 /// bucket is in the same namespace if the other cluster has the same owner, and else in the default namespace.
-async fn other_address(
+pub(super) async fn other_address(
     gateway: &Gateway,
     bucket: &LocalBucket,
     choice: &RouteChoice,
@@ -155,7 +161,9 @@ pub(super) async fn prepare(gateway: &Gateway, pair: Pair<'_>, source: &Preparat
     let is_same_owner = bucket.row.owner == owner && is_shared_with(gateway, &owner, pair.there).await?;
     let has_consent = is_same_owner || has_consent(&bucket, pair.there);
     // A source without consent gets nothing that it does not have already.
-    let has_everything = bucket.sources().sources.contains(pair.there)
+    let sources = bucket.sources();
+    let has_everything = sources.accepts(pair.there)
+        && sources.find(pair.there).is_some_and(|listed| listed.owner == owner)
         && bucket.row.settings.versioning == VersioningMode::Enabled
         && (!source.two_way || bucket.route_to(pair.there).is_some());
     if !has_consent && !has_everything {
@@ -167,18 +175,26 @@ pub(super) async fn prepare(gateway: &Gateway, pair: Pair<'_>, source: &Preparat
     }
     if has_consent {
         turn_versioning_on(gateway, pair.here).await?;
-        set_listed(gateway, pair, SOURCES_DOCUMENT, true).await?;
-        set_listed(gateway, pair, CONSENTS_DOCUMENT, true).await?;
+        // A region cannot adopt a bucket that it has created, not even by naming another owner.
+        let is_creator = sources.find(pair.there).is_some_and(|listed| listed.acceptance == Acceptance::Creator);
+        let acceptance = if is_creator { Acceptance::Creator } else { Acceptance::Agreed };
+        list_source(gateway, pair, &owner, |_| acceptance).await?;
+        set_consent(gateway, pair, true).await?;
     }
     // An earlier attempt may have ended before every shard knew the bucket.
     let recorded = record_configuration(gateway.objects().session(), bucket.view.id, deadline(gateway)).await;
     recorded.map(|_| false).map_err(AdminError::Catalog)
 }
 
-/// Returns whether `other` has the consent of `bucket`. Within one cluster every bucket has, because the
-/// administrator of both buckets is the same.
-fn has_consent(bucket: &LocalBucket, other: &BucketAddress) -> bool {
-    other.cluster == bucket.address.cluster || listed(bucket, CONSENTS_DOCUMENT).sources.contains(other)
+/// Returns whether the region of `other` may pair it with `bucket`. A move then makes `bucket` replicate to `other`,
+/// so `bucket` must do that already, or have agreed to it.
+pub(crate) fn may_pair(bucket: &LocalBucket, other: &BucketAddress) -> bool {
+    bucket.sources().accepts(other) && (has_consent(bucket, other) || bucket.route_to(other).is_some())
+}
+
+/// Keeps the region of `pair.there` from making `pair.here` replicate to it. A source may go on delivering.
+pub(super) async fn withdraw_consent(gateway: &Gateway, pair: Pair<'_>) -> Result<(), AdminError> {
+    set_consent(gateway, pair, false).await
 }
 
 /// Returns the refusal that tells the other region's administrator what to ask for.
@@ -199,14 +215,20 @@ async fn create(
     owner: &CanonicalId,
 ) -> Result<(), AdminError> {
     let is_shared = is_shared_with(gateway, owner, pair.there).await?;
+    let acceptance = if is_shared { Acceptance::Agreed } else { Acceptance::Creator };
+    let listed = AcceptedSource { bucket: pair.there.clone(), owner: owner.clone(), acceptance, ..Default::default() };
     let owner = find_account(gateway, if is_shared { &owner.digits } else { ROOT_ACCOUNT }).await?;
     let name = bucket_text(pair.here);
     if owner.row.namespace != pair.here.namespace {
         let text = format!("bucket '{name}' does not exist, and is outside the namespace of its future owner");
         return Err(AdminError::Refused(text));
     }
-    let accepted = AcceptedSources { sources: vec![pair.there.clone()], ..AcceptedSources::default() };
-    let accepted = accepted.encode();
+    if !is_shared {
+        count_creation(gateway, pair).await?;
+        tracing::info!(bucket = name, region = %pair.there.cluster, "a linked region creates a bucket for root");
+    }
+    let sources = AcceptedSources { sources: vec![listed], ..AcceptedSources::default() };
+    let consents = Consents { buckets: vec![pair.there.clone()], ..Consents::default() };
     let bucket = NewBucket {
         name: BucketName::parse(&pair.here.name).map_err(|error| AdminError::Refused(error.to_string()))?,
         namespace: owner.row.namespace,
@@ -218,7 +240,10 @@ async fn create(
             ownership: if source.owner_enforced { Ownership::BucketOwnerEnforced } else { Ownership::ObjectWriter },
             ..BucketSettings::default()
         },
-        documents: [SOURCES_DOCUMENT, CONSENTS_DOCUMENT].map(|name| (name.to_owned(), accepted.clone())).into(),
+        documents: vec![
+            (SOURCES_DOCUMENT.to_owned(), sources.encode()),
+            (CONSENTS_DOCUMENT.to_owned(), consents.encode()),
+        ],
     };
     match create_bucket(gateway.objects().session(), bucket, deadline(gateway)).await {
         Ok(_) => Ok(()),
@@ -229,7 +254,7 @@ async fn create(
     }
 }
 
-async fn find_account(gateway: &Gateway, reference: &str) -> Result<NamedAccount, AdminError> {
+pub(super) async fn find_account(gateway: &Gateway, reference: &str) -> Result<NamedAccount, AdminError> {
     let entity = || Entity::Account(reference.to_owned());
     let query = AccountReference::parse(reference).map_err(|_| AdminError::NotFound(entity()))?.query();
     match gateway.metadata().query(Route::ROOT, Query::FindAccount(query), deadline(gateway)).await {
@@ -244,7 +269,7 @@ pub(super) async fn add_asked_rule(gateway: &Gateway, pair: Pair<'_>, options: &
     let bucket = existing_bucket(gateway, pair.here).await?;
     if has_consent(&bucket, pair.there) {
         let rule = new_rule(gateway, pair.there, options).await?;
-        return change_rules(gateway, &bucket, |rules| rules.add(rule.clone())).await;
+        return add_rule(gateway, &bucket, rule).await;
     }
     // A rule that this cluster's administrator has written stays as it is.
     if bucket.route_to(pair.there).is_some() { Ok(()) } else { Err(consent_needed(gateway, pair).await?) }
@@ -264,7 +289,7 @@ pub(crate) async fn add_return_rule(
     }
     turn_versioning_on(gateway, here).await?;
     let rule = new_rule(gateway, there, &RuleOptions { deletes, ..RuleOptions::default() }).await?;
-    change_rules(gateway, &bucket, |rules| rules.add(rule.clone())).await
+    add_rule(gateway, &bucket, rule).await
 }
 
 async fn new_rule(
@@ -281,6 +306,19 @@ async fn new_rule(
     })
 }
 
+/// Adds a rule. The owner of its destination is taken from the list of sources, because the other region may be away.
+async fn add_rule(gateway: &Gateway, bucket: &LocalBucket, rule: NewRule) -> Result<(), AdminError> {
+    let sources = bucket.sources();
+    let edit = |rules: &mut Rules| {
+        rules.add(rule.clone())?;
+        if let Some(listed) = sources.find(&rule.destination) {
+            rules.expect_owner(&rule.destination, &listed.owner);
+        }
+        Ok(())
+    };
+    change_rules(gateway, bucket, edit).await
+}
+
 pub(super) async fn change_rules(
     gateway: &Gateway,
     bucket: &LocalBucket,
@@ -291,44 +329,6 @@ pub(super) async fn change_rules(
         Err(RulesError::Metadata(error)) => Err(AdminError::Catalog(error)),
         Err(other) => Err(AdminError::Refused(other.to_string())),
     }
-}
-
-impl Perform for AcceptReplication {
-    fn about(&self) -> String {
-        format!("{}: {}", self.route, if self.allow { "accepted" } else { "revoked" })
-    }
-
-    async fn perform(self, by: &Administrator) -> Result<Nothing, AdminError> {
-        let bucket = named_bucket(&by.gateway, &self.route.bucket).await?;
-        let there = other_address(&by.gateway, &bucket, &self.route).await?;
-        let pair = Pair { here: &bucket.address, there: &there };
-        set_listed(&by.gateway, pair, CONSENTS_DOCUMENT, self.allow).await?;
-        set_listed(&by.gateway, pair, SOURCES_DOCUMENT, self.allow).await?;
-        Ok(Nothing {})
-    }
-}
-
-/// Returns the list in a document of the bucket. A missing or unreadable document lists nothing.
-fn listed(bucket: &LocalBucket, document: &str) -> AcceptedSources {
-    bucket.document(document).and_then(|bytes| AcceptedSources::decode(bytes.clone()).ok()).unwrap_or_default()
-}
-
-/// Adds `pair.there` to the list in a document of `pair.here`, or removes it from the list.
-async fn set_listed(gateway: &Gateway, pair: Pair<'_>, document: &str, is_listed: bool) -> Result<(), AdminError> {
-    change_bucket(gateway, pair.here, |bucket| {
-        let mut list = listed(bucket, document);
-        if list.sources.contains(pair.there) == is_listed {
-            return Ok(None);
-        }
-        list.sources.retain(|source| source != pair.there);
-        list.sources.extend(is_listed.then(|| pair.there.clone()));
-        if list.sources.len() > ACCEPTED_BUCKETS_MAX {
-            return Err(AdminError::Refused(format!("a bucket accepts at most {ACCEPTED_BUCKETS_MAX} other buckets")));
-        }
-        let encoded = (!list.sources.is_empty()).then(|| list.encode());
-        Ok(Some(SetBucketDocument { sub_resource: document.to_owned(), document: encoded, ..Default::default() }))
-    })
-    .await
 }
 
 async fn turn_versioning_on(gateway: &Gateway, address: &BucketAddress) -> Result<(), AdminError> {
@@ -345,7 +345,7 @@ async fn turn_versioning_on(gateway: &Gateway, address: &BucketAddress) -> Resul
 }
 
 /// Applies the change that `plan` derives from the bucket. Begins again if the bucket has changed meanwhile.
-async fn change_bucket(
+pub(super) async fn change_bucket(
     gateway: &Gateway,
     address: &BucketAddress,
     plan: impl Fn(&LocalBucket) -> Result<Option<SetBucketDocument>, AdminError> + Send + Sync,

@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 
 use super::enable::{self, Preparation};
 use super::places::{bucket_text, parse_address};
-use super::{RuleOptions, verify};
+use super::{RuleOptions, coverage, verify};
 use crate::admin::error::AdminError;
 use crate::gateway::Gateway;
 use crate::limits::{PEER_ANSWER_BYTES_MAX, PEER_SIGN_OF_LIFE_PERIOD};
@@ -47,6 +47,8 @@ pub(super) enum Task {
     /// Do one step of comparing the bucket with its replicas in the caller's bucket. The answer is the new progress, or
     /// `null` if there is no such rule.
     Compare { options: Options, progress: Progress },
+    /// The answer is the canonical id of the bucket's owner, or `null` unless that account is carried over the link.
+    CarriedOwner,
 }
 
 /// Two buckets of a task.
@@ -132,8 +134,9 @@ async fn perform(gateway: &Gateway, pair: Pair<'_>, task: Task) -> Result<serde_
     let answer = match task {
         Task::Prepare(preparation) => serde_json::to_value(enable::prepare(gateway, pair, &preparation).await?),
         Task::AddRule(options) => serde_json::to_value(enable::add_asked_rule(gateway, pair, &options).await?),
+        Task::CarriedOwner => serde_json::to_value(coverage::carried_owner(gateway, pair).await?),
         Task::Compare { options, progress } => {
-            serde_json::to_value(verify::step(gateway, pair, options, progress).await?)
+            serde_json::to_value(verify::step(gateway, pair, verify::Asker::OtherRegion, options, progress).await?)
         }
     };
     Ok(answer.expect("strings and numbers always serialise to JSON"))

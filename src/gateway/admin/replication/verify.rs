@@ -8,9 +8,10 @@ use cairn_replication::compare::{Comparison, Options, Progress, Tally};
 use cairn_replication::limits::UNEQUAL_VERSIONS_NAMED_MAX;
 use cairn_replication::site::{LocalBucket, SiteError};
 
+use super::coverage::{carried_owner_problem, enabled_destinations, left_out};
 use super::peer::{Pair, Task, ask};
 use super::places::named_bucket;
-use super::{Direction, ListDirections, Place, VerifyIdentities, VerifyReplication};
+use super::{Direction, ListDirections, ListedDirection, Place, VerifyIdentities, VerifyReplication};
 use crate::admin::administrator::Administrator;
 use crate::admin::api::Perform;
 use crate::admin::error::AdminError;
@@ -24,7 +25,7 @@ fn destinations(bucket: &LocalBucket) -> Vec<BucketAddress> {
 
 /// Returns the buckets that may have a rule that leads to `bucket`.
 fn possible_sources(bucket: &LocalBucket) -> Vec<BucketAddress> {
-    [destinations(bucket), bucket.sources().sources].concat()
+    destinations(bucket).into_iter().chain(bucket.sources().sources.into_iter().map(|source| source.bucket)).collect()
 }
 
 impl Perform for ListDirections {
@@ -32,18 +33,20 @@ impl Perform for ListDirections {
         self.routes.to_string()
     }
 
-    async fn perform(self, by: &Administrator) -> Result<Vec<Direction>, AdminError> {
+    async fn perform(self, by: &Administrator) -> Result<Vec<ListedDirection>, AdminError> {
         let gateway = &by.gateway;
         let bucket = named_bucket(gateway, &self.routes.bucket).await?;
         let here = Place::of(gateway, &bucket.address).await?;
         let mut directions = Vec::new();
         for other in self.routes.among(gateway, possible_sources(&bucket)).await? {
             let there = Place::of(gateway, &other).await?;
-            if bucket.route_to(&other).is_some() {
-                directions.push(Direction { source: here.clone(), destination: there.clone() });
+            if let Some(route) = bucket.route_to(&other) {
+                let direction = Direction { source: here.clone(), destination: there.clone() };
+                directions.push(ListedDirection { direction, left_out: left_out(&route.selection) });
             }
             if is_within_reach(gateway, &other).await? {
-                directions.push(Direction { source: there, destination: here.clone() });
+                let direction = Direction { source: there, destination: here.clone() };
+                directions.push(ListedDirection { direction, left_out: Vec::new() });
             }
         }
         Ok(directions)
@@ -96,7 +99,7 @@ async fn step_at_source(
 ) -> Result<Option<Progress>, AdminError> {
     let cluster = gateway.replication().cluster;
     if source.cluster == cluster {
-        step(gateway, Pair { here: source, there: destination }, options, progress).await
+        step(gateway, Pair { here: source, there: destination }, Asker::Administrator, options, progress).await
     } else if destination.cluster == cluster {
         ask(gateway, Pair { here: destination, there: source }, Task::Compare { options, progress }).await
     } else {
@@ -104,18 +107,29 @@ async fn step_at_source(
     }
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Asker {
+    Administrator,
+    OtherRegion,
+}
+
 /// Does one step of comparing `pair.here` with its replicas. Returns `None` if no rule leads to `pair.there`.
 pub(super) async fn step(
     gateway: &Gateway,
     pair: Pair<'_>,
+    asker: Asker,
     options: Options,
     mut progress: Progress,
 ) -> Result<Option<Progress>, AdminError> {
     let mut attempts = 0;
     loop {
-        let Some(comparison) = Comparison::start(gateway.replication(), pair.here, pair.there, options).await? else {
+        let Some(mut comparison) = Comparison::start(gateway.replication(), pair.here, pair.there, options).await?
+        else {
             return Ok(None);
         };
+        if asker == Asker::OtherRegion {
+            comparison.never_fetch_back();
+        }
         if options.repair && comparison.is_paused() {
             return Err(AdminError::Protected("a paused replication cannot be repaired: resume it first"));
         }
@@ -151,6 +165,9 @@ impl Perform for VerifyIdentities {
                 found = home::identity_differences(gateway, &bucket.row.owner, region).await?;
             }
             differences.extend(found);
+            for there in self.routes.among(gateway, enabled_destinations(&bucket, region)).await? {
+                differences.extend(carried_owner_problem(gateway, &bucket, &there).await?);
+            }
         }
         Ok(differences)
     }

@@ -1,0 +1,197 @@
+//! The two lists of other buckets that a bucket has, and `replication accept`.
+//!
+//! A bucket's *sources* may deliver versions to it. The buckets that have its *consent* may also ask it to turn
+//! versioning on and to write the rule for the way back. The second list exists because that rule lets the other region
+//! read the bucket.
+//!
+//! # Invariants
+//! A linked region gets a place on these lists in three ways only: this cluster's administrator grants it, the region
+//! creates the bucket, or both buckets belong to the same carried account.
+
+use cairn_catalog::command::{SetBucketDocument, VersionCheck};
+use cairn_catalog::reply::Refusal;
+use cairn_catalog::rows::{BucketAddress, Nothing};
+use cairn_metadata::MetadataError;
+use cairn_replication::site::{Acceptance, AcceptedSource, AcceptedSources, LocalBucket, SOURCES_DOCUMENT};
+use cairn_types::CanonicalId;
+use cairn_types::record::{Record, record};
+
+use super::AcceptReplication;
+use super::enable::{change_bucket, other_address};
+use super::peer::Pair;
+use super::places::{bucket_text, deadline, named_bucket};
+use crate::admin::administrator::Administrator;
+use crate::admin::api::Perform;
+use crate::admin::error::{AdminError, Entity};
+use crate::admin::operation;
+use crate::gateway::Gateway;
+use crate::limits::{ACCEPTED_BUCKETS_MAX, CREATED_BUCKETS_MAX};
+
+/// The bucket document that holds [`Consents`].
+pub(super) const CONSENTS_DOCUMENT: &str = "replication-consents";
+
+record! {
+    pub struct Consents {
+        1 => pub buckets: Vec<BucketAddress>,
+    }
+}
+
+impl Perform for AcceptReplication {
+    fn about(&self) -> String {
+        format!("{}: {}", self.route, if self.allow { "accepted" } else { "revoked" })
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<operation::Nothing, AdminError> {
+        let gateway = &by.gateway;
+        let bucket = named_bucket(gateway, &self.route.bucket).await?;
+        let there = other_address(gateway, &bucket, &self.route).await?;
+        let pair = Pair { here: &bucket.address, there: &there };
+        if self.allow {
+            let owner = owner_of(gateway, &there).await?;
+            set_consent(gateway, pair, true).await?;
+            list_source(gateway, pair, &owner, |_| Acceptance::Agreed).await?;
+        } else {
+            set_consent(gateway, pair, false).await?;
+            change_source(gateway, pair, |_| None).await?;
+        }
+        free_creation(gateway, pair).await?;
+        Ok(operation::Nothing {})
+    }
+}
+
+/// Returns the owner of a bucket of this cluster or of a linked region.
+pub(super) async fn owner_of(gateway: &Gateway, address: &BucketAddress) -> Result<CanonicalId, AdminError> {
+    let described = gateway.replication().sites.of(address.cluster).describe(address).await?;
+    described.map(|bucket| bucket.owner).ok_or_else(|| AdminError::NotFound(Entity::Bucket(bucket_text(address))))
+}
+
+/// Returns whether `other` has the consent of `bucket`. Within one cluster every bucket has, because the
+/// administrator of both buckets is the same.
+pub(super) fn has_consent(bucket: &LocalBucket, other: &BucketAddress) -> bool {
+    other.cluster == bucket.address.cluster || consents_of(bucket).buckets.contains(other)
+}
+
+/// A missing or unreadable document lists nothing.
+fn consents_of(bucket: &LocalBucket) -> Consents {
+    bucket.document(CONSENTS_DOCUMENT).and_then(|bytes| Consents::decode(bytes.clone()).ok()).unwrap_or_default()
+}
+
+pub(super) async fn set_consent(gateway: &Gateway, pair: Pair<'_>, is_given: bool) -> Result<(), AdminError> {
+    change_bucket(gateway, pair.here, |bucket| {
+        let mut list = consents_of(bucket);
+        if list.buckets.contains(pair.there) == is_given {
+            return Ok(None);
+        }
+        list.buckets.retain(|other| other != pair.there);
+        list.buckets.extend(is_given.then(|| pair.there.clone()));
+        stored_list(CONSENTS_DOCUMENT, &list, list.buckets.len()).map(Some)
+    })
+    .await
+}
+
+/// Lists `pair.there` as a source of `pair.here`. `acceptance` gets the present acceptance of that bucket and owner.
+pub(super) async fn list_source(
+    gateway: &Gateway,
+    pair: Pair<'_>,
+    owner: &CanonicalId,
+    acceptance: impl Fn(Option<Acceptance>) -> Acceptance + Send + Sync,
+) -> Result<(), AdminError> {
+    change_source(gateway, pair, |known| {
+        let acceptance = acceptance(known.filter(|known| known.owner == *owner).map(|known| known.acceptance));
+        Some(AcceptedSource { bucket: pair.there.clone(), owner: owner.clone(), acceptance, ..Default::default() })
+    })
+    .await
+}
+
+/// Gives a standby all rights of a source, because this cluster's administrator hands the bucket over to it.
+pub(crate) async fn agree_to_standby(
+    gateway: &Gateway,
+    here: &BucketAddress,
+    there: &BucketAddress,
+) -> Result<(), AdminError> {
+    change_source(gateway, Pair { here, there }, |known| {
+        known.cloned().map(|known| match known.acceptance {
+            Acceptance::Standby => AcceptedSource { acceptance: Acceptance::Agreed, ..known },
+            Acceptance::Creator | Acceptance::Agreed => known,
+        })
+    })
+    .await
+}
+
+/// Replaces the entry for `pair.there` among the sources of `pair.here`. `None` stands for no entry.
+async fn change_source(
+    gateway: &Gateway,
+    pair: Pair<'_>,
+    change: impl Fn(Option<&AcceptedSource>) -> Option<AcceptedSource> + Send + Sync,
+) -> Result<(), AdminError> {
+    change_bucket(gateway, pair.here, |bucket| {
+        let mut list: AcceptedSources = bucket.sources();
+        let entry = change(list.find(pair.there));
+        if entry.as_ref() == list.find(pair.there) {
+            return Ok(None);
+        }
+        list.sources.retain(|source| source.bucket != *pair.there);
+        list.sources.extend(entry);
+        stored_list(SOURCES_DOCUMENT, &list, list.sources.len()).map(Some)
+    })
+    .await
+}
+
+fn stored_list(name: &str, list: &impl Record, length: usize) -> Result<SetBucketDocument, AdminError> {
+    if length > ACCEPTED_BUCKETS_MAX {
+        return Err(AdminError::Refused(format!("a bucket accepts at most {ACCEPTED_BUCKETS_MAX} other buckets")));
+    }
+    let document = (length > 0).then(|| list.encode());
+    Ok(SetBucketDocument { sub_resource: name.to_owned(), document, ..Default::default() })
+}
+
+/// Counts `pair.here` among the buckets that the region of `pair.there` creates for root. Each has a region document.
+///
+/// Creations that run at the same time can exceed the limit a little.
+///
+/// # Errors
+/// The region has created too many buckets that no administrator has accepted.
+pub(super) async fn count_creation(gateway: &Gateway, pair: Pair<'_>) -> Result<(), AdminError> {
+    let (session, any) = (gateway.objects().session(), VersionCheck::Any(Nothing::default()));
+    let name = creation_name(pair);
+    let stored = session.put_region_document(&name, any, pair.here.encode(), deadline(gateway)).await;
+    stored.map_err(AdminError::Catalog)?;
+    let created = gateway.metadata().region_documents(&creations_prefix(pair), deadline(gateway)).await;
+    let created = created.map_err(AdminError::Catalog)?;
+    if created.len() <= CREATED_BUCKETS_MAX {
+        return Ok(());
+    }
+    // Deleted buckets, and creations that have failed, count no longer.
+    let mut count = created.len();
+    for address in created.into_iter().filter_map(|entry| BucketAddress::decode(entry.row.document).ok()) {
+        if address != *pair.here && gateway.replication().bucket(&address).await?.is_none() {
+            free_creation(gateway, Pair { here: &address, ..pair }).await?;
+            count -= 1;
+        }
+    }
+    if count <= CREATED_BUCKETS_MAX {
+        return Ok(());
+    }
+    free_creation(gateway, pair).await?;
+    Err(AdminError::Refused(format!(
+        "a region can create {CREATED_BUCKETS_MAX} buckets for root. For more, the administrator there must agree to \
+         some of them with `cairn admin replication accept`, or create this bucket and accept it"
+    )))
+}
+
+/// Takes `pair.here` out of the count of [`count_creation`].
+async fn free_creation(gateway: &Gateway, pair: Pair<'_>) -> Result<(), AdminError> {
+    let (session, any) = (gateway.objects().session(), VersionCheck::Any(Nothing::default()));
+    match session.delete_region_document(&creation_name(pair), any, deadline(gateway)).await {
+        Ok(()) | Err(MetadataError::Refused(Refusal::NoSuchEntity(_))) => Ok(()),
+        Err(error) => Err(AdminError::Catalog(error)),
+    }
+}
+
+fn creations_prefix(pair: Pair<'_>) -> String {
+    format!("created/{}/", pair.there.cluster)
+}
+
+fn creation_name(pair: Pair<'_>) -> String {
+    creations_prefix(pair) + &bucket_text(pair.here)
+}
