@@ -11,6 +11,8 @@
 //! # Not here
 //! The calls between the regions, and the copying of accounts: both need the cluster key (`src/gateway/home/`).
 
+use std::collections::BTreeMap;
+
 use async_trait::async_trait;
 use bytes::Bytes;
 use cairn_catalog::command::VersionCheck;
@@ -49,6 +51,9 @@ record! {
     pub struct CarriedAccount {
         1 => pub id: CanonicalId,
         2 => pub home: Claim,
+        /// Whether this region has changed its copy while the link was removed. The account is then no longer carried,
+        /// because copying it again would undo the change, and could bring a revoked key back.
+        3 => pub is_detached: bool,
     }
 }
 
@@ -130,14 +135,14 @@ impl Claim {
 impl Homes {
     /// Returns the home of an account, if the account is carried over this link.
     pub fn home_of(&self, account: &CanonicalId) -> Option<ClusterId> {
-        let carried = self.accounts.iter().find(|carried| carried.id == *account)?;
+        let carried = self.accounts.iter().find(|carried| carried.id == *account && !carried.is_detached)?;
         Some(carried.home.holder(&self.last_move))
     }
 
     /// Returns the carried accounts whose home is `region`.
     pub fn accounts_of(&self, region: ClusterId) -> Vec<CanonicalId> {
         let at_home = self.accounts.iter().filter(|carried| carried.home.holder(&self.last_move) == region);
-        at_home.map(|carried| carried.id.clone()).collect()
+        at_home.filter(|carried| !carried.is_detached).map(|carried| carried.id.clone()).collect()
     }
 
     /// Returns a claim of `region` that holds until the next move.
@@ -225,6 +230,16 @@ pub async fn is_carried(
 pub async fn read(client: &MetadataClient, peer: ClusterId, deadline: Instant) -> Result<Homes, MetadataError> {
     let row = client.region_document(&document_name(peer), deadline).await?;
     decode(row.map(|row| row.document).unwrap_or_default())
+}
+
+/// Returns the state of every link that has one, by the other cluster. Includes the links that were removed.
+pub async fn read_all(client: &MetadataClient, deadline: Instant) -> Result<BTreeMap<ClusterId, Homes>, MetadataError> {
+    let mut all = BTreeMap::new();
+    for document in client.region_documents(HOMES_PREFIX, deadline).await? {
+        let peer = document.name.strip_prefix(HOMES_PREFIX).and_then(ClusterId::parse);
+        all.insert(peer.ok_or(MetadataError::Corrupt { shard: ShardId::ROOT })?, decode(document.row.document)?);
+    }
+    Ok(all)
 }
 
 /// Lets `edit` change the state of the link with `peer`, and returns the new state. Starts again if somebody else has

@@ -15,6 +15,7 @@ use super::key::add_key;
 use super::key_pair::ShownSecret;
 use super::names::{AccountName, AccountReference, Email, NamespaceName};
 use super::operation::{Nothing, Operation, State};
+use crate::home::note_deletion;
 
 /// Maximum number of attempts to pick an unused 12-digit id at random. Even with a million accounts, only about one
 /// attempt in a million collides.
@@ -255,6 +256,7 @@ impl Perform for DeleteAccount {
             return Err(AdminError::Protected("the administrator's account cannot be deleted"));
         }
         let entity = Entity::Account(self.account.to_string());
+        note_deletion(&by.gateway, &found.id, found.row.account).await.map_err(AdminError::Catalog)?;
         let delete = command::DeleteAccount { id: found.id, ..command::DeleteAccount::default() };
         let deleted = by.submit(CommandBody::DeleteAccount(delete)).await;
         deleted.map_err(|error| AdminError::of_removal(error, entity, "users or buckets: delete them first"))?;

@@ -16,6 +16,7 @@ use cairn_types::record::record;
 use cairn_types::{CanonicalId, ClusterId};
 
 use super::calls::Call;
+use super::deleted::{FormerHolder, former_holder};
 use super::image::{Image, Side, Stored};
 use super::mirror::{Mirror, check_account, wanted_copy};
 use super::{HomeError, Peer, run_all, run_each};
@@ -34,6 +35,8 @@ record! {
 record! {
     pub struct AccountDigests {
         1 => pub digests: BTreeMap<CanonicalId, Bytes>,
+        /// The accounts that the region no longer carries. See [`CarriedAccount::is_detached`].
+        2 => pub detached: Vec<CanonicalId>,
     }
 }
 
@@ -57,15 +60,25 @@ pub(crate) enum Standing {
     Copy { region: String },
 }
 
-/// Returns whether an account can be changed here. After `region remove`, both regions can change their accounts.
+/// Returns whether an account can be changed here. Call it only before a change: after `region remove`, both regions
+/// can change their accounts, and a copy that is changed then stops being carried.
 pub(crate) async fn standing(gateway: &Gateway, account: &CanonicalId) -> Result<Standing, MetadataError> {
     let deadline = gateway.context().clock.now() + CATALOG_WAIT_MAX;
-    for linked in gateway.replication().regions.all_now().await? {
-        let homes = homes::read(gateway.metadata(), linked.cluster, deadline).await?;
-        let region = linked.name.clone();
-        match homes.home_of(account) {
-            Some(home) if home == linked.cluster => return Ok(Standing::Copy { region }),
-            Some(_) if homes.handover.is_some() => return Ok(Standing::Leaving { region }),
+    for (peer, homes) in homes::read_all(gateway.metadata(), deadline).await? {
+        let Some(home) = homes.home_of(account) else { continue };
+        let linked = gateway.replication().regions.all_now().await?;
+        match linked.iter().find(|region| region.cluster == peer).map(|region| region.name.clone()) {
+            Some(region) if home == peer => return Ok(Standing::Copy { region }),
+            Some(region) if homes.handover.is_some() => return Ok(Standing::Leaving { region }),
+            None if home == peer => {
+                let detach = |homes: &mut Homes| {
+                    for carried in homes.accounts.iter_mut().filter(|carried| carried.id == *account) {
+                        carried.is_detached = true;
+                    }
+                    Ok::<_, MetadataError>(())
+                };
+                homes::change(gateway.objects().session(), peer, deadline, detach).await?;
+            }
             Some(_) | None => {}
         }
     }
@@ -133,15 +146,22 @@ impl Peer {
                  e-mail address, id or namespace"
             ))
         };
+        let is_hex = |byte: u8| byte.is_ascii_digit() || (b'a'..=b'f').contains(&byte);
+        if id.digits.len() != 64 || !id.digits.bytes().all(is_hex) {
+            return Err(clash());
+        }
         if self.account_exists(&id).await? {
             return if self.homes().await?.home_of(&id) == Some(self.cluster) { Ok(()) } else { Err(clash()) };
         }
-        // The KMS keys of a deleted account stay. A new account with the same 12-digit id could use them.
-        let was_carried = self.homes().await?.home_of(&id).is_some();
-        let has_kms_keys = !self.gateway.key_catalog().list(row.account, "", 1).await?.keys.is_empty();
-        let is_hex = |byte: u8| byte.is_ascii_digit() || (b'a'..=b'f').contains(&byte);
-        if (has_kms_keys && !was_carried) || id.digits.len() != 64 || !id.digits.bytes().all(is_hex) {
-            return Err(clash());
+        let is_free = match former_holder(&self.gateway, &id, row.account).await? {
+            // An earlier release has left no note of its deletions. The KMS keys of such an account are still here.
+            FormerHolder::Nobody => self.gateway.key_catalog().list(row.account, "", 1).await?.keys.is_empty(),
+            FormerHolder::SameAccount => self.homes().await?.accounts.iter().any(|carried| carried.id == id),
+            FormerHolder::OtherAccount => false,
+        };
+        if !is_free {
+            let text = format!("account '{}' cannot be carried: a deleted account had one of its ids", row.name);
+            return Err(HomeError::Refused(text));
         }
         // The home is noted first, so that the account is never changeable here.
         self.note_home(&id, self.cluster).await?;
@@ -157,11 +177,18 @@ impl Peer {
 
     /// Changes the copies of all accounts whose home is the other region, until they equal the originals.
     pub(super) async fn pull_accounts(&self) -> Result<(), HomeError> {
-        let accounts = self.homes().await?.accounts_of(self.cluster);
-        if accounts.is_empty() {
+        let homes = self.homes().await?;
+        if homes.accounts.iter().all(|carried| carried.is_detached) {
             return Ok(());
         }
-        let AccountDigests { digests, .. } = self.call(Call::Digests(Nothing::default())).await?;
+        let AccountDigests { digests, mut detached, .. } = self.call(Call::Digests(Nothing::default())).await?;
+        detached.retain(|id| homes.home_of(id).is_some());
+        if !detached.is_empty() {
+            self.forget(&detached).await?;
+            let region = self.cluster.to_string();
+            tracing::warn!(region, "accounts that the region changed while it was not linked are no longer carried");
+        }
+        let accounts = homes.accounts_of(self.cluster);
         let pulls = accounts.iter().filter_map(|id| Some(self.pull_account(id, digests.get(id)?))).collect();
         run_each(pulls).await
     }
@@ -199,9 +226,12 @@ impl Peer {
     }
 
     pub(super) async fn account_digests(&self) -> Result<AccountDigests, HomeError> {
-        let accounts = self.homes().await?.accounts_of(self.ends().here);
+        let homes = self.homes().await?;
+        let accounts = homes.accounts_of(self.ends().here);
         let digests = run_all(accounts.iter().map(|id| self.original_digest(id)).collect()).await?;
-        Ok(AccountDigests { digests: accounts.into_iter().zip(digests).collect(), ..AccountDigests::default() })
+        let digests = accounts.into_iter().zip(digests).collect();
+        let detached = homes.accounts.into_iter().filter(|carried| carried.is_detached).map(|carried| carried.id);
+        Ok(AccountDigests { digests, detached: detached.collect(), ..AccountDigests::default() })
     }
 
     async fn original_digest(&self, id: &CanonicalId) -> Result<Bytes, HomeError> {

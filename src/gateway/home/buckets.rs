@@ -2,6 +2,9 @@
 //!
 //! Each bucket of a pair names the other in its [`Writer`] document. An index of region documents lists the pairs of a
 //! link. An index entry is written before the bucket's document and removed after it, so the index misses no pair.
+//!
+//! A bucket has at most one partner in a linked region. Two partners could both be made its writer, and they have no
+//! link on which to agree.
 
 use std::sync::Arc;
 
@@ -17,9 +20,9 @@ use cairn_types::record::{Record, record};
 use super::calls::Call;
 use super::configuration::BucketImage;
 use super::{HomeError, Peer, run_all, run_each};
-use crate::admin::replication::add_return_rule;
+use crate::admin::replication::{add_return_rule, may_pair};
 use crate::gateway::Gateway;
-use crate::limits::{BUCKET_PARTNERS_MAX, SETTLE_CALL_MAX};
+use crate::limits::SETTLE_CALL_MAX;
 
 /// The regions that take client writes to a replicated bucket.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -71,7 +74,8 @@ pub(crate) struct Pair {
 }
 
 /// Records in both regions which of them takes the writes to a bucket. A pair that has one writer keeps that writer, so
-/// repeating `replication enable` after a failover moves nothing.
+/// repeating `replication enable` after a failover moves nothing. One-way buckets stay unpaired if either of them has
+/// another partner.
 pub(crate) async fn pair_bucket(
     gateway: &Gateway,
     here: &BucketAddress,
@@ -80,6 +84,9 @@ pub(crate) async fn pair_bucket(
 ) -> Result<(), HomeError> {
     let peer = Peer::new(gateway, there.cluster);
     let homes = peer.exchange_moves().await?;
+    if homes.handover.is_some() {
+        return Err(HomeError::Refused("a handover is running: try again when it has ended".to_owned()));
+    }
     let bucket = peer.existing_bucket(here).await?;
     let known = writer_of(&bucket)?.partner(there).filter(|known| known.is_exclusive).cloned();
     let partner = (writers != Writers::Both).then(|| {
@@ -87,6 +94,7 @@ pub(crate) async fn pair_bucket(
         let returns_removals = writers == Writers::OneWay { deletes: true };
         known.unwrap_or(Partner { bucket: there.clone(), writer, is_exclusive, returns_removals, ..Partner::default() })
     });
+    let partner = peer.as_only_partner(&bucket, partner).await?;
     let is_copy = homes.home_of(&bucket.row.owner) == Some(there.cluster);
     let new = NewPair {
         address: PairAddress::new(there, here),
@@ -174,7 +182,7 @@ impl Peer {
         Ok(Settled { is_settled: !self.homes().await?.is_unsettled, ..Settled::default() })
     }
 
-    /// Pairs a bucket of this region with the caller's, if the bucket accepts the caller's bucket as a source.
+    /// Pairs a bucket of this region with the caller's, if the bucket's administrator has agreed.
     pub(super) async fn receive_pair(&self, new: NewPair) -> Result<Paired, HomeError> {
         let NewPair { address, partner, configuration, .. } = new;
         let (ends, homes) = (self.ends(), self.homes().await?);
@@ -188,18 +196,50 @@ impl Peer {
         let Some(bucket) = self.gateway.replication().bucket(&address.here).await? else {
             return Ok(Paired::default());
         };
-        let is_accepted = bucket.sources().sources.contains(&address.there);
+        let is_accepted = may_pair(&bucket, &address.there);
         if !is_accepted && (partner.is_some() || configuration.is_some()) {
-            return Err(HomeError::Refused(format!("bucket '{}' does not accept this source", address.here.name)));
+            return Err(HomeError::Refused(format!(
+                "bucket '{}' does not accept this source: run `cairn admin replication accept` in its region",
+                address.here.name
+            )));
         }
         if let Some(configuration) = configuration.filter(|_| homes.home_of(&bucket.row.owner) == Some(ends.here)) {
             self.fill_blank_configuration(&bucket, &address.there, &configuration).await?;
         }
         // Two one-way rules in opposite directions make a bucket that both regions write.
         let partner = partner.filter(|partner| partner.is_exclusive || bucket.route_to(&address.there).is_none());
+        let partner = self.as_only_partner(&bucket, partner).await?;
         let is_paired = partner.is_some();
         self.set_partner(&address, partner).await?;
         Ok(Paired { is_paired, ..Paired::default() })
+    }
+
+    /// Returns `partner`, unless `bucket` has another partner. In that case an exclusive partner is refused.
+    async fn as_only_partner(
+        &self,
+        bucket: &LocalBucket,
+        partner: Option<Partner>,
+    ) -> Result<Option<Partner>, HomeError> {
+        match partner {
+            Some(partner) if self.has_other_partner(bucket, &partner.bucket).await? => {
+                if partner.is_exclusive {
+                    Err(second_partner(bucket))
+                } else {
+                    Ok(None)
+                }
+            }
+            partner => Ok(partner),
+        }
+    }
+
+    /// A partner in a region that was removed does not count.
+    async fn has_other_partner(&self, bucket: &LocalBucket, there: &BucketAddress) -> Result<bool, HomeError> {
+        for other in writer_of(bucket)?.partners.iter().filter(|other| other.bucket != *there) {
+            if self.gateway.replication().regions.find(other.bucket.cluster).await?.is_some() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     async fn index(&self) -> Result<Vec<PairAddress>, HomeError> {
@@ -267,7 +307,11 @@ impl Peer {
                     HomeError::Refused(format!("bucket '{name}' gets no rule for the way back: {error}"))
                 })?;
             }
-            if self.store_partner(&bucket, &address.there, Some(settled)).await? {
+            // A handover may have ended since we read the state. Its settling found nothing to change in this bucket,
+            // so our freeze is not refused, and we must lift it ourselves.
+            if self.store_partner(&bucket, &address.there, Some(settled.clone())).await?
+                && settled.settled(&self.homes().await?, here) == settled
+            {
                 return Ok(());
             }
         }
@@ -283,14 +327,18 @@ impl Peer {
         let session = self.gateway.objects().session();
         let before = writer_of(bucket)?;
         let mut writer = before.clone();
+        if partner.is_some() && before.partner(there).is_none() {
+            if self.has_other_partner(bucket, there).await? {
+                return Err(second_partner(bucket));
+            }
+            // The entry of a removed region must not count again if that region is linked anew.
+            writer.partners.clear();
+        }
         writer.set_partner(there, partner);
         if writer == before {
             // An earlier attempt may have ended before every shard knew the document.
             record_configuration(session, bucket.view.id, self.deadline()).await?;
             return Ok(true);
-        }
-        if writer.partners.len() > BUCKET_PARTNERS_MAX {
-            return Err(HomeError::Refused(format!("a bucket has at most {BUCKET_PARTNERS_MAX} partners")));
         }
         let change = SetBucketDocument {
             bucket: bucket.view.id,
@@ -305,6 +353,13 @@ impl Peer {
             Err(error) => Err(error.into()),
         }
     }
+}
+
+fn second_partner(bucket: &LocalBucket) -> HomeError {
+    HomeError::Refused(format!(
+        "bucket '{}' can fail over to only one other bucket, and has one already: see `cairn admin region homes`",
+        bucket.row.name
+    ))
 }
 
 fn writer_of(bucket: &LocalBucket) -> Result<Writer, HomeError> {

@@ -127,6 +127,7 @@ mod tests {
                 (carry(row.clone()), "an account of its own"),
                 (carry(AccountRow { administrator: true, ..row.clone() }), "never carried"),
                 (Call::ExchangeMoves(Move { term: 1, to: third, ..Move::default() }), "outside the link"),
+                (Call::ExchangeMoves(Move { term: u64::MAX, to: peer.cluster, ..Move::default() }), "in the future"),
                 (Call::Pair(NewPair { address, ..NewPair::default() }), "does not belong to this link"),
                 (Call::Stranded(StrandedPosition::default()), "no takeover"),
             ] {

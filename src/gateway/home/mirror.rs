@@ -17,7 +17,7 @@ use cairn_s3::auth::SecretKey;
 use cairn_types::CanonicalId;
 
 use super::image::{Image, Stored};
-use super::{HomeError, Peer, run_each};
+use super::{HomeError, Peer, note_deletion, run_each};
 use crate::admin::{AccountName, Email, NamespaceName, PolicyName, UserName, UserPath};
 use crate::cluster_key::SecretOwner;
 use crate::kms::{KeyError, KeyId, KeyName, KeySettings};
@@ -195,6 +195,8 @@ impl Mirror<'_> {
                 CommandBody::PutAccount(PutAccount { id: account, check, row, ..PutAccount::default() }.into())
             }
             Item::RemovedAccount => {
+                let number = self.copy.image.account.as_ref().ok_or_else(invalid)?.account;
+                note_deletion(&self.peer.gateway, self.id, number).await?;
                 CommandBody::DeleteAccount(DeleteAccount { id: account, ..DeleteAccount::default() })
             }
             Item::User(name) => {

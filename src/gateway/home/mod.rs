@@ -5,6 +5,7 @@
 //!
 //! - `accounts` carries accounts. The region that is not the home reads an `image` of each account, and `mirror`
 //!   changes its own rows to match. `configuration` does the same for the accounts' replicated buckets.
+//! - `deleted` remembers the ids of deleted accounts, so that no region can carry an account with one of them.
 //! - `buckets` pairs a bucket with its replica, and keeps the pair's documents in line with the last move.
 //! - `writes` refuses client writes where another region is the writer.
 //! - `stranded` finds the versions that arrived after a takeover.
@@ -25,6 +26,7 @@ mod accounts;
 mod buckets;
 mod calls;
 mod configuration;
+mod deleted;
 mod image;
 mod mirror;
 mod stranded;
@@ -36,20 +38,21 @@ use cairn_replication::homes::{self, Ends, FollowHomes, Homes, Move};
 use cairn_replication::link::LinkError;
 use cairn_replication::site::SiteError;
 use cairn_runtime::Instant;
-use cairn_types::ClusterId;
+use cairn_types::{ClusterId, UnixMillis};
 use futures::{StreamExt, TryStreamExt, stream};
 
 pub(crate) use accounts::{Standing, identity_differences, repair_identities, standing};
 pub(crate) use buckets::{Pair, Writers, pair_bucket, unpair_bucket};
 pub(crate) use calls::{HomeService, SERVICE};
 pub(crate) use configuration::require_configurable;
+pub(crate) use deleted::note_deletion;
 pub(crate) use stranded::StrandedPosition;
 pub(crate) use writes::{Watches, require_writable};
 
 use self::calls::Call;
 use crate::gateway::Gateway;
 use crate::kms::KeyError;
-use crate::limits::{CATALOG_WAIT_MAX, HOME_STEPS_AT_ONCE, MOVE_ASK_WAIT_MAX};
+use crate::limits::{CATALOG_WAIT_MAX, HOME_STEPS_AT_ONCE, MOVE_ASK_WAIT_MAX, MOVE_TERM_AHEAD_MAX};
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum HomeError {
@@ -133,6 +136,10 @@ impl Peer {
     }
 
     fn check_move(&self, heard: &Move) -> Result<(), HomeError> {
+        let ahead = UnixMillis(heard.term).since(self.gateway.context().clock.wall());
+        if ahead > MOVE_TERM_AHEAD_MAX {
+            return Err(HomeError::Refused("the move lies in the future: check the clocks of both regions".to_owned()));
+        }
         match heard.term == 0 || self.ends().contains(heard.to) {
             true => Ok(()),
             false => Err(HomeError::Refused("the move names a cluster outside the link".to_owned())),

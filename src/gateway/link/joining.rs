@@ -255,7 +255,7 @@ fn free_name(links: &Links, wanted: &str, own_name: &str) -> String {
 
 /// Adds `region`, and returns it as stored. If the region is there with the same key, a join is being repeated.
 fn add(links: &mut Links, region: &Region) -> Result<Region, JoinError> {
-    let Some(known) = links.regions.iter_mut().find(|known| known.cluster == region.cluster) else {
+    let Some(known) = links.find(region.cluster) else {
         check_room(links, Some(&region.name))?;
         links.regions.push(region.clone());
         return Ok(region.clone());
@@ -267,7 +267,7 @@ fn add(links: &mut Links, region: &Region) -> Result<Region, JoinError> {
             known.name
         ));
     }
-    known.contact = region.contact.clone();
+    // The contact stays as it is. Otherwise a thief of the link key could have all objects sent to another host.
     Ok(known.clone())
 }
 

@@ -1,5 +1,6 @@
 //! Answers the calls of other regions on the S3 port.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
@@ -32,8 +33,9 @@ pub(crate) struct LinkPort {
     regions: Regions,
     pub(super) secrets: LinkSecrets,
     certificate: Mutex<Option<Certificate>>,
-    /// The memory for the heads of the calls that are being answered.
-    heads: ByteBudget,
+    /// The memory for the heads of the calls that are being answered. Each region has its own, so that it can stall
+    /// only its own calls. The clusters that are not linked yet share the entry `None`.
+    heads: Mutex<BTreeMap<Option<ClusterId>, ByteBudget>>,
 }
 
 struct Certificate {
@@ -44,13 +46,11 @@ struct Certificate {
 
 impl LinkPort {
     pub(crate) fn new(cluster: ClusterId, regions: Regions, secrets: LinkSecrets) -> Self {
-        Self {
-            cluster,
-            regions,
-            secrets,
-            certificate: Mutex::default(),
-            heads: ByteBudget::new(LINK_HEAD_MEMORY_BYTES),
-        }
+        Self { cluster, regions, secrets, certificate: Mutex::default(), heads: Mutex::default() }
+    }
+
+    fn heads_of(&self, region: Option<ClusterId>) -> ByteBudget {
+        self.heads.lock().entry(region).or_insert_with(|| ByteBudget::new(LINK_HEAD_MEMORY_BYTES)).clone()
     }
 
     /// Returns the means to finish the TLS handshake of a client that asks for the link.
@@ -200,6 +200,7 @@ async fn perform(gateway: &Gateway, client: Client, request: Request<Incoming>) 
     let (port, (parts, incoming)) = (gateway.link_port(), request.into_parts());
     let call = Call::parse(&parts, port.cluster)?;
     let region = port.regions.with_key(call.from, &call.key.digest()).await?;
+    let heads = port.heads_of(region.as_ref().map(|region| region.cluster));
     if call.service == JOIN {
         let invitation = wire::text_of(&parts.headers, &INVITATION).and_then(Secret::of_hex).ok_or(Refusal::Key)?;
         let now = gateway.context().clock.wall();
@@ -209,7 +210,7 @@ async fn perform(gateway: &Gateway, client: Client, request: Request<Incoming>) 
         {
             return Err(Refusal::Key);
         }
-        let _memory = port.heads.take(call.head_bytes as u64).await;
+        let _memory = heads.take(call.head_bytes as u64).await;
         let (head, _) = wire::split_head(wire::received(incoming), call.head_bytes).await?;
         return Ok(admit(gateway, &Joiner { cluster: call.from, key: call.key, invitation }, head).await?);
     }
@@ -217,7 +218,7 @@ async fn perform(gateway: &Gateway, client: Client, request: Request<Incoming>) 
     let service = gateway.link_service(call.service).ok_or(Refusal::NoService)?;
     let mut removed = until_removed(gateway.clone(), Arc::clone(&region)).boxed();
     let served = async {
-        let _memory = port.heads.take(call.head_bytes as u64).await;
+        let _memory = heads.take(call.head_bytes as u64).await;
         serve(service.as_ref(), &region, wire::received(incoming), call.head_bytes).await
     };
     let (head, body) = match select(&mut removed, served).await {

@@ -8,7 +8,8 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use cairn_catalog::command::InitCluster;
-use cairn_catalog::rows::NodeProfile;
+use cairn_catalog::query::NamedAccount;
+use cairn_catalog::rows::{AccountRow, NodeProfile};
 use cairn_metadata::{
     Directory, Founder, MetadataClient, MetadataNode, NewCluster, NodeParts, NodeSettings, create_cluster,
 };
@@ -19,13 +20,15 @@ use cairn_runtime::net::{BoxStream, Listener};
 use cairn_runtime::sim::{SimDisk, SimKv, SimWorld};
 use cairn_runtime::{Context, Instant, OnExit};
 use cairn_types::record::Record;
-use cairn_types::{CanonicalId, ClusterId, MIB, NodeId, RegionNumber, UnixMillis};
+use cairn_types::{AccountId, CanonicalId, ClusterId, MIB, NodeId, RegionNumber, UnixMillis};
 use futures::{StreamExt, TryStreamExt, stream};
 
 use super::joining::Joined;
 use super::{HELLO, JoinError, OwnContact, Token, invite, join, own_number};
 use crate::Gateway;
 use crate::fake_root::gateway_without_disks;
+use crate::home::{Peer, note_deletion};
+use crate::limits::LINK_HEAD_MEMORY_BYTES;
 
 const HOUR: Duration = Duration::from_secs(3_600);
 
@@ -149,6 +152,7 @@ async fn metadata(context: &Context, cluster: ClusterId) -> MetadataClient {
         region: RegionNumber(1),
         region_name: "us-east-1".into(),
         root_account: CanonicalId { digits: "c0ffee".repeat(11)[..64].to_owned() },
+        account: AccountRow { name: "root".into(), ..AccountRow::default() },
         access_key_id: "AKIDTESTTESTTESTTEST".into(),
         ..InitCluster::default()
     };
@@ -197,6 +201,54 @@ fn a_join_that_crashed_before_its_last_step_can_be_repeated() {
             assert_eq!((again.given_name.as_str(), again.is_renumbered), ("us-east-1-3", false));
         }
         assert_eq!((north.hello(west).await, west.hello(&north).await), (Ok(()), Ok(())));
+    });
+}
+
+#[test]
+fn a_repeated_join_cannot_redirect_the_link() {
+    with_link(async |world, _, west| {
+        let (north, token) = (Cluster::start(world, "north").await, west.invite().await);
+        north.join(&token).await.unwrap();
+        let before = west.gateway.replication().regions.all_now().await.unwrap();
+        let mut other = at(north.url());
+        other.endpoints.push("https://thief.example.org:443".to_owned());
+        Box::pin(join(&north.gateway, &token, "inviter", other)).await.unwrap();
+        assert_eq!(west.gateway.replication().regions.all_now().await.unwrap(), before);
+    });
+}
+
+#[test]
+fn the_hanging_calls_of_one_region_do_not_delay_another_region() {
+    with_link(async |world, east, west| {
+        let north = Cluster::start(world, "north").await;
+        north.join(&west.invite().await).await.unwrap();
+        // Each call holds the memory of its head, because its body never ends.
+        let hang = |_| east.call(west, vec![0; LINK_HEAD_BYTES_MAX], stream::pending().boxed());
+        let hanging = futures::future::join_all((0..LINK_HEAD_MEMORY_BYTES / LINK_HEAD_BYTES_MAX as u64).map(hang));
+        let other = async {
+            north.gateway.context().clock.sleep(LINK_STALL_MAX / 2).await;
+            let began = north.now();
+            drop(north.call(west, "echo", empty_body()).await.unwrap());
+            assert!(north.now() - began < Duration::from_secs(1));
+        };
+        futures::join!(hanging, other);
+    });
+}
+
+#[test]
+fn a_region_cannot_carry_an_account_with_an_id_of_a_deleted_account() {
+    with_link(async |_, east, west| {
+        let id = |digits: &str| CanonicalId { digits: digits.repeat(32) };
+        note_deletion(&west.gateway, &id("aa"), AccountId { number: 1 }).await.unwrap();
+        let peer = Peer::new(&east.gateway, west.id());
+        for (digits, number, is_free) in [("aa", 1, false), ("aa", 2, false), ("bb", 1, false), ("bb", 2, true)] {
+            let (name, email) = ("shop".to_owned(), "shop@example.org".to_owned());
+            let row = AccountRow { account: AccountId { number }, name, email, ..AccountRow::default() };
+            match Box::pin(peer.carry(NamedAccount { id: id(digits), row, ..NamedAccount::default() })).await {
+                Ok(()) => assert!(is_free, "{digits} {number}"),
+                Err(error) => assert!(!is_free && error.to_string().contains("a deleted account"), "{error}"),
+            }
+        }
     });
 }
 

@@ -10,7 +10,8 @@ use cairn_replication::site::{LocalBucket, SiteError};
 use cairn_replication::status::route_status;
 use cairn_types::{BucketId, ConfigVersion, VersionId, VersionOrder};
 
-use super::enable::change_rules;
+use super::enable::{change_rules, withdraw_consent};
+use super::peer::Pair;
 use super::places::{deadline, existing_bucket, named_bucket};
 use super::{
     ChangeReplication, FailurePosition, ListReplicationFailures, Place, ReplicationFailure, ReplicationFailureList,
@@ -105,11 +106,12 @@ async fn act(
     match action {
         RouteAction::Pause | RouteAction::Resume => change_rules(gateway, bucket, edit).await,
         RouteAction::Disable => {
-            // Unpair first: while the rule exists, the command can be repeated.
-            if destination.cluster != bucket.address.cluster {
-                home::unpair_bucket(gateway, &bucket.address, destination).await?;
-            }
-            change_rules(gateway, bucket, edit).await
+            // The rule goes late: while it exists, the command can be repeated.
+            withdraw_consent(gateway, Pair { here: &bucket.address, there: destination }).await?;
+            home::unpair_bucket(gateway, &bucket.address, destination).await?;
+            change_rules(gateway, bucket, edit).await?;
+            // While the rule existed, the other region could pair the buckets again.
+            Ok(home::unpair_bucket(gateway, &bucket.address, destination).await?)
         }
         RouteAction::Resync => {
             let Some(route) = bucket.route_to(destination) else { return Ok(()) };
