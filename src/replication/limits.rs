@@ -146,6 +146,12 @@ const _: () = assert!(BATCHED_BODY_BYTES_MAX <= BATCH_BYTES_MAX && BATCH_CHANGES
 /// 10 s, and a gateway's cache takes up to 5 s of them.
 pub const HOMES_PAUSE: std::time::Duration = std::time::Duration::from_secs(2);
 
+/// Pause before a comparison tries again to fetch lost versions back, after a refusal.
+pub const FETCH_BACK_PAUSE: std::time::Duration = std::time::Duration::from_secs(30 * 60);
+/// Longest time for which the status waits for the destination to confirm that it has lost nothing.
+pub const STATUS_CALL_WAIT_MAX: std::time::Duration = std::time::Duration::from_secs(3);
+/// Number of accounts or buckets that one query lists.
+pub const NAMES_PER_QUERY: u32 = 1_000;
 /// Time from the end of one comparison in the background to the next. With four hours to spare, one ends every day.
 pub const COMPARISON_PERIOD: std::time::Duration = std::time::Duration::from_secs(20 * 60 * 60);
 /// Time for which one step of a comparison computes digests. The step may examine differences for as long again.

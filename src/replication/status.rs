@@ -1,7 +1,8 @@
 //! The state of replication, as administrators see it.
 //!
 //! The lag comes from the readers' rows, so it is right even if no replicator runs. Rates and errors come from the
-//! reports that the replicators store in the root shard.
+//! reports that the replicators store in the root shard. Before it says "in step", the status also asks the destination
+//! whether it was recovered or created again.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -9,18 +10,20 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cairn_catalog::query::{ListSetAside, ListedReader};
-use cairn_catalog::rows::{GapCause, ReaderId, ReplicatorRoster, SetAsideReason, SetAsideRow};
-use cairn_metadata::MetadataError;
+use cairn_catalog::rows::{GapCause, ReaderId, RecoveryMarks, ReplicatorRoster, SetAsideReason, SetAsideRow};
+use cairn_metadata::{MetadataClient, MetadataError};
 use cairn_runtime::Instant;
 use cairn_types::record::{Record, record};
 use cairn_types::{BucketId, ClusterId, ShardId, UnixMillis};
 use serde::{Deserialize, Serialize};
 
 use crate::Replication;
-use crate::limits::{BACKLOG_QUERIES_MAX, REPLICATOR_SILENCE_MAX, REPLICATOR_WAIT_MAX, STATUS_ROWS_MAX};
+use crate::limits::{
+    BACKLOG_QUERIES_MAX, REPLICATOR_SILENCE_MAX, REPLICATOR_WAIT_MAX, STATUS_CALL_WAIT_MAX, STATUS_ROWS_MAX,
+};
 use crate::link::LinkError;
 use crate::rules::Route;
-use crate::site::{Backlog, LocalBucket};
+use crate::site::{Backlog, LocalBucket, SiteError};
 
 /// The reports are region documents whose names begin with this text.
 const REPORT_PREFIX: &str = "replicator-report/";
@@ -41,6 +44,8 @@ pub enum RouteState {
     /// A comparison is running, or must run before the destination is complete.
     Comparing,
     CatchingUp,
+    /// Every change is delivered, but the destination is known to differ from the source.
+    Differs,
     /// Every change is delivered.
     InStep,
 }
@@ -55,6 +60,7 @@ impl fmt::Display for RouteState {
             Self::Backfill => "backfill",
             Self::Comparing => "comparing",
             Self::CatchingUp => "catching up",
+            Self::Differs => "differs",
             Self::InStep => "in step",
         })
     }
@@ -91,6 +97,16 @@ record! {
         2 => pub routes: Vec<RouteReport>,
         /// The regions that did not answer the replicator's last call.
         3 => pub regions: Vec<RegionProblem>,
+        /// The recovery marks of the regions that have been recovered.
+        4 => pub marks: Vec<RegionMark>,
+    }
+}
+
+record! {
+    #[derive(Eq)]
+    pub struct RegionMark {
+        1 => pub cluster: ClusterId,
+        2 => pub mark: u64,
     }
 }
 
@@ -196,9 +212,7 @@ pub async fn route_status(
         }
     }
     let roster = client.replicators(deadline).await?;
-    let documents = client.region_documents(REPORT_PREFIX, deadline).await?;
-    let reports = documents.into_iter().filter_map(|document| Report::decode(document.row.document).ok());
-    let reports: Vec<_> = reports.filter(|report| report.epoch == roster.epoch).collect();
+    let reports = reports(client, &roster, deadline).await?;
 
     let cluster = route.destination.cluster;
     let mut problems = reports.iter().flat_map(|report| &report.regions);
@@ -209,7 +223,47 @@ pub async fn route_status(
     let routes = reports.into_iter().flat_map(|report| report.routes);
     let reports = routes.filter(|report| report.bucket == bucket && report.reader == route.reader).collect();
     let wall = replication.context.clock.wall();
-    Ok(Facts { is_paused: route.paused, shares, roster, reports, region_problem, wall }.status())
+    let mut facts = Facts { is_paused: route.paused, shares, roster, reports, region_problem, present: None, wall };
+    if matches!(facts.status().state, RouteState::InStep | RouteState::Differs) {
+        let (site, source) = (replication.sites.of(cluster), client.recovery_mark(deadline).await?);
+        let calls = futures::future::try_join(site.recovery_mark(), site.describe(&route.destination));
+        let answer = replication.context.clock.within(STATUS_CALL_WAIT_MAX, calls).await;
+        match answer.unwrap_or(Err(SiteError::Link(LinkError::TimedOut))) {
+            Ok((destination, found)) => {
+                let marks = RecoveryMarks { source, destination };
+                facts.present = Some(Present { marks, destination: found.map(|bucket| bucket.id) });
+            }
+            Err(error) => facts.region_problem = Some(error.to_string()),
+        }
+    }
+    Ok(facts.status())
+}
+
+/// Returns the reports of the roster's present members.
+async fn reports(
+    client: &MetadataClient,
+    roster: &ReplicatorRoster,
+    deadline: Instant,
+) -> Result<Vec<Report>, MetadataError> {
+    let documents = client.region_documents(REPORT_PREFIX, deadline).await?;
+    let reports = documents.into_iter().filter_map(|document| Report::decode(document.row.document).ok());
+    Ok(reports.filter(|report| report.epoch == roster.epoch).collect())
+}
+
+/// Returns the recovery marks of this cluster and of `destination`, without calling another region. An outdated mark is
+/// harmless: it causes a comparison that was not needed.
+pub(crate) async fn known_marks(
+    client: &MetadataClient,
+    destination: ClusterId,
+    deadline: Instant,
+) -> Result<RecoveryMarks, MetadataError> {
+    let source = client.recovery_mark(deadline).await?;
+    if client.cluster_row(deadline).await?.is_some_and(|own| own.cluster == destination) {
+        return Ok(RecoveryMarks { source, destination: source });
+    }
+    let reports = reports(client, &client.replicators(deadline).await?, deadline).await?;
+    let known = reports.iter().flat_map(|report| &report.marks).find(|known| known.cluster == destination);
+    Ok(RecoveryMarks { source, destination: known.map_or(0, |known| known.mark) })
 }
 
 /// Returns the first set-aside rows of a reader.
@@ -239,7 +293,17 @@ struct Facts {
     /// One for each replicator that has lately worked on the route.
     reports: Vec<RouteReport>,
     region_problem: Option<String>,
+    /// Only asked for if nothing else speaks against "in step".
+    present: Option<Present>,
     wall: UnixMillis,
+}
+
+/// The things that can change without a trace in the readers' rows.
+#[derive(Clone, Copy)]
+struct Present {
+    marks: RecoveryMarks,
+    /// The destination's id; `None` if the bucket does not exist.
+    destination: Option<BucketId>,
 }
 
 /// A route's reader in one shard, with the first of its set-aside rows.
@@ -274,7 +338,8 @@ impl Facts {
             lag_bytes: left.bytes,
             versions_per_second,
             bytes_per_second,
-            catch_up_seconds: Some(catch_up).filter(|seconds| seconds.is_finite() && left.gaps == 0),
+            catch_up_seconds: Some(catch_up)
+                .filter(|seconds| seconds.is_finite() && left.gaps == 0 && !self.is_recovered()),
             set_aside: left.set_aside,
             compared_at_ms: earliest(|reader| reader.row.compared_at),
             proven_equal_at_ms: earliest(|reader| reader.row.proven_equal_at),
@@ -284,7 +349,8 @@ impl Facts {
     /// Returns the state and its reason.
     fn state(&self, left: &Undelivered) -> (RouteState, Option<String>) {
         let rows = || self.shares.iter().map(|share| &share.reader.row);
-        let is_comparing = left.gaps > 0 || rows().any(|row| row.resume.is_some());
+        let is_recovered = self.is_recovered();
+        let is_comparing = left.gaps > 0 || is_recovered || rows().any(|row| row.resume.is_some());
         let has_work = left.versions > 0 || is_comparing;
         if self.is_paused {
             return (RouteState::Paused, None);
@@ -307,14 +373,42 @@ impl Facts {
         if left.failed > 0 {
             return (RouteState::Failing, Some(self.explain_refusals(left.failed)));
         }
-        match rows().filter_map(|row| row.gap).map(|gap| gap.cause).next() {
+        if self.present.is_some_and(|present| present.destination.is_none()) {
+            return (RouteState::Failing, Some("the destination bucket does not exist".into()));
+        }
+        let gap = rows().filter_map(|row| row.gap).map(|gap| gap.cause).next();
+        match gap.or(is_recovered.then_some(GapCause::Recovery)) {
             Some(GapCause::Backfill) => (RouteState::Backfill, None),
             Some(GapCause::Cut) => (RouteState::Comparing, Some("the feed ran out of space, and lost changes".into())),
             Some(GapCause::Overflow) => (RouteState::Comparing, Some("too many versions were set aside".into())),
             Some(GapCause::Recovery) => (RouteState::Comparing, Some("the metadata of one side was recovered".into())),
             _ if is_comparing => (RouteState::Comparing, None),
             _ if has_work => (RouteState::CatchingUp, None),
-            _ => (RouteState::InStep, None),
+            _ => match self.explain_difference() {
+                Some(reason) => (RouteState::Differs, Some(reason.into())),
+                None => (RouteState::InStep, None),
+            },
+        }
+    }
+
+    /// Returns whether either side was recovered since the last comparison.
+    fn is_recovered(&self) -> bool {
+        self.present.is_some_and(|present| self.shares.iter().any(|share| share.reader.row.marks != present.marks))
+    }
+
+    /// Returns why the destination differs although every change is delivered; `None` if nothing suggests that.
+    fn explain_difference(&self) -> Option<&'static str> {
+        let findings = || self.shares.iter().map(|share| share.reader.row.findings);
+        let present = self.present.and_then(|present| present.destination);
+        let is_replaced = |known: BucketId| known != BucketId::default() && present.is_some_and(|id| id != known);
+        if findings().any(|found| is_replaced(found.destination)) {
+            Some("the destination bucket was created again: `cairn admin replication resync` fills it")
+        } else if findings().any(|found| found.must_fetch_back) {
+            Some("lost versions could not be fetched back yet: `cairn admin replication verify --repair` says why")
+        } else if findings().any(|found| found.differs) {
+            Some("the last comparison found differences: `cairn admin replication verify` names them")
+        } else {
+            None
         }
     }
 

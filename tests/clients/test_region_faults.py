@@ -9,9 +9,11 @@ import pytest
 from conftest import DEPLOYMENTS
 from harness.deployment import Cluster
 from harness.load import Load, put_all, read_all
-from harness.regions import administer, two_regions, versions_of
+from harness.regions import SmallServer, administer, two_regions, versions_of
 from harness.steady_load import COUNTS_PREFIX
 from harness.waiting import wait_until
+from test_restore import lose_metadata, restore_server, runbook
+from test_space import MIB, RESERVE_BYTES, leave_free
 
 pytestmark = [pytest.mark.faults, pytest.mark.timeout(1500)]
 
@@ -130,3 +132,48 @@ def test_a_comparison_takes_over_when_an_outage_outlasts_the_feed(own_regions):
     regions.restore()
     regions.assert_equal(BUCKET, 120)
     assert administer(regions.east, "replication", "failures", BUCKET)["failures"] == []
+
+
+def test_a_region_that_is_restored_from_a_backup_gets_its_lost_versions_back(own_regions):
+    regions = own_regions.link()
+    east, west = regions.east, regions.west
+    regions.replicate(BUCKET, "--two-way")
+    written = put_all(east, BUCKET, [("before", 70_000)])
+    regions.wait_in_step(BUCKET)
+    runbook(east, "Take a backup")
+    for name, store in (("east", east), ("west", west)):
+        written |= put_all(store, BUCKET, [(f"{name}/{size}", size) for size in SIZES])
+    regions.wait_in_step(BUCKET)
+    versions = versions_of(east, BUCKET)
+
+    east.kill()
+    regions.cut()
+    lose_metadata(east.disks())
+    restore_server(east)
+    assert [version[0] for version in versions_of(east, BUCKET)] == ["before"]
+    assert regions.route(BUCKET)["state"] != "in-step"
+    regions.restore()
+    regions.assert_equal(BUCKET)
+    assert versions_of(east, BUCKET) == versions
+    assert read_all(east, BUCKET, list(written)) == written
+
+    # A rule that is set after the restore has lost nothing, and waits for no comparison.
+    regions.wait_in_step(regions.replicate("later", "--two-way"), 20)
+
+
+def test_a_full_destination_is_named_and_gets_everything_when_it_has_space(request, work_directory, small_device):
+    def on_small_device(directory):
+        server = SmallServer(directory)
+        server.disks()[0].symlink_to(small_device)
+        return server
+
+    with two_regions(work_directory, request.config.stash[DEPLOYMENTS], west=on_small_device) as regions:
+        regions.link().replicate(BUCKET)
+        leave_free(small_device, RESERVE_BYTES + MIB)
+        written = put_all(regions.east, BUCKET, [(f"key/{number}", MIB) for number in range(8)])
+        wait_until(lambda: regions.route(BUCKET)["state"] == "failing", "the status shows the failure", 60)
+        route = regions.route(BUCKET)
+        assert route["lag_versions"] > 0 and "at the destination: too many disks are full" in route["reason"], route
+        (small_device / "filler").unlink()
+        regions.assert_equal(BUCKET, 120)
+        assert read_all(regions.west, BUCKET, list(written)) == written

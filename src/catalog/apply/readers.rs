@@ -143,6 +143,7 @@ fn new_reader<S: CatalogRead>(
         added: draft.now,
         cursors: (0..LANES).map(|lane| cursor_at(feed.head, &feed.totals, lane)).collect(),
         wants_arrivals: command.wants_arrivals,
+        marks: command.marks,
         ..ReaderRow::default()
     };
     Ok(ReaderEdit::of(id, row))
@@ -222,6 +223,7 @@ pub(super) fn note_comparison<S: CatalogRead>(
     let row = &mut reader.row;
     match &command.note {
         ComparisonNote::ProvenEqual(at) => row.proven_equal_at = row.proven_equal_at.max(draft.now.min(*at)),
+        ComparisonNote::Found(findings) => row.findings = *findings,
         _ if command.gap != row.gap_id() => return refuse(Refusal::GapChanged),
         ComparisonNote::Reached(resume) if resume.len() > COMPARISON_RESUME_BYTES_MAX => {
             return refuse(Refusal::OutOfBounds);

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use cairn_types::record::{record, record_choice};
 use cairn_types::{BucketId, ConfigVersion, LogIndex, ObjectKey, UnixMillis, VersionOrder};
 
-use crate::rows::{BucketAddress, FeedPosition, GapCause, ReaderId, RecoveryMarks, SetAsideRow};
+use crate::rows::{BucketAddress, FeedPosition, Findings, GapCause, ReaderId, RecoveryMarks, SetAsideRow};
 
 record! {
     /// Adds the reader for a destination. Its cursors begin at the newest change. A reader that exists already keeps
@@ -22,6 +22,8 @@ record! {
         5 => pub wants_arrivals: bool,
         /// As in [`RecordConfiguration`](super::RecordConfiguration).
         6 => pub known_at: LogIndex,
+        /// The recovery marks that a new reader begins with. Earlier recoveries cannot have lost any of its changes.
+        7 => pub marks: RecoveryMarks,
     }
 }
 
@@ -72,6 +74,8 @@ record_choice! {
         2 => Mended(Mended),
         /// A comparison that changes nothing found both buckets equal at this time. A gap stays open.
         3 => ProvenEqual(UnixMillis),
+        /// Replaces the reader's findings. A gap stays open.
+        4 => Found(Findings),
     }
 }
 

@@ -4,7 +4,7 @@ use std::fmt;
 
 use bytes::Bytes;
 use cairn_types::record::{Field, FieldError, Reader, Record, Writer, record, record_choice, record_enum};
-use cairn_types::{ConfigVersion, Digest128, UnixMillis};
+use cairn_types::{BucketId, ConfigVersion, Digest128, UnixMillis};
 
 use super::bucket_address::BucketAddress;
 use super::feed::{FeedEvent, FeedPosition};
@@ -97,6 +97,19 @@ record! {
 }
 
 record! {
+    /// What is known about a reader's destination, mostly from the last comparison.
+    #[derive(Copy, Eq)]
+    pub struct Findings without unknown {
+        /// The destination's id in its own cluster; 0 if it is not known yet. A bucket created again has another id.
+        1 => pub destination: BucketId,
+        /// Whether differences remain that no delivery will mend.
+        2 => pub differs: bool,
+        /// Whether versions that a recovery has lost could not be fetched back yet.
+        3 => pub must_fetch_back: bool,
+    }
+}
+
+record! {
     /// A reader of a bucket's feed in one shard.
     #[derive(Eq)]
     pub struct ReaderRow {
@@ -117,7 +130,7 @@ record! {
         8 => pub proven_equal_at: UnixMillis,
         /// Where the running comparison goes on, in the replicator's encoding; absent if no comparison is running.
         9 => pub resume: Option<Bytes>,
-        /// The recovery marks at the start of the last comparison that mended the destination.
+        /// The recovery marks at the start of the last comparison that mended the destination, or else from `AddReader`.
         10 => pub marks: RecoveryMarks,
         /// Whether the reader wants rows for changes that arrive from other buckets.
         11 => pub wants_arrivals: bool,
@@ -127,6 +140,7 @@ record! {
         13 => pub set_aside_bytes: u64,
         /// Number of the set-aside rows that have failed. The other rows are slow.
         14 => pub failed: u64,
+        15 => pub findings: Findings,
     }
 }
 

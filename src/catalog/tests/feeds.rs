@@ -285,6 +285,15 @@ fn a_gap_is_closed_only_by_a_comparison_that_began_after_it_under_newer_rules() 
 }
 
 #[test]
+fn only_a_new_reader_takes_the_recovery_marks_of_its_sender() {
+    let mut feed = Feed::with_readers(&[]);
+    let marks = RecoveryMarks { source: 3, destination: 4 };
+    feed.add(AddReader { marks, ..adding("west") });
+    feed.add(AddReader { marks: RecoveryMarks { source: 5, ..marks }, ..adding("west") });
+    assert_eq!(feed.reader("west").row.marks, marks);
+}
+
+#[test]
 fn the_state_of_a_delivery_follows_cursor_set_aside_row_and_gap() {
     use DeliveryState::{Completed, Failed, Pending};
     let mut feed = Feed::with_readers(&[]);

@@ -7,7 +7,7 @@
 
 use std::io;
 
-use cairn_catalog::keys::{Table, cluster_key, map_key, prefix_range, root_prefix, shard_key};
+use cairn_catalog::keys::{Table, cluster_key, map_key, prefix_range, replicators_key, root_prefix, shard_key};
 use cairn_catalog::rows::{BucketRow, ClusterRow, MapKind, MapRow, Row, ShardRow};
 use cairn_placement::{ClusterMap, ShardMap};
 use cairn_runtime::kv::{self, Kv, KvRead, KvWrite};
@@ -23,6 +23,7 @@ pub(super) async fn raised_numbers(kv: &dyn Kv, shard: ShardId, now: UnixMillis)
         if shard != ShardId::ROOT {
             return Ok(writes);
         }
+        writes.push(forget_replicators());
         raise_ids(view, &mut writes)?;
         raise_configurations(view, &mut writes)?;
         raise_map(view, MapKind::Groups, &mut writes, |map: &mut ClusterMap, epoch| {
@@ -44,6 +45,12 @@ pub(super) fn new_recovery_mark(view: &dyn KvRead, shard: ShardId, now: UnixMill
     let mut row = row.unwrap_or_default();
     row.recovery_mark = now.0.max(row.recovery_mark + 1);
     Ok(KvWrite::Put(shard_key(shard), row.to_value()))
+}
+
+/// Returns the write that empties the roster of replicators. Destinations may have seen a higher epoch than the roster
+/// now has, and would refuse every arrival. The next report begins a new epoch, at the present time.
+pub(super) fn forget_replicators() -> KvWrite {
+    KvWrite::Delete(replicators_key())
 }
 
 fn raise_ids(view: &dyn KvRead, writes: &mut Vec<KvWrite>) -> io::Result<()> {

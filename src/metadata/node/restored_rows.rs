@@ -19,7 +19,7 @@ use cairn_types::record::Record;
 use cairn_types::{BucketId, ConfigVersion, DiskId, Epoch, NodeId, SessionId, ShardId, UnixMillis};
 
 use super::RestoredMember;
-use super::renumber::new_recovery_mark;
+use super::renumber::{forget_replicators, new_recovery_mark};
 use crate::limits::RESTORED_KEYS_KEPT;
 
 /// The point from which a restored cluster continues.
@@ -39,6 +39,7 @@ impl NewStart {
         let mut writes = self.fence_all_sessions(shard);
         writes.push(new_recovery_mark(view, shard, self.now)?);
         if shard == ShardId::ROOT {
+            writes.push(forget_replicators());
             self.replace_metadata_nodes(view, &mut writes)?;
             self.renew_maps(view, &mut writes)?;
             self.postpone_key_deletions(view, &mut writes)?;

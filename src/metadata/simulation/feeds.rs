@@ -1,6 +1,8 @@
 //! Feeds, the region number and the recovery mark in a running cluster.
 
-use cairn_catalog::command::{AddReader, AdvanceReader, BucketScope, CursorMove, RemoveReader, VersionCheck};
+use cairn_catalog::command::{
+    AddReader, AdvanceReader, BucketScope, CursorMove, RemoveReader, ReportReplicator, VersionCheck,
+};
 use cairn_catalog::limits::LANES;
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{BucketAddress, FeedPosition, GapCause, ReaderId};
@@ -90,6 +92,27 @@ fn a_recovery_changes_the_mark_and_a_lost_position_skips_no_change() {
         assert_eq!(head(&cluster, bucket).await.sequence, lost.sequence);
         let moved = advance(&cluster, bucket, reader, lost).await;
         assert!(matches!(moved, Err(MetadataError::Refused(Refusal::UnknownFeedPosition(_)))), "{moved:?}");
+    });
+}
+
+#[test]
+fn after_a_recovery_the_same_replicators_get_an_epoch_above_the_lost_ones() {
+    SimWorld::run(2, |world| async move {
+        let mut cluster = TestCluster::created(&world, 3).await;
+        let report = async |cluster: &TestCluster, id| {
+            let report = ReportReplicator { id, leaving: false };
+            cluster.client.report_replicator(report, cluster.deadline(60)).await.unwrap().epoch
+        };
+        report(&cluster, 1).await;
+        cluster.sleep(seconds(5)).await;
+        cluster.crash(0).await;
+        cluster.sleep(seconds(5)).await;
+        let lost = report(&cluster, 2).await;
+        cluster.crash(1).await;
+        cluster.crash(2).await;
+        cluster.sleep(seconds(1)).await;
+        cluster.recover(0).await;
+        assert!(report(&cluster, 1).await > lost);
     });
 }
 

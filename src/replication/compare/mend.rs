@@ -9,14 +9,16 @@
 use bytes::Bytes;
 use cairn_catalog::command::{ComparisonNote, Mended, SetBucketDocument};
 use cairn_catalog::query::{Exported, ListedReader, VersionCursor, VersionFilter};
-use cairn_catalog::rows::{FeedEvent, ReaderRow, RecoveryMarks, VersionName};
+use cairn_catalog::rows::{FeedEvent, Findings, ReaderRow, RecoveryMarks, VersionName};
 use cairn_metadata::set_bucket_document;
 use cairn_types::record::{Record, record, record_enum};
-use cairn_types::{Digest128, DigestBuilder, ShardId, UnixMillis};
+use cairn_types::{BucketId, Digest128, DigestBuilder, ShardId, UnixMillis};
 
 use super::repair::Shipment;
 use super::{Comparison, Options, Progress, Tally, deadline, delivery};
-use crate::limits::{COMPARISON_PERIOD, MEND_YIELD_LAG, MEND_YIELD_PAUSE, MEND_YIELD_PAUSES_MAX, RULE_STORE_WAIT};
+use crate::limits::{
+    COMPARISON_PERIOD, FETCH_BACK_PAUSE, MEND_YIELD_LAG, MEND_YIELD_PAUSE, MEND_YIELD_PAUSES_MAX, RULE_STORE_WAIT,
+};
 use crate::ship::Shipper;
 use crate::site::SiteError;
 
@@ -32,19 +34,22 @@ record_enum! {
 record! {
     /// The value of `ReaderRow::resume`.
     pub struct Resume {
-        /// Digest of the rules, the gaps and the recovery marks. If any of them changes, the comparison begins again.
+        /// Digest of the rules, gaps, recovery marks and destination. If one changes, the comparison begins again.
         1 => pub basis: Digest128,
         2 => pub stage: Stage,
         3 => pub cursor: VersionCursor,
         /// Whether a difference was found before the cursor.
         4 => pub has_differences: bool,
+        /// What was found before the cursor.
+        5 => pub findings: Findings,
     }
 }
 
 /// Returns whether a reader needs [`mend_route`]. `marks` are the present recovery marks of the two clusters.
 pub fn is_due(reader: &ReaderRow, marks: RecoveryMarks, now: UnixMillis) -> bool {
     let age = now.0.saturating_sub(reader.compared_at.max(reader.added).0);
-    let is_old = u128::from(age) >= COMPARISON_PERIOD.as_millis();
+    let period = if reader.findings.must_fetch_back { FETCH_BACK_PAUSE } else { COMPARISON_PERIOD };
+    let is_old = u128::from(age) >= period.as_millis();
     reader.gap.is_some() || reader.resume.is_some() || reader.marks != marks || is_old
 }
 
@@ -65,16 +70,17 @@ pub async fn mend_route(shipper: &Shipper) -> Result<Tally, SiteError> {
     if gaps().any(|gap| gap.after_config >= source.view.config_version) {
         return Err(await_new_configuration(shipper).await);
     }
+    let has_lost_versions = |row: &ReaderRow| row.marks.source != marks.source || row.findings.must_fetch_back;
     let comparison = Comparison {
         shipper: shipper.clone(),
         counterpart: replication.counterpart(source, &route.destination),
         options: Options { deep: false, repair: true },
-        is_recovered: readers.iter().any(|(_, reader)| reader.row.marks.source != marks.source),
+        is_recovered: readers.iter().any(|(_, reader)| has_lost_versions(&reader.row)),
         retries_failures: false,
     };
     let has_lost_changes = gaps().next().is_some() || readers.iter().any(|(_, reader)| reader.row.marks != marks);
 
-    let mut resume = Resume::of(shipper, &readers, marks);
+    let mut resume = Resume::of(shipper, &readers, marks, comparison.destination_id().await?);
     let mut progress = Progress { cursor: resume.cursor.raw.to_vec(), ..Progress::default() };
     while resume.stage != Stage::Done {
         comparison.note(&readers, ComparisonNote::Reached(resume.encode())).await?;
@@ -86,6 +92,8 @@ pub async fn mend_route(shipper: &Shipper) -> Result<Tally, SiteError> {
             Stage::Done => break,
         };
         resume.has_differences |= progress.tally.unequal > 0;
+        resume.findings.differs |= progress.tally.lasting > 0;
+        resume.findings.must_fetch_back |= progress.tally.unfetched > 0;
         if resume.cursor.is_end() {
             resume.cursor = VersionCursor::start();
             resume.stage = match resume.stage {
@@ -95,6 +103,7 @@ pub async fn mend_route(shipper: &Shipper) -> Result<Tally, SiteError> {
             };
         }
     }
+    comparison.note(&readers, ComparisonNote::Found(resume.findings)).await?;
     let mended = Mended { config_version: source.view.config_version, marks, equal: !resume.has_differences };
     comparison.note(&readers, ComparisonNote::Mended(mended)).await?;
     Ok(progress.tally)
@@ -102,12 +111,14 @@ pub async fn mend_route(shipper: &Shipper) -> Result<Tally, SiteError> {
 
 impl Resume {
     /// Returns the place where an earlier comparison of the same kind has stopped, or else the start.
-    fn of(shipper: &Shipper, readers: &[(ShardId, ListedReader)], marks: RecoveryMarks) -> Self {
+    fn of(shipper: &Shipper, readers: &[(ShardId, ListedReader)], marks: RecoveryMarks, destination: BucketId) -> Self {
         let mut basis = DigestBuilder::new(0);
         basis.update(&shipper.route.selection.encode());
         basis.update(&marks.encode());
+        basis.update(&destination.0.to_be_bytes());
         readers.iter().for_each(|(_, reader)| basis.update(&reader.row.gap_id().to_be_bytes()));
-        let start = Self { basis: basis.finish(), ..Self::default() };
+        let findings = Findings { destination, ..Findings::default() };
+        let start = Self { basis: basis.finish(), findings, ..Self::default() };
         let stored = |bytes: Option<Bytes>| Self::decode(bytes?).ok().filter(|stored| stored.basis == start.basis);
         readers.first().and_then(|(_, reader)| stored(reader.row.resume.clone())).unwrap_or(start.clone())
     }

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::look::Finding;
-use super::verdict::Verdict;
+use super::verdict::{Remedy, Verdict};
 use crate::limits::{NOTED_VERSIONS_NAMED_MAX, UNEQUAL_VERSIONS_NAMED_MAX};
 
 /// Counts what a comparison has found so far.
@@ -17,6 +17,10 @@ pub struct Tally {
     /// Number of differences for which [`DifferenceKind::is_unequal`] holds, including the repaired ones.
     pub unequal: u64,
     pub repaired: u64,
+    /// Number of the unequal versions that are neither repaired nor set aside for another attempt.
+    pub lasting: u64,
+    /// Number of those among them that should have been fetched back.
+    pub unfetched: u64,
     /// Number of the other differences.
     pub noted: u64,
     /// The first differences. The counts above include the others.
@@ -84,11 +88,18 @@ impl Tally {
     }
 
     pub(super) fn count(&mut self, finding: Finding) {
-        let kind = match finding.verdict {
+        let (kind, remedy) = match finding.verdict {
             Verdict::Same => return,
             Verdict::InFlight => return increase(&mut self.in_flight),
-            Verdict::Differs(kind, _) => kind,
+            Verdict::Differs(kind, remedy) => (kind, remedy),
         };
+        let is_set_aside = remedy == Remedy::Ship && finding.reason.is_some();
+        if kind.is_unequal() && !finding.is_repaired && !is_set_aside {
+            increase(&mut self.lasting);
+            if remedy == Remedy::FetchBack {
+                increase(&mut self.unfetched);
+            }
+        }
         let (count, named_max) = match kind.is_unequal() {
             true => (&mut self.unequal, UNEQUAL_VERSIONS_NAMED_MAX),
             false => (&mut self.noted, NOTED_VERSIONS_NAMED_MAX),

@@ -35,6 +35,8 @@ pub(super) struct Member {
     pub(super) jobs: Jobs<Job>,
     /// The set-aside versions that are being shipped.
     pub(super) transfers: Mutex<BTreeSet<(ShareReader, VersionName)>>,
+    /// This cluster's recovery mark at the last search for lost readers.
+    pub(super) checked_mark: Mutex<u64>,
     peers: Mutex<BTreeMap<ClusterId, Arc<Peer>>>,
     loads: Semaphore,
 }
@@ -73,6 +75,7 @@ impl Member {
             jobs: Jobs::new(Context { tasks, ..replication.context.clone() }),
             meter: Meter::new(replication.context.clock.clone()),
             transfers: Mutex::default(),
+            checked_mark: Mutex::default(),
             peers: Mutex::default(),
             loads: Semaphore::new(JOB_LOADS_MAX),
             replication,

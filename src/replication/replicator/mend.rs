@@ -2,28 +2,66 @@
 
 use std::sync::Arc;
 
-use cairn_catalog::rows::{ReaderRow, RecoveryMarks};
+use cairn_catalog::command::{ComparisonNote, NoteComparison, OpenGap};
+use cairn_catalog::query::ListedReader;
+use cairn_catalog::rows::{Findings, GapCause, ReaderRow, RecoveryMarks};
+use cairn_types::{BucketId, ConfigVersion, ShardId};
 
+use super::add_lost_readers;
 use super::jobs::Next;
 use super::member::{Job, Member};
 use super::meter::RouteName;
+use crate::Replication;
 use crate::compare::{is_due, mend_route, run_janitor};
-use crate::limits::{DUE_SEARCH_PAUSE, JANITOR_PERIOD, JOB_RETRY_PAUSE};
+use crate::limits::{DUE_SEARCH_PAUSE, JANITOR_PERIOD, JOB_RETRY_PAUSE, MEND_RETRY_PAUSE, REPLICATOR_WAIT_MAX};
 use crate::ship::Shipper;
 use crate::site::SiteError;
 
 /// Compares and mends the destination of a route, if that is due.
 pub(super) async fn mend(member: &Arc<Member>, name: RouteName) -> Result<Next, SiteError> {
     let own_mark = member.metadata().recovery_mark(member.deadline()).await?;
-    let readers = member.metadata().readers_of(name.bucket, member.deadline()).await?;
-    if !readers.iter().any(|(_, reader)| reader.id == name.reader && needs_comparison(member, &reader.row, own_mark)) {
-        return Ok(Next::Done);
+    let mut readers = member.metadata().readers_of(name.bucket, member.deadline()).await?;
+    readers.retain(|(_, reader)| reader.id == name.reader);
+    if !readers.iter().any(|(_, reader)| needs_comparison(member, &reader.row, own_mark)) {
+        // Ignore errors: the shipping reports a destination that does not answer.
+        let noted = note_destination(member, &readers).await;
+        return Ok(noted.map_or(Next::After(MEND_RETRY_PAUSE), |()| Next::Done));
+    }
+    // The comparison may have to wait for hours. Meanwhile the gap shows that no version is known to be delivered.
+    let lacks_gap = |row: &ReaderRow| {
+        row.marks != present_marks(member, row, own_mark) && row.gap.is_none_or(|gap| gap.cause < GapCause::Backfill)
+    };
+    if readers.iter().any(|(_, reader)| lacks_gap(&reader.row)) {
+        let (cause, after_config) = (GapCause::Recovery, ConfigVersion::default());
+        let gap = OpenGap { bucket: name.bucket, reader: name.reader, cause, after_config };
+        member.metadata().open_gap(gap, member.deadline()).await?;
     }
     let Some(work) = member.load(name).await? else { return Ok(Next::Done) };
     let _place = work.peer.mends.acquire().await;
     mend_route(&Shipper { throttle: work.shipper.throttle.background(), ..work.shipper }).await?;
     // A new gap may have opened meanwhile.
     Ok(Next::After(JOB_RETRY_PAUSE))
+}
+
+/// Stores the destination's id in the readers that lack it, so that the status notices if the bucket is created again.
+async fn note_destination(member: &Member, readers: &[(ShardId, ListedReader)]) -> Result<(), SiteError> {
+    for (shard, reader) in readers.iter().filter(|(_, reader)| reader.row.findings.destination == BucketId::default()) {
+        let address = &reader.row.destination;
+        let Some(found) = member.replication.sites.of(address.cluster).describe(address).await? else { break };
+        let note = ComparisonNote::Found(Findings { destination: found.id, ..reader.row.findings });
+        let command = NoteComparison { bucket: reader.bucket, reader: reader.id, note, ..NoteComparison::default() };
+        member.metadata().note_comparison(*shard, command, member.deadline()).await?;
+    }
+    Ok(())
+}
+
+/// Adds the readers that a recovery has lost, unless this cluster's recovery mark is still `checked`. Returns the mark.
+pub(super) async fn after_recovery(replication: &Replication, checked: u64) -> Result<u64, SiteError> {
+    let mark = replication.metadata().recovery_mark(replication.context.clock.now() + REPLICATOR_WAIT_MAX).await?;
+    if mark != checked {
+        add_lost_readers(replication).await?;
+    }
+    Ok(mark)
 }
 
 /// Wakes the comparisons that no news announce: the daily ones, and those after a recovery of either side.
@@ -37,10 +75,19 @@ pub(super) async fn search_due(member: &Arc<Member>) -> Result<Next, SiteError> 
             }
         }
     }
+    if member.assignment.is_coordinator() {
+        let checked = *member.checked_mark.lock();
+        let checked = after_recovery(&member.replication, checked).await?;
+        *member.checked_mark.lock() = checked;
+    }
     Ok(Next::After(DUE_SEARCH_PAUSE))
 }
 
 fn needs_comparison(member: &Member, reader: &ReaderRow, own_mark: u64) -> bool {
+    is_due(reader, present_marks(member, reader, own_mark), member.clock().wall())
+}
+
+fn present_marks(member: &Member, reader: &ReaderRow, own_mark: u64) -> RecoveryMarks {
     let cluster = reader.destination.cluster;
     let destination = match member.peer(cluster).recovery_mark() {
         _ if cluster == member.replication.cluster => own_mark,
@@ -48,7 +95,7 @@ fn needs_comparison(member: &Member, reader: &ReaderRow, own_mark: u64) -> bool 
         // The region's first answer starts another search.
         None => reader.marks.destination,
     };
-    is_due(reader, RecoveryMarks { source: own_mark, destination }, member.clock().wall())
+    RecoveryMarks { source: own_mark, destination }
 }
 
 /// Runs the janitor once in each period. The first pass comes soon, because a member may never get a day old.

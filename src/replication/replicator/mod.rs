@@ -17,6 +17,7 @@ mod aside;
 mod assignment;
 mod follow;
 mod jobs;
+mod lost_readers;
 mod member;
 mod mend;
 mod meter;
@@ -37,6 +38,7 @@ use cairn_runtime::{Instant, Tasks};
 use cairn_types::LogIndex;
 
 use self::assignment::Assignment;
+pub(crate) use self::lost_readers::add_lost_readers;
 use self::member::Member;
 use self::meter::Backlogs;
 use crate::Replication;
@@ -90,7 +92,7 @@ impl Replicator {
     /// A new rule and a new region both change the root shard. So one query is enough as long as the root shard has
     /// applied no command, and a cluster without replication pays almost nothing.
     async fn wait_for_work(&self) {
-        let mut idle_at = None;
+        let (mut idle_at, mut checked_mark) = (None, 0);
         loop {
             // Ignore errors: other tasks already log that a shard does not answer.
             if let Ok(index) = self.root_index().await
@@ -98,7 +100,12 @@ impl Replicator {
             {
                 match self.has_work().await {
                     Ok(true) => return,
-                    Ok(false) => idle_at = Some(index),
+                    // A recovery may have lost the only reader. If so, the next look finds it again.
+                    Ok(false) => match mend::after_recovery(&self.replication, checked_mark).await {
+                        Ok(mark) if mark == checked_mark => idle_at = Some(index),
+                        Ok(mark) => checked_mark = mark,
+                        Err(_) => {}
+                    },
                     Err(_) => {}
                 }
             }

@@ -24,7 +24,7 @@ use crate::limits::{
 use crate::link::LinkError;
 use crate::regions::Region;
 use crate::site::Backlog;
-use crate::status::{RegionProblem, Report, backlogs, report_name};
+use crate::status::{RegionMark, RegionProblem, Report, backlogs, report_name};
 use crate::throttle::{Rates, Throttle};
 
 /// The value of the metrics' label `region` for destinations in this cluster. No region can have this name.
@@ -141,7 +141,12 @@ impl Rounds {
             let problem = member.peer(region.cluster).state.lock().problem.clone()?;
             Some(RegionProblem { cluster: region.cluster, problem, ..RegionProblem::default() })
         };
+        let mark_of = |region: &Arc<Region>| {
+            let mark = member.peer(region.cluster).recovery_mark().filter(|mark| *mark != 0)?;
+            Some(RegionMark { cluster: region.cluster, mark, ..RegionMark::default() })
+        };
         let report = Report {
+            marks: regions.iter().filter_map(mark_of).collect(),
             epoch: member.assignment.epoch,
             routes: member.meter.take_rates(),
             regions: regions.iter().filter_map(problem_of).collect(),
@@ -150,6 +155,10 @@ impl Rounds {
         if self.stored.as_ref() != Some(&report) {
             let (name, check) = (report_name(member.assignment.place), VersionCheck::Any(Nothing::default()));
             member.replication.session().put_region_document(&name, check, report.encode(), member.deadline()).await?;
+            // A rule that was stored before this report has begun with an outdated mark.
+            if !report.marks.is_empty() && self.stored.as_ref().is_none_or(|stored| stored.marks != report.marks) {
+                member.wake(Job::DueSearch);
+            }
             self.stored = Some(report);
         }
         Ok(())

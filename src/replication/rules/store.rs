@@ -4,7 +4,7 @@
 //! The readers are added before the document is set, and removed afterwards. So a stored rule always has its reader. A
 //! crash can leave a reader without a rule; the replicator removes such a reader.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use cairn_catalog::command::{AddReader, RemoveReader, SetBucketDocument};
@@ -20,6 +20,7 @@ use futures::future::try_join_all;
 
 use super::{DOCUMENT, Rules, UnreadableRules};
 use crate::limits::{PLANTED_READER_DELAY, RULES_CHANGE_ATTEMPTS_MAX};
+use crate::status::known_marks;
 
 /// The configuration of a bucket that new rules are based on.
 #[derive(Clone, Copy)]
@@ -111,7 +112,13 @@ pub async fn store(
     let since = bucket.config_version.next();
     let backfills = rules.succeed(&earlier, since);
     let routes = rules.routes();
+    let mut marks = BTreeMap::new();
+    // If an earlier route lacks its reader, a recovery has lost it. Without marks, the new reader gets a comparison.
+    for route in routes.iter().filter(|route| earlier.routes().iter().all(|old| old.reader != route.reader)) {
+        marks.insert(route.reader, known_marks(session.client(), route.destination.cluster, deadline).await?);
+    }
     let readers = routes.iter().map(|route| AddReader {
+        marks: marks.get(&route.reader).copied().unwrap_or_default(),
         bucket: bucket.id,
         destination: route.destination.clone(),
         added_under: bucket.config_version,

@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
-use cairn_catalog::command::AddReader;
+use cairn_catalog::command::{AddReader, ComparisonNote, Mended, NoteComparison, OpenGap, RemoveReader};
+use cairn_catalog::rows::{GapCause, RecoveryMarks};
 use cairn_runtime::{OnExit, Tasks};
-use cairn_types::MIB;
+use cairn_types::{ConfigVersion, MIB};
 use futures::future::join_all;
 
 use super::support::{Bucket, Cluster, World, body, in_two_regions, rule_to};
 use crate::regions::Region;
-use crate::replicator::Replicator;
+use crate::replicator::{Replicator, add_lost_readers};
 use crate::rules::{self, NewRule};
 use crate::site::{VersionName, announced};
 use crate::status::{RouteState, RouteStatus, route_status};
@@ -35,14 +36,16 @@ impl World {
         self.context.clock.sleep(duration).await;
     }
 
-    /// Waits until the route from `source` has this state, and returns how long that took.
+    /// Waits until the route from `source` has this state. Returns the time until the call that found the state began:
+    /// that call may need a round trip of its own.
     async fn wait_for(&self, source: &Bucket, state: RouteState) -> Duration {
-        let began = self.context.clock.now();
+        let (began, mut took) = (self.context.clock.now(), Duration::ZERO);
         while status(source).await.state != state {
             assert!(self.context.clock.now() - began < 120 * SECOND, "not {state}: {:?}", status(source).await);
             self.sleep(SECOND / 20).await;
+            took = self.context.clock.now() - began;
         }
-        self.context.clock.now() - began
+        took
     }
 
     async fn limit_bandwidth(&self, bytes_per_second: u64) {
@@ -258,5 +261,70 @@ fn a_reader_whose_rule_never_came_is_removed_after_a_minute() {
             world.sleep(wait * SECOND).await;
             assert_eq!(client.readers_of(view.id, world.east.deadline()).await.unwrap().len(), readers);
         }
+    });
+}
+
+#[test]
+fn a_recovery_ends_the_state_in_step_before_the_comparison_begins() {
+    in_two_regions(async |world| {
+        let (east, _west) = world.one_way().await;
+        let (client, bucket) = (world.east.replication.metadata(), east.local().await.view.id);
+        let reader = async || client.readers_of(bucket, world.east.deadline()).await.unwrap().remove(0);
+        assert_eq!(status(&east).await.state, RouteState::InStep);
+        // A reader that remembers another mark than the destination's has lived through a recovery there.
+        let marks = RecoveryMarks { source: 0, destination: 5 };
+        let (note, (shard, listed)) = (ComparisonNote::Mended(Mended { marks, ..Mended::default() }), reader().await);
+        let note = NoteComparison { bucket, reader: listed.id, note, ..NoteComparison::default() };
+        client.note_comparison(shard, note, world.east.deadline()).await.unwrap();
+        assert_eq!(status(&east).await.state, RouteState::Comparing);
+        world.sleep(60 * SECOND).await;
+        assert_eq!(status(&east).await.state, RouteState::NoReplicator);
+
+        world.network.set_delay(SECOND);
+        let _replicator = start_replicator(&world.east);
+        let began = world.context.clock.now();
+        while reader().await.1.row.gap.is_none_or(|gap| gap.cause != GapCause::Recovery) {
+            assert!(world.context.clock.now() - began < 30 * SECOND, "no gap was opened");
+            world.sleep(SECOND / 10).await;
+        }
+        world.wait_for(&east, RouteState::InStep).await;
+    });
+}
+
+#[test]
+fn a_destination_that_was_created_again_is_not_in_step_until_a_resync() {
+    in_two_regions(async |world| {
+        let (east, west) = world.one_way().await;
+        let _replicator = start_replicator(&world.east);
+        let names = put_many(&east, 2, 100).await;
+        world.wait_for(&east, RouteState::InStep).await;
+        let west = west.emptied(&names).await;
+        west.accept(&east).await;
+        let differs = status(&east).await;
+        assert!(differs.state == RouteState::Differs && differs.reason.unwrap().contains("created again"));
+
+        let local = east.local().await;
+        let (bucket, reader) = (local.view.id, local.routes[0].reader);
+        let resync = OpenGap { bucket, reader, cause: GapCause::Resync, ..OpenGap::default() };
+        world.east.replication.metadata().open_gap(resync, world.east.deadline()).await.unwrap();
+        world.wait_for(&east, RouteState::InStep).await;
+        assert_holds(&west, &names).await;
+    });
+}
+
+#[test]
+fn a_rule_that_has_lost_its_reader_gets_it_back() {
+    in_two_regions(async |world| {
+        let (east, west) = world.one_way().await;
+        let local = east.local().await;
+        let (bucket, reader) = (local.view.id, local.routes[0].reader);
+        let remove = RemoveReader { bucket, reader, unused_in: ConfigVersion(u64::MAX) };
+        world.east.replication.metadata().remove_reader(remove, world.east.deadline()).await.unwrap();
+        assert_eq!(status(&east).await.state, RouteState::Failing);
+        add_lost_readers(&world.east.replication).await.unwrap();
+        let _replicator = start_replicator(&world.east);
+        let names = put_many(&east, 2, 100).await;
+        assert!(world.wait_for(&east, RouteState::InStep).await < 5 * SECOND);
+        assert_holds(&west, &names).await;
     });
 }

@@ -1,0 +1,75 @@
+//! Adds the readers again that a recovery has lost. The root shard can keep a rule while a data shard loses the reader.
+
+use std::collections::BTreeSet;
+
+use cairn_catalog::command::AddReader;
+use cairn_catalog::query::{Answer, ListAccounts, ListBuckets, Query};
+use cairn_catalog::rows::{GapCause, VersioningMode};
+use cairn_metadata::{MetadataError, Route};
+use cairn_runtime::Instant;
+use cairn_types::{BucketId, ConfigVersion, ShardId};
+
+use crate::Replication;
+use crate::limits::{NAMES_PER_QUERY, REPLICATOR_WAIT_MAX};
+use crate::site::SiteError;
+
+const UNEXPECTED: MetadataError = MetadataError::UnexpectedAnswer { shard: ShardId::ROOT };
+
+/// Makes sure that every rule of every bucket has its reader in all shards of the bucket.
+pub(crate) async fn add_lost_readers(replication: &Replication) -> Result<(), SiteError> {
+    for namespace in namespaces(replication).await? {
+        let mut next = Some(String::new());
+        while let Some(after) = next {
+            let list = ListBuckets { namespace: namespace.clone(), after, max: NAMES_PER_QUERY, ..Default::default() };
+            let Answer::Buckets(page) = ask(replication, Query::ListBuckets(list)).await? else {
+                return Err(UNEXPECTED.into());
+            };
+            for listed in page.entries.iter().filter(|listed| listed.row.settings.versioning != VersioningMode::Off) {
+                add_to_bucket(replication, listed.bucket).await?;
+            }
+            next = page.next;
+        }
+    }
+    Ok(())
+}
+
+async fn add_to_bucket(replication: &Replication, id: BucketId) -> Result<(), SiteError> {
+    let Some(bucket) = replication.bucket_by_id(id).await? else { return Ok(()) };
+    let client = replication.metadata();
+    for route in &bucket.routes {
+        let shards = client.shards_of_bucket(id, deadline(replication)).await?;
+        let readers = client.readers_of(id, deadline(replication)).await?;
+        if readers.iter().filter(|(_, reader)| reader.id == route.reader).count() >= shards.len() {
+            continue;
+        }
+        tracing::warn!(bucket = bucket.address.name, "a recovery had stopped the bucket's replication; it now goes on");
+        // The rule is stored already, so a comparison under the present version may close the gap.
+        let added_under = ConfigVersion(bucket.view.config_version.0.saturating_sub(1));
+        let (destination, gap) = (route.destination.clone(), Some(GapCause::Recovery));
+        let add = AddReader { bucket: id, destination, added_under, gap, ..AddReader::default() };
+        client.add_reader(add, deadline(replication)).await?;
+    }
+    Ok(())
+}
+
+/// Returns the default namespace and the namespaces of all accounts.
+async fn namespaces(replication: &Replication) -> Result<BTreeSet<String>, MetadataError> {
+    let (mut namespaces, mut after) = (BTreeSet::from([String::new()]), String::new());
+    loop {
+        let list = ListAccounts { after, max: NAMES_PER_QUERY, ..ListAccounts::default() };
+        let Answer::Accounts(page) = ask(replication, Query::ListAccounts(list)).await? else { return Err(UNEXPECTED) };
+        namespaces.extend(page.entries.iter().map(|account| account.row.namespace.clone()));
+        match page.entries.last() {
+            Some(last) if page.more => after = last.row.name.clone(),
+            _ => return Ok(namespaces),
+        }
+    }
+}
+
+async fn ask(replication: &Replication, query: Query) -> Result<Answer, MetadataError> {
+    replication.metadata().query(Route::ROOT, query, deadline(replication)).await
+}
+
+fn deadline(replication: &Replication) -> Instant {
+    replication.context.clock.now() + REPLICATOR_WAIT_MAX
+}
