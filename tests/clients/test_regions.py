@@ -10,6 +10,7 @@ from botocore.exceptions import ClientError
 
 from conftest import DEPLOYMENTS
 from harness import manual
+from harness.accounts import admin_cli
 from harness.files import pattern
 from harness.load import put_all
 from harness.regions import admin_environment, administer, two_regions, versions_of, wait_for_object
@@ -97,13 +98,19 @@ def test_the_five_commands_of_the_manual_link_two_fresh_servers(own_regions):
     heading = "Replicate to another region"
     invitation = manual.run(heading, "region invite\n", environment=admin_environment(west))
     token = next(word for word in invitation.split() if word.startswith("cairn1."))
-    manual.run(heading, "region join TOKEN --name west\n", replace={"TOKEN": token}, environment=admin_environment(east))
+    join = "region join TOKEN --name west\n"
+    manual.run(heading, join, replace={"TOKEN": token}, environment=admin_environment(east))
     manual.run(heading, "--existing --two-way", environment=admin_environment(east))
     wait_for_object(west.s3(), **put(east.s3(), "photos", "new.jpg"))
     wait_for_object(east.s3(), **put(west.s3(), "photos", "back.jpg"))
     own_regions.assert_equal("photos")
     assert "in step" in manual.run(heading, "replication status photos", environment=admin_environment(east))
     assert "equal" in manual.run(heading, "replication verify photos\n", environment=admin_environment(east))
+
+    # The runbooks call the other region east.
+    assert b"is linked with us-east-1-2" in admin_cli(west).run("region", "takeover", "east").stderr
+    manual.run(heading, "region set us-east-1-2", environment=admin_environment(west))
+    assert "east has answered" in manual.run("Take over", environment=admin_environment(west))
 
 
 @pytest.mark.parametrize("size", [0, 100, 70 * KIB, 3 * MIB, 20 * MIB])

@@ -50,23 +50,27 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
             output.print(&client.call(&CarryAccounts { region, accounts })?, homes)
         }
         "homes" => output.print(&client.call(&ShowHomes { region })?, homes),
-        "handover" if matches.get_flag("cancel") => output.print(&client.call(&CancelHandover { region })?, homes),
+        "handover" if matches.get_flag("cancel") => {
+            let note = format!("No handover is open now. To undo one that has ended, run `handover` in {region}.\n");
+            output.print(&client.call(&CancelHandover { region })?, |list| homes(list) + &note)
+        }
         "handover" => {
             let wait_seconds = *matches.get_one("wait").expect("the argument has a default");
             output.print(&client.call(&HandOver { region, wait_seconds })?, handed_over)
         }
         "takeover" => output.print(&client.call(&TakeOver { region })?, took_over),
-        "stranded" => output.print(&all_stranded(client, &region)?, stranded),
+        "stranded" => output.print(&all_stranded(client, &region)?, |list| stranded(list, &region)),
         other => unreachable!("clap knows no admin region {other}"),
     }
 }
 
 fn all_stranded(client: &SignedClient, region: &str) -> Result<StrandedList> {
-    let mut list = StrandedList { versions: Vec::new(), next: Some(String::new()) };
+    let mut list =
+        StrandedList { versions: Vec::new(), next: Some(String::new()), takeover: None, region_is_away: false };
     while let Some(after) = list.next.take() {
         let page = client.call(&ListStranded { region: region.to_owned(), after })?;
         list.versions.extend(page.versions);
-        list.next = page.next;
+        list = StrandedList { versions: list.versions, ..page };
     }
     Ok(list)
 }
@@ -78,16 +82,26 @@ fn homes(list: &HomeList) -> String {
     let accounts = list.accounts.iter().map(|line| row("account", line));
     let rows: Vec<_> = accounts.chain(list.buckets.iter().map(|line| row("bucket", line))).collect();
     let frozen = "This region is frozen by a handover. If none is running, repeat it, or end it with --cancel.\n";
-    table(["KIND", "NAME", "CHANGED IN"], &rows)
+    table(["KIND", "NAME", "HOME"], &rows)
         + &list.undelivered.as_ref().map(announcement).unwrap_or_default()
+        + &staying(&list.stays)
         + if list.handing_over { frozen } else { "" }
 }
 
 fn announcement(last: &Undelivered) -> String {
+    let Undelivered { versions, bytes, seconds, announced_seconds_ago } = last;
+    let report = match versions {
+        0 => "had nothing waiting at its last report".to_owned(),
+        _ => format!("last announced {versions} undelivered versions with {bytes} bytes, up to {seconds} s old"),
+    };
     format!(
-        "{} s ago, the other region announced {} undelivered versions with {} bytes, up to {} s old.\n",
-        last.announced_seconds_ago, last.versions, last.bytes, last.seconds
+        "The other region {report}.\nThat report has not changed for {announced_seconds_ago} s. \
+         `cairn admin region list` shows whether the region still answers.\n"
     )
+}
+
+fn staying(stays: &[String]) -> String {
+    stays.iter().map(|data| format!("Not replicated, stays in this region: {data}\n")).collect()
 }
 
 fn names(names: &[String]) -> String {
@@ -97,14 +111,21 @@ fn names(names: &[String]) -> String {
 fn handed_over(done: &HandedOver) -> String {
     let region = &done.region;
     if done.accounts.is_empty() && done.buckets.is_empty() {
-        return format!("This region holds nothing that could move to {region}.\n");
+        let reason = match done.already_there.is_empty() {
+            true => {
+                "Prepare a failover with `cairn admin region carry` and `cairn admin replication enable`".to_owned()
+            }
+            false => format!("{region} already holds {}", names(&done.already_there)),
+        };
+        return format!("This region holds nothing that could move to {region}. {reason}.\n");
     }
     fields(&[
         ("accounts", &names(&done.accounts)),
         ("buckets", &names(&done.buckets)),
         ("versions compared", &done.versions.to_string()),
         ("writes refused for", &format!("{:.1} s", done.frozen_seconds)),
-    ]) + &format!("Nothing was lost: {region} has every replicated version. Send the clients to {region}.\n")
+    ]) + &staying(&done.stays)
+        + &format!("Nothing was lost: {region} has every replicated version. Send the clients to {region}.\n")
 }
 
 fn took_over(done: &TookOver) -> String {
@@ -117,7 +138,7 @@ fn took_over(done: &TookOver) -> String {
         }
     };
     text += &match &done.undelivered {
-        Some(last) => announcement(last) + "Anything that it took after that is missing here too.\n",
+        Some(last) => announcement(last) + "Anything that it took after its last report is missing here too.\n",
         None => format!("{region} has never announced its backlog, so it is unknown what is missing here.\n"),
     };
     text + &match done.region_knows {
@@ -126,9 +147,16 @@ fn took_over(done: &TookOver) -> String {
     }
 }
 
-fn stranded(list: &StrandedList) -> String {
+fn stranded(list: &StrandedList, region: &str) -> String {
+    let takeover = list.takeover.as_ref().map_or("the takeover".to_owned(), |time| format!("the takeover at {time}"));
+    let caveat = match list.region_is_away {
+        true => format!("{region} does not answer, and may hold more.\n"),
+        false => {
+            "More may arrive until `cairn admin replication status` says \"in step\" in both regions.\n".to_owned()
+        }
+    };
     if list.versions.is_empty() {
-        return "No version has arrived since the takeover.\n".to_owned();
+        return format!("No version has arrived since {takeover}.\n{caveat}");
     }
     let row = |line: &StrandedLine| {
         let size = if line.delete_marker { "delete marker".to_owned() } else { line.size.to_string() };
@@ -137,4 +165,5 @@ fn stranded(list: &StrandedList) -> String {
         [line.bucket.clone(), key, line.version_id.clone(), line.written.clone(), size, latest]
     };
     table(["BUCKET", "KEY", "VERSION", "WRITTEN", "SIZE", "LATEST"], &list.versions.iter().map(row).collect::<Vec<_>>())
+        + &format!("These arrived after {takeover}. Save the list: the next takeover replaces it.\n{caveat}")
 }

@@ -44,7 +44,6 @@ pub(super) fn command() -> Command {
         .value_name("NUMBER")
         .value_parser(value_parser!(u64))
         .help("calls per second that all replicators together may make; 0 for no limit");
-    let plain = |name, about| api_command(name, about).mut_arg("endpoint", |admin| admin.alias("admin-endpoint"));
     Command::new("region")
         .about("Links this cluster with other regions, and moves applications between them")
         .subcommand_required(true)
@@ -60,7 +59,7 @@ pub(super) fn command() -> Command {
                 accounts,
             ]),
         )
-        .subcommand(plain("list", "Lists the linked regions, and shows whether each of them answers"))
+        .subcommand(api_command("list", "Lists the linked regions, and shows whether each of them answers"))
         .subcommand(
             with_endpoints("set", "Changes the name, the endpoints or the limits of a linked region", there).args([
                 region(),
@@ -70,7 +69,8 @@ pub(super) fn command() -> Command {
             ]),
         )
         .subcommand(
-            plain("remove", "Ends the link with a region and revokes its key. Rules and replicas stay").arg(region()),
+            api_command("remove", "Ends the link with a region and revokes its key. Rules and replicas stay")
+                .arg(region()),
         )
         .subcommands(super::failover::commands())
 }
@@ -84,7 +84,7 @@ fn with_endpoints(name: &'static str, about: &'static str, help: &'static str) -
         .requires("link-endpoint")
         .value_parser(value_parser!(PathBuf))
         .help("PEM file with the CA of a load balancer that ends TLS at --endpoint");
-    api_command(name, about).mut_arg("endpoint", |admin| admin.long("admin-endpoint")).args([urls, ca])
+    api_command(name, about).mut_arg("endpoint", |admin| admin.alias(None).long("admin-endpoint")).args([urls, ca])
 }
 
 pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, matches: &ArgMatches) -> Result<()> {
@@ -122,7 +122,13 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
         "remove" => {
             let name = text("region");
             let removed = client.call(&RemoveRegion { name: name.clone() })?;
-            output.print(&removed, |_| format!("region '{name}' is removed, and its link key is revoked\n"))
+            let text = format!(
+                "region '{name}' is removed, and its link key is revoked\n\
+                 Rules that replicate to it stay, and collect changes. `cairn admin replication status` lists them, \
+                 and `cairn admin replication disable BUCKET` ends them.\n\
+                 The other region is not told. If it still runs, remove this region there too.\n"
+            );
+            output.print(&removed, |_| text)
         }
         _ => super::failover::run(client, output, verb, matches),
     }
@@ -158,7 +164,11 @@ fn joined(joined: &RegionJoined) -> String {
         ("endpoints", &joined.endpoints.join(", ")),
         ("our name there", &joined.known_there_as),
         ("carried accounts", &accounts),
-    ])
+    ]) + &format!(
+        "Commands in {} call this region {ours}. To rename it, run there: cairn admin region set {ours} --name NAME\n",
+        joined.name,
+        ours = joined.known_there_as
+    )
 }
 
 fn list(regions: &[RegionInfo]) -> String {

@@ -5,8 +5,8 @@ use std::mem;
 use anyhow::{Result, bail};
 use cairn_gateway::admin::{
     AcceptReplication, ChangeReplication, Direction, EnableReplication, ListDirections, ListReplicationFailures,
-    ReplicationEnabled, ReplicationFailure, ReplicationFailureList, ReplicationMode, RouteAction, RouteChoice,
-    RouteInfo, RouteList, RuleOptions, ShowReplication, VerifyIdentities, VerifyReplication,
+    ListedDirection, ReplicationEnabled, ReplicationFailure, ReplicationFailureList, ReplicationMode, RouteAction,
+    RouteChoice, RouteInfo, RouteList, RuleOptions, ShowReplication, VerifyIdentities, VerifyReplication,
 };
 use cairn_replication::compare::{Difference, Options, Progress, Tally};
 use cairn_types::{MIB, UnixMillis};
@@ -103,7 +103,10 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
         "pause" => RouteAction::Pause,
         "resume" => RouteAction::Resume,
         "resync" => RouteAction::Resync,
-        "disable" => RouteAction::Disable,
+        "disable" => {
+            let text = disabled_text(&routes);
+            return output.print(&client.call(&ChangeReplication { routes, action: RouteAction::Disable })?, |_| text);
+        }
         other => unreachable!("clap knows no admin replication {other}"),
     };
     output.print(&client.call(&ChangeReplication { routes, action })?, routes_text)
@@ -131,9 +134,18 @@ fn enabled_text(enabled: &ReplicationEnabled) -> String {
         enabled.one_writer.then(|| "Only this region takes writes until a failover.".to_owned()),
         (!enabled.existing)
             .then(|| "Versions that exist already are left out. To send them, add --existing.".to_owned()),
+        enabled.owner_problem.as_ref().map(|problem| format!("Warning: {problem}.")),
         Some(format!("To watch it, run: cairn admin replication status {}", source.bucket)),
     ];
     lines.into_iter().flatten().map(|line| line + "\n").collect()
+}
+
+fn disabled_text(routes: &RouteChoice) -> String {
+    format!(
+        "Stopped the replication of {routes}. The other bucket keeps its replicas.\n\
+         Both buckets take writes now, and a failover no longer moves them.\n\
+         Run `disable` for the other bucket too if it has a rule for the way back, or if its region is away.\n"
+    )
 }
 
 fn all_routes(client: &SignedClient, bucket: Option<String>) -> Result<RouteList> {
@@ -166,7 +178,7 @@ fn route_text(RouteInfo { source, destination, status }: &RouteInfo) -> String {
         ("rate", &format!("{:.1} versions/s, {}/s", status.versions_per_second, mib(status.bytes_per_second as u64))),
         ("caught up in", &status.catch_up_seconds.map_or("-".to_owned(), |seconds| format!("{seconds:.0} s"))),
         ("set aside", &format!("{}{}", status.set_aside, if status.set_aside > 0 { &hint } else { "" })),
-        ("last compared", &time(status.compared_at_ms)),
+        ("last resync", &time(status.compared_at_ms)),
         ("proven equal", &time(status.proven_equal_at_ms)),
     ])
 }
@@ -214,13 +226,15 @@ struct VerifiedDirection {
     direction: Direction,
     #[serde(flatten)]
     tally: Tally,
+    /// The kinds of versions that the rules leave out. They are not compared.
+    left_out: Vec<String>,
 }
 
 fn verify(client: &SignedClient, routes: RouteChoice, options: Options) -> Result<Verified> {
     let mut directions = Vec::new();
-    for direction in client.call(&ListDirections { routes: routes.clone() })? {
+    for ListedDirection { direction, left_out } in client.call(&ListDirections { routes: routes.clone() })? {
         if let Some(tally) = compare(client, &direction, options)? {
-            directions.push(VerifiedDirection { direction, tally });
+            directions.push(VerifiedDirection { direction, tally, left_out });
         }
     }
     if directions.is_empty() {
@@ -248,20 +262,29 @@ fn verified_text(verified: &Verified) -> String {
     let directions = verified.directions.iter().map(direction_text);
     let identities = verified.identities.iter().map(|difference| format!("identity: {}\n", printable(difference)));
     let in_flight: u64 = verified.directions.iter().map(|verified| verified.tally.in_flight).sum();
+    let is_partial = verified.directions.iter().any(|verified| !verified.left_out.is_empty());
+    let equal = if is_partial { "equal within the rules" } else { "equal" };
+    let has_way_back = |to: &Direction| {
+        let mut directions = verified.directions.iter().map(|verified| &verified.direction);
+        directions.any(|back| back.source == to.destination && back.destination == to.source)
+    };
+    let one_way = verified.directions.iter().map(|verified| &verified.direction).filter(|to| !has_way_back(to));
+    let own_writes = one_way.map(|to| format!("not compared: any versions that clients wrote to {}\n", to.destination));
     let verdict = match (verified.equal, in_flight) {
-        (true, 0) => "equal\n".to_owned(),
-        (true, _) => format!("equal, apart from {in_flight} changes in flight\n"),
+        (true, 0) => format!("{equal}\n"),
+        (true, _) => format!("{equal}, apart from {in_flight} changes in flight\n"),
         (false, _) => "not equal\n".to_owned(),
     };
-    directions.chain(identities).chain([verdict]).collect()
+    directions.chain(own_writes).chain(identities).chain([verdict]).collect()
 }
 
-fn direction_text(VerifiedDirection { direction, tally }: &VerifiedDirection) -> String {
+fn direction_text(VerifiedDirection { direction, tally, left_out }: &VerifiedDirection) -> String {
     let (Direction { source, destination }, Tally { versions, in_flight, unequal, repaired, .. }) = (direction, tally);
     let mut text = format!(
         "{source} to {destination}: {versions} versions, {in_flight} in flight, {unequal} unequal, \
          {repaired} repaired\n"
     );
+    text.extend(left_out.iter().map(|kind| format!("not replicated: {kind}\n")));
     let row = |difference: &Difference| {
         let remark = if difference.repaired { "repaired" } else { difference.reason.as_deref().unwrap_or_default() };
         [&difference.key, &difference.version_id, difference.kind.words(), remark].map(printable)

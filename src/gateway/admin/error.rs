@@ -8,6 +8,7 @@ use cairn_catalog::rows::AliasKind;
 use cairn_metadata::MetadataError;
 use cairn_policy::PolicyError;
 use cairn_replication::link::LinkError;
+use cairn_replication::regions::Region;
 use cairn_replication::site::SiteError;
 use cairn_s3::S3Error;
 use cairn_types::{ErrorKind, HasKind};
@@ -46,6 +47,9 @@ pub(crate) enum AdminError {
     Malformed(#[source] serde_json::Error),
     #[error("there is no {}{}", .0, .0.where_to_look())]
     NotFound(Entity),
+    /// `linked` holds the names of the regions that exist.
+    #[error("there is no region '{name}': {}", linked_regions(.linked))]
+    NoSuchRegion { name: String, linked: Vec<String> },
     #[error("{0} exists already")]
     Exists(Entity),
     /// The name, e-mail address, id or namespace belongs to another account.
@@ -102,7 +106,6 @@ impl Entity {
         match self {
             Self::Disk(_) => ": see `cairn admin disk list`",
             Self::Node(_) => ": see `cairn admin node list`",
-            Self::Region(_) => ": see `cairn admin region list`",
             _ => "",
         }
     }
@@ -142,7 +145,21 @@ fn alias(kind: AliasKind) -> &'static str {
     }
 }
 
+fn linked_regions(names: &[String]) -> String {
+    if names.is_empty() {
+        return "this cluster is not linked with any region".to_owned();
+    }
+    format!(
+        "this cluster is linked with {}. `cairn admin region set OLD --name NEW` renames a region",
+        names.join(", ")
+    )
+}
+
 impl AdminError {
+    pub(super) fn no_such_region<'a>(name: &str, linked: impl Iterator<Item = &'a Region>) -> Self {
+        Self::NoSuchRegion { name: name.to_owned(), linked: linked.map(|region| region.name.clone()).collect() }
+    }
+
     /// Converts the error of a query or command about `entity`.
     pub(super) fn of(error: MetadataError, entity: Entity) -> Self {
         match error {
@@ -178,7 +195,7 @@ impl AdminError {
     pub(super) fn status(&self) -> StatusCode {
         match self {
             Self::Denied(_) => StatusCode::FORBIDDEN,
-            Self::NoSuchOperation(_) | Self::NotFound(_) => StatusCode::NOT_FOUND,
+            Self::NoSuchOperation(_) | Self::NotFound(_) | Self::NoSuchRegion { .. } => StatusCode::NOT_FOUND,
             Self::BadBody | Self::Malformed(_) | Self::BadPolicy(_) => StatusCode::BAD_REQUEST,
             Self::Exists(_)
             | Self::Taken(_)
@@ -207,7 +224,7 @@ impl AdminError {
             Self::NoSuchOperation(_) => "NoSuchOperation",
             Self::BadBody => "BadBody",
             Self::Malformed(_) => "MalformedRequest",
-            Self::NotFound(_) => "NoSuchEntity",
+            Self::NotFound(_) | Self::NoSuchRegion { .. } => "NoSuchEntity",
             Self::Exists(_) => "EntityAlreadyExists",
             Self::Taken(_) => "AliasTaken",
             Self::InUse { .. } => "EntityInUse",

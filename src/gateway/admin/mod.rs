@@ -78,7 +78,7 @@ pub use region::{
 };
 pub use replication::{
     AcceptReplication, ChangeReplication, Direction, EnableReplication, FailurePosition, ListDirections,
-    ListReplicationFailures, Place, ReplicationEnabled, ReplicationFailure, ReplicationFailureList, ReplicationMode,
+    ListReplicationFailures, ListedDirection, Place, ReplicationEnabled, ReplicationFailure, ReplicationFailureList, ReplicationMode,
     RouteAction, RouteChoice, RouteInfo, RouteList, RuleOptions, ShowReplication, VerifyIdentities, VerifyReplication,
 };
 pub use user::{CreateUser, DeleteUser, ListUsers, ShowUser, UserInfo, UserList};

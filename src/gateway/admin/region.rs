@@ -236,8 +236,8 @@ impl SetRegion {
                 return Err(AdminError::Exists(Entity::Region(new_name.clone())));
             }
         }
-        let region = links.regions.iter_mut().find(|region| region.name == self.name);
-        let region = region.ok_or_else(|| AdminError::NotFound(Entity::Region(self.name.clone())))?;
+        let index = position_of(links, &self.name)?;
+        let region = &mut links.regions[index];
         if let Some(Endpoints { urls, ca }) = &self.endpoints {
             region.contact = Contact {
                 endpoints: link::endpoint_urls(urls).map_err(AdminError::Refused)?,
@@ -261,8 +261,8 @@ impl Perform for RemoveRegion {
 
     async fn perform(self, by: &Administrator) -> Result<Nothing, AdminError> {
         let remove = |links: &mut Links| {
-            let index = links.regions.iter().position(|region| region.name == self.name);
-            links.regions.remove(index.ok_or_else(|| AdminError::NotFound(Entity::Region(self.name.clone())))?);
+            let index = position_of(links, &self.name)?;
+            links.regions.remove(index);
             Ok(Nothing {})
         };
         by.gateway.replication().regions.change(by.gateway.objects().session(), remove).await
@@ -277,6 +277,11 @@ impl From<JoinError> for AdminError {
             JoinError::Metadata(error) => Self::Catalog(error),
         }
     }
+}
+
+fn position_of(links: &Links, name: &str) -> Result<usize, AdminError> {
+    let index = links.regions.iter().position(|region| region.name == name);
+    index.ok_or_else(|| AdminError::no_such_region(name, links.regions.iter()))
 }
 
 fn check_name(name: &str) -> Result<(), AdminError> {

@@ -50,7 +50,10 @@ pub(super) async fn cluster_of(gateway: &Gateway, region: Option<&str>) -> Resul
     let replication = gateway.replication();
     let Some(name) = region else { return Ok(replication.cluster) };
     let found = replication.regions.named(name).await?;
-    found.map(|region| region.cluster).ok_or_else(|| AdminError::NotFound(Entity::Region(name.to_owned())))
+    match found {
+        Some(region) => Ok(region.cluster),
+        None => Err(AdminError::no_such_region(name, replication.regions.all().await?.iter().map(Arc::as_ref))),
+    }
 }
 
 pub(super) async fn existing_bucket(

@@ -1,0 +1,152 @@
+//! Tells an administrator what replication does not give to the other region: versions that no rule selects, and
+//! buckets that their owner could not use there.
+
+use std::sync::Arc;
+
+use cairn_catalog::query::{Answer, ListBuckets, NamedAccount, Query};
+use cairn_catalog::rows::{BucketAddress, RuleFilter, Selection};
+use cairn_replication::homes::is_carried;
+use cairn_replication::site::LocalBucket;
+use cairn_types::ClusterId;
+
+use super::Place;
+use super::enable::find_account;
+use super::peer::{Pair, Task, ask};
+use super::places::{bucket_text, deadline};
+use crate::admin::administrator::Administrator;
+use crate::admin::catalog::UNEXPECTED;
+use crate::admin::error::AdminError;
+use crate::gateway::Gateway;
+use crate::limits::BUCKETS_PER_QUERY;
+
+/// Describes the kinds of versions that the rules leave out. The bucket need not have such versions.
+pub(in crate::admin) fn left_out(selection: &Selection) -> Vec<String> {
+    let takes_every_key = |filter: &RuleFilter| {
+        let RuleFilter { prefixes, tags, excluded_prefixes, excluded_tags, .. } = filter;
+        (prefixes.is_empty() || prefixes.iter().any(String::is_empty))
+            && tags.is_empty()
+            && excluded_prefixes.is_empty()
+            && excluded_tags.is_empty()
+    };
+    let filters = || selection.filters.iter();
+    let kinds = [
+        (filters().any(|filter| !filter.existing), "any versions from before the rule (--existing sends them)"),
+        (!filters().any(takes_every_key), "any objects outside the rule's prefixes and tags"),
+        (filters().any(|filter| !filter.markers), "any delete markers"),
+        (filters().any(|filter| !filter.kms_objects), "any objects with a KMS key"),
+    ];
+    kinds.into_iter().filter(|(applies, _)| *applies).map(|(_, words)| words.to_owned()).collect()
+}
+
+/// Returns all buckets of an account.
+pub(in crate::admin) async fn buckets_of(
+    by: &Administrator,
+    account: &NamedAccount,
+) -> Result<Vec<Arc<LocalBucket>>, AdminError> {
+    let (mut buckets, mut next) = (Vec::new(), Some(String::new()));
+    while let Some(after) = next {
+        let (namespace, owner) = (account.row.namespace.clone(), Some(account.id.clone()));
+        let list = ListBuckets { namespace, owner, after, max: BUCKETS_PER_QUERY, ..ListBuckets::default() };
+        let Answer::Buckets(page) = by.ask(Query::ListBuckets(list)).await? else {
+            return Err(AdminError::Catalog(UNEXPECTED));
+        };
+        for listed in &page.entries {
+            buckets.extend(by.gateway.replication().bucket_by_id(listed.bucket).await?);
+        }
+        next = page.next;
+    }
+    Ok(buckets)
+}
+
+/// Returns the buckets of `region` to which `replication enable` has tied `bucket`. Only `enable` both writes a rule
+/// and accepts the rule's destination as a source.
+pub(super) fn enabled_destinations(bucket: &LocalBucket, region: ClusterId) -> Vec<BucketAddress> {
+    let sources = bucket.sources().sources.into_iter().map(|source| source.bucket);
+    sources.filter(|other| other.cluster == region && bucket.route_to(other).is_some()).collect()
+}
+
+/// Checks that an account will own the replicas of its buckets when it is carried to `region`. Replicas that were made
+/// before belong to another account, and a bucket never changes its owner.
+pub(in crate::admin) async fn require_no_earlier_replicas(
+    by: &Administrator,
+    account: &NamedAccount,
+    region: ClusterId,
+) -> Result<(), AdminError> {
+    let gateway = &by.gateway;
+    if account.row.administrator || is_carried(gateway.metadata(), &account.id, region, deadline(gateway)).await? {
+        return Ok(());
+    }
+    for bucket in buckets_of(by, account).await? {
+        if let Some(there) = enabled_destinations(&bucket, region).first() {
+            let pair = Pair { here: &bucket.address, there };
+            return Err(AdminError::Refused(explain_other_owner(gateway, pair, &account.row.name).await?));
+        }
+    }
+    Ok(())
+}
+
+/// Returns an explanation if the owner of `bucket` could not use the bucket `there` of another region after a failover.
+/// An administrator's bucket is fine: it passes to the other region's administrators.
+pub(in crate::admin) async fn owner_problem(
+    gateway: &Gateway,
+    bucket: &LocalBucket,
+    there: &BucketAddress,
+) -> Result<Option<String>, AdminError> {
+    let (owner, pair) = (find_account(gateway, &bucket.row.owner.digits).await?, Pair { here: &bucket.address, there });
+    if owner.row.administrator {
+        return Ok(None);
+    }
+    let carried_owner: Option<String> = ask(gateway, pair, Task::CarriedOwner).await?;
+    if carried_owner.as_ref() == Some(&owner.id.digits) {
+        return Ok(None);
+    }
+    explain_other_owner(gateway, pair, &owner.row.name).await.map(Some)
+}
+
+/// As [`owner_problem`], but an account that is not carried has no problem: nobody expects it to work in both regions.
+pub(super) async fn carried_owner_problem(
+    gateway: &Gateway,
+    bucket: &LocalBucket,
+    there: &BucketAddress,
+) -> Result<Option<String>, AdminError> {
+    match is_carried(gateway.metadata(), &bucket.row.owner, there.cluster, deadline(gateway)).await? {
+        true => owner_problem(gateway, bucket, there).await,
+        false => Ok(None),
+    }
+}
+
+/// Returns the canonical id of the owner of `pair.here`, if that account is carried to the region of `pair.there`. That
+/// region learns nothing about other accounts.
+pub(super) async fn carried_owner(gateway: &Gateway, pair: Pair<'_>) -> Result<Option<String>, AdminError> {
+    let Some(bucket) = gateway.replication().bucket(pair.here).await? else { return Ok(None) };
+    let owner = &bucket.row.owner;
+    let is_known_there = is_carried(gateway.metadata(), owner, pair.there.cluster, deadline(gateway)).await?;
+    Ok(is_known_there.then(|| owner.digits.clone()))
+}
+
+async fn explain_other_owner(gateway: &Gateway, pair: Pair<'_>, owner: &str) -> Result<String, AdminError> {
+    let (name, there) = (bucket_text(pair.here), Place::of(gateway, pair.there).await?);
+    let region = there.region.as_deref().unwrap_or_default();
+    Ok(format!(
+        "bucket '{name}' belongs to account '{owner}', but {there} does not, so '{owner}' could not use it after a \
+         failover. Run `cairn admin replication disable {name} --to {region}`. Disable any rule for the way back in \
+         {region} too, or deletes there will be replicated to here. Run `cairn admin region carry {region} --accounts \
+         {owner}`. Then delete {there}, or choose another name with --bucket, and enable the replication again with \
+         --existing"
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{RuleFilter, Selection, left_out};
+
+    #[test]
+    fn only_a_rule_for_everything_leaves_nothing_out() {
+        let all = RuleFilter { existing: true, markers: true, kms_objects: true, ..RuleFilter::default() };
+        let words = |filter| left_out(&Selection { filters: vec![filter], ..Selection::default() }).join("; ");
+        assert_eq!(words(all.clone()), "");
+        assert_eq!(words(RuleFilter { prefixes: vec![String::new()], ..all.clone() }), "");
+        assert!(words(RuleFilter { existing: false, ..all.clone() }).contains("before the rule"));
+        assert!(words(RuleFilter { prefixes: vec!["a/".to_owned()], ..all }).contains("prefixes"));
+    }
+}
