@@ -202,12 +202,13 @@ impl Gateway {
         let (clock, entrance, leaving) = (&self.0.context.clock, &self.0.settings.entrance, &self.0.leaving);
         let stopped = || select(leaving.until_connection_may_close(&connection), connection.told_to_end());
         let accepted = Accepted { stream, peer, idle_timeout: self.0.settings.limits.idle_timeout };
-        let Entered { stream, client, traffic } =
-            match select(entrance.enter(clock, accepted, self.0.link_port.acceptor()), stopped()).await {
-                Either::Left(Ok(entered)) => entered,
-                Either::Left(Err(error)) => return self.0.refusal_log.log_connection(clock.now(), peer, &error),
-                Either::Right(_) => return,
-            };
+        // Boxed, so that an open connection does not keep the memory of its handshake.
+        let entering = Box::pin(entrance.enter(clock, accepted, self.0.link_port.acceptor()));
+        let Entered { stream, client, traffic } = match select(entering, stopped()).await {
+            Either::Left(Ok(entered)) => entered,
+            Either::Left(Err(error)) => return self.0.refusal_log.log_connection(clock.now(), peer, &error),
+            Either::Right(_) => return,
+        };
         let handler = |link, mut request: Request<Incoming>| {
             let busy = connection.begin_request();
             let client = entrance.proxies.client_of(client, request.headers());

@@ -49,8 +49,8 @@ pub use bucket_view::BucketView;
 pub use checksum_rows::{row_algorithm, row_kind, wire_algorithm, wire_kind, wire_value};
 pub use delete::DeleteRequest;
 pub use error::{
-    ArrivalError, BlobError, BucketRefusal, DeleteError, ListError, LookupError, PutError, ReadError, ReencodeError, StageError,
-    UpdateError, UploadError,
+    ArrivalError, BlobError, BucketRefusal, DeleteError, ListError, LookupError, PutError, ReadError, ReencodeError,
+    StageError, UpdateError, UploadError,
 };
 pub use list::{ListPage, ListRequest};
 pub use objects::Objects;

@@ -324,7 +324,7 @@ mod tests {
             let homes = Homes { last_move: handover(known, EAST), ..Homes::default() };
             let east = homes.next_term(Ends { here: EAST, peer: WEST }, UnixMillis(now));
             let west = homes.next_term(Ends { here: WEST, peer: EAST }, UnixMillis(now));
-            assert!(east % 2 == 0 && west % 2 == 1 && east.min(west) > known && east.min(west) >= now);
+            assert!(east.is_multiple_of(2) && west % 2 == 1 && east.min(west) > known && east.min(west) >= now);
         }
     }
 

@@ -4,8 +4,8 @@
 //! command can use up an invitation, check that a name is free, and add the region.
 //!
 //! # Invariants
-//! An answer of [`Regions`] is at most [`REGIONS_FRESH_MAX`] old. If the root shard cannot be read, there is no answer,
-//! so a removed region is never served from the cache. A region that was just added is found at once.
+//! An answer of [`Regions`] is at most [`REGIONS_FRESH_MAX`] old. After that time, a call fails if the root shard
+//! cannot be read. So a removed region never stays in use for longer. A region that was just added is found at once.
 
 use std::sync::Arc;
 

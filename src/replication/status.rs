@@ -152,7 +152,8 @@ impl Undelivered {
     fn add(&mut self, ListedReader { row, lag, .. }: &ListedReader, set_aside: &[SetAsideRow]) {
         self.versions += lag.changes + row.set_aside;
         self.bytes = self.bytes.saturating_add(lag.bytes).saturating_add(row.set_aside_bytes);
-        // A row that a comparison has made stands for an old version, to which the promise does not apply.
+        // Skip the rows that a comparison has made (sequence 0). Their versions may be very old, and must not count as
+        // lag.
         let set_aside = set_aside.iter().filter(|row| row.sequence != 0).map(|row| row.time);
         self.oldest = set_aside.chain(lag.oldest).chain(self.oldest).min();
         self.set_aside += row.set_aside;
@@ -165,7 +166,7 @@ impl Undelivered {
     }
 
     pub(crate) fn announced(&self) -> Backlog {
-        Backlog { versions: self.versions, bytes: self.bytes, oldest: self.oldest, ..Backlog::default() }
+        Backlog { versions: self.versions, bytes: self.bytes, oldest: self.oldest }
     }
 }
 
@@ -184,7 +185,7 @@ pub(crate) async fn backlogs(replication: &Replication) -> Result<BTreeMap<Clust
                 readers.extend(client.readers_in(shard, Some(news.bucket), deadline).await?);
             }
         }
-        // Only a few readers get a query for their set-aside rows, so these readers come first.
+        // Only the first `BACKLOG_QUERIES_MAX` readers are queried, so put the readers with set-aside rows first.
         readers.sort_by_key(|reader| reader.row.set_aside == 0);
         for (index, reader) in readers.iter().enumerate() {
             let rows = if index < BACKLOG_QUERIES_MAX {
@@ -377,7 +378,7 @@ impl Facts {
             return (RouteState::Failing, Some("the destination bucket does not exist".into()));
         }
         let gap = rows().filter_map(|row| row.gap).map(|gap| gap.cause).next();
-        match gap.or(is_recovered.then_some(GapCause::Recovery)) {
+        match gap.or_else(|| is_recovered.then_some(GapCause::Recovery)) {
             Some(GapCause::Backfill) => (RouteState::Backfill, None),
             Some(GapCause::Cut) => (RouteState::Comparing, Some("the feed ran out of space, and lost changes".into())),
             Some(GapCause::Overflow) => (RouteState::Comparing, Some("too many versions were set aside".into())),

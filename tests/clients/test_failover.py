@@ -30,7 +30,7 @@ def follow(store, heading, words=""):
 
 
 def prepare(regions):
-    """Links the regions, and lets the account `shop` with its bucket `photos` fail over. Returns the account."""
+    """Links the regions, and prepares the account `shop` and its bucket `photos` for a failover. Returns `shop`."""
     shop = admin_cli(regions.link().east).account("shop")
     shop.client(regions.east).create_bucket(**PHOTOS)
     follow(regions.east, "Prepare for a failover")
@@ -138,7 +138,7 @@ def test_the_other_region_serves_reads_with_the_configuration_of_the_home(own_re
     east.delete_bucket_policy(**PHOTOS)
     wait_until(lambda: status_of(west.get_bucket_policy, **PHOTOS) == 404, "the removal is copied", 10)
 
-    # West keeps its copy of a KMS key that the home has deleted at once, until an administrator deletes it there too.
+    # After `kms delete --now` in the home, west keeps its copy of the key until an administrator deletes that too.
     shred = ["kms", "delete", "pictures", "--now", "pictures", "--account", "shop"]
     shop.admin.call(*shred)
     assert any("KMS key 'pictures'" in line for line in own_regions.verify("photos")["identities"])

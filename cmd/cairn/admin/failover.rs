@@ -148,7 +148,8 @@ fn took_over(done: &TookOver) -> String {
 }
 
 fn stranded(list: &StrandedList, region: &str) -> String {
-    let takeover = list.takeover.as_ref().map_or("the takeover".to_owned(), |time| format!("the takeover at {time}"));
+    let takeover =
+        list.takeover.as_ref().map_or_else(|| "the takeover".to_owned(), |time| format!("the takeover at {time}"));
     let caveat = match list.region_is_away {
         true => format!("{region} does not answer, and may hold more.\n"),
         false => {

@@ -168,7 +168,7 @@ fn routes_text(list: &RouteList) -> String {
 
 fn route_text(RouteInfo { source, destination, status }: &RouteInfo) -> String {
     let mib = |bytes: u64| format!("{:.1} MiB", bytes as f64 / MIB as f64);
-    let time = |millis: Option<u64>| millis.map_or("never".to_owned(), |millis| UnixMillis(millis).to_string());
+    let time = |millis: Option<u64>| millis.map_or_else(|| "never".to_owned(), |millis| UnixMillis(millis).to_string());
     let reason = status.reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
     let hint = format!(" (see `cairn admin replication failures {}`)", source.bucket);
     fields(&[
@@ -176,7 +176,7 @@ fn route_text(RouteInfo { source, destination, status }: &RouteInfo) -> String {
         ("state", &format!("{}{reason}", status.state)),
         ("lag", &format!("{:.1} s, {} versions, {}", status.lag_seconds, status.lag_versions, mib(status.lag_bytes))),
         ("rate", &format!("{:.1} versions/s, {}/s", status.versions_per_second, mib(status.bytes_per_second as u64))),
-        ("caught up in", &status.catch_up_seconds.map_or("-".to_owned(), |seconds| format!("{seconds:.0} s"))),
+        ("caught up in", &status.catch_up_seconds.map_or_else(|| "-".to_owned(), |seconds| format!("{seconds:.0} s"))),
         ("set aside", &format!("{}{}", status.set_aside, if status.set_aside > 0 { &hint } else { "" })),
         ("last resync", &time(status.compared_at_ms)),
         ("proven equal", &time(status.proven_equal_at_ms)),

@@ -181,8 +181,8 @@ pub(super) fn untidy_shares<S: CatalogRead>(
     Ok(Answer::Shares(page))
 }
 
-/// Returns how far each reader of the bucket has got with a version. While the readers keep up, the share alone gives
-/// the answer.
+/// Returns how far each reader of the bucket has got with a version. While the readers keep up, `share` has the answer,
+/// and no further row is read.
 pub(super) fn deliveries<S: CatalogRead>(
     state: &S,
     shard: &ShardContext,

@@ -130,7 +130,8 @@ record! {
         8 => pub proven_equal_at: UnixMillis,
         /// Where the running comparison goes on, in the replicator's encoding; absent if no comparison is running.
         9 => pub resume: Option<Bytes>,
-        /// The recovery marks at the start of the last comparison that mended the destination, or else from `AddReader`.
+        /// The recovery marks at the start of the last comparison that mended the destination. Before the first such
+        /// comparison, the marks that `AddReader` gave.
         10 => pub marks: RecoveryMarks,
         /// Whether the reader wants rows for changes that arrive from other buckets.
         11 => pub wants_arrivals: bool,

@@ -412,7 +412,7 @@ impl Transfer {
             for (raw, _) in recount::table::<GarbageRow>(&self.site.shard, Table::Garbage) {
                 let index = LogIndex(u64::from_be_bytes(raw[5..13].try_into().expect("8 bytes")));
                 let row = GarbageId { index, ordinal: u32::from_be_bytes(raw[13..].try_into().expect("4 bytes")) };
-                self.site.send(CommandBody::UnrollGarbage(UnrollGarbage { row, ..UnrollGarbage::default() }));
+                self.site.send(CommandBody::UnrollGarbage(UnrollGarbage { row }));
             }
         }
         recount::table::<PartRow>(&self.site.shard, Table::Part).len()

@@ -128,8 +128,8 @@ impl World {
             assert!(self.sites.iter().all(|site| site.row(&removed.name).is_none()), "a removed version is back");
         }
         for site in &self.sites {
-            for (name, _) in site.versions().iter().filter(|(name, _)| name.order > site.latest(name.key.as_str())) {
-                panic!("{name:?} is newer than the latest version");
+            for (name, _) in site.versions() {
+                assert!(name.order <= site.latest(name.key.as_str()), "{name:?} is newer than the latest version");
             }
             recount::everything(&site.shard);
         }

@@ -24,7 +24,10 @@ use super::node::{AdmitNode, DrainNode, HoldNode, RemoveNode};
 use super::operation::Operation;
 use super::policy::{AttachPolicy, CreatePolicy, DeletePolicy, DetachPolicy, ListPolicies, ShowPolicy};
 use super::region::{InviteRegion, JoinRegion, ListRegions, RemoveRegion, SetRegion};
-use super::replication::{AcceptReplication, ChangeReplication, EnableReplication, ListDirections, ListReplicationFailures, ShowReplication, VerifyIdentities, VerifyReplication};
+use super::replication::{
+    AcceptReplication, ChangeReplication, EnableReplication, ListDirections, ListReplicationFailures, ShowReplication,
+    VerifyIdentities, VerifyReplication,
+};
 use super::user::{CreateUser, DeleteUser, ListUsers, ShowUser};
 use crate::gateway::Gateway;
 

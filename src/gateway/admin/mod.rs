@@ -54,7 +54,10 @@ pub use api::{AdminAnswer, AdminApi};
 pub use disk::{AddDisk, AdmitDisk, DiskAdded, DiskReplaced, DrainDisk, RemoveDisk, ReplaceDisk};
 pub use disk_control::{DiskAction, DiskControl, DiskOrder};
 pub use error::AdminFailure;
-pub use failover::{CancelHandover, CarryAccounts, HandOver, HandedOver, HomeLine, HomeList, ListStranded, ShowHomes, StrandedLine, StrandedList, TakeOver, TookOver, Undelivered};
+pub use failover::{
+    CancelHandover, CarryAccounts, HandOver, HandedOver, HomeLine, HomeList, ListStranded, ShowHomes, StrandedLine,
+    StrandedList, TakeOver, TookOver, Undelivered,
+};
 pub use key::{CreateKey, DeleteKey, KeyCreated, KeyInfo, KeyList, ListKeys, SetKeyState};
 pub use key_pair::{KeyPair, ShownSecret};
 pub use kms::{
@@ -73,13 +76,14 @@ pub use policy::{
 };
 pub use port::AdminPort;
 pub use region::{
-    Endpoints, InviteRegion, JoinRegion, ListRegions, RegionInfo, RegionInvited, RegionJoined, RegionList, RemoveRegion,
-    SetRegion,
+    Endpoints, InviteRegion, JoinRegion, ListRegions, RegionInfo, RegionInvited, RegionJoined, RegionList,
+    RemoveRegion, SetRegion,
 };
 pub use replication::{
     AcceptReplication, ChangeReplication, Direction, EnableReplication, FailurePosition, ListDirections,
-    ListReplicationFailures, ListedDirection, Place, ReplicationEnabled, ReplicationFailure, ReplicationFailureList, ReplicationMode,
-    RouteAction, RouteChoice, RouteInfo, RouteList, RuleOptions, ShowReplication, VerifyIdentities, VerifyReplication,
+    ListReplicationFailures, ListedDirection, Place, ReplicationEnabled, ReplicationFailure, ReplicationFailureList,
+    ReplicationMode, RouteAction, RouteChoice, RouteInfo, RouteList, RuleOptions, ShowReplication, VerifyIdentities,
+    VerifyReplication,
 };
 pub use user::{CreateUser, DeleteUser, ListUsers, ShowUser, UserInfo, UserList};
 

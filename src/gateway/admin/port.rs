@@ -94,7 +94,7 @@ impl AdminPort {
         connection: &Connection,
         handler: impl Fn(Request<Bytes>) -> F,
     ) -> io::Result<()> {
-        let (stream, certificate) = within_handshake_time(&self.clock, self.handshake(stream)).await?;
+        let (stream, certificate) = within_handshake_time(&self.clock, Box::pin(self.handshake(stream))).await?;
         let (arrived, answered) = (Notify::new(), Notify::new());
         let service = service_fn(|request| async {
             let Some(request) = self.read_request(request, certificate.as_ref()).await else {

@@ -170,7 +170,7 @@ impl Peer {
         let session = self.gateway.objects().session();
         match session.submit(Route::ROOT, CommandBody::PutAccount(put.into()), self.deadline()).await {
             Ok(_) | Err(MetadataError::Refused(Refusal::VersionDiffers(_))) => Ok(()),
-            Err(MetadataError::Refused(Refusal::AliasTaken(_))) => self.forget(&[id]).await.and(Err(clash())),
+            Err(MetadataError::Refused(Refusal::AliasTaken(_))) => self.forget(&[id]).await.and_then(|_| Err(clash())),
             Err(error) => Err(error.into()),
         }
     }

@@ -92,7 +92,13 @@ pub(crate) async fn pair_bucket(
     let partner = (writers != Writers::Both).then(|| {
         let (writer, is_exclusive) = (homes.claim(here.cluster), writers == Writers::OneWriter);
         let returns_removals = writers == Writers::OneWay { deletes: true };
-        known.unwrap_or(Partner { bucket: there.clone(), writer, is_exclusive, returns_removals, ..Partner::default() })
+        known.unwrap_or_else(|| Partner {
+            bucket: there.clone(),
+            writer,
+            is_exclusive,
+            returns_removals,
+            ..Partner::default()
+        })
     });
     let partner = peer.as_only_partner(&bucket, partner).await?;
     let is_copy = homes.home_of(&bucket.row.owner) == Some(there.cluster);

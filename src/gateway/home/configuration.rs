@@ -1,4 +1,4 @@
-//! Carries the configuration of a carried account's replicated buckets: policy, ACL, CORS rules and so on.
+//! Copies the configuration of a carried account's replicated buckets: policy, ACL, CORS rules and so on.
 //!
 //! The configuration travels from the account's home to the bucket of the same name and owner in the other region.
 //! Versioning and the rules of replication belong to each region, and do not travel.
@@ -93,7 +93,8 @@ pub(crate) async fn require_configurable(gateway: &Gateway, bucket: &Bucket) -> 
 }
 
 impl Peer {
-    /// Gives `bucket` the configuration of the account's home, or with `None` makes its configuration its own again.
+    /// Gives `bucket` the configuration from the account's home. If `wanted` is `None`, stops marking the present
+    /// configuration as a copy, so that clients may change it again.
     pub(super) async fn copy_configuration(
         &self,
         bucket: &LocalBucket,

@@ -27,7 +27,8 @@ use crate::limits::{BUCKETS_PER_QUERY, IDENTITIES_PER_QUERY};
 const UNEXPECTED: HomeError = HomeError::Catalog(MetadataError::UnexpectedAnswer { shard: ShardId::ROOT });
 
 record! {
-    /// The rows have the version 0, because versions count the changes of one region.
+    /// Everything about an account that travels. Each row's `version` is set to 0, because the regions count their row
+    /// versions separately.
     pub struct Image {
         /// Absent if the account does not exist. Everything else is then empty too.
         1 => pub account: Option<AccountRow>,
@@ -143,7 +144,8 @@ impl Peer {
         let reads = holders.map(|user| self.keys_of(id, user)).collect();
         for (key, row) in run_all(reads).await?.into_iter().flatten() {
             let secret = self.gateway.cluster_key().unwrap(SecretOwner::of_row(&key, &row), &row.wrapped_secret);
-            // A key whose secret cannot be decrypted opens nothing. It must not keep other revocations from travelling.
+            // A key with an undecryptable secret is useless, so give it an empty secret. Failing here would hold back
+            // the revocations of other keys.
             let secret = secret.map(|secret| Bytes::copy_from_slice(secret.expose().as_bytes())).unwrap_or_default();
             stored.versions.keys.insert(key.clone(), row.version);
             let row = AccessKeyRow { wrapped_secret: Bytes::new(), last_used: None, version: 0, ..row };
@@ -160,7 +162,8 @@ impl Peer {
         }
     }
 
-    /// Reads the configuration of the account's buckets that travels to the other region, or has come from there.
+    /// Reads the bucket configurations that are copied between the regions: the originals or the copies, as `side`
+    /// says.
     async fn read_buckets(
         &self,
         id: &CanonicalId,

@@ -1,7 +1,7 @@
 //! Changes this region's copy of an account until it equals the original.
 //!
-//! [`wanted_copy`] and [`differing`] decide, and are pure. The original comes from another region, so it is checked
-//! first.
+//! The pure functions [`wanted_copy`] and [`differing`] decide what to change. The original comes from another region,
+//! so it is checked first.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -24,7 +24,7 @@ use crate::kms::{KeyError, KeyId, KeyName, KeySettings};
 use crate::limits::{ACCESS_KEY_BYTES_MAX, KEY_SHARES_MAX, KEY_VERSIONS_MAX, POLICIES_PER_USER_MAX};
 
 /// A part of an account that differs. The variants are in the order in which the copy is changed: revocations come
-/// first, and a row is written after the rows that it needs and removed before them.
+/// first. A policy is written before a user who needs it, and is removed after that user.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum Item {
     RevokedKey(String),
@@ -264,7 +264,7 @@ impl Mirror<'_> {
 
 /// Returns the condition that a row still has the version that was read, or is still absent.
 fn unchanged(version: Option<&u64>) -> VersionCheck {
-    version.map_or(VersionCheck::Absent(Nothing::default()), |version| VersionCheck::Is(*version))
+    version.map_or_else(|| VersionCheck::Absent(Nothing::default()), |version| VersionCheck::Is(*version))
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Finds stranded versions: those that the lost region had not delivered when it was taken over.
 //!
-//! Nothing records them. Each replica knows when it arrived, so the region that took over scans its paired buckets for
-//! replicas that arrived after the takeover.
+//! There is no list of stranded versions. Each replica stores its arrival time, so the region that took over scans its
+//! paired buckets for replicas that arrived after the takeover.
 
 use bytes::Bytes;
 use cairn_catalog::query::{Exported, ListPosition};

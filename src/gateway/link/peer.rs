@@ -160,7 +160,7 @@ impl Peer {
         }
     }
 
-    /// Connects to the first endpoint that works. If one is slow to answer, tries the next one beside it.
+    /// Connects to the first endpoint that works. If an endpoint is slow to answer, tries the next one in parallel.
     async fn connect(&self) -> Result<Connection, LinkError> {
         let addresses = &self.contact.addresses;
         let first = self.turn.fetch_add(1, Ordering::Relaxed) % addresses.len();
@@ -175,7 +175,8 @@ impl Peer {
                 Err(_) => {}
             }
         }
-        // A wrong certificate says more than a refused connection. Sorting makes the report the same for every turn.
+        // A wrong certificate says more than a refused connection. Sorting gives the same error whichever endpoint was
+        // tried first.
         let rank = |failure: &LinkError| (matches!(failure, LinkError::Unreachable(_)), failure.to_string());
         Err(failures.into_iter().min_by_key(rank).expect("a region has at least one endpoint"))
     }

@@ -20,7 +20,7 @@ impl MetadataClient {
 
     /// Returns the shards that may hold keys of a bucket.
     pub async fn shards_of_bucket(&self, bucket: BucketId, deadline: Instant) -> Result<Vec<ShardId>, MetadataError> {
-        Ok(self.shard_map(deadline).await?.shards_of(bucket).into_iter().map(|shard| shard.id).collect())
+        Ok(self.shard_map(deadline).await?.shards_of(bucket).map(|shard| shard.id).collect())
     }
 
     /// Returns the buckets of a shard whose readers have work to do.

@@ -16,8 +16,8 @@ pub fn draw_region_number(context: &Context) -> RegionNumber {
 /// Gives the cluster a new region number. Existing versions keep their ids.
 ///
 /// # Crash
-/// The row of the cluster changes last. So after a crash, that row still shows the old number, and the caller calls
-/// again, with the same number or with another one.
+/// The cluster's row in the root shard changes last, so after a crash it still shows the old number. The caller must
+/// then call again, and may pass a different number.
 pub async fn renumber_region(
     client: &MetadataClient,
     number: RegionNumber,

@@ -1,8 +1,8 @@
 //! Looks at candidates closely, while both buckets go on changing.
 //!
-//! The order of the reads matters: first the source's cursors, then the destination, then the source. A change that the
-//! cursors had passed is visible at the destination, and the destination cannot show a change that the source's state
-//! does not have yet. Every other change is beyond the cursors, and counts as in flight.
+//! The order of the reads matters: first the source's cursors, then the destination, then the source. So the
+//! destination shows every change that the cursors had passed, and the source's state includes every delivered change
+//! that the destination shows. Every other change is beyond the cursors, and counts as in flight.
 
 use cairn_catalog::query::Exported;
 use cairn_catalog::rows::VersionName;
@@ -29,8 +29,8 @@ pub(super) struct Finding {
 }
 
 impl Comparison {
-    /// Judges the candidates. A difference in a version that the destination has is confirmed by a second look, because
-    /// a client of the destination may have changed the replica, and the change may have returned, between two reads.
+    /// Judges the candidates. Looks again at those judged `Different` or `RemovedAtSource`. Between two reads of the
+    /// first look, a client may have changed the replica, and that change may have reached the source.
     pub(super) async fn look_twice(&self, candidates: Vec<Candidate>) -> Result<Vec<Finding>, SiteError> {
         let mut findings = self.look(candidates).await?;
         let is_doubtful = |finding: &&mut Finding| {
@@ -74,7 +74,7 @@ impl Comparison {
         Ok(candidates.into_iter().zip(own).zip(replicas).map(judge).collect())
     }
 
-    /// Returns the replicas that a client of the destination has changed or removed, if that is on its way back.
+    /// Returns the replicas whose change or removal at the destination is still on its way back to the source.
     async fn returning(&self, names: &[VersionName], replicas: &[Exported]) -> Result<Vec<VersionName>, SiteError> {
         let is_touched = |replica: &Exported| match replica {
             Exported::Version(version) => version.row.feed.is_some(),

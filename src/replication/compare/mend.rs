@@ -120,7 +120,7 @@ impl Resume {
         let findings = Findings { destination, ..Findings::default() };
         let start = Self { basis: basis.finish(), findings, ..Self::default() };
         let stored = |bytes: Option<Bytes>| Self::decode(bytes?).ok().filter(|stored| stored.basis == start.basis);
-        readers.first().and_then(|(_, reader)| stored(reader.row.resume.clone())).unwrap_or(start.clone())
+        readers.first().and_then(|(_, reader)| stored(reader.row.resume.clone())).unwrap_or_else(|| start.clone())
     }
 }
 

@@ -63,7 +63,7 @@ async fn pass_changes(bucket: &Bucket) {
     let cursors = (0..LANES).map(|lane| CursorMove { lane, to: reader.head }).collect();
     let advance = AdvanceReader { bucket: reader.bucket, reader: reader.id, cursors, ..AdvanceReader::default() };
     bucket.objects().metadata().advance_reader(shard, advance, bucket.cluster.deadline()).await.unwrap();
-    // A removal is recognised as passed by its time.
+    // The comparison uses a removal's time to tell whether the cursors have passed it, so let the clock advance.
     bucket.cluster.replication.context.clock.sleep(Duration::from_millis(5)).await;
 }
 
@@ -262,7 +262,7 @@ fn a_backfill_resumes_where_it_was_dropped_and_closes_the_gap() {
                 world.context.clock.sleep(Duration::from_millis(100)).await;
             }
         };
-        cairn_runtime::select::select(first_step, mend_route(&shipper)).await;
+        cairn_runtime::select::select(first_step, Box::pin(mend_route(&shipper))).await;
         assert!(reader(&east).await.1.row.gap.is_some());
 
         let rest = mend(&east, &west).await;
@@ -356,7 +356,7 @@ fn after_a_recovery_lost_versions_come_back_and_removed_ones_do_not() {
         mend(&east, &west).await;
         assert!(east.row(&lost).await.is_none());
 
-        // A reader that remembers another mark than the cluster's has lived through a recovery.
+        // Fake a recovery: give the reader a recovery mark that differs from the cluster's.
         let marks = RecoveryMarks { source: 5, destination: 0 };
         let note = ComparisonNote::Mended(Mended { config_version: ConfigVersion(1), marks, equal: false });
         comparison(&east, &west, REPAIR).await.note(&[reader(&east).await], note).await.unwrap();

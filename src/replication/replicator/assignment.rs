@@ -24,8 +24,8 @@ impl Assignment {
         self.place == 0
     }
 
-    /// Returns the lanes of a bucket that belong to this member, in ascending order. The first lane of each bucket
-    /// falls to another member, so that the comparisons are spread too.
+    /// Returns the lanes of a bucket that belong to this member, in ascending order. A hash of the bucket id picks the
+    /// owner of lane 0. That owner also compares the bucket, so the comparisons are spread over the members.
     pub(super) fn lanes(self, bucket: BucketId) -> Vec<u8> {
         let first = (Digest128::of(0, &bucket.0.to_be_bytes()).0 % self.members as u128) as usize;
         (0..LANES).filter(|lane| (first + usize::from(*lane)) % self.members == self.place).collect()

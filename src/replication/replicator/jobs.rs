@@ -30,8 +30,8 @@ impl<Name: Ord + Copy + Send + 'static> Jobs<Name> {
         Self { context, running: Arc::default() }
     }
 
-    /// Makes sure that the job begins a round after this call. If the job is in a round, the round may take the wake-up
-    /// from the `Notify` that it was given. Otherwise another round follows.
+    /// Makes sure that the job begins a round after this call. A running round may handle the wake-up itself, by
+    /// waiting on its `Notify`. If the round ends with the wake-up still pending, another round follows.
     pub(super) fn wake<F>(&self, name: Name, round: impl Fn(Arc<Notify>) -> F + Send + 'static)
     where
         F: Future<Output = Next> + Send,

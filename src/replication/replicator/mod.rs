@@ -78,7 +78,7 @@ impl Replicator {
                 return;
             }
             let mut shift = None;
-            let work = select(self.follow_roster(tasks, &mut shift), self.wait_for_no_work());
+            let work = Box::pin(select(self.follow_roster(tasks, &mut shift), self.wait_for_no_work()));
             select(tasks.shutdown_requested(), work).await;
             self.end(shift).await;
             // If the report is lost, the root shard drops this member three seconds later.
@@ -89,8 +89,8 @@ impl Replicator {
 
     /// Returns when the cluster has a reader or a linked region.
     ///
-    /// A new rule and a new region both change the root shard. So one query is enough as long as the root shard has
-    /// applied no command, and a cluster without replication pays almost nothing.
+    /// A new rule and a new region both change the root shard. So this function polls the root shard, and asks the data
+    /// shards only after a change there. A cluster without replication pays almost nothing.
     async fn wait_for_work(&self) {
         let (mut idle_at, mut checked_mark) = (None, 0);
         loop {
@@ -149,7 +149,8 @@ impl Replicator {
         let report = ReportReplicator { id: self.id, leaving: false };
         loop {
             let next_report = self.after(ROSTER_REPORT_PAUSE);
-            // Without an answer the work goes on. The destination refuses it if another member has taken over.
+            // If the root shard does not answer, the shift goes on. The destination refuses this member's deliveries
+            // once another member has taken over.
             if let Ok(roster) =
                 self.replication.metadata().report_replicator(report, self.after(REPLICATOR_WAIT_MAX)).await
             {

@@ -168,14 +168,15 @@ impl Rounds {
 /// Calls a region once. The coordinator announces the backlog, and every member learns the region's recovery mark.
 pub(super) async fn announce(member: &Arc<Member>, cluster: ClusterId) -> Next {
     let (peer, site) = (member.peer(cluster), member.replication.sites.of(cluster));
-    let backlog = peer.state.lock().backlog.clone();
+    let backlog = peer.state.lock().backlog;
     let call = async {
         match backlog {
             Some(backlog) => site.announce(backlog).await,
             None => site.recovery_mark().await,
         }
     };
-    let answer = member.clock().within(ANNOUNCE_WAIT_MAX, call).await.unwrap_or(Err(LinkError::TimedOut.into()));
+    let answer =
+        member.clock().within(ANNOUNCE_WAIT_MAX, call).await.unwrap_or_else(|_| Err(LinkError::TimedOut.into()));
     let (region, mut state) = (peer.name(), peer.state.lock());
     match answer {
         Ok(mark) => {

@@ -24,8 +24,8 @@ pub struct Source<'a> {
     pub rules: &'a Rules,
 }
 
-/// Turns the document of a `PutBucketReplication` into rules. A pause stays. A rule keeps its options if it keeps its
-/// id, filter and destination, so that reading a configuration and writing it back changes nothing. The owner
+/// Turns the document of a `PutBucketReplication` into rules. Paused destinations stay paused. A rule keeps its options
+/// if it keeps its id, filter and destination, so that reading a configuration and writing it back changes nothing. The owner
 /// that is expected of a destination stays too.
 ///
 /// # Errors
@@ -66,8 +66,8 @@ struct Search<'a> {
 
 impl Search<'_> {
     async fn run(self) -> Result<Found, S3Error> {
-        // An ARN keeps its meaning while its bucket exists. If the bucket's region is away, its rules can still be
-        // edited.
+        // An ARN keeps its meaning while its bucket exists. If the destination's region is away, keep the known
+        // address, so that the source's rules can still be edited.
         if let Some(known) = self.source.rules.rules.iter().find(|rule| rule.s3.destination.bucket == *self.arn) {
             match self.describe(&known.destination).await {
                 Ok(Some(bucket)) => return versioned(known.destination.clone(), &bucket),
@@ -92,7 +92,7 @@ impl Search<'_> {
 
     /// Returns the clusters that the ARN can mean, as groups in the order of preference. The local name of a linked
     /// region means that region alone. An S3 region name can fit several clusters, and an ARN without a region fits
-    /// all. Then this cluster comes first.
+    /// all. If several clusters fit, this cluster is preferred.
     async fn clusters(&self) -> Result<Vec<Vec<ClusterId>>, S3Error> {
         let regions = self.replication.regions.all().await.map_err(|error| self.unavailable(&error.into()))?;
         if let Some(named) = regions.iter().find(|region| Some(&region.name) == self.arn.region.as_ref()) {

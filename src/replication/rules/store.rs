@@ -87,7 +87,9 @@ pub async fn change(
         let mut rules = Rules::of_documents(&found.documents)?;
         edit(&mut rules).map_err(RulesError::Invalid)?;
         if !rules.is_empty() {
-            check_source(&found.row.settings).and(rules.configuration().check()).map_err(RulesError::Invalid)?;
+            check_source(&found.row.settings)
+                .and_then(|()| rules.configuration().check())
+                .map_err(RulesError::Invalid)?;
         }
         match store(session, Stored::of(&found), rules, deadline).await {
             Err(MetadataError::Refused(Refusal::ConfigurationChanged(_))) if attempts < RULES_CHANGE_ATTEMPTS_MAX => {}

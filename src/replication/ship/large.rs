@@ -24,7 +24,8 @@ pub(super) struct Transfer<'a> {
     name: VersionName,
     giver: Giver,
     receiver: Counterpart,
-    /// The error that ended a body of this cluster. The receiver only learns that the body broke off.
+    /// The error that occurred while a body was read from this cluster. The receiver only learns that the body broke
+    /// off.
     read_error: Arc<OnceLock<SiteError>>,
 }
 
@@ -81,7 +82,7 @@ impl<'a> Transfer<'a> {
         self.finish(last, ItemBody::Upload(upload), empty_body(), bytes).await
     }
 
-    /// Delivers the state together with the place of the body.
+    /// Delivers the state. `place` says whether the body is attached to the call or waits in an arriving upload.
     async fn finish(&self, now: Snapshot, place: ItemBody, body: LinkBody, bytes: u64) -> Result<Outcome, SiteError> {
         let Planned { mut item, row, .. } = now.planned;
         if let Item::Version(item) = &mut item {
@@ -169,7 +170,8 @@ impl<'a> Transfer<'a> {
         let paced = body.and_then(move |bytes| {
             let (throttle, clock) = (throttle.clone(), clock.clone());
             async move {
-                // A longer pause would end the call. Bytes that go early still count, and delay later calls.
+                // A longer pause would make the call time out. The throttle still counts bytes that are sent too early,
+                // and delays later calls instead.
                 let _ = clock.within(PACE_WAIT_MAX, throttle.pace(bytes.len() as u64)).await;
                 Ok(bytes)
             }

@@ -4,8 +4,8 @@
 //! merges states. So a change can be shipped any number of times, and changes can overtake each other.
 //!
 //! # Invariants
-//! A replica is never shipped on. Only a change of its attributes, or its removal, goes back to its source. Bodies
-//! travel as they are stored and never touch this process's disk.
+//! A replica is never forwarded to a third bucket. Only a change of its attributes, or its removal, goes back to its
+//! source. Bodies travel as they are stored and never touch this process's disk.
 //!
 //! # Cancel safety
 //! Every call can be dropped. The parts of a large version that have arrived stay at the destination for the next call.
@@ -107,8 +107,8 @@ impl Shipper {
     pub async fn fetch_back(&self, name: &VersionName) -> Result<Outcome, SiteError> {
         let fetch = async || Box::pin(Transfer::incoming(self, name.clone()).run()).await.or_else(refusal_as_outcome);
         let outcome = fetch().await?;
-        // A client may have changed the replica meanwhile. Its change was dropped if it came back before the version
-        // did, so merge the state once more. No body travels for that.
+        // A client may have changed the replica meanwhile. If that change reached the source before the version did,
+        // the source dropped the change. So fetch the state again; the body is not sent twice.
         if matches!(outcome, Outcome::Delivered { .. }) {
             fetch().await?;
         }

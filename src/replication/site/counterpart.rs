@@ -17,7 +17,7 @@ use super::{Failure, LocalBucket, Site, SiteError, wrong_answer};
 use crate::limits::CALL_ENTRIES_MAX;
 use crate::link::{LinkBody, empty_body};
 
-/// Another bucket, as a bucket of this cluster sees it. The methods that read see only the replicas of that own bucket.
+/// Another bucket, as a bucket of this cluster sees it. Reads return only the replicas that came from `own`.
 #[derive(Clone)]
 pub struct Counterpart {
     site: Site,
@@ -32,7 +32,7 @@ impl Counterpart {
         Self { site, caller: own.address.clone(), own, other }
     }
 
-    /// Returns the own bucket as the receiver of versions that are fetched back from the other bucket.
+    /// Returns a counterpart with the roles swapped: `own` receives the versions that are fetched back from `other`.
     pub(crate) fn restoring(&self) -> Self {
         let site = self.site.sites.restoring();
         Self { site, own: Arc::clone(&self.own), caller: self.other.clone(), other: self.own.address.clone() }
@@ -83,8 +83,8 @@ impl Counterpart {
         Ok(entries)
     }
 
-    /// Returns for each version whether the other bucket holds it, either as a replica of the own bucket or as a
-    /// version that it replicates to the own bucket.
+    /// Returns for each version whether `other` holds it: as a replica from `own`, or as an original that `other`
+    /// replicates to `own`.
     pub async fn holds(&self, names: &[VersionName]) -> Result<Vec<bool>, SiteError> {
         self.ask_about_each(names, Request::Holds).await
     }

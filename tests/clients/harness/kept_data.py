@@ -14,6 +14,7 @@ from .deployment import Cluster, Server
 from .processes import run
 from .releases import format_of
 from .signing import sha256_hex
+from .waiting import wait_until
 
 FOLDER = Path(__file__).parent.parent / "kept_data"
 DISK_COUNT = 4  # the fewest disks on which objects are cut into several data fragments
@@ -56,6 +57,23 @@ def fill(s3):
     for name, options in ENCRYPTIONS.items():
         s3.put_object(Bucket="encrypted", Key=f"{name}/small", Body=SMALL, **options)
         s3.put_object(Bucket="encrypted", Key=f"{name}/large", Body=LARGE, **options)
+
+
+def replicate(store):
+    """Stores a replication rule and a version that it selects. The server also stores the replica. The cluster has no
+    replicator, so its change stays in the feed."""
+    s3 = store.s3()
+    for bucket in ("source", "destination"):
+        s3.create_bucket(Bucket=bucket)
+        s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    s3.put_object(Bucket="destination", Key="own", Body=SMALL)
+    rule = {"Status": "Enabled", "Prefix": "", "Destination": {"Bucket": "arn:aws:s3:::destination"}}
+    configuration = {"Role": "arn:aws:iam::123456789012:role/unused", "Rules": [rule]}
+    s3.put_bucket_replication(Bucket="source", ReplicationConfiguration=configuration)
+    at = {"Bucket": "source", "Key": "replicated"}
+    s3.put_object(**at, Body=LARGE, Tagging="a=b")
+    if store.kind == "server":
+        wait_until(lambda: s3.head_object(**at)["ReplicationStatus"] == "COMPLETED", "the replica has arrived", 30)
 
 
 def begin_upload(s3, at, bodies, **options):
@@ -126,6 +144,7 @@ def restore(store, folder):
 def keep(store):
     """Fills a new store, and writes its archive and its description."""
     fill(shrink(store).start().s3())
+    replicate(store)
     # A graceful stop writes all metadata rows to their database. The store is killed after one more PUT, so the
     # metadata of that last object is only in the Raft logs. The archive thus has metadata in both forms.
     store.stop()

@@ -38,8 +38,12 @@ pub(super) async fn start(host: SimNode, metadata: Vec<SimNode>, secrets: Arc<Se
     if healing != Healing::Off {
         objects.start_reencoding();
     }
-    let components =
-        Components { context: context.clone(), cluster: cluster.cluster, objects, cluster_key: secrets.cluster_key(context.entropy.clone()) };
+    let components = Components {
+        context: context.clone(),
+        cluster: cluster.cluster,
+        objects,
+        cluster_key: secrets.cluster_key(context.entropy.clone()),
+    };
     let gateway = Gateway::new(components, GatewaySettings::new(REGION).expect("it is a region"));
     let listener = context.net.listen(SocketAddr::new(host.address(), S3_PORT)).await.expect("the port is free");
     context.tasks.spawn("s3", OnExit::Report, async move { gateway.serve(listener).await });

@@ -154,7 +154,7 @@ impl Perform for ListReplicationFailures {
         let after = if (first.shard, first.reader) == (start.shard, start.reader) { start.after } else { Vec::new() };
         let query = ListSetAside { bucket: bucket.view.id, reader: reader.id, after: after.into(), max: LISTED_MAX };
         let page = gateway.metadata().set_aside(*shard, query, deadline(gateway)).await?;
-        let next = page.next.map(|after| FailurePosition { after: after.into(), ..first }).or(positions.next());
+        let next = page.next.map(|after| FailurePosition { after: after.into(), ..first }).or_else(|| positions.next());
         let destination = Place::of(gateway, &reader.row.destination).await?;
         Ok(ReplicationFailureList { failures: described(gateway, &bucket, &destination, page.changes).await?, next })
     }
