@@ -94,7 +94,8 @@ def test_two_clusters_agree_after_cuts_and_kills(request, work_directory, seeded
         regions.assert_equal(BUCKET, 180)
         for load, other in ((east, regions.west), (west, regions.east)):
             assert read_all(other, BUCKET, list(load.acknowledged)) == load.acknowledged
-        lags = sorted(lags_outside(mischief.cuts, regions.west, "east") + lags_outside(mischief.cuts, regions.east, "west"))
+        lags = lags_outside(mischief.cuts, regions.west, "east") + lags_outside(mischief.cuts, regions.east, "west")
+    lags.sort()
     median, p99 = lags[len(lags) // 2], lags[len(lags) * 99 // 100]
     print(
         f"{COUNTS_PREFIX}two regions: {east.count() + west.count()} versions, none lost; lag outside of "

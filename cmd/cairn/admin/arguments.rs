@@ -9,9 +9,14 @@ use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 use crate::cluster::{certificates_argument, metadata_argument};
 
 pub(super) fn endpoint_argument() -> Arg {
-    Arg::new("endpoint").long("endpoint").alias("admin-endpoint").env("CAIRN_ADMIN_ENDPOINT").default_value("http://127.0.0.1:9002").help(
-        "URL of the admin listener of a gateway or `cairn server`. With --certificates, any process shows the status",
-    )
+    let help =
+        "URL of the admin listener of a gateway or `cairn server`. With --certificates, any process shows the status";
+    Arg::new("endpoint")
+        .long("endpoint")
+        .alias("admin-endpoint")
+        .env("CAIRN_ADMIN_ENDPOINT")
+        .default_value("http://127.0.0.1:9002")
+        .help(help)
 }
 
 pub(super) fn json_argument() -> Arg {

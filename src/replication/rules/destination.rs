@@ -25,8 +25,8 @@ pub struct Source<'a> {
 }
 
 /// Turns the document of a `PutBucketReplication` into rules. Paused destinations stay paused. A rule keeps its options
-/// if it keeps its id, filter and destination, so that reading a configuration and writing it back changes nothing. The owner
-/// that is expected of a destination stays too.
+/// if it keeps its id, filter and destination, so that reading a configuration and writing it back changes nothing. The
+/// owner that is expected of a destination stays too.
 ///
 /// # Errors
 /// `InvalidRequest` if a destination is missing, ambiguous, without versioning, or the source itself.
