@@ -2,7 +2,7 @@
 //! all ask here, so they cannot disagree.
 
 use cairn_types::record::record;
-use cairn_types::{ConfigVersion, ObjectKey};
+use cairn_types::{ConfigVersion, ObjectKey, VersionOrder};
 
 use super::encryption::EncryptionMode;
 use super::replica::RemovalRow;
@@ -62,10 +62,14 @@ impl Selection {
     }
 
     /// Returns whether a change to this replica goes back. The caller must check that the destination is the replica's
-    /// source.
+    /// source. A replica does not know its first tags. So once its tags have changed and meet no rule, the key decides.
     pub fn selects_replica_change(&self, key: &ObjectKey, replica: &VersionRow) -> bool {
-        let filter = self.first_match(key, &replica.meta.tags);
-        replica.replica.is_some() && filter.is_some_and(|filter| filter.replica_modifications)
+        let is_retagged = replica.stamps.as_ref().is_some_and(|stamps| stamps.tags != VersionOrder::default());
+        let goes_back = match self.first_match(key, &replica.meta.tags) {
+            Some(filter) => filter.replica_modifications,
+            None => is_retagged && self.filters.iter().any(|filter| filter.replica_modifications && filter.covers(key)),
+        };
+        replica.replica.is_some() && goes_back
     }
 
     /// Returns whether the destination should remove its copy too. If the removed version was a replica, the caller
@@ -85,11 +89,16 @@ impl Selection {
 impl RuleFilter {
     /// Returns whether a key and the tags of its version meet the rule's conditions.
     pub fn matches(&self, key: &ObjectKey, tags: &[(String, String)]) -> bool {
+        self.covers(key)
+            && self.tags.iter().all(|tag| tags.contains(tag))
+            && !self.excluded_tags.iter().any(|tag| tags.contains(tag))
+    }
+
+    /// Returns whether a key meets the rule's conditions on prefixes.
+    fn covers(&self, key: &ObjectKey) -> bool {
         let begins_key = |prefix: &String| key.as_bytes().starts_with(prefix.as_bytes());
         (self.prefixes.is_empty() || self.prefixes.iter().any(begins_key))
-            && self.tags.iter().all(|tag| tags.contains(tag))
             && !self.excluded_prefixes.iter().any(begins_key)
-            && !self.excluded_tags.iter().any(|tag| tags.contains(tag))
     }
 
     /// A version that met the rule when it was written stays selected, whatever happens to its tags.

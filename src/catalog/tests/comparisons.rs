@@ -75,6 +75,18 @@ fn replicas_and_unversioned_keys_are_never_selected_and_removals_only_on_request
 }
 
 #[test]
+fn a_change_of_a_replica_goes_back_after_the_tag_of_the_rule_was_removed() {
+    let (prefixes, wanted) = (vec!["a/".to_owned()], vec![("x".to_owned(), "1".to_owned())]);
+    let rules = selection(&[RuleFilter { prefixes, tags: wanted, replica_modifications: true, ..everything() }]);
+    let never_tagged = VersionRow { replica: Some(Box::default()), ..VersionRow::default() };
+    let stamps = Stamps { tags: VersionOrder { time: 1, ..VersionOrder::default() }, ..Stamps::default() };
+    let untagged = VersionRow { stamps: Some(Box::new(stamps)), ..never_tagged.clone() };
+    assert!(rules.selects_replica_change(&key("a/1"), &untagged));
+    assert!(!rules.selects_replica_change(&key("b/1"), &untagged));
+    assert!(!rules.selects_replica_change(&key("a/1"), &never_tagged));
+}
+
+#[test]
 fn every_field_that_clients_see_changes_the_fingerprint() {
     fn lock(state: &mut VersionState) -> &mut ObjectLock {
         state.meta.lock.get_or_insert_default()

@@ -55,6 +55,8 @@ impl Comparison {
         let returning = self.returning(&names, &replicas).await?;
         let own = cursors.export(deadline(replication)).await?;
         let judge = |((candidate, own), destination): ((Candidate, Tracked), Exported)| {
+            // A reader that a recovery has lost was added again later.
+            let added = own.reader_added.min(route.added.unwrap_or(own.reader_added));
             let evidence = Evidence {
                 name: &candidate.name,
                 selection: &route.selection,
@@ -63,7 +65,8 @@ impl Comparison {
                 destination: &destination,
                 is_leaving: own.delivery == Delivery::InFlight,
                 is_returning: returning.contains(&candidate.name),
-                recovered_with_removals_since: self.is_recovered.then_some(own.reader_added),
+                recovered_with_removals_since: self.is_recovered.then_some(added),
+                is_recovering: self.is_recovering,
             };
             let reason = match &own.delivery {
                 Delivery::Failed { reason, .. } => Some(reason.clone()),

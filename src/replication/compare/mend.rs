@@ -53,6 +53,11 @@ pub fn is_due(reader: &ReaderRow, marks: RecoveryMarks, now: UnixMillis) -> bool
     reader.gap.is_some() || reader.resume.is_some() || reader.marks != marks || is_old
 }
 
+/// Returns whether lost versions may still have to be fetched back. `own_mark` is this cluster's recovery mark.
+pub(super) fn has_lost_versions(reader: &ReaderRow, own_mark: u64) -> bool {
+    reader.marks.source != own_mark || reader.findings.must_fetch_back
+}
+
 /// Compares a route from start to end, mends the destination, and closes the reader's gap. Changes that the destination
 /// refuses are set aside. Returns what this call has found; an earlier call may have done a part of the work.
 ///
@@ -70,12 +75,13 @@ pub async fn mend_route(shipper: &Shipper) -> Result<Tally, SiteError> {
     if gaps().any(|gap| gap.after_config >= source.view.config_version) {
         return Err(await_new_configuration(shipper).await);
     }
-    let has_lost_versions = |row: &ReaderRow| row.marks.source != marks.source || row.findings.must_fetch_back;
+    let is_recovering = readers.iter().any(|(_, reader)| has_lost_versions(&reader.row, marks.source));
     let comparison = Comparison {
         shipper: shipper.clone(),
         counterpart: replication.counterpart(source, &route.destination),
         options: Options { deep: false, repair: true },
-        is_recovered: readers.iter().any(|(_, reader)| has_lost_versions(&reader.row)),
+        is_recovered: is_recovering,
+        is_recovering,
         retries_failures: false,
     };
     let has_lost_changes = gaps().next().is_some() || readers.iter().any(|(_, reader)| reader.row.marks != marks);

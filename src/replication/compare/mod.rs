@@ -86,6 +86,8 @@ pub struct Comparison {
     options: Options,
     /// Whether this cluster may have lost versions in a recovery of its metadata.
     is_recovered: bool,
+    /// Whether the background comparison after that recovery has not ended yet.
+    is_recovering: bool,
     /// Whether a repair also tries the changes that the replicator has set aside as failed.
     retries_failures: bool,
 }
@@ -101,7 +103,7 @@ impl Comparison {
         let Some(source) = replication.bucket(source).await? else { return Ok(None) };
         let Some(route) = source.route_to(destination).cloned() else { return Ok(None) };
         let throttle = Throttle::unlimited(replication.context.clock.clone());
-        let (mut epoch, mut is_recovered) = (0, false);
+        let (mut epoch, mut is_recovered, mut is_recovering) = (0, false, false);
         if options.repair {
             let roster = replication.metadata().replicators(deadline(replication)).await?;
             if let Some(region) = replication.regions.find(destination.cluster).await? {
@@ -110,11 +112,17 @@ impl Comparison {
                 throttle.set(Rates { bytes_per_second, requests_per_second }, roster.members.len() + 1);
             }
             epoch = roster.epoch;
-            is_recovered = replication.metadata().recovery_mark(deadline(replication)).await? != 0;
+            let mark = replication.metadata().recovery_mark(deadline(replication)).await?;
+            is_recovered = mark != 0;
+            if is_recovered {
+                let mut readers = replication.metadata().readers_of(source.view.id, deadline(replication)).await?;
+                readers.retain(|(_, reader)| reader.id == route.reader);
+                is_recovering = readers.iter().any(|(_, reader)| mend::has_lost_versions(&reader.row, mark));
+            }
         }
         let counterpart = replication.counterpart(&source, destination);
         let shipper = Shipper { replication: replication.clone(), source, route, epoch, throttle };
-        Ok(Some(Self { shipper, counterpart, options, is_recovered, retries_failures: true }))
+        Ok(Some(Self { shipper, counterpart, options, is_recovered, is_recovering, retries_failures: true }))
     }
 
     /// Keeps a repair from fetching versions back. A version that is fetched back becomes an original, with the owner

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cairn_catalog::command::{
-    AddReader, AdvanceReader, ComparisonNote, CursorMove, Mended, OpenGap, Sender, SenderAccess,
+    AddReader, AdvanceReader, ComparisonNote, CursorMove, Mended, OpenGap, RemoveReader, Sender, SenderAccess,
 };
 use cairn_catalog::limits::LANES;
 use cairn_catalog::query::{ListedReader, VersionCursor};
@@ -356,15 +356,53 @@ fn after_a_recovery_lost_versions_come_back_and_removed_ones_do_not() {
         mend(&east, &west).await;
         assert!(east.row(&lost).await.is_none());
 
-        // Fake a recovery: give the reader a recovery mark that differs from the cluster's.
-        let marks = RecoveryMarks { source: 5, destination: 0 };
-        let note = ComparisonNote::Mended(Mended { config_version: ConfigVersion(1), marks, equal: false });
-        comparison(&east, &west, REPAIR).await.note(&[reader(&east).await], note).await.unwrap();
+        fake_recovery(&east, &west).await;
         assert!(is_due(&reader(&east).await.1.row, RecoveryMarks::default(), world.context.clock.wall()));
         mend(&east, &west).await;
         assert_eq!(east.get(&lost).await, body(INLINE * 3, 1));
         assert!(east.row(&removed).await.is_none());
         assert_eq!(named(&verify(&east, &west).await), [("removed", Kind::RemovedAtSource)]);
+    });
+}
+
+/// Gives the reader a recovery mark that differs from the cluster's.
+async fn fake_recovery(source: &Bucket, destination: &Bucket) {
+    let marks = RecoveryMarks { source: 5, destination: 0 };
+    let note = ComparisonNote::Mended(Mended { config_version: ConfigVersion(1), marks, equal: false });
+    comparison(source, destination, REPAIR).await.note(&[reader(source).await], note).await.unwrap();
+}
+
+#[test]
+fn a_lost_version_comes_back_although_the_reader_was_lost_too() {
+    in_two_regions(async |world| {
+        let (east, west) = world.one_way().await;
+        let lost = lost_version(&world, &east, &west, "lost").await;
+        world.context.clock.sleep(Duration::from_secs(1)).await;
+        let (_, old) = reader(&east).await;
+        let remove = RemoveReader { bucket: old.bucket, reader: old.id, unused_in: ConfigVersion(u64::MAX) };
+        east.objects().metadata().remove_reader(remove, east.cluster.deadline()).await.unwrap();
+        east.add_rule(&west).await;
+        assert!(reader(&east).await.1.row.added.0 > lost.order.time);
+        fake_recovery(&east, &west).await;
+        mend(&east, &west).await;
+        assert!(east.row(&lost).await.is_some());
+    });
+}
+
+#[test]
+fn a_repair_long_after_a_recovery_takes_no_change_that_the_destination_made() {
+    in_two_regions(async |world| {
+        let (east, west) = world.one_way().await;
+        let lost = lost_version(&world, &east, &west, "lost").await;
+        fake_recovery(&east, &west).await;
+        mend(&east, &west).await;
+        pass_changes(&east).await;
+        west.tag(&lost, "blue").await;
+        let repair = Comparison { is_recovered: true, ..comparison(&east, &west, REPAIR).await };
+        let mut progress = Progress::default();
+        repair.step(&mut progress).await.unwrap();
+        assert_eq!(named(&progress.tally), [("lost", Kind::ChangedAtDestination)]);
+        assert!(east.row(&lost).await.unwrap().meta.tags.is_empty());
     });
 }
 
@@ -378,9 +416,7 @@ fn a_refused_fetch_back_is_shown_and_tried_again() {
     in_two_regions(async |world| {
         let (east, west) = world.one_way().await;
         let lost = lost_version(&world, &east, &west, "lost").await;
-        let marks = RecoveryMarks { source: 5, destination: 0 };
-        let note = ComparisonNote::Mended(Mended { config_version: ConfigVersion(1), marks, equal: false });
-        comparison(&east, &west, REPAIR).await.note(&[reader(&east).await], note).await.unwrap();
+        fake_recovery(&east, &west).await;
         world.east.host.refuse_bodies(true);
         mend(&east, &west).await;
         verify(&east, &west).await;

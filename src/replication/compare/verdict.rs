@@ -20,6 +20,8 @@ pub(super) struct Evidence<'a> {
     pub(super) is_returning: bool,
     /// If the source's metadata was recovered: the time since which every removal has left a removal row.
     pub(super) recovered_with_removals_since: Option<UnixMillis>,
+    /// Whether the comparison after that recovery has not ended yet.
+    pub(super) is_recovering: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -61,7 +63,7 @@ impl Evidence<'_> {
     }
 
     fn on_both_sides(&self, own: &VersionRow, replica: &VersionRow) -> Verdict {
-        let is_restored = own.feed.is_some_and(|mark| mark.restored);
+        let is_restored = self.is_recovering && own.feed.is_some_and(|mark| mark.restored);
         let (own, replica) = (VersionState::of(own.clone()), VersionState::of(replica.clone()));
         if own.fingerprint() == replica.fingerprint() {
             return Verdict::Same;
@@ -186,6 +188,7 @@ mod tests {
                 is_leaving: self.is_leaving,
                 is_returning: self.is_returning,
                 recovered_with_removals_since: self.recovered,
+                is_recovering: self.recovered.is_some(),
             };
             evidence.verdict()
         }

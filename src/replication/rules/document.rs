@@ -4,7 +4,7 @@ use bytes::Bytes;
 use cairn_catalog::rows::{BucketAddress, RuleFilter};
 use cairn_s3::replication::ReplicationConfiguration;
 use cairn_types::record::{Record, record};
-use cairn_types::{CanonicalId, ErrorKind, HasKind};
+use cairn_types::{CanonicalId, ErrorKind, HasKind, UnixMillis};
 
 use super::{Rule, Rules};
 
@@ -51,6 +51,7 @@ record! {
         2 => pub options: Options,
         3 => pub filters: Vec<RuleFilter>,
         4 => pub destination_owner: Option<CanonicalId>,
+        5 => pub route_added: Option<UnixMillis>,
     }
 }
 
@@ -71,8 +72,8 @@ impl Rules {
             return Err(UnreadableRules("the number of destinations differs from the number of rules".to_owned()));
         }
         let rules = rules.into_iter().zip(stored.rules).map(|(s3, entry)| {
-            let RuleEntry { destination, destination_owner, options, filters, .. } = entry;
-            Rule { s3, destination, destination_owner, options, filters }
+            let RuleEntry { destination, destination_owner, options, filters, route_added, .. } = entry;
+            Rule { s3, destination, destination_owner, options, filters, route_added }
         });
         Ok(Self { role, rules: rules.collect(), paused: stored.paused.into_iter().collect() })
     }
@@ -83,6 +84,7 @@ impl Rules {
             destination_owner: rule.destination_owner.clone(),
             options: rule.options.clone(),
             filters: rule.filters.clone(),
+            route_added: rule.route_added,
             ..RuleEntry::default()
         };
         let document = RulesDocument {

@@ -9,7 +9,7 @@
 use std::collections::BTreeSet;
 
 use cairn_catalog::rows::{BucketAddress, RuleFilter};
-use cairn_types::ConfigVersion;
+use cairn_types::{ConfigVersion, UnixMillis};
 
 use super::{Rule, Rules};
 use crate::limits::INHERITED_FILTERS_MAX;
@@ -38,6 +38,15 @@ impl Rules {
         backfills
     }
 
+    /// Records when each route was added. A route that `earlier` has too keeps its time.
+    pub(super) fn date_routes(&mut self, earlier: &Self, now: UnixMillis) {
+        let routes = earlier.routes();
+        for rule in &mut self.rules {
+            let kept = routes.iter().find(|route| route.destination == rule.destination).and_then(|route| route.added);
+            rule.route_added = rule.s3.is_enabled().then_some(kept.unwrap_or(now));
+        }
+    }
+
     /// Returns since when `earlier` has replicated the removals that `rule` selects. Returns `None` if `rule` may
     /// select a removal that has stayed local so far.
     fn removals_since(&self, rule: &Rule, earlier: &Self) -> Option<ConfigVersion> {
@@ -48,7 +57,9 @@ impl Rules {
             if old.removals && has_same_conditions(old, own) {
                 return Some(old.removals_since);
             }
-            if !old.removals && !keeping.iter().any(|new| has_same_conditions(old, new)) {
+            // Tags cannot keep two rules apart: a removal may meet one by its last tags, and the other by its first.
+            let shares_keys = common_prefixes(&old.prefixes, &own.prefixes).is_some();
+            if !old.removals && shares_keys && !keeping.iter().any(|new| has_same_conditions(old, new)) {
                 return None;
             }
         }

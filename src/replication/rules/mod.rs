@@ -17,7 +17,7 @@ use cairn_s3::replication::{
     BucketArn, Destination, Filter, ReplicationConfiguration, ReplicationRule, RuleScope, SourceSelection, Switch,
 };
 use cairn_s3::{S3Error, S3ErrorCode};
-use cairn_types::{BucketName, CanonicalId};
+use cairn_types::{BucketName, CanonicalId, UnixMillis};
 
 pub use destination::{Source, resolve};
 pub use document::{DOCUMENT, Options, UnreadableRules};
@@ -49,6 +49,8 @@ pub struct Rule {
     pub options: Options,
     /// The rule's own filter, followed by those that it has inherited from earlier rules. Set by [`store`].
     filters: Vec<RuleFilter>,
+    /// See [`Route::added`]. Set by [`store`]; `None` for a disabled rule.
+    route_added: Option<UnixMillis>,
 }
 
 /// The rule that `cairn admin replication enable` asks for. It also replicates delete markers, objects with KMS keys,
@@ -134,7 +136,7 @@ impl Rules {
 
 impl Rule {
     pub fn new(s3: ReplicationRule, destination: BucketAddress, options: Options) -> Self {
-        Self { s3, destination, destination_owner: None, options, filters: Vec::new() }
+        Self { s3, destination, destination_owner: None, options, filters: Vec::new(), route_added: None }
     }
 }
 

@@ -8,7 +8,7 @@ use cairn_catalog::rows::{BucketAddress, ReaderId, Selection, StorageClass, Vers
 use cairn_s3::header::StorageClass as S3Class;
 use cairn_s3::replication::{ReplicationStatus, ShownReplication};
 use cairn_types::record::record;
-use cairn_types::{CanonicalId, ObjectKey};
+use cairn_types::{CanonicalId, ObjectKey, UnixMillis};
 
 use super::{Rule, Rules};
 
@@ -19,6 +19,9 @@ pub struct Route {
     pub destination_owner: Option<CanonicalId>,
     /// The reader that follows the bucket's feed for this route.
     pub reader: ReaderId,
+    /// Since when the destination has had an enabled rule without a break. The reader has such a time too, but a
+    /// recovery can lose the reader.
+    pub added: Option<UnixMillis>,
     pub selection: Selection,
     pub paused: bool,
     /// One entry for each filter of `selection`.
@@ -46,6 +49,7 @@ impl Rules {
                 destination: rule.destination.clone(),
                 destination_owner: rule.destination_owner.clone(),
                 reader: ReaderId::of(&rule.destination),
+                added: rule.route_added,
                 selection: Selection::default(),
                 paused: self.paused.contains(&rule.destination),
                 translations: Vec::new(),

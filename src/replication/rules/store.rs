@@ -113,6 +113,7 @@ pub async fn store(
     let earlier = Rules::of_documents(bucket.documents).unwrap_or_default();
     let since = bucket.config_version.next();
     let backfills = rules.succeed(&earlier, since);
+    rules.date_routes(&earlier, session.client().context().clock.wall());
     let routes = rules.routes();
     let mut marks = BTreeMap::new();
     // If an earlier route lacks its reader, a recovery has lost it. Without marks, the new reader gets a comparison.

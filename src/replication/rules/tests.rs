@@ -129,6 +129,8 @@ fn no_edit_makes_an_earlier_removal_travel() {
     assert_eq!(set(&rule(1, ""), 1), [5], "the rule that kept the removals local is gone");
     assert_eq!(set(&(rule(2, "b/") + &rule(1, "")), 1), [5, 6]);
     assert_eq!(set(&(rule(2, "b/") + &rule(1, "")), 1), [5, 6, 7]);
+    assert_eq!(set(&(rule(2, "b/") + &rule(1, "a/")), 1), [8]);
+    assert_eq!(set(&rule(1, "a/"), 1), [8, 9], "the rule that is gone was for other keys");
 }
 
 #[test]
