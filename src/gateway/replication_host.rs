@@ -10,7 +10,7 @@ use cairn_catalog::rows::{AliasKind, Encryption, EncryptionMode};
 use cairn_metadata::{MetadataClient, MetadataError, Route};
 use cairn_policy::{
     Acl, Action, Allowed, ConditionKey, Decision, Denied, Fact, ObjectState, Principal, Question, RequestContext,
-    Resource, Value, Values, decide,
+    Resource, Value, Values, decide, denies_trusted_source,
 };
 use cairn_replication::homes::is_carried;
 use cairn_replication::limits::SITE_CATALOG_WAIT_MAX;
@@ -124,7 +124,7 @@ impl Host for GatewayHost {
 
     async fn ask_policy(&self, question: PolicyQuestion<'_>) -> Result<PolicyAnswer, SiteError> {
         let bucket = self.compiled(question.bucket).await?;
-        let decision = decide(&Question {
+        let asked = Question {
             principal: &Principal::Account { id: question.account.clone(), account: question.number },
             identity_policies: &[],
             action: match question.right {
@@ -134,10 +134,11 @@ impl Host for GatewayHost {
             },
             resource: Resource::Object { bucket: &bucket.access, key: question.key, state: ObjectState::Absent },
             context: &ArrivalContext(self.parts.context.clock.wall()),
-        });
-        Ok(match decision {
+        };
+        Ok(match decide(&asked) {
             _ if bucket.fault.is_some() => PolicyAnswer::Deny,
-            Decision::Deny(Denied::BucketPolicy { .. }) => PolicyAnswer::Deny,
+            Decision::Deny(Denied::BucketPolicy { .. }) if denies_trusted_source(&asked) => PolicyAnswer::Deny,
+            Decision::Deny(Denied::BucketPolicy { .. }) => PolicyAnswer::DenyUnlessTrusted,
             Decision::Allow(Allowed::BucketPolicy { .. }) => PolicyAnswer::Allow,
             // An ACL lets an account write objects of its own. It says nothing about replication.
             _ => PolicyAnswer::Silent,

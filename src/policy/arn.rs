@@ -19,6 +19,7 @@ pub struct BucketRef<'a> {
 pub(crate) struct ResourceArns {
     short: String,
     full: Option<String>,
+    is_prefix: bool,
 }
 
 /// The ARNs by which the statements of one policy may name a resource.
@@ -26,23 +27,31 @@ pub(crate) struct ResourceArns {
 pub(crate) struct AcceptedArns<'a> {
     short: Option<&'a str>,
     full: Option<&'a str>,
+    /// Whether the ARNs end with `bucket/`, and stand for all keys of the bucket.
+    pub(crate) is_prefix: bool,
 }
 
 impl ResourceArns {
     /// Creates the ARN for actions on no particular bucket, such as listing all buckets.
     pub(crate) fn of_account() -> Self {
-        Self { short: format!("{S3_ARN}::*"), full: None }
+        Self { short: format!("{S3_ARN}::*"), full: None, is_prefix: false }
     }
 
     pub(crate) fn new(bucket: BucketRef<'_>, key: Option<&ObjectKey>) -> Self {
         let full = (!bucket.namespace.is_empty()).then(|| arn(bucket, key));
-        Self { short: arn(BucketRef { namespace: "", ..bucket }, key), full }
+        Self { short: arn(BucketRef { namespace: "", ..bucket }, key), full, is_prefix: false }
+    }
+
+    /// Creates the prefix that the ARNs of all objects in a bucket share.
+    pub(crate) fn of_all_keys(bucket: BucketRef<'_>) -> Self {
+        let Self { short, full, .. } = Self::new(bucket, None);
+        Self { short: short + "/", full: full.map(|full| full + "/"), is_prefix: true }
     }
 
     /// Returns the ARNs for the bucket's own policy and for policies of the bucket's account. In these policies, both
     /// the short and the full form refer to this bucket.
     pub(crate) fn for_own_account(&self) -> AcceptedArns<'_> {
-        AcceptedArns { short: Some(&self.short), full: self.full.as_deref() }
+        AcceptedArns { short: Some(&self.short), full: self.full.as_deref(), is_prefix: self.is_prefix }
     }
 
     /// Returns the ARNs for policies of other accounts. In these policies, the short form means a bucket in the shared
@@ -50,7 +59,7 @@ impl ResourceArns {
     pub(crate) fn for_other_accounts(&self) -> AcceptedArns<'_> {
         match &self.full {
             None => self.for_own_account(),
-            Some(full) => AcceptedArns { short: None, full: Some(full) },
+            Some(full) => AcceptedArns { short: None, full: Some(full), is_prefix: self.is_prefix },
         }
     }
 }

@@ -191,6 +191,21 @@ impl ConditionKey {
 }
 
 impl Fact {
+    /// Returns whether the condition key is absent for an arriving replica only because no client makes a request.
+    pub(crate) fn needs_client(self) -> bool {
+        let is_of_principal = matches!(
+            self,
+            Self::UserName
+                | Self::UserId
+                | Self::PrincipalArn
+                | Self::PrincipalAccount
+                | Self::PrincipalType
+                | Self::PrincipalTag
+        );
+        !is_of_principal
+            && !matches!(self, Self::SecureTransport | Self::CurrentTime | Self::EpochTime | Self::AlwaysAbsent)
+    }
+
     /// Returns whether the condition key must name one tag, as in `s3:ExistingObjectTag/team`.
     fn has_tag(self) -> bool {
         matches!(self, Self::PrincipalTag | Self::ExistingObjectTag | Self::RequestObjectTag)

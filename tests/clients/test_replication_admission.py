@@ -114,6 +114,9 @@ def test_a_user_sets_rules_only_to_buckets_that_the_user_may_replicate_into(stor
     allow("s3:ReplicateObject", f"{prod}/*")
     wait_until(may_set, "the user may set the rule", 10)
     assert not may_set(DeleteMarkerReplication=ON)
+    deny = {"Effect": "Deny", "Action": "s3:*", "Resource": f"arn:aws:s3:::{prod}/release/*"}
+    account.policy({"Version": "2012-10-17", "Statement": [deny]}, user)
+    wait_until(lambda: not may_set(), "a Deny for some keys refuses the rule", 10)
     s3.delete_bucket_replication(Bucket=scratch)
 
 
@@ -127,6 +130,30 @@ def test_a_deny_wins_between_buckets_of_one_account(store):
         s3.put_object(Bucket=source, Key=key, Body=b"x")
     wait_for_failures(store, source, **{"app/main.js": "DstPutObjectNotPermitted"})
     wait_for_object(s3, Bucket=destination, Key="other")
+    s3.delete_bucket_replication(Bucket=source)
+
+
+def test_a_deny_that_is_meant_for_clients_does_not_stop_a_trusted_source(store):
+    s3 = new_account(store).client(store)
+    source, destination = create_versioned(s3, new_bucket_name()), create_versioned(s3, new_bucket_name())
+
+    def deny(action, keys, condition):
+        resource = f"arn:aws:s3:::{destination}/{keys}"
+        return {"Effect": "Deny", "Principal": "*", "Action": action, "Resource": resource, "Condition": condition}
+
+    outside = {"NotIpAddress": {"aws:SourceIp": "192.0.2.0/24"}}
+    statements = [
+        deny("s3:*", "*", outside),
+        deny("s3:*", "*", {"Bool": {"aws:SecureTransport": "false"}}),
+        deny("s3:Replicate*", "named", outside),
+    ]
+    s3.put_bucket_policy(Bucket=destination, Policy=json.dumps({"Statement": statements}))
+    set_rules(s3, source, rule(destination))
+    for key in ("named", "other"):
+        s3.put_object(Bucket=source, Key=key, Body=b"x")
+    wait_until(lambda: s3.list_objects_v2(Bucket=destination)["KeyCount"] == 1, "one object arrives", 60)
+    wait_for_failures(store, source, named="DstPutObjectNotPermitted")
+    assert "has a Deny" in json.dumps(administer(store, "replication", "failures", source))
     s3.delete_bucket_replication(Bucket=source)
 
 

@@ -2,13 +2,12 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
 use cairn_catalog::rows::Requester;
-use cairn_policy::{Action, BucketAccess, BucketRef, IdentityPolicy, ObjectState, Principal, Resource};
+use cairn_policy::{Action, BucketAccess, BucketRef, IdentityPolicy, Principal, Resource};
 use cairn_runtime::Instant;
 use cairn_s3::address::{CopySource, Namespace, request_url};
 use cairn_s3::{S3Error, S3ErrorCode};
-use cairn_types::{AccountId, BucketName, CanonicalId, ObjectKey};
+use cairn_types::{AccountId, BucketName, CanonicalId};
 
 use super::authorise::READ;
 use super::authorised_bucket::{AuthorisedBucket, BucketRequirements};
@@ -142,14 +141,12 @@ impl Exchange {
         rule_on_account(self, action, Resource::NewBucket(BucketRef { namespace: self.namespace.as_str(), name }))
     }
 
-    /// Checks a right on the keys of another bucket, by asking about the key `*`. Only a resource that ends in a
-    /// wildcard right after the bucket's name matches that key in practice.
+    /// Checks a right on all keys of another bucket. A `Deny` for any of the keys refuses it.
     ///
     /// # Errors
     /// `AccessDenied`
     pub(crate) fn require_of_all_keys(&self, action: Action, bucket: &BucketAccess) -> Result<(), S3Error> {
-        let key = &ObjectKey::parse(Bytes::from_static(b"*")).expect("an asterisk is a valid key");
-        rule_on_account(self, action, Resource::Object { bucket, key, state: ObjectState::Absent })
+        rule_on_account(self, action, Resource::AllKeys(bucket))
     }
 
     /// Looks up the current state of a bucket that the caller owns. Checks no rights, because the request was

@@ -73,6 +73,14 @@ pub fn decide(question: &Question<'_>) -> Decision {
     }
 }
 
+/// Returns whether the bucket's policy denies an action to a source of replication that the bucket trusts.
+///
+/// Replicas arrive without a request of a client. A `Deny` that tests such a request, for example its address, is meant
+/// for clients. So it counts only if it names the action of replication, and not merely `s3:*`.
+pub fn denies_trusted_source(question: &Question<'_>) -> bool {
+    Evaluation::new(question).denies_trusted_source()
+}
+
 /// The account that governs a resource: its rules decide who else may act on the resource.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Governor<'a> {

@@ -33,6 +33,9 @@ pub enum Resource<'a> {
     /// A bucket that the request creates in the caller's account.
     NewBucket(BucketRef<'a>),
     Bucket(&'a BucketAccess),
+    /// All object keys of a bucket at once. An `Allow` counts only if it covers every key. A `Deny` counts if it may
+    /// cover any key.
+    AllKeys(&'a BucketAccess),
     /// An object key. The object does not have to exist.
     Object {
         bucket: &'a BucketAccess,
@@ -101,13 +104,13 @@ impl<'a> Resource<'a> {
     pub(super) fn bucket(&self) -> Option<&'a BucketAccess> {
         match self {
             Self::OwnAccount | Self::NewBucket(_) => None,
-            Self::Bucket(bucket) | Self::Object { bucket, .. } => Some(bucket),
+            Self::Bucket(bucket) | Self::AllKeys(bucket) | Self::Object { bucket, .. } => Some(bucket),
         }
     }
 
     pub(super) fn state(&self) -> Option<ObjectState<'a>> {
         match self {
-            Self::OwnAccount | Self::NewBucket(_) | Self::Bucket(_) => None,
+            Self::OwnAccount | Self::NewBucket(_) | Self::Bucket(_) | Self::AllKeys(_) => None,
             Self::Object { state, .. } => Some(*state),
         }
     }
@@ -117,6 +120,7 @@ impl<'a> Resource<'a> {
             Self::OwnAccount => ResourceArns::of_account(),
             Self::NewBucket(bucket) => ResourceArns::new(*bucket, None),
             Self::Bucket(bucket) => ResourceArns::new(bucket.names(), None),
+            Self::AllKeys(bucket) => ResourceArns::of_all_keys(bucket.names()),
             Self::Object { bucket, key, .. } => ResourceArns::new(bucket.names(), Some(key)),
         }
     }

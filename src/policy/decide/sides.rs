@@ -93,6 +93,13 @@ impl<'a> Evaluation<'a> {
         (identity.needs_object || bucket.needs_object).then_some(Decision::NeedsObject)
     }
 
+    pub(super) fn denies_trusted_source(&self) -> bool {
+        let policy = self.question.resource.bucket().and_then(|bucket| bucket.policy.as_ref());
+        let request = self.request(self.arns.for_own_account());
+        let statements = policy.map(|policy| policy.policy().statements()).unwrap_or_default();
+        statements.iter().any(|statement| statement.denies_trusted_source(&request))
+    }
+
     /// Returns whether the caller owns the bucket and is reading or changing the bucket's policy. In that case the
     /// policy's `Deny` statements are ignored, so that an account cannot lock itself out of its own bucket.
     fn manages_own_policy(&self) -> bool {

@@ -7,6 +7,14 @@ use super::policy::Attached;
 use super::resources::Resources;
 use crate::action::{Action, ActionScope, ActionSet, actions_matching, is_action_text};
 
+const REPLICATING: [Action; 3] = [Action::ReplicateObject, Action::ReplicateDelete, Action::ReplicateTags];
+
+pub(super) struct Actions {
+    pub(super) covered: ActionSet,
+    /// The actions of replication that a value names without naming other actions too, as `s3:Replicate*` does.
+    pub(super) replicating: ActionSet,
+}
+
 /// Returns the actions that a statement covers.
 ///
 /// # Errors
@@ -17,9 +25,9 @@ pub(super) fn parse(
     (json, is_negated): (Json, bool),
     attached: Attached<'_>,
     resources: &Resources,
-) -> Result<ActionSet, PolicyError> {
+) -> Result<Actions, PolicyError> {
     let name = if is_negated { "NotAction" } else { "Action" };
-    let mut actions = ActionSet::default();
+    let (mut actions, mut replicating) = (ActionSet::default(), ActionSet::default());
     for text in texts(name, json, Scalars::TextOnly)? {
         let named = actions_matching(&text);
         let is_known = matches!(attached, Attached::ToIdentity) || !named.is_empty();
@@ -30,9 +38,12 @@ pub(super) fn parse(
         if is_for_bucket && !named.iter().any(|action| may_be_done_to(action, resources)) {
             return Err(PolicyError::ActionWithoutResource { text });
         }
+        if !is_negated && named.iter().all(|action| REPLICATING.contains(&action)) {
+            replicating = replicating.union(named);
+        }
         actions = actions.union(named);
     }
-    Ok(if is_negated { actions.complement() } else { actions })
+    Ok(Actions { covered: if is_negated { actions.complement() } else { actions }, replicating })
 }
 
 /// Returns whether the statement names a resource of the kind that `action` works on.

@@ -4,6 +4,7 @@ use super::PolicyError;
 use super::elements::{Scalars, texts};
 use super::json::Json;
 use super::policy::{Attached, Language};
+use super::statement::Effect;
 use crate::arn::{AcceptedArns, BucketRef, S3_ARN};
 use crate::context::Keys;
 use crate::pattern::{Casing, Pattern, Syntax};
@@ -48,9 +49,16 @@ impl Resources {
         Ok(resources)
     }
 
-    /// Returns whether the statement covers the resource with these ARNs.
-    pub(super) fn include(&self, arns: AcceptedArns<'_>, keys: &Keys<'_>) -> bool {
-        let is_named = self.patterns.iter().any(|pattern| arns.any(|arn| pattern.matches(arn, keys)));
+    /// Returns whether the statement covers the resource with these ARNs. If they stand for all keys of a bucket, an
+    /// `Allow` must cover every key, and a `Deny` only one.
+    pub(super) fn include(&self, arns: AcceptedArns<'_>, keys: &Keys<'_>, effect: Effect) -> bool {
+        let must_name_all = (effect == Effect::Allow) != self.is_negated;
+        let names = |pattern: &Pattern, arn: &str| match (arns.is_prefix, must_name_all) {
+            (false, _) => pattern.matches(arn, keys),
+            (true, true) => pattern.matches_all_with(arn, keys),
+            (true, false) => pattern.may_match_some_with(arn),
+        };
+        let is_named = self.patterns.iter().any(|pattern| arns.any(|arn| names(pattern, arn)));
         is_named != self.is_negated
     }
 

@@ -1,7 +1,7 @@
 //! Parses one statement and matches it against requests.
 
 use super::PolicyError;
-use super::actions;
+use super::actions::{self, Actions};
 use super::elements::{Elements, Scalars, texts, wrong_type};
 use super::json::Json;
 use super::policy::{Attached, Language};
@@ -25,6 +25,8 @@ pub(crate) struct Statement {
     pub(crate) sid: Option<String>,
     pub(crate) effect: Effect,
     pub(crate) actions: ActionSet,
+    /// The actions of replication that the statement names explicitly.
+    replicating: ActionSet,
     /// `None` in a user's policy, because such a policy always applies to that user.
     pub(crate) principals: Option<Principals>,
     pub(crate) resources: Resources,
@@ -65,13 +67,20 @@ impl Statement {
         let action = elements.take_either("Action", "NotAction")?.ok_or_else(|| missing("Action"))?;
         let resource = elements.take_either("Resource", "NotResource")?.ok_or_else(|| missing("Resource"))?;
         let resources = Resources::parse(resource, attached, language)?;
-        let actions = actions::parse(action, attached, &resources)?;
+        let Actions { covered: actions, replicating } = actions::parse(action, attached, &resources)?;
         let conditions = match elements.take("Condition") {
             None => Vec::new(),
             Some(json) => parse_conditions(json, language)?,
         };
         elements.finish()?;
-        Ok(Self { sid, effect, actions, principals, resources, conditions })
+        Ok(Self { sid, effect, actions, replicating, principals, resources, conditions })
+    }
+
+    /// See [`crate::denies_trusted_source`].
+    pub(crate) fn denies_trusted_source(&self, request: &AccessRequest<'_>) -> bool {
+        let is_for_clients = self.conditions.iter().any(|condition| condition.key.fact().needs_client());
+        let actions = if is_for_clients { self.replicating } else { self.actions };
+        self.effect == Effect::Deny && actions.contains(request.action) && self.applies(request) != Applies::No
     }
 
     /// Returns whether the statement applies to the request. Does not check the action: `Policy::find` has done that.
@@ -84,7 +93,7 @@ impl Statement {
             },
         };
         let mut is_sure = request.is_object_read || !self.resources.needs_object();
-        if is_sure && !self.resources.include(request.arns, &request.keys) {
+        if is_sure && !self.resources.include(request.arns, &request.keys, self.effect) {
             return Applies::No;
         }
         for condition in &self.conditions {

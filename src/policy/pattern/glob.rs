@@ -103,6 +103,20 @@ impl Glob {
         tail.is_end_of(text)
     }
 
+    /// Returns whether the pattern matches some text that begins with `prefix`.
+    pub(crate) fn matches_some_with(&self, prefix: &str) -> bool {
+        let head: Vec<_> = match &self.head {
+            Segment::Text(text) => text.chars().map(Some).collect(),
+            Segment::Mixed(chars) => chars.clone(),
+        };
+        let is_long_enough = self.rest.is_some() || head.len() >= prefix.chars().count();
+        is_long_enough && head.into_iter().zip(prefix.chars()).all(|(wanted, found)| is_wanted(wanted, Some(found)))
+    }
+
+    pub(crate) fn ends_with_star(&self) -> bool {
+        self.rest.as_ref().is_some_and(|rest| rest.tail.is_empty())
+    }
+
     /// Returns the pattern as literal text, or `None` if it has wildcards.
     pub(crate) fn as_fixed(&self) -> Option<&str> {
         match (&self.head, &self.rest) {

@@ -159,6 +159,33 @@ impl Pattern {
         }
     }
 
+    /// Returns whether the pattern is sure to match every text that begins with `prefix`.
+    pub(crate) fn matches_all_with(&self, prefix: &str, keys: &Keys<'_>) -> bool {
+        let ends_with_star = match self {
+            Self::Fixed(glob) => glob.ends_with_star(),
+            Self::Open(pieces, _) => pieces.last() == Some(&Piece::Token(PatternToken::AnyText)),
+        };
+        ends_with_star && self.matches(prefix, keys)
+    }
+
+    /// Returns whether the pattern may match a text that begins with `prefix`. A variable counts as a `*`. Only for
+    /// patterns with [`Casing::Exact`].
+    pub(crate) fn may_match_some_with(&self, prefix: &str) -> bool {
+        match self {
+            Self::Fixed(glob) => glob.matches_some_with(prefix),
+            Self::Open(pieces, _) => {
+                let mut glob = GlobBuilder::default();
+                for piece in pieces {
+                    glob.push(match piece {
+                        Piece::Token(token) => *token,
+                        Piece::Variable(_) => PatternToken::AnyText,
+                    });
+                }
+                glob.build().matches_some_with(prefix)
+            }
+        }
+    }
+
     /// Returns the pattern as literal text, or `None` if it has wildcards or variables.
     pub(crate) fn as_fixed(&self) -> Option<&str> {
         match self {

@@ -1,8 +1,9 @@
 //! Tests of each rule of a decision.
 
 use cairn_policy::{
-    Acl, Action, Allowed, BucketAccess, BucketRef, CannedAcl, Decision, Denied, Grant, Group, ObjectState, Ownership,
-    Permission, PublicAccessBlock, Resource,
+    Acl, Action, Allowed, BucketAccess, BucketRef, CannedAcl, Decision, Denied, Grant, Group, IdentityPolicy,
+    NoContext, ObjectState, Ownership, Permission, PublicAccessBlock, Question, Resource, decide,
+    denies_trusted_source,
 };
 use serde_json::{Value as Json, json};
 
@@ -437,4 +438,61 @@ fn a_short_arn_means_the_shared_namespace_in_policies_of_other_accounts() {
     let elsewhere = BucketRef { namespace: "", name: &name };
     let bare = BucketAccess::private(elsewhere, canonical(OWNER));
     assert!(!bob(OWNER, "arn:aws:s3::team:examplebucket").may(Action::ListBucket, &bare));
+}
+
+#[test]
+fn a_right_on_all_keys_needs_an_allow_for_every_key_and_a_deny_for_none() {
+    let may = |statements: &[Json]| {
+        let document = json!({"Version": "2012-10-17", "Statement": statements}).to_string();
+        let policy = IdentityPolicy::parse(document.as_bytes()).expect("a policy");
+        let question = Question {
+            principal: &Caller::user(OWNER, "Bob").principal,
+            identity_policies: &[policy.into()],
+            action: Action::ReplicateObject,
+            resource: Resource::AllKeys(&private_bucket()),
+            context: &NoContext,
+        };
+        decide(&question).is_allowed()
+    };
+    let statement = |effect: &str, element: &str, resource: &str| json!({"Effect": effect, "Action": "s3:*", element: format!("arn:aws:s3:::{resource}")});
+    // Each pattern, whether it names every key, and whether it names any.
+    for (pattern, names_all, names_any) in [
+        ("*", true, true),
+        ("example*", true, true),
+        ("examplebucket/*", true, true),
+        ("examplebucket/release/*", false, true),
+        ("examplebucket/one", false, true),
+        ("examplebucket/?", false, true),
+        ("examplebucket/${aws:username}/*", false, true),
+        ("exam?lebucket/a", false, true),
+        ("*.js", false, true),
+        ("examplebucket", false, false),
+        ("examplebucket2/*", false, false),
+    ] {
+        let may_despite = |element| may(&[statement("Allow", "Resource", "*"), statement("Deny", element, pattern)]);
+        assert_eq!(may(&[statement("Allow", "Resource", pattern)]), names_all, "{pattern}");
+        assert_eq!(may(&[statement("Allow", "NotResource", pattern)]), !names_any, "{pattern}");
+        assert_eq!(may_despite("Resource"), !names_any, "{pattern}");
+        assert_eq!(may_despite("NotResource"), names_all, "{pattern}");
+    }
+}
+
+#[test]
+fn a_deny_that_tests_a_client_stops_a_trusted_source_only_if_it_names_replication() {
+    let denies = |action: &str, condition: &Json| {
+        let mut document = about("Deny", json!("*"), action);
+        document["Statement"][0]["Condition"] = condition.clone();
+        denies_trusted_source(&Question {
+            principal: &Caller::account(OWNER).principal,
+            identity_policies: &[],
+            action: Action::ReplicateObject,
+            resource: Resource::AllKeys(&bucket_with(&document)),
+            context: &NoContext,
+        })
+    };
+    let outside = json!({"NotIpAddress": {"aws:SourceIp": "192.0.2.0/24"}});
+    assert!(!denies("s3:*", &outside) && !denies("s3:ReplicateDelete", &outside));
+    assert!(denies("s3:Replicate*", &outside) && denies("s3:ReplicateObject", &outside));
+    assert!(denies("s3:*", &json!({"StringNotEquals": {"aws:username": "Bob"}})));
+    assert!(!denies("s3:*", &json!({"StringEquals": {"aws:username": "Bob"}})));
 }

@@ -73,7 +73,7 @@ impl Comparison {
         let theirs = match self.other_side().await.digests(&from, &ends).await {
             Ok(theirs) => theirs,
             // The destination may have millions of rows where the source has none. List these ranges instead: each call
-            // of a listing does a bounded amount of work.
+            // of a listing stops after one page of replicas.
             Err(SiteError::Link(LinkError::TimedOut)) => Vec::new(),
             Err(error) => return Err(error),
         };

@@ -68,13 +68,18 @@ impl<'a> Visit<'a> {
             let question = PolicyQuestion { bucket: &self.bucket, account: &self.caller.owner, number, right, key };
             self.site.host.ask_policy(question)
         };
-        let is_allowed = match self.standing {
-            _ if self.access == SenderAccess::Restore => true,
-            Standing::Trusted | Standing::Standby => ask_policy(self.caller.number).await? != PolicyAnswer::Deny,
-            Standing::ByPolicy(number) => ask_policy(number).await? == PolicyAnswer::Allow,
-            Standing::Stranger => false,
+        let (answer, is_trusted) = match self.standing {
+            _ if self.access == SenderAccess::Restore => return Ok(()),
+            Standing::Trusted | Standing::Standby => (ask_policy(self.caller.number).await?, true),
+            Standing::ByPolicy(number) => (ask_policy(number).await?, false),
+            Standing::Stranger => return Err(not_permitted(right)),
         };
-        if is_allowed { Ok(()) } else { Err(not_permitted(right)) }
+        match answer {
+            PolicyAnswer::Allow => Ok(()),
+            PolicyAnswer::Silent | PolicyAnswer::DenyUnlessTrusted if is_trusted => Ok(()),
+            PolicyAnswer::Silent => Err(not_permitted(right)),
+            PolicyAnswer::Deny | PolicyAnswer::DenyUnlessTrusted => Err(denied(right)),
+        }
     }
 
     /// Returns whether the caller may have a right on some key. If not, the bucket is never scanned for it.
@@ -105,14 +110,32 @@ impl<'a> Visit<'a> {
 }
 
 pub(super) fn not_permitted(right: ReplicationRight) -> SiteError {
-    let (reason, action) = match right {
-        ReplicationRight::Object => (reason::DST_PUT_NOT_PERMITTED, "s3:ReplicateObject"),
-        ReplicationRight::Delete => (reason::DST_DELETE_NOT_PERMITTED, "s3:ReplicateDelete"),
-        ReplicationRight::Tags => (reason::DST_TAGGING_NOT_PERMITTED, "s3:ReplicateTags"),
-    };
+    let action = action_of(right);
     let message =
         format!("allow {action} in the policy of the destination, or run `cairn admin replication accept` there");
-    SiteError::refused(reason, message)
+    SiteError::refused(reason_of(right), message)
+}
+
+fn denied(right: ReplicationRight) -> SiteError {
+    let action = action_of(right);
+    let message = format!("the policy of the destination has a Deny that covers {action}, or cannot be read");
+    SiteError::refused(reason_of(right), message)
+}
+
+fn action_of(right: ReplicationRight) -> &'static str {
+    match right {
+        ReplicationRight::Object => "s3:ReplicateObject",
+        ReplicationRight::Delete => "s3:ReplicateDelete",
+        ReplicationRight::Tags => "s3:ReplicateTags",
+    }
+}
+
+fn reason_of(right: ReplicationRight) -> &'static str {
+    match right {
+        ReplicationRight::Object => reason::DST_PUT_NOT_PERMITTED,
+        ReplicationRight::Delete => reason::DST_DELETE_NOT_PERMITTED,
+        ReplicationRight::Tags => reason::DST_TAGGING_NOT_PERMITTED,
+    }
 }
 
 async fn standing_of(site: &LocalSite, caller: &Caller, bucket: &LocalBucket) -> Result<Standing, SiteError> {

@@ -37,6 +37,8 @@ pub enum PolicyAnswer {
     Allow,
     /// A statement denies the right explicitly, or the policy cannot be read.
     Deny,
+    /// Only statements that are meant for clients deny the right, such as a `Deny` of `s3:*` outside of one network.
+    DenyUnlessTrusted,
     /// No statement applies.
     Silent,
 }

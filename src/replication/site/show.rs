@@ -4,6 +4,7 @@
 //! and sets the missing ones aside with the reason of their refusal.
 
 use bytes::Bytes;
+use cairn_catalog::limits::ENTRIES_PER_QUERY_MAX;
 use cairn_catalog::query::{Exported, RangeDigest, VersionCursor, VersionFilter};
 use cairn_catalog::rows::{Nothing, VersionName, VersionRow};
 use cairn_types::record::Record;
@@ -34,25 +35,25 @@ impl Visit<'_> {
         Ok(Answer::Digests(Digests { ranges: Entries(ranges), ..Digests::default() }))
     }
 
-    /// The place at which a scan stops can be the key of any version. So the answer names only the end of the range, or
-    /// the place just after a replica of the caller.
+    /// The place at which a query of the catalog stops depends on foreign versions, and a caller could work out their
+    /// keys from it. So the scan goes on until the page is full or the range ends.
     pub(super) async fn list(&self, range: ListRange) -> Result<Answer, SiteError> {
         let (ListRange { mut from, until, .. }, filter) = (range, self.filter());
         if !self.may_have_rights().await? {
             return Ok(Answer::Listed(Listed { next: until, ..Listed::default() }));
         }
-        loop {
+        let mut entries = Vec::new();
+        while entries.len() < ENTRIES_PER_QUERY_MAX && from < until && !from.is_end() {
             let page = self.site.objects.list_fingerprints(&self.bucket.view, &filter, from..until.clone()).await?;
-            let next = match page.entries.last() {
-                _ if page.next >= until || page.next.is_end() => until,
-                Some(last) => just_after(&last.name),
-                None => {
-                    from = page.next;
-                    continue;
-                }
-            };
-            return Ok(Answer::Listed(Listed { entries: Entries(page.entries), next, ..Listed::default() }));
+            entries.extend(page.entries);
+            from = page.next;
         }
+        entries.truncate(ENTRIES_PER_QUERY_MAX);
+        let next = match entries.last() {
+            Some(last) if entries.len() == ENTRIES_PER_QUERY_MAX => just_after(&last.name),
+            Some(_) | None => until,
+        };
+        Ok(Answer::Listed(Listed { entries: Entries(entries), next, ..Listed::default() }))
     }
 
     /// Answers with as many of the versions as fit in one head.

@@ -259,6 +259,15 @@ fn a_listing_never_names_the_key_of_a_foreign_version() {
             from = page.next;
         }
         assert_eq!(listed, names);
+
+        // The answer must not show whether the range ends before or after the last row that one query reads.
+        for end in ["secret-1", "t"] {
+            let until = VersionCursor::before(&key(end), VersionOrder::default());
+            let page = counterpart.list(VersionCursor::start()..until.clone()).await.unwrap();
+            assert_eq!((page.entries.len(), page.next), (1, until), "{end}");
+        }
+        let page = counterpart.list(VersionCursor::start()..VersionCursor::end()).await.unwrap();
+        assert_eq!(page.entries.len(), 2, "the page shows how many foreign rows lie between the replicas");
     });
 }
 
