@@ -118,6 +118,10 @@ pub const KEY_STALE_MAX: Duration = Duration::from_secs(60);
 pub const KEY_SHARES_MAX: usize = 1_000;
 /// Allowed numbers of days between the request to delete a KMS key and its deletion; the same bounds as in AWS.
 pub const KEY_DELETION_DAYS: std::ops::RangeInclusive<u32> = 7..=30;
+/// Shortest wait before a KMS key is deleted at the request of another region. It is an hour less than an administrator
+/// can choose, so that a date which arrives promptly is the same in both regions.
+pub const COPIED_KEY_DELETION_WAIT_MIN: Duration =
+    Duration::from_secs((*KEY_DELETION_DAYS.start() as u64 * 24 - 1) * 3_600);
 /// Page size when the gateway searches for KMS keys that are due for deletion.
 pub const KEYS_LISTED: u32 = 1_000;
 /// Interval between scans for KMS keys that are due for deletion. The delay is harmless, because these keys are already
@@ -247,6 +251,9 @@ pub const ACCEPTED_BUCKETS_MAX: usize = 256;
 
 /// Most buckets that one linked region may have created for root without the agreement of an administrator.
 pub const CREATED_BUCKETS_MAX: usize = 256;
+/// How long a bucket counts towards [`CREATED_BUCKETS_MAX`] even if it does not exist: the deadline of its creation,
+/// and a margin for clocks that differ.
+pub const CREATION_COUNTED_MIN: Duration = Duration::from_secs(CATALOG_WAIT_MAX.as_secs() + 10);
 
 /// Most attempts of an administrative operation on a bucket whose configuration keeps changing.
 pub const BUCKET_CHANGE_ATTEMPTS_MAX: usize = 8;

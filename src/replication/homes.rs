@@ -51,9 +51,12 @@ record! {
     pub struct CarriedAccount {
         1 => pub id: CanonicalId,
         2 => pub home: Claim,
-        /// Whether this region has changed its copy while the link was removed. The account is then no longer carried,
+        /// Whether a region has changed its copy while the link was removed. The account is then no longer carried,
         /// because copying it again would undo the change, and could bring a revoked key back.
         3 => pub is_detached: bool,
+        /// Whether the other region has reported the detachment. It is not reported back, because that would detach the
+        /// account there just when it is carried anew.
+        4 => pub is_detached_by_peer: bool,
     }
 }
 

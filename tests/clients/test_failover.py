@@ -380,12 +380,16 @@ def test_linking_again_does_not_bring_back_a_key_that_was_revoked_meanwhile(own_
         return [line["name"] for line in at_home.call("region", "homes", "west")["accounts"]]
 
     wait_until(lambda: carried() == ["untouched"], "east learns that shop is no longer carried", 10)
+    assert at_home.call("region", "homes", "west")["detached"] == ["shop"]
+    assert abroad.call("region", "homes", "east")["detached"] == ["shop"]
+    assert "no longer carried" in at_home.text("region", "homes", "west")
     with pytest.raises(Refused, match="an account of its own"):
         at_home.call("region", "carry", "west", "--accounts", "shop")
     abroad.call("user", "delete", "ann", "--account", "shop")
     abroad.call("account", "delete", "shop")
     at_home.call("region", "carry", "west", "--accounts", "shop")
     assert sorted(carried()) == ["shop", "untouched"]
+    assert at_home.call("region", "homes", "west")["detached"] == []
 
 
 def test_a_bucket_fails_over_to_only_one_other_bucket(own_regions):
@@ -419,6 +423,26 @@ def test_the_other_region_cannot_undo_a_disable(own_regions):
     assert west.call("replication", "status", "two-way")["routes"] == []
     own_regions.east.s3().put_object(Bucket="two-way", Key="k", Body=b"still arrives")
     wait_for_object(own_regions.west.s3(), Bucket="two-way", Key="k")
+
+
+def test_a_revocation_ends_the_failover_of_a_destination(own_regions):
+    west = admin_cli(own_regions.link().west)
+    own_regions.replicate("photos")
+    west.call("replication", "accept", "photos", "--from", "east", "--revoke")
+    assert west.call("region", "takeover", "east")["buckets"] == []
+    assert west.call("replication", "status", "photos")["routes"] == []
+
+
+def test_a_move_does_not_bring_back_a_rule_that_the_source_has_deleted(own_regions):
+    east, s3 = admin_cli(own_regions.link().east), own_regions.east.s3()
+    own_regions.replicate("photos", "--prefix", "public/")
+    s3.delete_bucket_replication(**PHOTOS)
+    # A hostile region can announce both moves by itself.
+    assert administer(own_regions.west, "region", "takeover", "east")["buckets"] == ["photos"]
+    east.call("region", "takeover", "west")
+    assert east.call("replication", "status", "photos")["routes"] == []
+    assert east.call("region", "homes", "west")["buckets"] == []
+    wait_until(lambda: status_of(s3.put_object, **PHOTOS, Key="private", Body=b"x") == 200, "east takes writes", 15)
 
 
 def test_a_handover_never_opens_a_bucket_that_its_owner_cannot_use(own_regions):

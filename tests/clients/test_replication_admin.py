@@ -268,6 +268,14 @@ def test_root_cannot_mistake_a_bucket_that_a_region_has_created_for_its_own(regi
     west.create_bucket(Bucket=east.name)
 
 
+def test_a_revocation_removes_the_rule_from_a_bucket_that_the_region_has_created(regions):
+    east, west = Source(regions.east), admin_cli(regions.west)
+    east.call("enable", "--to", "west", "--two-way")
+    assert len(west.call("replication", "status", east.name)["routes"]) == 1
+    west.call("replication", "accept", east.name, "--from", "east", "--revoke")
+    assert west.call("replication", "status", east.name)["routes"] == []
+
+
 @pytest.mark.heavy
 def test_a_region_creates_a_limited_number_of_buckets_for_root(own_regions):
     east, west = Source(own_regions.link().east), own_regions.west
@@ -283,4 +291,6 @@ def test_a_region_creates_a_limited_number_of_buckets_for_root(own_regions):
     assert not create(255) and len(west.s3().list_buckets()["Buckets"]) == 256
     west.s3().delete_bucket(Bucket="made-0")
     admin_cli(west).call("replication", "accept", east.name, "--from", "east")
-    assert [create(number) for number in (255, 256, 257)] == [True, True, False]
+    assert create(255)
+    wait_until(lambda: create(256), "the deleted bucket counts no longer", 90)
+    assert not create(257)

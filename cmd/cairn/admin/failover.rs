@@ -80,7 +80,8 @@ fn homes(list: &HomeList) -> String {
         [kind.to_owned(), line.name.clone(), line.region.clone().unwrap_or_else(|| "this region".to_owned())]
     };
     let accounts = list.accounts.iter().map(|line| row("account", line));
-    let rows: Vec<_> = accounts.chain(list.buckets.iter().map(|line| row("bucket", line))).collect();
+    let detached = list.detached.iter().map(|name| ["account", name.as_str(), "no longer carried"].map(str::to_owned));
+    let rows: Vec<_> = accounts.chain(detached).chain(list.buckets.iter().map(|line| row("bucket", line))).collect();
     let frozen = "This region is frozen by a handover. If none is running, repeat it, or end it with --cancel.\n";
     table(["KIND", "NAME", "HOME"], &rows)
         + &list.undelivered.as_ref().map(announcement).unwrap_or_default()

@@ -43,15 +43,16 @@ pub(super) fn command() -> Command {
                 .action(ArgAction::Append)
                 .help("replicate only keys with this prefix; may be given up to ten times"),
         ]);
-    let accept =
-        api_command("accept", "Lets another region pair its bucket with an existing bucket, in both directions").args(
-            [
-                bucket_argument().required(true),
-                Arg::new("region").long("from").value_name("REGION").required(true).help("the linked region"),
-                other().help("name of the bucket in that region [default: the same name]"),
-                flag("revoke", "take the consent back. Rules of this bucket stay: remove them with `disable`"),
-            ],
-        );
+    let accept = api_command(
+        "accept",
+        "Lets another region pair its bucket with an existing bucket, in both directions",
+    )
+    .args([
+        bucket_argument().required(true),
+        Arg::new("region").long("from").value_name("REGION").required(true).help("the linked region"),
+        other().help("name of the bucket in that region [default: the same name]"),
+        flag("revoke", "take the consent back, and end the failover. Rules stay, unless the region created the bucket"),
+    ]);
     let verify = of_routes("verify", "Compares a bucket with its replicas, and exits with status 1 if they differ")
         .args([
             flag("deep", "also read and compare all bodies"),

@@ -42,6 +42,8 @@ pub struct ShowHomes {
 #[derive(Serialize, Deserialize)]
 pub struct HomeList {
     pub accounts: Vec<HomeLine>,
+    /// The accounts that were carried over the link, and are no longer. They still exist in this region.
+    pub detached: Vec<String>,
     pub buckets: Vec<HomeLine>,
     /// Whether this region is frozen by a handover that has begun and not ended.
     pub handing_over: bool,
@@ -298,10 +300,15 @@ impl Failover<'_> {
     }
 
     async fn list(&self) -> Result<HomeList, AdminError> {
-        let handing_over = self.peer.homes().await?.handover.is_some();
+        let homes = self.peer.homes().await?;
+        let (handing_over, mut detached) = (homes.handover.is_some(), Vec::new());
+        for carried in homes.accounts.iter().filter(|carried| carried.is_detached) {
+            detached.extend(self.peer.account_name(&carried.id).await?);
+        }
         let undelivered = self.undelivered().await?;
         let stays = self.stays(&self.holdings(self.here()).await?).await?;
-        let mut list = HomeList { accounts: Vec::new(), buckets: Vec::new(), handing_over, undelivered, stays };
+        let mut list =
+            HomeList { accounts: Vec::new(), detached, buckets: Vec::new(), handing_over, undelivered, stays };
         for (cluster, region) in [(self.here(), None), (self.region.cluster, Some(self.region.name.clone()))] {
             let holdings = self.holdings(cluster).await?;
             let line = |name| HomeLine { name, region: region.clone() };

@@ -156,7 +156,9 @@ impl Peer {
         let is_free = match former_holder(&self.gateway, &id, row.account).await? {
             // An earlier release has left no note of its deletions. The KMS keys of such an account are still here.
             FormerHolder::Nobody => self.gateway.key_catalog().list(row.account, "", 1).await?.keys.is_empty(),
-            FormerHolder::SameAccount => self.homes().await?.accounts.iter().any(|carried| carried.id == id),
+            FormerHolder::SameAccount => {
+                self.homes().await?.accounts.iter().any(|carried| carried.id == id && !carried.is_detached_by_peer)
+            }
             FormerHolder::OtherAccount => false,
         };
         if !is_free {
@@ -181,16 +183,30 @@ impl Peer {
         if homes.accounts.iter().all(|carried| carried.is_detached) {
             return Ok(());
         }
-        let AccountDigests { digests, mut detached, .. } = self.call(Call::Digests(Nothing::default())).await?;
-        detached.retain(|id| homes.home_of(id).is_some());
-        if !detached.is_empty() {
-            self.forget(&detached).await?;
-            let region = self.cluster.to_string();
-            tracing::warn!(region, "accounts that the region changed while it was not linked are no longer carried");
+        let AccountDigests { digests, detached, .. } = self.call(Call::Digests(Nothing::default())).await?;
+        for carried in homes.accounts.iter().filter(|carried| !carried.is_detached && detached.contains(&carried.id)) {
+            self.note_detached(&carried.id).await?;
         }
         let accounts = homes.accounts_of(self.cluster);
         let pulls = accounts.iter().filter_map(|id| Some(self.pull_account(id, digests.get(id)?))).collect();
         run_each(pulls).await
+    }
+
+    /// Stops carrying an account because the other region has. The account and its keys go on working here. So its
+    /// entry stays: it is listed, and counts towards [`CARRIED_ACCOUNTS_MAX`].
+    async fn note_detached(&self, id: &CanonicalId) -> Result<(), HomeError> {
+        let account = self.account_name(id).await?.unwrap_or_else(|| id.to_string());
+        let detach = |homes: &mut Homes| {
+            for carried in homes.accounts.iter_mut().filter(|carried| carried.id == *id) {
+                carried.is_detached = true;
+                carried.is_detached_by_peer = true;
+            }
+            Ok(())
+        };
+        self.change_homes(detach).await?;
+        let region = self.cluster.to_string();
+        tracing::warn!(account, region, "the region no longer carries the account; its keys go on working here");
+        Ok(())
     }
 
     pub(crate) async fn ask_to_pull(&self) -> Result<(), HomeError> {
@@ -211,6 +227,11 @@ impl Peer {
     /// Works out the image that `copy` must get. A bucket gets no configuration if it has another owner here.
     async fn mirror<'a>(&'a self, id: &'a CanonicalId, original: Image, copy: Stored) -> Result<Mirror<'a>, HomeError> {
         let mut wanted = wanted_copy(id, original, &copy.image)?;
+        // A deletion that this region has postponed is no difference.
+        let now = self.gateway.context().clock.wall();
+        for (name, key) in &mut wanted.kms_keys {
+            key.keep_waiting_period(copy.image.kms_keys.get(name).and_then(|own| own.delete_at), now);
+        }
         let namespace = copy.image.account.as_ref().map(|row| row.namespace.clone()).unwrap_or_default();
         let new: Vec<_> =
             wanted.buckets.keys().filter(|name| !copy.image.buckets.contains_key(*name)).cloned().collect();
@@ -230,8 +251,9 @@ impl Peer {
         let accounts = homes.accounts_of(self.ends().here);
         let digests = run_all(accounts.iter().map(|id| self.original_digest(id)).collect()).await?;
         let digests = accounts.into_iter().zip(digests).collect();
-        let detached = homes.accounts.into_iter().filter(|carried| carried.is_detached).map(|carried| carried.id);
-        Ok(AccountDigests { digests, detached: detached.collect(), ..AccountDigests::default() })
+        let detached = homes.accounts.into_iter().filter(|carried| carried.is_detached && !carried.is_detached_by_peer);
+        let detached = detached.map(|carried| carried.id).collect();
+        Ok(AccountDigests { digests, detached, ..AccountDigests::default() })
     }
 
     async fn original_digest(&self, id: &CanonicalId) -> Result<Bytes, HomeError> {

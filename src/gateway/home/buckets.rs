@@ -309,9 +309,17 @@ impl Peer {
                 let added =
                     add_return_rule(&self.gateway, &address.here, &address.there, settled.returns_removals).await;
                 let name = &address.here.name;
-                added.map_err(|error| {
+                let has_rule = added.map_err(|error| {
                     HomeError::Refused(format!("bucket '{name}' gets no rule for the way back: {error}"))
                 })?;
+                if !has_rule {
+                    if !self.store_partner(&bucket, &address.there, None).await? {
+                        continue;
+                    }
+                    let (bucket, region) = (name.as_str(), self.cluster.to_string());
+                    tracing::warn!(bucket, region, "the bucket has no rule to the region, and stops failing over");
+                    return self.remove_from_index(address).await;
+                }
             }
             // A handover may have ended since we read the state. Its settling found nothing to change in this bucket,
             // so our freeze is not refused, and we must lift it ourselves.

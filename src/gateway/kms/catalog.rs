@@ -123,16 +123,18 @@ impl KeyCatalog {
     }
 
     /// Gives a key the settings that it has in another region. Creates the key and its missing versions with new
-    /// material. Fails if the key is changed meanwhile.
+    /// material. Keeps the waiting period of a deletion. Fails if the key is changed meanwhile.
     pub(crate) async fn give_settings(&self, id: &KeyId, wanted: &KeySettings) -> Result<(), KeyError> {
-        let (check, mut versions) = match self.read(id).await {
-            Ok(found) if self.is_due(&found.key) => (VersionCheck::Is(found.version), Vec::new()),
-            Ok(found) => (VersionCheck::Is(found.version), found.key.versions),
-            Err(KeyError::NotFound(_)) => (VersionCheck::Absent(Nothing::default()), Vec::new()),
+        let (check, stored) = match self.read(id).await {
+            Ok(found) if self.is_due(&found.key) => (VersionCheck::Is(found.version), KmsKey::default()),
+            Ok(found) => (VersionCheck::Is(found.version), found.key),
+            Err(KeyError::NotFound(_)) => (VersionCheck::Absent(Nothing::default()), KmsKey::default()),
             Err(error) => return Err(error),
         };
+        let (mut wanted, mut versions) = (wanted.clone(), stored.versions);
+        wanted.keep_waiting_period(stored.delete_at, self.context.clock.wall());
         versions.extend((versions.len() as u64 + 1..=wanted.versions).map(|number| self.new_version(id, number)));
-        let KeySettings { state, description, shared_with, delete_at, .. } = wanted.clone();
+        let KeySettings { state, description, shared_with, delete_at, .. } = wanted;
         let key = KmsKey { state, versions, description, shared_with, delete_at, ..KmsKey::default() };
         self.put(id, check, Some(&key)).await
     }

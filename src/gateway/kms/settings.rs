@@ -8,6 +8,7 @@ use cairn_types::record::record;
 use cairn_types::{AccountId, UnixMillis};
 
 use super::KeyName;
+use crate::limits::COPIED_KEY_DELETION_WAIT_MIN;
 
 /// The description of the key that is created on its first use.
 pub(super) const DEFAULT_KEY_DESCRIPTION: &str = "the key of requests that name none";
@@ -56,5 +57,35 @@ impl KeySettings {
         };
         wanted.versions = wanted.versions.max(copy.map_or(0, |copy| copy.versions));
         (!wanted.is_implicit(name)).then_some(wanted)
+    }
+
+    /// Postpones the deletion that another region asks for, so that it cannot skip the waiting period. `scheduled` is
+    /// the date that the key has in this region. That date has had its waiting period, so it is never postponed.
+    pub(crate) fn keep_waiting_period(&mut self, scheduled: Option<UnixMillis>, now: UnixMillis) {
+        let after_wait = UnixMillis(now.0 + COPIED_KEY_DELETION_WAIT_MIN.as_millis() as u64);
+        let earliest = scheduled.map_or(after_wait, |scheduled| scheduled.min(after_wait));
+        self.delete_at = self.delete_at.map(|asked| asked.max(earliest));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{KeySettings, UnixMillis};
+
+    #[test]
+    fn a_copied_deletion_waits_for_a_week_and_is_postponed_only_once() {
+        let hour = |hours: u64| UnixMillis(hours * 3_600_000);
+        for (asked, scheduled, expected) in [
+            (Some(1), None, Some(1_167)),
+            (Some(1), Some(1_700), Some(1_167)),
+            (Some(1), Some(1_010), Some(1_010)),
+            (Some(1_168), None, Some(1_168)),
+            (Some(1_020), Some(1_010), Some(1_020)),
+            (None, Some(1_010), None),
+        ] {
+            let mut settings = KeySettings { delete_at: asked.map(hour), ..KeySettings::default() };
+            settings.keep_waiting_period(scheduled.map(hour), hour(1_000));
+            assert_eq!(settings.delete_at, expected.map(hour), "{asked:?} {scheduled:?}");
+        }
     }
 }

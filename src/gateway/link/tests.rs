@@ -28,7 +28,8 @@ use super::{HELLO, JoinError, OwnContact, Token, invite, join, own_number};
 use crate::Gateway;
 use crate::fake_root::gateway_without_disks;
 use crate::home::{Peer, note_deletion};
-use crate::limits::LINK_HEAD_MEMORY_BYTES;
+use crate::kms::{KeyId, KeyName};
+use crate::limits::{CREATED_BUCKETS_MAX, LINK_HEAD_MEMORY_BYTES};
 
 const HOUR: Duration = Duration::from_secs(3_600);
 
@@ -249,6 +250,45 @@ fn a_region_cannot_carry_an_account_with_an_id_of_a_deleted_account() {
                 Err(error) => assert!(!is_free && error.to_string().contains("a deleted account"), "{error}"),
             }
         }
+    });
+}
+
+#[test]
+fn a_region_cannot_destroy_a_kms_key_with_a_deletion_date_in_the_past() {
+    with_link(async |_, _, west| {
+        let keys = west.gateway.key_catalog();
+        let id = KeyId { account: AccountId { number: 123_456_789_012 }, name: KeyName::parse("pictures").unwrap() };
+        keys.create(&id, "").await.unwrap();
+        let before = keys.find(&id).await.unwrap().key;
+        let mut settings = keys.settings_of(id.account).await.unwrap().remove("pictures").unwrap();
+        for delete_at in [Some(UnixMillis(1)), None] {
+            settings.delete_at = delete_at;
+            keys.give_settings(&id, &settings).await.unwrap();
+            west.gateway.context().clock.sleep(Duration::from_secs(1)).await;
+        }
+        assert!(keys.find(&id).await.unwrap().key == before, "the key has new material");
+    });
+}
+
+#[test]
+fn creations_that_run_at_once_do_not_exceed_the_limit_of_created_buckets() {
+    with_link(async |_, east, west| {
+        let service = west.gateway.link_service("admin").unwrap();
+        let from = Region { cluster: east.id(), ..Region::default() };
+        let create = async |number: usize| {
+            let source = serde_json::json!({
+                "owner": "aa".repeat(32), "object_lock": false, "owner_enforced": true, "two_way": false
+            });
+            let bucket = format!("made-{number}");
+            let request = serde_json::json!({ "bucket": bucket, "caller": "source", "task": { "prepare": source } });
+            let (_, body) = service.serve(&from, request.to_string().into(), empty_body()).await.unwrap();
+            String::from_utf8(all_of(body).await.unwrap()).unwrap().trim().to_owned()
+        };
+        let created = r#"{"Ok":true}"#;
+        assert_eq!(create(0).await, created);
+        let answers = futures::future::join_all((1..CREATED_BUCKETS_MAX + 20).map(&create)).await;
+        assert!(answers.iter().filter(|answer| *answer == created).count() < CREATED_BUCKETS_MAX);
+        assert!(answers.iter().any(|answer| answer.contains("a region can create")), "{answers:?}");
     });
 }
 

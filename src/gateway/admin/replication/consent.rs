@@ -12,12 +12,13 @@ use cairn_catalog::command::{SetBucketDocument, VersionCheck};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{BucketAddress, Nothing};
 use cairn_metadata::MetadataError;
+use cairn_replication::rules::Rules;
 use cairn_replication::site::{Acceptance, AcceptedSource, AcceptedSources, LocalBucket, SOURCES_DOCUMENT};
 use cairn_types::CanonicalId;
 use cairn_types::record::{Record, record};
 
 use super::AcceptReplication;
-use super::enable::{change_bucket, other_address};
+use super::enable::{change_bucket, change_rules, other_address};
 use super::peer::Pair;
 use super::places::{bucket_text, deadline, named_bucket};
 use crate::admin::administrator::Administrator;
@@ -25,7 +26,8 @@ use crate::admin::api::Perform;
 use crate::admin::error::{AdminError, Entity};
 use crate::admin::operation;
 use crate::gateway::Gateway;
-use crate::limits::{ACCEPTED_BUCKETS_MAX, CREATED_BUCKETS_MAX};
+use crate::home;
+use crate::limits::{ACCEPTED_BUCKETS_MAX, CREATED_BUCKETS_MAX, CREATION_COUNTED_MIN};
 
 /// The bucket document that holds [`Consents`].
 pub(super) const CONSENTS_DOCUMENT: &str = "replication-consents";
@@ -52,7 +54,17 @@ impl Perform for AcceptReplication {
             list_source(gateway, pair, &owner, |_| Acceptance::Agreed).await?;
         } else {
             set_consent(gateway, pair, false).await?;
+            // The rules of a bucket that the region has created are the region's work. They go before the entry of the
+            // creator, which keeps root from mistaking the bucket for its own.
+            if bucket.sources().find(&there).is_some_and(|listed| listed.acceptance == Acceptance::Creator) {
+                let remove = |rules: &mut Rules| {
+                    rules.remove(&there);
+                    Ok(())
+                };
+                change_rules(gateway, &bucket, remove).await?;
+            }
             change_source(gateway, pair, |_| None).await?;
+            home::unpair_bucket(gateway, pair.here, pair.there).await?;
         }
         free_creation(gateway, pair).await?;
         Ok(operation::Nothing {})
@@ -147,32 +159,47 @@ fn stored_list(name: &str, list: &impl Record, length: usize) -> Result<SetBucke
 
 /// Counts `pair.here` among the buckets that the region of `pair.there` creates for root. Each has a region document.
 ///
-/// Creations that run at the same time can exceed the limit a little.
+/// Near the limit, creations that run at the same time may all be refused. Their documents stay for a while, because
+/// another creation of the same name may depend on them.
 ///
 /// # Errors
 /// The region has created too many buckets that no administrator has accepted.
 pub(super) async fn count_creation(gateway: &Gateway, pair: Pair<'_>) -> Result<(), AdminError> {
+    require_room(gateway, pair).await?;
     let (session, any) = (gateway.objects().session(), VersionCheck::Any(Nothing::default()));
-    let name = creation_name(pair);
-    let stored = session.put_region_document(&name, any, pair.here.encode(), deadline(gateway)).await;
+    let stored = session.put_region_document(&creation_name(pair), any, pair.here.encode(), deadline(gateway)).await;
     stored.map_err(AdminError::Catalog)?;
-    let created = gateway.metadata().region_documents(&creations_prefix(pair), deadline(gateway)).await;
-    let created = created.map_err(AdminError::Catalog)?;
-    if created.len() <= CREATED_BUCKETS_MAX {
+    // Of two creations that run at the same time, at least one sees the other now.
+    require_room(gateway, pair).await
+}
+
+/// Checks that the other buckets in the count of [`count_creation`] leave room for `pair.here`.
+async fn require_room(gateway: &Gateway, pair: Pair<'_>) -> Result<(), AdminError> {
+    let others = gateway.metadata().region_documents(&creations_prefix(pair), deadline(gateway)).await;
+    let (mut others, own_name) = (others.map_err(AdminError::Catalog)?, creation_name(pair));
+    others.retain(|entry| entry.name != own_name);
+    let mut count = others.len();
+    if count < CREATED_BUCKETS_MAX {
         return Ok(());
     }
-    // Deleted buckets, and creations that have failed, count no longer.
-    let mut count = created.len();
-    for address in created.into_iter().filter_map(|entry| BucketAddress::decode(entry.row.document).ok()) {
-        if address != *pair.here && gateway.replication().bucket(&address).await?.is_none() {
-            free_creation(gateway, Pair { here: &address, ..pair }).await?;
-            count -= 1;
+    // Deleted buckets, and creations that have failed, count no longer. A young entry may belong to a running creation.
+    let (session, now) = (gateway.objects().session(), gateway.context().clock.wall());
+    others.retain(|entry| now.since(entry.row.modified) > CREATION_COUNTED_MIN);
+    for entry in others {
+        let Ok(address) = BucketAddress::decode(entry.row.document) else { continue };
+        if gateway.replication().bucket(&address).await?.is_some() {
+            continue;
+        }
+        let unchanged = VersionCheck::Is(entry.row.version);
+        match session.delete_region_document(&entry.name, unchanged, deadline(gateway)).await {
+            Ok(()) => count -= 1,
+            Err(MetadataError::Refused(Refusal::NoSuchEntity(_) | Refusal::VersionDiffers(_))) => {}
+            Err(error) => return Err(AdminError::Catalog(error)),
         }
     }
-    if count <= CREATED_BUCKETS_MAX {
+    if count < CREATED_BUCKETS_MAX {
         return Ok(());
     }
-    free_creation(gateway, pair).await?;
     Err(AdminError::Refused(format!(
         "a region can create {CREATED_BUCKETS_MAX} buckets for root. For more, the administrator there must agree to \
          some of them with `cairn admin replication accept`, or create this bucket and accept it"

@@ -9,7 +9,7 @@ use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{BucketAddress, BucketSettings, Ownership, VersioningMode};
 use cairn_metadata::{MetadataError, NewBucket, Route, create_bucket, record_configuration, set_bucket_document};
 use cairn_replication::homes::is_carried;
-use cairn_replication::rules::{self, NewRule, Rules, RulesError};
+use cairn_replication::rules::{self, NewRule, Rules, RulesError, Stored};
 use cairn_replication::site::{Acceptance, AcceptedSource, AcceptedSources, LocalBucket, SOURCES_DOCUMENT};
 use cairn_s3::S3Error;
 use cairn_s3::operation::BucketConfiguration;
@@ -179,6 +179,9 @@ pub(super) async fn prepare(gateway: &Gateway, pair: Pair<'_>, source: &Preparat
         let is_creator = sources.find(pair.there).is_some_and(|listed| listed.acceptance == Acceptance::Creator);
         let acceptance = if is_creator { Acceptance::Creator } else { Acceptance::Agreed };
         list_source(gateway, pair, &owner, |_| acceptance).await?;
+    }
+    // Any other consent is stored already. Storing it again could undo a revocation that has come in between.
+    if is_same_owner {
         set_consent(gateway, pair, true).await?;
     }
     // An earlier attempt may have ended before every shard knew the bucket.
@@ -223,6 +226,8 @@ async fn create(
         let text = format!("bucket '{name}' does not exist, and is outside the namespace of its future owner");
         return Err(AdminError::Refused(text));
     }
+    // The deadline begins before the bucket is counted, so the creation cannot outlast its place in the count.
+    let deadline = deadline(gateway);
     if !is_shared {
         count_creation(gateway, pair).await?;
         tracing::info!(bucket = name, region = %pair.there.cluster, "a linked region creates a bucket for root");
@@ -245,7 +250,7 @@ async fn create(
             (CONSENTS_DOCUMENT.to_owned(), consents.encode()),
         ],
     };
-    match create_bucket(gateway.objects().session(), bucket, deadline(gateway)).await {
+    match create_bucket(gateway.objects().session(), bucket, deadline).await {
         Ok(_) => Ok(()),
         Err(MetadataError::Refused(refusal)) => {
             Err(AdminError::Refused(format!("bucket '{name}' cannot be created: {refusal}")))
@@ -266,30 +271,58 @@ pub(super) async fn find_account(gateway: &Gateway, reference: &str) -> Result<N
 
 /// Writes the rule from `pair.here` to `pair.there`, because the administrator of `pair.there` has asked for it.
 pub(super) async fn add_asked_rule(gateway: &Gateway, pair: Pair<'_>, options: &RuleOptions) -> Result<(), AdminError> {
-    let bucket = existing_bucket(gateway, pair.here).await?;
-    if has_consent(&bucket, pair.there) {
-        let rule = new_rule(gateway, pair.there, options).await?;
-        return add_rule(gateway, &bucket, rule).await;
+    if add_rule_with_consent(gateway, pair, options).await? {
+        return Ok(());
     }
+    let bucket = existing_bucket(gateway, pair.here).await?;
     // A rule that this cluster's administrator has written stays as it is.
     if bucket.route_to(pair.there).is_some() { Ok(()) } else { Err(consent_needed(gateway, pair).await?) }
 }
 
 /// Makes a bucket of this cluster replicate its new versions to `there`, unless it has a rule for `there` already. The
 /// other region is not called, so this works during a takeover.
+///
+/// Returns whether the bucket has a rule now. The other region can cause a move at any time, so only a bucket that has
+/// given its consent gets a new rule.
 pub(crate) async fn add_return_rule(
     gateway: &Gateway,
     here: &BucketAddress,
     there: &BucketAddress,
     deletes: bool,
-) -> Result<(), AdminError> {
+) -> Result<bool, AdminError> {
     let bucket = existing_bucket(gateway, here).await?;
     if bucket.route_to(there).is_some() {
-        return Ok(());
+        return Ok(true);
+    }
+    if !has_consent(&bucket, there) {
+        return Ok(false);
     }
     turn_versioning_on(gateway, here).await?;
-    let rule = new_rule(gateway, there, &RuleOptions { deletes, ..RuleOptions::default() }).await?;
-    add_rule(gateway, &bucket, rule).await
+    add_rule_with_consent(gateway, Pair { here, there }, &RuleOptions { deletes, ..RuleOptions::default() }).await
+}
+
+/// Adds a rule if `pair.there` has the consent of `pair.here`, and returns whether it has. The rule is stored only if
+/// the bucket is unchanged since the check, so it cannot slip in after a revocation.
+async fn add_rule_with_consent(gateway: &Gateway, pair: Pair<'_>, options: &RuleOptions) -> Result<bool, AdminError> {
+    for _ in 0..BUCKET_CHANGE_ATTEMPTS_MAX {
+        let bucket = existing_bucket(gateway, pair.here).await?;
+        if !has_consent(&bucket, pair.there) {
+            return Ok(false);
+        }
+        let rule = new_rule(gateway, pair.there, options).await?;
+        let mut new = Rules::of_documents(&bucket.documents).map_err(|error| AdminError::Refused(error.to_string()))?;
+        insert_rule(&mut new, &bucket, rule)
+            .and_then(|()| rules::check_source(&bucket.row.settings))
+            .and_then(|()| new.configuration().check())
+            .map_err(|error| AdminError::Refused(error.message.to_string()))?;
+        let (id, config_version) = (bucket.view.id, bucket.view.config_version);
+        let checked = Stored { id, config_version, documents: &bucket.documents };
+        match rules::store(gateway.objects().session(), checked, new, deadline(gateway)).await {
+            Err(MetadataError::Refused(Refusal::ConfigurationChanged(_))) => {}
+            result => return result.map(|()| true).map_err(AdminError::Catalog),
+        }
+    }
+    Err(AdminError::Changed(Entity::Bucket(bucket_text(pair.here))))
 }
 
 async fn new_rule(
@@ -306,17 +339,18 @@ async fn new_rule(
     })
 }
 
-/// Adds a rule. The owner of its destination is taken from the list of sources, because the other region may be away.
 async fn add_rule(gateway: &Gateway, bucket: &LocalBucket, rule: NewRule) -> Result<(), AdminError> {
-    let sources = bucket.sources();
-    let edit = |rules: &mut Rules| {
-        rules.add(rule.clone())?;
-        if let Some(listed) = sources.find(&rule.destination) {
-            rules.expect_owner(&rule.destination, &listed.owner);
-        }
-        Ok(())
-    };
-    change_rules(gateway, bucket, edit).await
+    change_rules(gateway, bucket, |rules: &mut Rules| insert_rule(rules, bucket, rule.clone())).await
+}
+
+/// The owner of the rule's destination is taken from the list of sources, because the other region may be away.
+fn insert_rule(rules: &mut Rules, bucket: &LocalBucket, rule: NewRule) -> Result<(), S3Error> {
+    let destination = rule.destination.clone();
+    rules.add(rule)?;
+    if let Some(listed) = bucket.sources().find(&destination) {
+        rules.expect_owner(&destination, &listed.owner);
+    }
+    Ok(())
 }
 
 pub(super) async fn change_rules(
