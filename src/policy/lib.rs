@@ -31,7 +31,9 @@ pub use action::{Action, ActionScope, ActionSet};
 pub use arn::BucketRef;
 pub use condition_key::{ConditionKey, Fact};
 pub use context::{NoContext, RequestContext, Value, Values};
-pub use decide::{Allowed, BucketAccess, Decision, Denied, ObjectState, Question, Resource, decide, denies_trusted_source};
+pub use decide::{
+    Allowed, BucketAccess, Decision, Denied, ObjectState, Question, Resource, decide, denies_trusted_source,
+};
 pub use document::{BucketPolicy, IdentityPolicy, KeptPolicy, KeptUser, NamedPrincipal, PolicyError};
 pub use ownership::{NewAcl, Ownership};
 pub use principal::Principal;

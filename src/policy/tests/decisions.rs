@@ -454,7 +454,10 @@ fn a_right_on_all_keys_needs_an_allow_for_every_key_and_a_deny_for_none() {
         };
         decide(&question).is_allowed()
     };
-    let statement = |effect: &str, element: &str, resource: &str| json!({"Effect": effect, "Action": "s3:*", element: format!("arn:aws:s3:::{resource}")});
+    let statement = |effect: &str, element: &str, resource: &str| {
+        let arn = format!("arn:aws:s3:::{resource}");
+        json!({"Effect": effect, "Action": "s3:*", element: arn})
+    };
     // Each pattern, whether it names every key, and whether it names any.
     for (pattern, names_all, names_any) in [
         ("*", true, true),
