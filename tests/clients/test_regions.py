@@ -186,7 +186,8 @@ def test_a_repair_brings_back_no_version_that_was_deleted_by_id(regions, east, w
     west.delete_object(**versions[1])
     regions.verify(two_way, "--repair")
     administer(regions.east, "replication", "resync", two_way)
-    regions.wait_in_step(two_way)
+    # East still has a version whose replica is gone, and the status must say so.
+    wait_until(lambda: regions.route(two_way)["state"] == "differs", "the comparison has ended", 60)
     assert [entry[0] for entry in versions_of(regions.east, two_way)] == ["deleted in west"]
     assert [entry[0] for entry in versions_of(regions.west, two_way)] == ["deleted in east"]
 
