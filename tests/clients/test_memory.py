@@ -1,14 +1,17 @@
 """Many large uploads at once: all of them finish, and the process stays within its memory limit."""
 
 import hashlib
+import shutil
 import socket
 import sys
+import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 
-from conftest import KINDS
+from conftest import closed_after_test
+from harness.deployment import Cluster
 from harness.files import pattern
 from harness.memory_group import MemoryGroup
 from harness.processes import cairn_binary, clean_environment, run
@@ -21,11 +24,36 @@ UPLOADS = 256
 UPLOAD_BYTES = 12 * MIB  # several blobs; all uploads together are three times the memory limit
 DECLARED_BYTES = 1024 * MIB
 GATEWAY_BYTES_MAX = 1024 * MIB
+SHARED_MEMORY = Path("/dev/shm")
 
 pytestmark = [pytest.mark.heavy, pytest.mark.timeout(900)]
-ON_A_CLUSTER = pytest.mark.parametrize(
-    "store", [kind for kind in KINDS if kind == "cluster"], indirect=True, scope="session"
-)
+
+# The cluster stores 4.5 GiB of fragments in each of these tests. One test at a time keeps that within ROOM_BYTES.
+ONE_AT_A_TIME = pytest.mark.xdist_group("floods")
+ROOM_BYTES = 8 * 1024 * MIB
+
+
+@pytest.fixture
+def cluster_in_memory(request, work_directory):
+    """A cluster for this test alone, not started yet. Its files are in /dev/shm if there is room.
+
+    These tests write gigabytes within seconds. A virtual disk then holds back all syncs for five seconds and more,
+    and requests fail, also those of other tests that run at the same time.
+    """
+    in_memory = SHARED_MEMORY.is_dir() and min(shutil.disk_usage(SHARED_MEMORY).free, available_bytes()) > ROOM_BYTES
+    directory = tempfile.mkdtemp(prefix="cairn-flood-", dir=SHARED_MEMORY if in_memory else work_directory)
+    yield from closed_after_test(request, Cluster(Path(directory)))
+
+
+def available_bytes():
+    """Returns the memory that the machine can still give out."""
+    return kib_field("/proc/meminfo", "MemAvailable")
+
+
+def kib_field(path, name):
+    """Reads a line such as `VmHWM: 1024 kB` from a file in /proc. Returns bytes."""
+    line = next(line for line in Path(path).read_text().splitlines() if line.startswith(f"{name}:"))
+    return int(line.split()[1]) * 1024
 
 
 def begin(store, bucket, key, length):
@@ -40,8 +68,7 @@ def begin(store, bucket, key, length):
 
 def peak_bytes(pid):
     """Returns the peak resident memory of a process, in bytes."""
-    status = Path(f"/proc/{pid}/status").read_text()
-    return int(next(line for line in status.splitlines() if line.startswith("VmHWM:")).split()[1]) * 1024
+    return kib_field(f"/proc/{pid}/status", "VmHWM")
 
 
 def upload_at_once(store, bucket):
@@ -74,17 +101,19 @@ def interrupt_uploads(store, bucket):
         list(pool.map(feed, connections))
 
 
-@ON_A_CLUSTER
-def test_256_uploads_at_once_stay_within_the_memory_limit_of_a_gateway(store, bucket):
-    upload_at_once(store, bucket)
-    assert peak_bytes(store.processes("gateway")[0]["pid"]) < GATEWAY_BYTES_MAX
+@ONE_AT_A_TIME
+def test_256_uploads_at_once_stay_within_the_memory_limit_of_a_gateway(cluster_in_memory):
+    cluster_in_memory.start().s3().create_bucket(Bucket="flood")
+    upload_at_once(cluster_in_memory, "flood")
+    assert peak_bytes(cluster_in_memory.processes("gateway")[0]["pid"]) < GATEWAY_BYTES_MAX
 
 
-@ON_A_CLUSTER
-def test_256_interrupted_uploads_stay_within_the_memory_limit_of_a_gateway(store, s3, bucket):
-    interrupt_uploads(store, bucket)
-    assert peak_bytes(store.processes("gateway")[0]["pid"]) < GATEWAY_BYTES_MAX
-    assert s3.list_objects_v2(Bucket=bucket)["KeyCount"] == 0
+@ONE_AT_A_TIME
+def test_256_interrupted_uploads_stay_within_the_memory_limit_of_a_gateway(cluster_in_memory):
+    cluster_in_memory.start().s3().create_bucket(Bucket="flood")
+    interrupt_uploads(cluster_in_memory, "flood")
+    assert peak_bytes(cluster_in_memory.processes("gateway")[0]["pid"]) < GATEWAY_BYTES_MAX
+    assert cluster_in_memory.s3().list_objects_v2(Bucket="flood")["KeyCount"] == 0
 
 
 @pytest.fixture
