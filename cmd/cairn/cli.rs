@@ -1,13 +1,15 @@
 //! Parses the command line and calls the role or command that it names.
 
 use std::path::PathBuf;
+use std::process::ExitCode;
 
 use anyhow::{Result, bail};
-use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
+use cairn_bench::BenchArguments;
+use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, value_parser};
 
 use crate::config::{self, Role, keys_of};
 use crate::examples::with_examples;
-use crate::{admin, bench, cluster, kubernetes, roles, telemetry};
+use crate::{admin, cluster, kubernetes, roles, telemetry};
 
 pub(crate) fn run() -> Result<()> {
     let matches = command().get_matches();
@@ -15,7 +17,7 @@ pub(crate) fn run() -> Result<()> {
         ("config", matches) => config_command(matches),
         ("cluster", matches) => cluster::run(matches),
         ("admin", matches) => admin::run(matches),
-        ("bench", matches) => bench::run(matches),
+        ("bench", matches) => cairn_bench::run(BenchArguments::from_arg_matches(matches)?),
         ("kubernetes", matches) => kubernetes::run(matches),
         (role, matches) => {
             let role = role_named(role).expect("every other subcommand is a role");
@@ -36,7 +38,7 @@ pub(crate) fn command() -> Command {
         .subcommand(cluster::command())
         .subcommand(admin::command())
         .subcommand(kubernetes::command())
-        .subcommand(bench::command());
+        .subcommand(BenchArguments::augment_args(Command::new("bench")));
     with_examples(command, "cairn")
 }
 
@@ -136,4 +138,17 @@ fn config_command(matches: &ArgMatches) -> Result<()> {
     config::check(role, &resolved)?;
     println!("the configuration of {} is valid", role.name());
     Ok(())
+}
+
+/// Prints the error of a program, and returns its exit status.
+pub(crate) fn exit_code(program: &str, result: anyhow::Result<()>) -> ExitCode {
+    match result {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            if !error.is::<roles::AlreadyLogged>() {
+                eprintln!("{program}: {error:#}");
+            }
+            ExitCode::FAILURE
+        }
+    }
 }

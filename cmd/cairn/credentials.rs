@@ -9,8 +9,6 @@ use anyhow::{Context, Result, bail};
 use cairn_gateway::admin::KeyPair;
 use cairn_runtime::Entropy;
 
-use crate::config::RootPairSource;
-
 /// Name of the file to which a generated pair is written.
 pub(crate) const ROOT_PAIR_FILE: &str = "root-credentials";
 
@@ -52,6 +50,26 @@ const WELL_KNOWN: [&str; 29] = [
 pub(crate) struct RootPair {
     pub(crate) access_key: String,
     pub(crate) secret_key: String,
+}
+
+/// Settings for the root key pair of a new cluster. The access key and the secret key can each be given directly or as
+/// the path of a file.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct RootPairSource {
+    pub(crate) access_key: Option<String>,
+    pub(crate) access_key_file: Option<PathBuf>,
+    pub(crate) secret_key_file: Option<PathBuf>,
+    pub(crate) secret_key: Option<Secret>,
+}
+
+/// A string whose content is hidden in `Debug` output.
+#[derive(Clone)]
+pub(crate) struct Secret(pub(crate) String);
+
+impl std::fmt::Debug for Secret {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("(redacted)")
+    }
 }
 
 /// Returns the key pair that the operator has configured, or `None` if there is none. Fails if the pair is weak.
@@ -197,8 +215,7 @@ fn with_remedy(error: std::io::Error) -> anyhow::Error {
 
 #[cfg(test)]
 mod tests {
-    use super::{RootPair, RootPairSource, configured, read, with_remedy, write};
-    use crate::config::Secret;
+    use super::{RootPair, RootPairSource, Secret, configured, read, with_remedy, write};
 
     #[test]
     fn only_a_denied_write_names_the_user_of_the_process() {

@@ -36,8 +36,6 @@ use cairn_tls::{Identity, Refusals, Serial};
 use cairn_types::{Address, NodeId};
 
 use crate::credentials::{self, ROOT_PAIR_FILE};
-use crate::founding::CLUSTER_KEY_FILE;
-use crate::release::FORMAT_FILE;
 
 pub(crate) const FRAGMENTS: &str = "fragments";
 pub(crate) const INDEX: &str = "index";
@@ -45,6 +43,9 @@ pub(crate) const METADATA: &str = "metadata";
 pub(crate) const ROWS: &str = "rows";
 pub(crate) const RESTORING: &str = "restoring";
 
+/// Name of the cluster key's file in the data directories of `cairn server`.
+pub(crate) const CLUSTER_KEY_FILE: &str = "cluster-key";
+pub(crate) const FORMAT_FILE: &str = "format";
 const PEERS: &str = "peers";
 const REVOKED: &str = "revoked";
 const GIVEN_UP: &str = "given-up";

@@ -1,22 +1,39 @@
 //! The `cairn` binary. It runs the roles of a cluster (`server`, `metadata`, `storage`, `gateway`, `replicator`) and
 //! the commands of its operators (`cluster`, `admin`, `config`, `bench`).
+//!
+//! Each module uses only the modules of its own line and of the lines below:
+//!
+//! 1. The command lines: `cli`, `examples`, and `dropin` for the commands of MinIO.
+//! 2. The commands: `admin`, `cluster`, `kubernetes`.
+//! 3. The processes of a cluster: `roles`.
+//! 4. The admin port of each process: `admin_listener`.
+//! 5. The configuration: `config`, `default_buckets`.
+//! 6. Requests to a cluster: `founding`, `root_key`, `register`, `s3_client`, `http_client`.
+//! 7. Files and text: `telemetry`, `backup_file`, `cluster_key`, `release`, `directories`, `credentials`,
+//!    `output`, `braces`.
 
 mod admin;
+mod admin_listener;
 mod backup_file;
-mod bench;
 mod braces;
 mod cli;
 mod cluster;
+mod cluster_key;
 mod config;
 mod credentials;
+mod default_buckets;
 mod directories;
 mod dropin;
 mod examples;
 mod founding;
+mod http_client;
 mod kubernetes;
+mod output;
+mod register;
 mod release;
 mod roles;
 mod root_key;
+mod s3_client;
 mod telemetry;
 
 use std::process::ExitCode;
@@ -25,18 +42,5 @@ use std::process::ExitCode;
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 fn main() -> ExitCode {
-    dropin::run().unwrap_or_else(|| exit_code("cairn", cli::run()))
-}
-
-/// Prints the error of a program, and returns its exit status.
-fn exit_code(program: &str, result: anyhow::Result<()>) -> ExitCode {
-    match result {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            if !error.is::<roles::AlreadyLogged>() {
-                eprintln!("{program}: {error:#}");
-            }
-            ExitCode::FAILURE
-        }
-    }
+    dropin::run().unwrap_or_else(|| cli::exit_code("cairn", cli::run()))
 }

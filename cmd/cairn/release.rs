@@ -18,9 +18,9 @@ use cairn_catalog::rows::{FormatRow, ReleaseInfo};
 use cairn_metadata::NodeStatus;
 use cairn_types::FormatNumber;
 
+use crate::directories::FORMAT_FILE;
 use crate::{credentials, directories};
 
-pub(crate) const FORMAT_FILE: &str = "format";
 const FINISHING_FILE: &str = "finishing";
 
 /// Returns the release that this process acts as. Tests can make a debug build act as the next release. An optimised

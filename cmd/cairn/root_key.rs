@@ -1,9 +1,9 @@
 //! Checks a key pair of the root account, and gives the account a new one.
 
-use anyhow::{Context as _, Result, bail};
-use cairn_catalog::command::{CommandBody, DeleteAccessKey, PutAccessKey};
+use anyhow::{Context as _, Result};
+use cairn_catalog::command::{DeleteAccessKey, PutAccessKey};
 use cairn_catalog::limits::{ACCESS_KEYS_PER_USER_MAX, ACTIVE_KEYS_PER_USER_MAX};
-use cairn_catalog::query::{Answer, FindAccessKey, ListAccessKeys, Query};
+use cairn_catalog::query::{FindAccessKey, ListAccessKeys};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{AccessKeyRow, AccessKeyState};
 use cairn_gateway::{ClusterKey, SecretOwner};
@@ -13,7 +13,7 @@ use cairn_s3::auth::SecretKey;
 use cairn_types::CanonicalId;
 
 use crate::credentials::RootPair;
-use crate::roles::register;
+use crate::register;
 
 /// Returns whether the access key exists, is active, and has the given secret.
 pub(crate) async fn is_valid(
@@ -23,14 +23,13 @@ pub(crate) async fn is_valid(
     deadline: Instant,
 ) -> Result<bool> {
     let find = FindAccessKey { id: pair.access_key.clone(), ..FindAccessKey::default() };
-    match client.query(Route::ROOT, Query::FindAccessKey(find), deadline).await {
-        Ok(Answer::AccessKey(found)) => {
+    match client.query(Route::ROOT, find, deadline).await {
+        Ok(found) => {
             let secret = key.unwrap(SecretOwner::of_row(&pair.access_key, &found.key), &found.key.wrapped_secret);
             Ok(found.key.state == AccessKeyState::Active
                 && secret.is_ok_and(|secret| secret.expose() == pair.secret_key))
         }
-        Ok(_) => bail!("the root shard sent an answer of the wrong kind: do all processes run the same version?"),
-        Err(MetadataError::Refused(Refusal::NoSuchEntity(_))) => Ok(false),
+        Err(MetadataError::Refused(Refusal::NoSuchEntity)) => Ok(false),
         Err(error) => Err(error).context("cannot look up the root key pair"),
     }
 }
@@ -121,7 +120,7 @@ async fn put(
         && let Some((id, _)) = inactive.last()
     {
         let delete = DeleteAccessKey { id: id.clone(), ..DeleteAccessKey::default() };
-        let deleted = session.submit(Route::ROOT, CommandBody::DeleteAccessKey(delete), deadline).await;
+        let deleted = session.submit(Route::ROOT, delete, deadline).await;
         deleted.with_context(|| format!("cannot delete access key {id}"))?;
         made_room.push(id.clone());
     }
@@ -149,18 +148,12 @@ async fn keys_of(
 ) -> Result<Vec<(String, AccessKeyRow)>> {
     let max = ACCESS_KEYS_PER_USER_MAX as u32;
     let list = ListAccessKeys { account: account.clone(), max, ..ListAccessKeys::default() };
-    match client
-        .query(Route::ROOT, Query::ListAccessKeys(list), deadline)
-        .await
-        .context("cannot list the root account's keys")?
-    {
-        Answer::AccessKeys(page) => Ok(page.entries),
-        _ => bail!("the root shard sent an answer of the wrong kind: do all processes run the same version?"),
-    }
+    let page = client.query(Route::ROOT, list, deadline).await.context("cannot list the root account's keys")?;
+    Ok(page.entries)
 }
 
 async fn submit(session: &WriterSession, id: &str, row: AccessKeyRow, deadline: Instant) -> Result<()> {
     let put = PutAccessKey { id: id.to_owned(), row, ..PutAccessKey::default() };
-    let put = session.submit(Route::ROOT, CommandBody::PutAccessKey(put.into()), deadline).await;
+    let put = session.submit(Route::ROOT, put, deadline).await;
     put.map(drop).with_context(|| format!("cannot store access key {id}"))
 }

@@ -5,25 +5,24 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 
-use crate::endpoint::Endpoint;
-use crate::limits::RUN_TIME_MAX;
+use crate::limits::{DIFFERENCES, RUN_TIME_MAX};
 use crate::load::Workload;
-use crate::payload::PayloadMode;
-use crate::replication::DIFFERENCES;
+use crate::payload::PayloadSigning;
 use crate::server_use::MetricsAddress;
 use crate::size::ByteSize;
+use crate::target::Endpoint;
 
 /// Measure an S3 server.
 #[derive(Args)]
 pub struct BenchArguments {
     /// What to measure.
     #[command(subcommand)]
-    pub command: BenchCommand,
+    pub(crate) command: BenchCommand,
 }
 
 /// The subcommands of `cairn bench`.
 #[derive(Subcommand)]
-pub enum BenchCommand {
+pub(crate) enum BenchCommand {
     /// Run one workload against any S3 endpoint.
     Run(Box<RunArguments>),
     /// Start a server on six directories and measure the standard table.
@@ -41,142 +40,142 @@ pub enum BenchCommand {
 /// Run one workload against any S3 endpoint. The secret key is read from `AWS_SECRET_ACCESS_KEY`, because everybody on
 /// the machine can see a command's arguments.
 #[derive(Args)]
-pub struct RunArguments {
+pub(crate) struct RunArguments {
     /// The endpoint, such as http://127.0.0.1:9000.
     #[arg(long, env = "CAIRN_BENCH_ENDPOINT", default_value = "http://127.0.0.1:9000")]
-    pub endpoint: Endpoint,
+    pub(crate) endpoint: Endpoint,
     /// The bucket. Created if it does not exist.
     #[arg(long, env = "CAIRN_BENCH_BUCKET", default_value = "benchmark")]
-    pub bucket: String,
+    pub(crate) bucket: String,
     /// The region to sign requests for.
     #[arg(long, env = "AWS_REGION", default_value = "us-east-1")]
-    pub region: String,
+    pub(crate) region: String,
     /// The access key.
     #[arg(long, env = "AWS_ACCESS_KEY_ID")]
-    pub access_key: String,
+    pub(crate) access_key: String,
     /// The kind of operations to send.
     #[arg(long, value_enum, default_value = "put")]
-    pub workload: Workload,
+    pub(crate) workload: Workload,
     /// Bytes of each object.
     #[arg(long, default_value = "4KiB")]
-    pub size: ByteSize,
+    pub(crate) size: ByteSize,
     /// Number of objects to store in advance, for workloads that read, list or delete.
     #[arg(long, default_value_t = 10_000)]
-    pub objects: u64,
+    pub(crate) objects: u64,
     /// Number of connections. Each has one request in flight.
     #[arg(long, default_value_t = 16)]
-    pub connections: usize,
+    pub(crate) connections: usize,
     /// Number of threads of this client.
     #[arg(long, default_value_t = 1)]
-    pub threads: usize,
+    pub(crate) threads: usize,
     /// Seconds to run.
     #[arg(long, default_value = "15", value_parser = seconds)]
-    pub seconds: Duration,
+    pub(crate) seconds: Duration,
     /// Start this many operations per second, however slow the server is (open loop). Latencies then count from the
     /// moment at which an operation was due.
     #[arg(long)]
-    pub rate: Option<f64>,
+    pub(crate) rate: Option<f64>,
     /// The way in which request bodies are signed.
     #[arg(long, value_enum, default_value = "chunked")]
-    pub payload: PayloadMode,
+    pub(crate) payload: PayloadSigning,
     /// Process id of the server, to report its CPU time, memory and writes.
     #[arg(long)]
-    pub pid: Option<u32>,
+    pub(crate) pid: Option<u32>,
     /// Address of the server's metrics, such as http://127.0.0.1:9002/metrics, to report its disk syncs.
     #[arg(long)]
-    pub metrics_url: Option<MetricsAddress>,
+    pub(crate) metrics_url: Option<MetricsAddress>,
     /// Print JSON instead of a table.
     #[arg(long)]
-    pub json: bool,
+    pub(crate) json: bool,
 }
 
 /// Start a server on six directories and measure the standard table.
 #[derive(Args)]
-pub struct TableArguments {
+pub(crate) struct TableArguments {
     /// Directory in which the server's data is created and then removed. Use a real disk: syncs of a file system in
     /// memory mean nothing.
     #[arg(long)]
-    pub dir: PathBuf,
+    pub(crate) dir: PathBuf,
     /// The server's binary. By default, the running one.
     #[arg(long)]
-    pub binary: Option<PathBuf>,
+    pub(crate) binary: Option<PathBuf>,
     /// Seconds for each row.
     #[arg(long, default_value = "10", value_parser = seconds)]
-    pub seconds: Duration,
+    pub(crate) seconds: Duration,
     /// Number of keys to list.
     #[arg(long, default_value_t = 100_000)]
-    pub list_keys: u64,
+    pub(crate) list_keys: u64,
     /// Show only the rows whose name contains this text. Rows that create objects for them still run.
     #[arg(long)]
-    pub only: Option<String>,
+    pub(crate) only: Option<String>,
     /// The way in which request bodies are signed.
     #[arg(long, value_enum, default_value = "chunked")]
-    pub payload: PayloadMode,
+    pub(crate) payload: PayloadSigning,
     /// Print JSON instead of a table.
     #[arg(long)]
-    pub json: bool,
+    pub(crate) json: bool,
 }
 
 /// Measure the best rates of this machine's cores and disk.
 #[derive(Args)]
-pub struct FloorArguments {
+pub(crate) struct FloorArguments {
     /// Directory on the disk to measure.
     #[arg(long)]
-    pub dir: PathBuf,
+    pub(crate) dir: PathBuf,
     /// Seconds for each measurement.
     #[arg(long, default_value = "2", value_parser = seconds)]
-    pub seconds: Duration,
+    pub(crate) seconds: Duration,
 }
 
 /// Start a server, take disks away and add one, and measure how it heals.
 #[derive(Args)]
-pub struct HealingArguments {
+pub(crate) struct HealingArguments {
     /// Directory in which the server's data is created and then removed. Use a real disk with 40 GiB free.
     #[arg(long)]
-    pub dir: PathBuf,
+    pub(crate) dir: PathBuf,
     /// The server's binary. By default, the running one.
     #[arg(long)]
-    pub binary: Option<PathBuf>,
+    pub(crate) binary: Option<PathBuf>,
     /// Number of objects of 4 MiB to store first. The time left can only be judged if a rebuild takes 15 s or more.
     #[arg(long, default_value_t = 3_500)]
-    pub objects: u64,
+    pub(crate) objects: u64,
 }
 
 /// Start two servers, link them as regions, and measure replication between them.
 #[derive(Args)]
-pub struct ReplicationArguments {
+pub(crate) struct ReplicationArguments {
     /// Directory in which the servers' data is created and then removed. Use a real disk.
     #[arg(long)]
-    pub dir: PathBuf,
+    pub(crate) dir: PathBuf,
     /// The servers' binary. By default, the running one.
     #[arg(long)]
-    pub binary: Option<PathBuf>,
+    pub(crate) binary: Option<PathBuf>,
     /// Most seconds for each load. The most objects that a load writes grow in proportion.
     #[arg(long, default_value = "10", value_parser = seconds)]
-    pub seconds: Duration,
+    pub(crate) seconds: Duration,
     /// Number of versions that the row "verify" compares.
     #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u64).range(DIFFERENCES..))]
-    pub versions: u64,
+    pub(crate) versions: u64,
     /// Measure only the rows whose name contains one of these texts, such as feed,backlog,lag.
     #[arg(long, value_delimiter = ',')]
-    pub only: Vec<String>,
+    pub(crate) only: Vec<String>,
 }
 
 /// Measure the same loads with and without TLS, for S3 and between processes.
 #[derive(Args)]
-pub struct TlsArguments {
+pub(crate) struct TlsArguments {
     /// Directory in which the servers' data is created and then removed. Use a real disk.
     #[arg(long)]
-    pub dir: PathBuf,
+    pub(crate) dir: PathBuf,
     /// The server's binary. By default, the running one.
     #[arg(long)]
-    pub binary: Option<PathBuf>,
+    pub(crate) binary: Option<PathBuf>,
     /// A binary that was built with the cargo feature `measure-without-tls`, and so has no TLS between processes.
     #[arg(long)]
-    pub binary_without_tls: PathBuf,
+    pub(crate) binary_without_tls: PathBuf,
     /// Seconds for each of the 16 rows.
     #[arg(long, default_value_t = 6, value_parser = clap::value_parser!(u64).range(1..))]
-    pub seconds: u64,
+    pub(crate) seconds: u64,
 }
 
 fn seconds(text: &str) -> Result<Duration, String> {

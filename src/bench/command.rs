@@ -2,28 +2,20 @@
 
 use std::fs;
 use std::sync::Arc;
-use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use cairn_s3::auth::SecretKey;
 
 use crate::arguments::{BenchArguments, BenchCommand, FloorArguments, RunArguments, TableArguments};
 use crate::drive::{drive, make_bucket, set_policy};
-use crate::floor::measure_floor;
+use crate::floor::{FLOOR_TIME, measure_floor};
 use crate::keys::KeySet;
-use crate::load::{Load, Stop, Workload};
-use crate::outcome::Outcome;
-use crate::pace::Pace;
-use crate::payload::Payload;
-use crate::policy::BucketPolicy;
+use crate::load::{Load, Pace, PolicyChoice, Stop, Workload};
+use crate::payload::LoadPayload;
 use crate::server_process::ServerProcess;
 use crate::server_use::ServerProbe;
-use crate::table::{Plan, Row, canonical_rows, render};
-use crate::target::Target;
-
-/// How long each peak rate of the machine's CPU and disk is measured. These rates (the "floor") are printed below the
-/// table.
-pub(crate) const FLOOR_TIME: Duration = Duration::from_secs(2);
+use crate::table::{Plan, TableRow, canonical_rows, fail_on_errors, render};
+use crate::target::BenchTarget;
 
 /// Runs `cairn bench` and prints its report. Blocks the thread. If any operation failed, still prints the report and
 /// then returns an error.
@@ -41,7 +33,7 @@ pub fn run(arguments: BenchArguments) -> Result<()> {
 fn run_one(arguments: &RunArguments) -> Result<()> {
     let secret_key = std::env::var("AWS_SECRET_ACCESS_KEY")
         .context("set the secret key in the environment variable AWS_SECRET_ACCESS_KEY")?;
-    let target = Target {
+    let target = BenchTarget {
         endpoint: arguments.endpoint.clone(),
         bucket: arguments.bucket.clone(),
         region: arguments.region.clone(),
@@ -69,17 +61,17 @@ fn load_of(arguments: &RunArguments) -> Result<Load> {
         name: format!("{:?} {}", arguments.workload, arguments.size),
         workload: arguments.workload,
         keys: Arc::new(KeySet::new(&format!("run-{}", std::process::id()))),
-        payload: Payload::new(arguments.size, arguments.payload),
+        payload: LoadPayload::new(arguments.size, arguments.payload),
         connections: arguments.connections.max(1),
         threads: arguments.threads.max(1),
         pace: arguments.rate.map_or(Pace::Closed, |per_second| Pace::Open { per_second }),
         stop: Stop::After(arguments.seconds),
-        policy: BucketPolicy::None,
+        policy: PolicyChoice::None,
     })
 }
 
 /// Stores the objects that the workload will read, list or delete. This is not measured, and any error ends the run.
-fn prepare(load: &Load, objects: u64, target: &Target) -> Result<()> {
+fn prepare(load: &Load, objects: u64, target: &BenchTarget) -> Result<()> {
     if load.workload == Workload::Put || objects == 0 {
         return Ok(());
     }
@@ -98,12 +90,12 @@ fn prepare(load: &Load, objects: u64, target: &Target) -> Result<()> {
 }
 
 /// Runs a load and measures what it cost the server.
-fn measured(load: &Load, target: &Target, probe: &ServerProbe) -> Result<Row> {
+fn measured(load: &Load, target: &BenchTarget, probe: &ServerProbe) -> Result<TableRow> {
     probe.reset_peak();
     let before = probe.snapshot()?;
     let mut outcome = drive(load, target)?;
     outcome.server = Some(probe.snapshot()?.since(&before));
-    Ok(Row::new(load, outcome))
+    Ok(TableRow::new(load, outcome))
 }
 
 fn run_table(arguments: &TableArguments) -> Result<()> {
@@ -124,7 +116,7 @@ fn run_table(arguments: &TableArguments) -> Result<()> {
     fail_on_errors(&rows)
 }
 
-fn measure_rows(arguments: &TableArguments, server: &ServerProcess) -> Result<Vec<Row>> {
+fn measure_rows(arguments: &TableArguments, server: &ServerProcess) -> Result<Vec<TableRow>> {
     let plan = Plan { time: arguments.seconds, list_keys: arguments.list_keys, payload: arguments.payload };
     let (target, probe) = (server.target(), server.probe()?);
     let wanted = |name: &str| arguments.only.as_deref().is_none_or(|only| name.contains(only));
@@ -142,12 +134,12 @@ fn measure_rows(arguments: &TableArguments, server: &ServerProcess) -> Result<Ve
         if load.workload == Workload::Mixed {
             prepare(load, MIXED_OBJECTS, &target)?;
         }
-        if load.policy != BucketPolicy::None {
+        if load.policy != PolicyChoice::None {
             set_policy(load, load.policy, &target)?;
         }
         let row = measured(load, &target, &probe)?;
-        if load.policy != BucketPolicy::None {
-            set_policy(load, BucketPolicy::None, &target)?;
+        if load.policy != PolicyChoice::None {
+            set_policy(load, PolicyChoice::None, &target)?;
         }
         if wanted(&load.name) {
             rows.push(row);
@@ -162,24 +154,5 @@ const MIXED_OBJECTS: u64 = 50;
 fn run_floor(arguments: &FloorArguments) -> Result<()> {
     let floor = measure_floor(&arguments.dir, arguments.seconds)?;
     print!("{}", floor.render());
-    Ok(())
-}
-
-pub(crate) fn fail_on_errors(rows: &[Row]) -> Result<()> {
-    let failed = |outcome: &Outcome| outcome.errors + outcome.missed;
-    let faults: Vec<String> = rows
-        .iter()
-        .filter(|row| failed(&row.outcome) > 0)
-        .map(|row| {
-            let Outcome { name, errors, missed, first_error, .. } = &row.outcome;
-            format!(
-                "{name}: {errors} operations failed, {missed} never started; first error: {}",
-                first_error.as_deref().unwrap_or("none")
-            )
-        })
-        .collect();
-    if !faults.is_empty() {
-        bail!("{}", faults.join("\n"));
-    }
     Ok(())
 }

@@ -10,10 +10,9 @@ use bytes::{Buf, Bytes, BytesMut};
 use cairn_runtime::net::BoxStream;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use crate::endpoint::Endpoint;
 use crate::limits::{HEAD_BYTES_MAX, KEPT_BODY_BYTES_MAX, READ_BYTES};
 use crate::pieces::Pieces;
-use crate::response::{Framing, Head};
+use crate::target::Endpoint;
 
 /// What to do with the body of a response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -28,18 +27,18 @@ pub(crate) enum BodyHandling {
 
 /// A complete response.
 #[derive(Debug)]
-pub(crate) struct Answer {
+pub(crate) struct HttpAnswer {
     /// The status code.
-    pub status: u16,
+    pub(crate) status: u16,
     /// Length of the body in bytes. For HEAD, the length that GET would return.
-    pub length: u64,
+    pub(crate) length: u64,
     /// The body, if it was kept.
-    pub body: Vec<u8>,
+    pub(crate) body: Vec<u8>,
     /// The status line and the headers. Kept only for HEAD.
     head: Bytes,
 }
 
-impl Answer {
+impl HttpAnswer {
     /// Returns the value of a header in the answer to a HEAD request.
     pub(crate) fn header(&self, name: &str) -> Result<&str> {
         let mut headers = std::str::from_utf8(&self.head)?.lines().filter_map(|line| line.split_once(':'));
@@ -69,7 +68,7 @@ impl Connection {
     }
 
     /// Sends a request and reads the response to its end.
-    pub(crate) async fn exchange(&mut self, mut request: Pieces, handling: BodyHandling) -> Result<Answer> {
+    pub(crate) async fn exchange(&mut self, mut request: Pieces, handling: BodyHandling) -> Result<HttpAnswer> {
         self.open().await?;
         let mut socket = self.socket.take().context("the connection was just opened")?;
         socket.stream.write_all_buf(&mut request).await.context("could not send the request")?;
@@ -92,7 +91,7 @@ impl Connection {
         if !head.closes && !ends_with_connection {
             self.socket = Some(socket);
         }
-        Ok(Answer { status: head.status, length, body: kept, head: head_bytes })
+        Ok(HttpAnswer { status: head.status, length, body: kept, head: head_bytes })
     }
 }
 
@@ -238,4 +237,86 @@ fn keep(kept: &mut Option<&mut Vec<u8>>, bytes: &[u8]) -> Result<()> {
 
 fn find(bytes: &[u8], wanted: &[u8]) -> Option<usize> {
     bytes.windows(wanted.len()).position(|window| window == wanted)
+}
+
+/// The rule that determines the end of a body.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Framing {
+    /// The body has this many bytes.
+    Length(u64),
+    /// The body ends with an empty chunk.
+    Chunked,
+    /// The body ends when the server closes the connection.
+    UntilClose,
+}
+
+/// The head of a response.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Head {
+    /// The status code.
+    pub(crate) status: u16,
+    /// How to find the end of the body, if there is a body.
+    pub(crate) framing: Framing,
+    /// Value of `Content-Length`. May be set even if no body follows (HEAD).
+    pub(crate) content_length: Option<u64>,
+    /// Whether the server will close the connection.
+    pub(crate) closes: bool,
+}
+
+impl Head {
+    /// Parses a head, without the empty line that ends it.
+    pub(crate) fn parse(bytes: &[u8]) -> Result<Self> {
+        let text = std::str::from_utf8(bytes).context("the response head is not valid UTF-8")?;
+        let mut lines = text.split("\r\n");
+        let status_line = lines.next().unwrap_or_default();
+        let status = status_line.strip_prefix("HTTP/1.1 ").or_else(|| status_line.strip_prefix("HTTP/1.0 "));
+        let status = status.and_then(|rest| rest.get(..3)?.parse().ok());
+        let status = status.with_context(|| format!("{status_line:?} is not a status line"))?;
+        let mut head = Self { status, framing: Framing::UntilClose, content_length: None, closes: false };
+        for line in lines {
+            head.take(line)?;
+        }
+        Ok(head)
+    }
+
+    fn take(&mut self, line: &str) -> Result<()> {
+        let Some((name, value)) = line.split_once(':') else { bail!("{line:?} is not a header") };
+        let value = value.trim();
+        if name.eq_ignore_ascii_case("content-length") {
+            let length = value.parse().with_context(|| format!("{value:?} is not a valid Content-Length"))?;
+            self.content_length = Some(length);
+            if self.framing != Framing::Chunked {
+                self.framing = Framing::Length(length);
+            }
+        } else if name.eq_ignore_ascii_case("transfer-encoding") && value.eq_ignore_ascii_case("chunked") {
+            self.framing = Framing::Chunked;
+        } else if name.eq_ignore_ascii_case("connection") && value.eq_ignore_ascii_case("close") {
+            self.closes = true;
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_end_of_a_body_is_known_from_its_head() {
+        let head = Head::parse(b"HTTP/1.1 200 OK\r\nContent-Length: 12\r\nServer: x").unwrap();
+        assert_eq!(head, Head { status: 200, framing: Framing::Length(12), content_length: Some(12), closes: false });
+        let head = Head::parse(b"HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\nconnection: close").unwrap();
+        assert_eq!((head.framing, head.closes), (Framing::Chunked, true));
+        let head = Head::parse(b"HTTP/1.1 503 Slow Down").unwrap();
+        assert_eq!((head.status, head.framing, head.closes), (503, Framing::UntilClose, false));
+    }
+
+    #[test]
+    fn invalid_heads_are_refused() {
+        for bytes in
+            [&b"SPDY"[..], b"HTTP/1.1 abc", b"HTTP/1.1 200 OK\r\nno colon", b"HTTP/1.1 200 OK\r\ncontent-length: x"]
+        {
+            assert!(Head::parse(bytes).is_err());
+        }
+    }
 }

@@ -16,16 +16,14 @@ use tokio::sync::{Mutex, mpsc};
 use tokio::task::JoinSet;
 
 use crate::limits::{DUE_QUEUE_MAX, OVERRUN, REQUEST_TIMEOUT};
-use crate::load::{Load, Stop};
+use crate::load::{Load, Pace, PolicyChoice, Stop};
 use crate::operation::{Operation, Worker};
-use crate::outcome::Outcome;
-use crate::pace::{Pace, interval, send_due_times};
-use crate::policy::BucketPolicy;
-use crate::target::Target;
+use crate::outcome::LoadOutcome;
+use crate::target::BenchTarget;
 
 /// Runs a load to completion and returns its results. Blocks the calling thread. The caller may be inside an async
 /// runtime, because the load runs on separate threads.
-pub fn drive(load: &Load, target: &Target) -> Result<Outcome> {
+pub(crate) fn drive(load: &Load, target: &BenchTarget) -> Result<LoadOutcome> {
     let load = Arc::new(load.clone());
     let threads = load.threads.clamp(1, load.connections.max(1));
     let shared = Arc::new(Shared::new(threads));
@@ -34,7 +32,7 @@ pub fn drive(load: &Load, target: &Target) -> Result<Outcome> {
         thread::spawn(move || run_thread(&load, &target, &shared, number))
     };
     let handles: Vec<_> = (0..threads).map(spawn).collect();
-    let mut total = Outcome::new(&load.name);
+    let mut total = LoadOutcome::new(&load.name);
     for handle in handles {
         total.add(handle.join().map_err(|_| anyhow!("a thread of the client panicked"))??)?;
     }
@@ -42,9 +40,9 @@ pub fn drive(load: &Load, target: &Target) -> Result<Outcome> {
 }
 
 /// Runs a load in which every operation must succeed.
-pub(crate) fn checked(load: &Load, target: &Target) -> Result<Outcome> {
+pub(crate) fn checked(load: &Load, target: &BenchTarget) -> Result<LoadOutcome> {
     let outcome = drive(load, target)?;
-    let Outcome { errors, missed, first_error, .. } = &outcome;
+    let LoadOutcome { errors, missed, first_error, .. } = &outcome;
     if errors + missed > 0 {
         let first = first_error.as_deref().unwrap_or("none");
         bail!("{errors} operations failed, {missed} never started; first error: {first}");
@@ -53,19 +51,19 @@ pub(crate) fn checked(load: &Load, target: &Target) -> Result<Outcome> {
 }
 
 /// Creates the target's bucket, unless it exists.
-pub(crate) fn make_bucket(load: &Load, target: &Target) -> Result<()> {
+pub(crate) fn make_bucket(load: &Load, target: &BenchTarget) -> Result<()> {
     run_request(load, target, async |worker| worker.make_bucket().await)
 }
 
 /// Sets the policy of the target's bucket.
-pub(crate) fn set_policy(load: &Load, policy: BucketPolicy, target: &Target) -> Result<()> {
+pub(crate) fn set_policy(load: &Load, policy: PolicyChoice, target: &BenchTarget) -> Result<()> {
     run_request(load, target, async move |worker| worker.set_policy(policy).await)
 }
 
 /// Sends requests that do not belong to a load, over one connection.
 pub(crate) fn run_request<T: Send>(
     load: &Load,
-    target: &Target,
+    target: &BenchTarget,
     request: impl AsyncFnOnce(&mut Worker) -> Result<T> + Send,
 ) -> Result<T> {
     let mut worker = Worker::new(&Arc::new(load.clone()), target, 0);
@@ -113,7 +111,7 @@ fn runtime() -> Result<Runtime> {
     Ok(Builder::new_current_thread().enable_all().build()?)
 }
 
-fn run_thread(load: &Arc<Load>, target: &Target, shared: &Arc<Shared>, number: usize) -> Result<Outcome> {
+fn run_thread(load: &Arc<Load>, target: &BenchTarget, shared: &Arc<Shared>, number: usize) -> Result<LoadOutcome> {
     let (runtime, workers) = shared.connect_together(|| {
         let runtime = runtime()?;
         let first = load.connections * number / shared.threads;
@@ -128,7 +126,7 @@ fn run_thread(load: &Arc<Load>, target: &Target, shared: &Arc<Shared>, number: u
     }
 }
 
-async fn connect(load: &Arc<Load>, target: &Target, numbers: std::ops::Range<usize>) -> Result<Vec<Worker>> {
+async fn connect(load: &Arc<Load>, target: &BenchTarget, numbers: std::ops::Range<usize>) -> Result<Vec<Worker>> {
     let mut workers = Vec::with_capacity(numbers.len());
     for number in numbers {
         let mut worker = Worker::new(load, target, number as u64);
@@ -138,12 +136,17 @@ async fn connect(load: &Arc<Load>, target: &Target, numbers: std::ops::Range<usi
     Ok(workers)
 }
 
-async fn closed_loop(load: &Arc<Load>, shared: &Arc<Shared>, workers: Vec<Worker>, start: Instant) -> Result<Outcome> {
+async fn closed_loop(
+    load: &Arc<Load>,
+    shared: &Arc<Shared>,
+    workers: Vec<Worker>,
+    start: Instant,
+) -> Result<LoadOutcome> {
     let mut tasks = JoinSet::new();
     for mut worker in workers {
         let (load, shared) = (Arc::clone(load), Arc::clone(shared));
         tasks.spawn(async move {
-            let mut outcome = Outcome::new(&load.name);
+            let mut outcome = LoadOutcome::new(&load.name);
             while shared.may_start(load.stop, start) {
                 let Some(operation) = worker.next() else { break };
                 run_one(&mut worker, &operation, Instant::now(), &mut outcome).await;
@@ -163,13 +166,39 @@ fn open_loop(
     workers: Vec<Worker>,
     start: Instant,
     interval: Duration,
-) -> Result<Outcome> {
+) -> Result<LoadOutcome> {
     let end = start + run_time(load, interval);
     let (sender, receiver) = mpsc::channel(DUE_QUEUE_MAX);
     thread::scope(|scope| {
         scope.spawn(move || send_due_times(start, end, interval, &sender));
         runtime.block_on(run_due_operations(load, workers, Arc::new(Mutex::new(receiver)), start, end))
     })
+}
+
+/// Sends the times at which operations are due, one every `interval`, from `start` until `end`. Needs a thread of its
+/// own, because the async timer only counts whole milliseconds. If the queue is full, this function waits. Waiting does
+/// not postpone the due times that follow.
+fn send_due_times(start: Instant, end: Instant, interval: Duration, queue: &mpsc::Sender<Instant>) {
+    let mut number: u32 = 0;
+    loop {
+        let due = start + interval * number;
+        if due >= end {
+            return;
+        }
+        if let Some(wait) = due.checked_duration_since(Instant::now()) {
+            thread::sleep(wait);
+        }
+        if queue.blocking_send(due).is_err() {
+            return;
+        }
+        let Some(next) = number.checked_add(1) else { return };
+        number = next;
+    }
+}
+
+/// Returns the time between two operations of one thread.
+fn interval(per_second: f64, threads: usize) -> Duration {
+    Duration::from_secs_f64(threads as f64 / per_second.max(0.001))
 }
 
 fn run_time(load: &Load, interval: Duration) -> Duration {
@@ -188,12 +217,12 @@ async fn run_due_operations(
     queue: DueTimes,
     start: Instant,
     end: Instant,
-) -> Result<Outcome> {
+) -> Result<LoadOutcome> {
     let mut tasks = JoinSet::new();
     for mut worker in workers {
         let (load, queue) = (Arc::clone(load), Arc::clone(&queue));
         tasks.spawn(async move {
-            let mut outcome = Outcome::new(&load.name);
+            let mut outcome = LoadOutcome::new(&load.name);
             while let Some(due) = next_due(&queue).await {
                 let is_too_late = Instant::now() > end + OVERRUN;
                 match worker.next().filter(|_| !is_too_late) {
@@ -214,7 +243,7 @@ async fn next_due(queue: &DueTimes) -> Option<Instant> {
 
 /// Runs one operation and measures its latency from `since`. In an open loop, `since` is the scheduled start time. In a
 /// closed loop, it is the actual start time.
-async fn run_one(worker: &mut Worker, operation: &Operation, since: Instant, outcome: &mut Outcome) {
+async fn run_one(worker: &mut Worker, operation: &Operation, since: Instant, outcome: &mut LoadOutcome) {
     let result = match tokio::time::timeout(REQUEST_TIMEOUT, worker.run(operation)).await {
         Ok(result) => result,
         Err(_) => Err(anyhow!("the server did not answer within {} s", REQUEST_TIMEOUT.as_secs())),
@@ -227,8 +256,8 @@ async fn run_one(worker: &mut Worker, operation: &Operation, since: Instant, out
     }
 }
 
-async fn sum(load: &Load, mut tasks: JoinSet<Outcome>) -> Result<Outcome> {
-    let mut total = Outcome::new(&load.name);
+async fn sum(load: &Load, mut tasks: JoinSet<LoadOutcome>) -> Result<LoadOutcome> {
+    let mut total = LoadOutcome::new(&load.name);
     while let Some(outcome) = tasks.join_next().await {
         match outcome {
             Ok(outcome) => total.add(outcome)?,

@@ -23,7 +23,7 @@ use hyper_util::rt::TokioIo;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 
-use crate::endpoint::Endpoint;
+use crate::target::Endpoint;
 
 type Objects = Arc<Mutex<BTreeMap<String, usize>>>;
 

@@ -13,7 +13,7 @@ pub(crate) const PREFIXES: u64 = 1_000;
 /// A set of numbered keys with the prefix `name`. Keys `0..made` were created, and keys `0..taken` were handed out for
 /// deletion.
 #[derive(Debug, Default)]
-pub struct KeySet {
+pub(crate) struct KeySet {
     name: String,
     made: AtomicU64,
     taken: AtomicU64,
@@ -23,7 +23,7 @@ pub struct KeySet {
 
 impl KeySet {
     /// Creates an empty set of keys with the prefix `name`.
-    pub fn new(name: &str) -> Self {
+    pub(crate) fn new(name: &str) -> Self {
         Self { name: name.to_owned(), ..Self::default() }
     }
 
@@ -38,12 +38,13 @@ impl KeySet {
     }
 
     /// Returns the number of keys that were created.
-    pub fn made(&self) -> u64 {
+    pub(crate) fn made(&self) -> u64 {
         self.made.load(Ordering::Relaxed)
     }
 
     /// Returns the number of keys that were not given out for deletion.
-    pub fn left(&self) -> u64 {
+    #[cfg(test)]
+    fn left(&self) -> u64 {
         self.made().saturating_sub(self.taken.load(Ordering::Relaxed))
     }
 

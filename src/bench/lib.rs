@@ -18,25 +18,19 @@ mod arguments;
 mod command;
 mod connection;
 mod drive;
-mod endpoint;
 #[cfg(test)]
 mod fake_server;
 mod floor;
 mod healing;
-mod histogram;
 mod keys;
 pub mod limits;
-mod listing;
 mod load;
 mod operation;
 mod outcome;
-mod pace;
 mod payload;
 mod pieces;
-mod policy;
 mod random;
 mod replication;
-mod response;
 mod server_process;
 mod server_use;
 mod signature;
@@ -48,20 +42,5 @@ mod tls_cost;
 #[cfg(test)]
 mod tests;
 
-pub use arguments::{
-    BenchArguments, BenchCommand, FloorArguments, HealingArguments, ReplicationArguments, RunArguments, TableArguments,
-    TlsArguments,
-};
+pub use arguments::BenchArguments;
 pub use command::run;
-pub use drive::drive;
-pub use endpoint::Endpoint;
-pub use floor::{Floor, measure_floor};
-pub use load::{Load, Stop, Workload};
-pub use outcome::Outcome;
-pub use pace::Pace;
-pub use payload::{Payload, PayloadMode};
-pub use policy::BucketPolicy;
-pub use server_use::{ServerProbe, ServerSnapshot, ServerUse};
-pub use size::ByteSize;
-pub use table::{Row, render};
-pub use target::Target;

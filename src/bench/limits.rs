@@ -32,3 +32,5 @@ pub const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 pub const HEAL_TIMEOUT: Duration = Duration::from_secs(900);
 /// Longest wait until a region has delivered all its changes. There may be a million of them.
 pub const DELIVERY_TIMEOUT: Duration = Duration::from_secs(1_800);
+/// Number of replicas that are deleted before `verify` runs.
+pub(crate) const DIFFERENCES: u64 = 10;

@@ -1,19 +1,19 @@
 //! The description of a load: which operations, how fast, for how long.
 
+use std::fmt::Write as _;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cairn_s3::limits::POLICY_BYTES_MAX;
 use clap::ValueEnum;
 use serde::Serialize;
 
 use crate::keys::KeySet;
-use crate::pace::Pace;
-use crate::payload::Payload;
-use crate::policy::BucketPolicy;
+use crate::payload::LoadPayload;
 
 /// The kind of operations that a load consists of.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize)]
-pub enum Workload {
+pub(crate) enum Workload {
     /// PutObject with new keys.
     Put,
     /// GetObject with existing keys, in random order.
@@ -32,9 +32,22 @@ pub enum Workload {
     Mixed,
 }
 
+/// Decides when operations start.
+///
+/// In a closed loop, each connection starts its next operation when the previous one has ended. In an open loop,
+/// operations are due at a fixed rate, however slow the server is. The latency of an operation is then measured from
+/// the time at which it was due.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(crate) enum Pace {
+    /// Closed loop: as fast as the connections allow.
+    Closed,
+    /// Open loop: a fixed rate, however slow the server is.
+    Open { per_second: f64 },
+}
+
 /// When a load ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Stop {
+pub(crate) enum Stop {
     /// After this time, or earlier if no key is left to delete.
     After(Duration),
     /// After this many operations.
@@ -44,21 +57,65 @@ pub enum Stop {
 }
 
 #[derive(Debug, Clone)]
-pub struct Load {
+pub(crate) struct Load {
     /// Name in the report.
-    pub name: String,
-    pub workload: Workload,
+    pub(crate) name: String,
+    pub(crate) workload: Workload,
     /// The keys that the load creates, reads or deletes.
-    pub keys: Arc<KeySet>,
+    pub(crate) keys: Arc<KeySet>,
     /// The body that PUT sends and GET must return.
-    pub payload: Payload,
+    pub(crate) payload: LoadPayload,
     /// Number of connections. Each has at most one request in flight.
-    pub connections: usize,
+    pub(crate) connections: usize,
     /// Number of client threads, which share the connections.
-    pub threads: usize,
+    pub(crate) threads: usize,
     /// Whether operations start as fast as possible (closed loop) or at a fixed rate (open loop).
-    pub pace: Pace,
-    pub stop: Stop,
+    pub(crate) pace: Pace,
+    pub(crate) stop: Stop,
     /// The policy of the bucket.
-    pub policy: BucketPolicy,
+    pub(crate) policy: PolicyChoice,
+}
+
+/// The policy of a load's bucket.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum PolicyChoice {
+    /// No policy.
+    None,
+    /// The largest policy that S3 accepts.
+    Largest,
+}
+
+/// Returns the largest bucket policy that S3 accepts. No statement of the policy matches the keys of the benchmark, so
+/// the server must check all statements for every read.
+pub(crate) fn largest_policy(bucket: &str) -> String {
+    let mut document = String::from(r#"{"Version":"2012-10-17","Statement":["#);
+    for number in 0.. {
+        let mut statement = if number == 0 { String::new() } else { String::from(",") };
+        let written = write!(
+            statement,
+            r#"{{"Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::{bucket}/private-{number:03}/*"}}"#
+        );
+        written.expect("writing to a string does not fail");
+        if document.len() + statement.len() + 2 > POLICY_BYTES_MAX {
+            break;
+        }
+        document.push_str(&statement);
+    }
+    document.push_str("]}");
+    document
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_s3::limits::POLICY_BYTES_MAX;
+
+    use super::largest_policy;
+
+    #[test]
+    fn the_largest_policy_is_as_large_as_s3_allows() {
+        let document = largest_policy("bench");
+        assert!((POLICY_BYTES_MAX - 200..=POLICY_BYTES_MAX).contains(&document.len()), "{}", document.len());
+        let json: serde_json::Value = serde_json::from_str(&document).unwrap();
+        assert!(json["Statement"].as_array().unwrap().len() > 100);
+    }
 }

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::ops::Range;
 use std::sync::Arc;
 
-use anyhow::{Result, bail};
+use anyhow::{Context, Result, bail};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
@@ -12,24 +12,22 @@ use cairn_s3::auth::uri_encode;
 use md5::{Digest, Md5};
 use sha2::Sha256;
 
-use crate::connection::{Answer, BodyHandling, Connection};
+use crate::connection::{BodyHandling, Connection, HttpAnswer};
 use crate::keys::{KeySet, PREFIXES};
 use crate::limits::DELETE_KEYS;
-use crate::listing::Page;
-use crate::load::{Load, Workload};
+use crate::load::{Load, PolicyChoice, Workload, largest_policy};
 use crate::pieces::Pieces;
-use crate::policy::{BucketPolicy, largest_policy};
 use crate::random::Random;
 use crate::signature::{EMPTY_SHA256, Signer, UnsignedRequest};
-use crate::target::Target;
+use crate::target::BenchTarget;
 
 /// The amount of work that one operation did.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct OperationCounts {
     /// Keys or prefixes that the operation touched or returned.
-    pub items: u64,
+    pub(crate) items: u64,
     /// Bytes of objects that the operation sent or received.
-    pub bytes: u64,
+    pub(crate) bytes: u64,
 }
 
 /// An operation. Each number identifies an object key in the load's [`KeySet`].
@@ -62,7 +60,7 @@ struct Walk {
 
 impl Worker {
     /// Creates a worker for the load. `number` must be different for each worker.
-    pub(crate) fn new(load: &Arc<Load>, target: &Target, number: u64) -> Self {
+    pub(crate) fn new(load: &Arc<Load>, target: &BenchTarget, number: u64) -> Self {
         Self {
             load: Arc::clone(load),
             connection: Connection::new(&target.endpoint),
@@ -131,9 +129,9 @@ impl Worker {
     }
 
     /// Sets or removes the policy of the bucket.
-    pub(crate) async fn set_policy(&mut self, policy: BucketPolicy) -> Result<()> {
+    pub(crate) async fn set_policy(&mut self, policy: PolicyChoice) -> Result<()> {
         let path = format!("/{}", self.signer.bucket());
-        if policy == BucketPolicy::None {
+        if policy == PolicyChoice::None {
             return expect(&self.send("DELETE", &path, "policy=", BodyHandling::Keep).await?, 204);
         }
         expect(&self.configure("policy=", largest_policy(self.signer.bucket())).await?, 204)
@@ -146,7 +144,7 @@ impl Worker {
     }
 
     /// Returns the answer to a HEAD request for an object that must exist.
-    pub(crate) async fn describe(&mut self, number: u64) -> Result<Answer> {
+    pub(crate) async fn describe(&mut self, number: u64) -> Result<HttpAnswer> {
         let path = self.path(number);
         let answer = self.send("HEAD", &path, "", BodyHandling::Absent).await?;
         expect(&answer, 200)?;
@@ -162,7 +160,7 @@ impl Worker {
     }
 
     /// Stores the configuration of the bucket that `query` names.
-    async fn configure(&mut self, query: &str, body: String) -> Result<Answer> {
+    async fn configure(&mut self, query: &str, body: String) -> Result<HttpAnswer> {
         let path = format!("/{}", self.signer.bucket());
         let head = self.signer.sign(&UnsignedRequest {
             method: "PUT",
@@ -214,7 +212,7 @@ impl Worker {
         self.describe(number).await.map(|_| OperationCounts { items: 1, bytes: 0 })
     }
 
-    fn expect_whole(&self, answer: &Answer) -> Result<OperationCounts> {
+    fn expect_whole(&self, answer: &HttpAnswer) -> Result<OperationCounts> {
         let expected = self.load.payload.len();
         if answer.length != expected {
             bail!("the object has {} bytes instead of {expected}", answer.length);
@@ -285,7 +283,7 @@ impl Worker {
         format!("/{}/{}", self.signer.bucket(), self.load.keys.key(number))
     }
 
-    async fn send(&mut self, method: &str, path: &str, query: &str, handling: BodyHandling) -> Result<Answer> {
+    async fn send(&mut self, method: &str, path: &str, query: &str, handling: BodyHandling) -> Result<HttpAnswer> {
         let unsigned = UnsignedRequest {
             method,
             path,
@@ -304,7 +302,7 @@ impl Worker {
 /// First key number that a mixed load writes. All keys that are stored before the load have lower numbers.
 const MIXED_FIRST: u64 = 1 << 32;
 
-fn expect(answer: &Answer, status: u16) -> Result<()> {
+fn expect(answer: &HttpAnswer, status: u16) -> Result<()> {
     if answer.status != status {
         bail!("the server answered with status {} instead of {status}: {}", answer.status, shortened(&answer.body));
     }
@@ -338,4 +336,56 @@ fn list_query(keys: &KeySet, token: Option<&str>, by_prefix: bool) -> String {
         query.push_str("delimiter=%2F&");
     }
     query + "list-type=2&max-keys=1000&prefix=" + &uri_encode(keys.prefix().as_bytes())
+}
+
+/// The number of keys and the continuation token of a ListObjectsV2 page. They are found by a search for tags instead
+/// of an XML parser, because the client must use little CPU.
+#[derive(Debug, PartialEq, Eq)]
+struct Page {
+    pub(crate) keys: u64,
+    pub(crate) prefixes: u64,
+    /// Continuation token of the next page. `None` on the last one.
+    pub(crate) token: Option<String>,
+}
+
+impl Page {
+    pub(crate) fn parse(body: &[u8]) -> Result<Self> {
+        let text = std::str::from_utf8(body).context("the listing is not valid UTF-8")?;
+        let is_truncated = between(text, "IsTruncated").context("the listing has no IsTruncated element")? == "true";
+        let token = between(text, "NextContinuationToken").map(unescape);
+        if is_truncated {
+            token.as_ref().context("the listing is truncated but has no NextContinuationToken")?;
+        }
+        let count = |tag: &str| text.matches(tag).count() as u64;
+        Ok(Self { keys: count("<Key>"), prefixes: count("<CommonPrefixes>"), token: token.filter(|_| is_truncated) })
+    }
+}
+
+fn between<'a>(text: &'a str, tag: &str) -> Option<&'a str> {
+    let (_, rest) = text.split_once(&format!("<{tag}>"))?;
+    Some(rest.split_once(&format!("</{tag}>"))?.0)
+}
+
+fn unescape(text: &str) -> String {
+    text.replace("&lt;", "<").replace("&gt;", ">").replace("&quot;", "\"").replace("&#34;", "\"").replace("&amp;", "&")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_page_gives_its_counts_and_the_next_token() {
+        let body = b"<R><IsTruncated>true</IsTruncated><NextContinuationToken>a&amp;b=</NextContinuationToken>\
+            <Contents><Key>a</Key></Contents><Contents><Key>b</Key></Contents><CommonPrefixes><Prefix>c/</Prefix></CommonPrefixes></R>";
+        assert_eq!(Page::parse(body).unwrap(), Page { keys: 2, prefixes: 1, token: Some("a&b=".to_owned()) });
+        let last = b"<R><IsTruncated>false</IsTruncated></R>";
+        assert_eq!(Page::parse(last).unwrap(), Page { keys: 0, prefixes: 0, token: None });
+    }
+
+    #[test]
+    fn a_truncated_page_without_a_token_is_refused() {
+        assert!(Page::parse(b"<R><IsTruncated>true</IsTruncated></R>").is_err());
+        assert!(Page::parse(b"<Error/>").is_err());
+    }
 }

@@ -4,35 +4,36 @@ use std::time::Duration;
 
 use anyhow::Result;
 use cairn_types::MIB;
+use hdrhistogram::Histogram;
 use serde_json::{Value, json};
 
-use crate::histogram::Latencies;
+use crate::limits::LATENCY_MICROS_MAX;
 use crate::operation::OperationCounts;
 use crate::server_use::ServerUse;
 
 #[derive(Debug, Clone)]
-pub struct Outcome {
-    pub name: String,
+pub(crate) struct LoadOutcome {
+    pub(crate) name: String,
     /// Operations that succeeded.
-    pub operations: u64,
+    pub(crate) operations: u64,
     /// Keys or prefixes that the operations touched or returned.
-    pub items: u64,
+    pub(crate) items: u64,
     /// Bytes of objects that the operations sent or received.
-    pub bytes: u64,
+    pub(crate) bytes: u64,
     /// Operations that failed.
-    pub errors: u64,
+    pub(crate) errors: u64,
     /// Open loop: operations that were due but never started.
-    pub missed: u64,
+    pub(crate) missed: u64,
     /// Message of the first error.
-    pub first_error: Option<String>,
+    pub(crate) first_error: Option<String>,
     /// Time from the start of the load to the end of its last operation.
-    pub elapsed: Duration,
+    pub(crate) elapsed: Duration,
     /// The server's resource usage, if it was measured.
-    pub server: Option<ServerUse>,
+    pub(crate) server: Option<ServerUse>,
     latencies: Latencies,
 }
 
-impl Outcome {
+impl LoadOutcome {
     /// Creates an empty result.
     pub(crate) fn new(name: &str) -> Self {
         Self {
@@ -77,32 +78,32 @@ impl Outcome {
     }
 
     /// Returns the operations per second.
-    pub fn operations_per_second(&self) -> f64 {
+    pub(crate) fn operations_per_second(&self) -> f64 {
         self.operations as f64 / self.elapsed.as_secs_f64().max(1e-9)
     }
 
     /// Returns the keys or prefixes per second.
-    pub fn items_per_second(&self) -> f64 {
+    pub(crate) fn items_per_second(&self) -> f64 {
         self.items as f64 / self.elapsed.as_secs_f64().max(1e-9)
     }
 
     /// Returns the MiB of objects per second.
-    pub fn mib_per_second(&self) -> f64 {
+    pub(crate) fn mib_per_second(&self) -> f64 {
         self.bytes as f64 / MIB as f64 / self.elapsed.as_secs_f64().max(1e-9)
     }
 
     /// Returns a latency quantile in milliseconds. For example, a `share` of 0.99 gives the 99th percentile.
-    pub fn millis_at(&self, share: f64) -> f64 {
+    pub(crate) fn millis_at(&self, share: f64) -> f64 {
         self.latencies.millis_at(share)
     }
 
     /// Returns the longest latency in milliseconds.
-    pub fn millis_max(&self) -> f64 {
+    pub(crate) fn millis_max(&self) -> f64 {
         self.latencies.millis_max()
     }
 
     /// Returns the result as JSON.
-    pub fn to_json(&self) -> Value {
+    pub(crate) fn to_json(&self) -> Value {
         json!({
             "name": self.name,
             "operations": self.operations,
@@ -120,5 +121,54 @@ impl Outcome {
             "max_ms": self.millis_max(),
             "server": self.server,
         })
+    }
+}
+
+/// Records latencies in microseconds with a precision of three digits, in a fixed amount of memory.
+#[derive(Debug, Clone)]
+pub(crate) struct Latencies(Histogram<u64>);
+
+impl Latencies {
+    pub(crate) fn new() -> Self {
+        Self(Histogram::new_with_bounds(1, LATENCY_MICROS_MAX, 3).expect("constant bounds with 1 <= low < high/2"))
+    }
+
+    pub(crate) fn record(&mut self, latency: Duration) {
+        let micros = u64::try_from(latency.as_micros()).unwrap_or(u64::MAX);
+        self.0.saturating_record(micros.max(1));
+    }
+
+    pub(crate) fn add(&mut self, other: &Self) -> Result<()> {
+        Ok(self.0.add(&other.0)?)
+    }
+
+    /// Returns a latency quantile in milliseconds. For example, a `share` of 0.99 gives the 99th percentile.
+    pub(crate) fn millis_at(&self, share: f64) -> f64 {
+        self.0.value_at_quantile(share) as f64 / 1_000.0
+    }
+
+    /// Returns the longest latency in milliseconds.
+    pub(crate) fn millis_max(&self) -> f64 {
+        self.0.max() as f64 / 1_000.0
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn quantiles_are_exact_to_three_digits() {
+        let mut latencies = Latencies::new();
+        (1..=1_000).for_each(|millis| latencies.record(Duration::from_millis(millis)));
+        assert!((latencies.millis_at(0.5) - 500.0).abs() < 1.0);
+        assert!((latencies.millis_at(0.99) - 990.0).abs() < 1.5);
+    }
+
+    #[test]
+    fn a_latency_beyond_the_bound_still_counts() {
+        let mut latencies = Latencies::new();
+        latencies.record(Duration::from_secs(100_000));
+        assert!(latencies.millis_max() > 599_000.0);
     }
 }

@@ -13,7 +13,7 @@ use crate::size::ByteSize;
 
 /// The way in which the body of a PUT is signed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize)]
-pub enum PayloadMode {
+pub(crate) enum PayloadSigning {
     /// The signature does not cover the body (`UNSIGNED-PAYLOAD`).
     Unsigned,
     /// The head has one SHA-256 of the whole body.
@@ -25,16 +25,16 @@ pub enum PayloadMode {
 
 /// A body, with the hashes that its signature needs.
 #[derive(Debug, Clone)]
-pub struct Payload {
+pub(crate) struct LoadPayload {
     bytes: Bytes,
-    mode: PayloadMode,
+    mode: PayloadSigning,
     sha256: String,
     chunk_sha256: Vec<String>,
 }
 
-impl Payload {
+impl LoadPayload {
     /// Creates a body of `size` bytes that cannot be compressed.
-    pub fn new(size: ByteSize, mode: PayloadMode) -> Self {
+    pub(crate) fn new(size: ByteSize, mode: PayloadSigning) -> Self {
         let len = usize::try_from(size.0).expect("a size that fits into memory fits into usize");
         let bytes = Bytes::from(Random::new(size.0).bytes(len));
         let sha256 = hex::encode(Sha256::digest(&bytes));
@@ -43,31 +43,27 @@ impl Payload {
     }
 
     /// Returns the length of the object in bytes.
-    pub fn len(&self) -> u64 {
+    pub(crate) fn len(&self) -> u64 {
         self.bytes.len() as u64
-    }
-
-    pub fn is_empty(&self) -> bool {
-        self.bytes.is_empty()
     }
 
     /// Returns the value of the header `x-amz-content-sha256`.
     pub(crate) fn content_sha256(&self) -> &str {
         match self.mode {
-            PayloadMode::Unsigned => "UNSIGNED-PAYLOAD",
-            PayloadMode::Signed => &self.sha256,
-            PayloadMode::Chunked => "STREAMING-AWS4-HMAC-SHA256-PAYLOAD",
+            PayloadSigning::Unsigned => "UNSIGNED-PAYLOAD",
+            PayloadSigning::Signed => &self.sha256,
+            PayloadSigning::Chunked => "STREAMING-AWS4-HMAC-SHA256-PAYLOAD",
         }
     }
 
     /// Returns the object's length without chunk headers, or `None` if the body is not sent in chunks.
     pub(crate) fn decoded_length(&self) -> Option<u64> {
-        (self.mode == PayloadMode::Chunked).then(|| self.len())
+        (self.mode == PayloadSigning::Chunked).then(|| self.len())
     }
 
     /// Returns the length of the request's body in bytes.
     pub(crate) fn wire_length(&self) -> u64 {
-        if self.mode != PayloadMode::Chunked {
+        if self.mode != PayloadSigning::Chunked {
             return self.len();
         }
         let framed = |len: usize| format!("{len:x}").len() + CHUNK_FRAME_BYTES + len;
@@ -77,7 +73,7 @@ impl Payload {
 
     /// Adds the body to a request. `seed` is the signature of the request's head.
     pub(crate) fn push_to(&self, request: &mut Pieces, signer: &Signer, seed: String) {
-        if self.mode != PayloadMode::Chunked {
+        if self.mode != PayloadSigning::Chunked {
             request.push(self.bytes.clone());
             return;
         }
@@ -109,10 +105,10 @@ mod tests {
     use cairn_s3::auth::SecretKey;
 
     use super::*;
-    use crate::target::Target;
+    use crate::target::BenchTarget;
 
     fn signer() -> Signer {
-        Signer::new(&Target {
+        Signer::new(&BenchTarget {
             endpoint: "http://localhost:1".parse().unwrap(),
             bucket: "b".to_owned(),
             region: "us-east-1".to_owned(),
@@ -123,9 +119,9 @@ mod tests {
 
     #[test]
     fn the_wire_length_is_the_number_of_bytes_sent() {
-        for mode in [PayloadMode::Unsigned, PayloadMode::Signed, PayloadMode::Chunked] {
+        for mode in [PayloadSigning::Unsigned, PayloadSigning::Signed, PayloadSigning::Chunked] {
             for size in [0, 1, 4_096, 65_536, 65_537, 1 << 20] {
-                let payload = Payload::new(ByteSize(size), mode);
+                let payload = LoadPayload::new(ByteSize(size), mode);
                 let mut pieces = Pieces::default();
                 payload.push_to(&mut pieces, &signer(), "0".repeat(64));
                 assert_eq!(pieces.remaining() as u64, payload.wire_length(), "{mode:?} {size}");

@@ -11,10 +11,9 @@ use cairn_s3::auth::SecretKey;
 use cairn_tls::CertificateFiles;
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::endpoint::Endpoint;
 use crate::limits::{START_TIMEOUT, STOP_TIMEOUT};
 use crate::server_use::{ServerProbe, http_get, wait_until};
-use crate::target::Target;
+use crate::target::{BenchTarget, Endpoint};
 
 const ACCESS_KEY: &str = "benchmark";
 const SECRET_KEY: &str = "benchmark-secret-of-this-run-alone";
@@ -54,7 +53,7 @@ impl ServerProcess {
     }
 
     /// Returns the server's address, the root key pair and the bucket of the benchmark.
-    pub(crate) fn target(&self) -> Target {
+    pub(crate) fn target(&self) -> BenchTarget {
         target_at(self.endpoint.clone())
     }
 
@@ -90,7 +89,7 @@ impl ServerProcess {
 /// A running cluster of three metadata nodes, six storage nodes and one gateway. Stopped when dropped.
 pub(crate) struct ClusterProcesses {
     _supervisor: Process,
-    pub(crate) target: Target,
+    pub(crate) target: BenchTarget,
     /// One probe for each process.
     pub(crate) probes: Vec<ServerProbe>,
 }
@@ -119,8 +118,8 @@ impl ClusterProcesses {
     }
 }
 
-fn target_at(endpoint: Endpoint) -> Target {
-    Target {
+fn target_at(endpoint: Endpoint) -> BenchTarget {
+    BenchTarget {
         endpoint,
         bucket: BUCKET.to_owned(),
         region: "us-east-1".to_owned(),

@@ -7,9 +7,9 @@ use anyhow::{Context, Result, bail};
 use serde::Serialize;
 
 use crate::connection::{BodyHandling, Connection};
-use crate::endpoint::Endpoint;
 use crate::limits::REQUEST_TIMEOUT;
 use crate::pieces::Pieces;
+use crate::target::Endpoint;
 
 const SYNCS: &str = "cairn_disk_syncs_total";
 const WRITTEN: &str = "cairn_disk_written_bytes_total";
@@ -18,57 +18,57 @@ const ROUNDS: &str = "cairn_metadata_read_rounds_total";
 
 /// Reads the resource usage of a server.
 #[derive(Debug, Clone, Default)]
-pub struct ServerProbe {
+pub(crate) struct ServerProbe {
     /// Process id, if the server runs on this machine.
-    pub pid: Option<u32>,
+    pub(crate) pid: Option<u32>,
     /// Address of the server's metrics.
-    pub metrics: Option<MetricsAddress>,
+    pub(crate) metrics: Option<MetricsAddress>,
 }
 
 /// The address of a metrics page: `http://host:port/path`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct MetricsAddress {
+pub(crate) struct MetricsAddress {
     endpoint: Endpoint,
     path: String,
 }
 
 /// The server's counters at one moment. A value that cannot be read is `None`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize)]
-pub struct ServerSnapshot {
+pub(crate) struct ServerSnapshot {
     /// User and system time of all threads in seconds, including threads that have ended.
-    pub cpu_seconds: Option<f64>,
+    pub(crate) cpu_seconds: Option<f64>,
     /// Resident memory in bytes.
-    pub resident_bytes: Option<u64>,
+    pub(crate) resident_bytes: Option<u64>,
     /// Largest amount of resident memory so far, in bytes.
-    pub peak_bytes: Option<u64>,
+    pub(crate) peak_bytes: Option<u64>,
     /// Bytes that the process caused the kernel to write to storage.
-    pub kernel_written_bytes: Option<u64>,
+    pub(crate) kernel_written_bytes: Option<u64>,
     /// Disk syncs, according to the server's metrics.
-    pub syncs: Option<f64>,
+    pub(crate) syncs: Option<f64>,
     /// Bytes written to disks, according to the server's metrics.
-    pub written_bytes: Option<f64>,
+    pub(crate) written_bytes: Option<f64>,
     /// Bytes of payloads and commands that the server copied before writing them to disks.
-    pub copied_bytes: Option<f64>,
+    pub(crate) copied_bytes: Option<f64>,
     /// Number of Raft heartbeat rounds that reads waited for.
-    pub read_rounds: Option<f64>,
+    pub(crate) read_rounds: Option<f64>,
 }
 
 /// The resources that a server used between two snapshots.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize)]
-pub struct ServerUse {
-    pub cpu_seconds: Option<f64>,
+pub(crate) struct ServerUse {
+    pub(crate) cpu_seconds: Option<f64>,
     /// Bytes written. Taken from the kernel's counter if available, otherwise from the server's metrics.
-    pub written_bytes: Option<f64>,
+    pub(crate) written_bytes: Option<f64>,
     /// Disk syncs.
-    pub syncs: Option<f64>,
+    pub(crate) syncs: Option<f64>,
     /// Bytes of payloads and commands that the server copied before writing them to disks.
-    pub copied_bytes: Option<f64>,
+    pub(crate) copied_bytes: Option<f64>,
     /// Number of Raft heartbeat rounds that reads waited for.
-    pub read_rounds: Option<f64>,
+    pub(crate) read_rounds: Option<f64>,
     /// Resident memory at the end, in bytes.
-    pub resident_bytes: Option<u64>,
+    pub(crate) resident_bytes: Option<u64>,
     /// Largest amount of resident memory so far, in bytes.
-    pub peak_bytes: Option<u64>,
+    pub(crate) peak_bytes: Option<u64>,
 }
 
 impl std::str::FromStr for MetricsAddress {
@@ -95,7 +95,7 @@ impl ServerProbe {
     }
 
     /// Reads all counters that are available.
-    pub fn snapshot(&self) -> Result<ServerSnapshot> {
+    pub(crate) fn snapshot(&self) -> Result<ServerSnapshot> {
         let mut snapshot = ServerSnapshot::default();
         if let Some(pid) = self.pid {
             snapshot.read_process(pid)?;
@@ -127,7 +127,7 @@ impl ServerSnapshot {
     }
 
     /// Returns the resources used since an earlier snapshot of the same process.
-    pub fn since(&self, earlier: &Self) -> ServerUse {
+    pub(crate) fn since(&self, earlier: &Self) -> ServerUse {
         let difference = |now: Option<f64>, before: Option<f64>| Some(now? - before?);
         let as_float = |bytes: Option<u64>| bytes.map(|bytes| bytes as f64);
         let by_kernel = difference(as_float(self.kernel_written_bytes), as_float(earlier.kernel_written_bytes));

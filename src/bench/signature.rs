@@ -13,7 +13,7 @@ use cairn_s3::auth::SigningKey;
 use cairn_types::civil_from_unix_days;
 use sha2::{Digest, Sha256};
 
-use crate::target::Target;
+use crate::target::BenchTarget;
 
 /// The SHA-256 of an empty body.
 pub(crate) const EMPTY_SHA256: &str = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
@@ -21,32 +21,32 @@ pub(crate) const EMPTY_SHA256: &str = "e3b0c44298fc1c149afbf4c8996fb92427ae41e46
 /// A request to be signed.
 pub(crate) struct UnsignedRequest<'a> {
     /// HTTP method, such as `PUT`.
-    pub method: &'a str,
+    pub(crate) method: &'a str,
     /// The path. Must not need encoding.
-    pub path: &'a str,
+    pub(crate) path: &'a str,
     /// The query in canonical form: sorted and encoded. Empty for none.
-    pub query: &'a str,
+    pub(crate) query: &'a str,
     /// Value of the header `x-amz-content-sha256`: the hash of the body, or the name of a payload mode.
-    pub payload: &'a str,
+    pub(crate) payload: &'a str,
     /// Length of the object without chunk headers. `None` if the body is not sent in chunks.
-    pub decoded_length: Option<u64>,
+    pub(crate) decoded_length: Option<u64>,
     /// Length of the request's body in bytes.
-    pub body_length: u64,
+    pub(crate) body_length: u64,
     /// More headers, each with its line end. They are not signed, so none may begin with `x-amz-`.
-    pub extra_headers: &'a str,
+    pub(crate) extra_headers: &'a str,
 }
 
 /// A signed request head.
 pub(crate) struct SignedHead {
     /// The head, to be sent before the body.
-    pub bytes: Bytes,
+    pub(crate) bytes: Bytes,
     /// The signature of the head. It is an input to the signature of the first chunk.
-    pub signature: String,
+    pub(crate) signature: String,
 }
 
 /// Signs requests for one target. Each connection has its own signer.
 pub(crate) struct Signer {
-    target: Target,
+    target: BenchTarget,
     host: String,
     stamp: Stamp,
     canonical: String,
@@ -62,7 +62,7 @@ struct Stamp {
 }
 
 impl Signer {
-    pub(crate) fn new(target: &Target) -> Self {
+    pub(crate) fn new(target: &BenchTarget) -> Self {
         let stamp = Stamp::at(now_seconds(), target);
         Self {
             host: target.endpoint.host_header(),
@@ -142,7 +142,7 @@ impl Signer {
 }
 
 impl Stamp {
-    fn at(second: u64, target: &Target) -> Self {
+    fn at(second: u64, target: &BenchTarget) -> Self {
         let (year, month, day) = civil_from_unix_days(second / 86_400);
         let rest = second % 86_400;
         let date = format!("{year:04}{month:02}{day:02}");
@@ -172,7 +172,7 @@ mod tests {
     /// The example "GET bucket lifecycle" of the S3 documentation signs the same three headers that we sign.
     #[test]
     fn the_documented_example_gives_the_documented_signature() {
-        let target = Target {
+        let target = BenchTarget {
             endpoint: "http://examplebucket.s3.amazonaws.com".parse().unwrap(),
             bucket: "examplebucket".to_owned(),
             region: "us-east-1".to_owned(),
@@ -196,7 +196,7 @@ mod tests {
     /// The chunks from the example of a chunked upload in the S3 documentation.
     #[test]
     fn the_documented_chunks_give_the_documented_signatures() {
-        let target = Target {
+        let target = BenchTarget {
             endpoint: "http://s3.amazonaws.com".parse().unwrap(),
             bucket: "examplebucket".to_owned(),
             region: "us-east-1".to_owned(),

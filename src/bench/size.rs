@@ -9,7 +9,7 @@ use serde::Serialize;
 
 /// A number of bytes, written as `4KiB`, `16MiB`, `1GiB` or a plain number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-pub struct ByteSize(pub u64);
+pub(crate) struct ByteSize(pub u64);
 
 const UNITS: [(&str, u64); 4] = [("KiB", KIB), ("MiB", MIB), ("GiB", GIB), ("B", 1)];
 

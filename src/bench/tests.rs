@@ -8,15 +8,13 @@ use cairn_s3::auth::SecretKey;
 use crate::drive::{drive, make_bucket};
 use crate::fake_server::FakeServer;
 use crate::keys::KeySet;
-use crate::load::{Load, Stop, Workload};
-use crate::pace::Pace;
-use crate::payload::{Payload, PayloadMode};
-use crate::policy::BucketPolicy;
+use crate::load::{Load, Pace, PolicyChoice, Stop, Workload};
+use crate::payload::{LoadPayload, PayloadSigning};
 use crate::size::ByteSize;
-use crate::target::Target;
+use crate::target::BenchTarget;
 
-fn target(server: &FakeServer) -> Target {
-    Target {
+fn target(server: &FakeServer) -> BenchTarget {
+    BenchTarget {
         endpoint: server.endpoint(),
         bucket: "b".to_owned(),
         region: "us-east-1".to_owned(),
@@ -30,12 +28,12 @@ fn load(workload: Workload, stop: Stop) -> Load {
         name: format!("{workload:?}"),
         workload,
         keys: Arc::new(KeySet::new("k")),
-        payload: Payload::new(ByteSize(100_000), PayloadMode::Chunked),
+        payload: LoadPayload::new(ByteSize(100_000), PayloadSigning::Chunked),
         connections: 4,
         threads: 2,
         pace: Pace::Closed,
         stop,
-        policy: BucketPolicy::None,
+        policy: PolicyChoice::None,
     }
 }
 
@@ -64,9 +62,9 @@ fn every_workload_runs_against_a_server_without_an_error() {
 
 #[test]
 fn every_payload_mode_stores_the_same_bytes() {
-    for mode in [PayloadMode::Unsigned, PayloadMode::Signed, PayloadMode::Chunked] {
+    for mode in [PayloadSigning::Unsigned, PayloadSigning::Signed, PayloadSigning::Chunked] {
         let server = FakeServer::start(Duration::ZERO);
-        let payload = Payload::new(ByteSize(200_000), mode);
+        let payload = LoadPayload::new(ByteSize(200_000), mode);
         let puts = Load { payload, ..load(Workload::Put, Stop::Operations(3)) };
         let outcome = drive(&puts, &target(&server)).unwrap();
         assert_eq!((outcome.operations, outcome.bytes), (3, 600_000), "{mode:?}: {:?}", outcome.first_error);
@@ -89,7 +87,7 @@ fn a_refused_request_counts_as_an_error_with_the_servers_message() {
 fn a_body_of_the_wrong_length_is_an_error() {
     let server = FakeServer::start(Duration::ZERO);
     let puts = after_puts(&server, 1);
-    let other = Payload::new(ByteSize(99_999), PayloadMode::Unsigned);
+    let other = LoadPayload::new(ByteSize(99_999), PayloadSigning::Unsigned);
     let gets = Load { workload: Workload::Get, payload: other, stop: Stop::Operations(2), ..puts };
     assert_eq!(drive(&gets, &target(&server)).unwrap().errors, 2);
 }

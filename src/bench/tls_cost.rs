@@ -14,17 +14,16 @@ use cairn_types::{GIB, KIB, MIB};
 use tempfile::TempDir;
 
 use crate::arguments::TlsArguments;
-use crate::command::{FLOOR_TIME, fail_on_errors};
 use crate::drive::{drive, make_bucket};
-use crate::floor::aes_gcm;
+use crate::floor::{FLOOR_TIME, aes_gcm};
 use crate::keys::KeySet;
 use crate::load::{Load, Workload};
-use crate::payload::PayloadMode;
+use crate::payload::PayloadSigning;
 use crate::server_process::{ClusterProcesses, ServerProcess};
 use crate::server_use::{ServerProbe, ServerUse};
 use crate::size::ByteSize;
-use crate::table::{Plan, Row, render, row};
-use crate::target::Target;
+use crate::table::{Plan, TableRow, fail_on_errors, render, row};
+use crate::target::BenchTarget;
 
 /// The small size shows the cost per request, and the large one the cost per byte.
 const SIZES: [ByteSize; 2] = [ByteSize(4 * KIB), ByteSize(4 * MIB)];
@@ -38,7 +37,7 @@ pub(crate) fn run(arguments: &TlsArguments) -> Result<()> {
     let binary = binary.clone().map_or_else(std::env::current_exe, Ok)?;
     let floor = aes_gcm(FLOOR_TIME);
     // Both rows of a pair send the same unsigned payloads, so that SHA-256 does not hide the cost of TLS.
-    let plan = Plan { time: Duration::from_secs(*seconds), list_keys: 0, payload: PayloadMode::Unsigned };
+    let plan = Plan { time: Duration::from_secs(*seconds), list_keys: 0, payload: PayloadSigning::Unsigned };
     let bench = Bench { directory: dir.clone(), plan };
     let mut rows = in_pairs(bench.plain_server(&binary)?, bench.tls_server(&binary)?);
     let without_tls = bench.cluster(binary_without_tls, "between processes, plain")?;
@@ -51,8 +50,8 @@ pub(crate) fn run(arguments: &TlsArguments) -> Result<()> {
     fail_on_errors(&rows)
 }
 
-fn in_pairs(without_tls: Vec<Row>, with_tls: Vec<Row>) -> Vec<Row> {
-    without_tls.into_iter().zip(with_tls).flat_map(<[Row; 2]>::from).collect()
+fn in_pairs(without_tls: Vec<TableRow>, with_tls: Vec<TableRow>) -> Vec<TableRow> {
+    without_tls.into_iter().zip(with_tls).flat_map(<[TableRow; 2]>::from).collect()
 }
 
 /// Runs the same loads against fresh servers, one server at a time.
@@ -62,13 +61,13 @@ struct Bench {
 }
 
 impl Bench {
-    fn plain_server(&self, binary: &Path) -> Result<Vec<Row>> {
+    fn plain_server(&self, binary: &Path) -> Result<Vec<TableRow>> {
         let directory = self.new_directory()?;
         let server = ServerProcess::start(binary, directory.path(), DISKS)?;
         self.measure("S3, plain", &server.target(), &[server.probe()?])
     }
 
-    fn tls_server(&self, binary: &Path) -> Result<Vec<Row>> {
+    fn tls_server(&self, binary: &Path) -> Result<Vec<TableRow>> {
         let directory = self.new_directory()?;
         let (authority, ca_file) = (Authority::generate()?, directory.path().join("ca.crt"));
         fs::write(&ca_file, authority.certificate_pem())?;
@@ -79,7 +78,7 @@ impl Bench {
         self.measure("S3, TLS", &target, &[server.probe()?])
     }
 
-    fn cluster(&self, binary: &Path, label: &str) -> Result<Vec<Row>> {
+    fn cluster(&self, binary: &Path, label: &str) -> Result<Vec<TableRow>> {
         let directory = self.new_directory()?;
         let cluster = ClusterProcesses::start(binary, directory.path())?;
         self.measure(label, &cluster.target, &cluster.probes)
@@ -89,7 +88,7 @@ impl Bench {
         Ok(tempfile::Builder::new().prefix("tls-").tempdir_in(&self.directory)?)
     }
 
-    fn measure(&self, label: &str, target: &Target, probes: &[ServerProbe]) -> Result<Vec<Row>> {
+    fn measure(&self, label: &str, target: &BenchTarget, probes: &[ServerProbe]) -> Result<Vec<TableRow>> {
         let mut rows = Vec::new();
         for size in SIZES {
             let keys = KeySet::new(&format!("size-{}", size.0));
@@ -102,7 +101,7 @@ impl Bench {
                 let mut outcome = drive(&load, target)?;
                 outcome.server =
                     Some(ServerUse { cpu_seconds: Some(cpu_seconds(probes)? - before), ..ServerUse::default() });
-                rows.push(Row::new(&load, outcome));
+                rows.push(TableRow::new(&load, outcome));
             }
         }
         Ok(rows)

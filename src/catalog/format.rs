@@ -71,7 +71,7 @@ impl CommandBody {
     /// log, because members of the older release cannot decode it.
     pub fn format(&self) -> FormatNumber {
         match self {
-            Self::Noop(_)
+            Self::Noop
             | Self::Fence(_)
             | Self::RecordGeneration(_)
             | Self::ResolveBlobs(_)
@@ -118,7 +118,7 @@ impl CommandBody {
             | Self::NoteDisks(_)
             | Self::HoldNode(_)
             | Self::RevokeCertificate(_)
-            | Self::FinishRestore(_)
+            | Self::FinishRestore
             | Self::OpenSession(_)
             | Self::RenewSession(_)
             | Self::CloseSession(_)
@@ -136,7 +136,7 @@ impl CommandBody {
             | Self::DeleteAccount(_)
             | Self::RaiseFormat(_)
             | Self::RequireRelease(_) => FIRST_FORMAT,
-            Self::StandIn(_) => STAND_IN_FORMAT,
+            Self::StandIn => STAND_IN_FORMAT,
         }
     }
 }

@@ -34,7 +34,8 @@ pub const APPENDED_PART_FIRST: u16 = PART_NUMBER_MAX + 1;
 pub const PART_ROW_NUMBER_MAX: u16 = PART_NUMBER_MAX + APPENDS_MAX as u16;
 
 /// A repeated CompleteMultipartUpload searches this many versions of the key, newest first, for the version that the
-/// first call made. We assume that fewer versions than this are written before the client retries.
+/// first call made. We assume that fewer versions than this are written before the client retries. GetPart uses the
+/// same search to find a completed upload.
 pub const REPEATED_COMPLETE_VERSIONS_MAX: usize = 64;
 
 /// Maximum number of changes to a version in one command. This is enough for one change of every kind.

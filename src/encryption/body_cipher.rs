@@ -1,13 +1,15 @@
-//! Encrypts and decrypts the segments of one body.
+//! Encrypts and decrypts one body. A [`BodyCipher`] works on single segments; a [`Sealer`] or an [`Opener`] uses it for
+//! a body that arrives in pieces.
 
 use std::fmt;
 
 use aes_gcm::aead::{AeadInOut, KeyInit};
 use aes_gcm::{Aes256Gcm, Key, Nonce, Tag};
+use bytes::Bytes;
 use zeroize::Zeroizing;
 
 use crate::derive::{KEY_BYTES, mac};
-use crate::lengths::{SegmentLengths, TAG_BYTES};
+use crate::lengths::{SEGMENT_BYTES, SegmentLengths, TAG_BYTES};
 
 type DerivedKey = Zeroizing<[u8; KEY_BYTES]>;
 
@@ -85,5 +87,120 @@ impl BodyCipher {
 impl fmt::Debug for BodyCipher {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("BodyCipher")
+    }
+}
+
+/// Encrypts a body that arrives in pieces. The last segment is encrypted with a special nonce. So a full segment is
+/// encrypted only when more bytes arrive or the body ends: only then is it known whether the segment is the last one.
+pub struct Sealer {
+    cipher: BodyCipher,
+    number: u64,
+    /// The plain bytes of the current segment, with spare capacity for its authentication tags.
+    segment: Vec<u8>,
+}
+
+impl Sealer {
+    pub fn new(cipher: BodyCipher) -> Self {
+        Self { cipher, number: 0, segment: Vec::new() }
+    }
+
+    pub fn cipher(&self) -> &BodyCipher {
+        &self.cipher
+    }
+
+    /// Takes the next bytes, and appends encrypted segments to `sealed`.
+    pub fn push(&mut self, mut piece: &[u8], sealed: &mut impl Extend<Bytes>) {
+        while !piece.is_empty() {
+            if self.segment.len() as u64 == SEGMENT_BYTES {
+                sealed.extend([self.take(false)]);
+            }
+            if self.segment.capacity() == 0 {
+                self.segment.reserve_exact(self.cipher.lengths().segment() as usize);
+            }
+            let room = SEGMENT_BYTES as usize - self.segment.len();
+            let (now, later) = piece.split_at(room.min(piece.len()));
+            self.segment.extend_from_slice(now);
+            piece = later;
+        }
+    }
+
+    /// Ends the body and returns its last segment, or `None` if the body is empty.
+    pub fn finish(&mut self) -> Option<Bytes> {
+        (!self.segment.is_empty()).then(|| self.take(true))
+    }
+
+    fn take(&mut self, is_last: bool) -> Bytes {
+        let mut segment = std::mem::take(&mut self.segment);
+        self.cipher.seal(SegmentPlace { number: self.number, is_last }, &mut segment);
+        self.number += 1;
+        segment.into()
+    }
+}
+
+/// The stored bytes were changed, or belong to another body.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("an encrypted segment is damaged or belongs to another body")]
+pub struct Damaged;
+
+/// Decrypts consecutive segments of a body. The stored bytes may arrive in pieces of any size.
+pub struct Opener {
+    cipher: BodyCipher,
+    /// Offset in the stored body where the current segment begins.
+    position: u64,
+    /// Stored length of the whole body.
+    length: u64,
+    /// The stored bytes of the current segment that have arrived so far.
+    partial: Vec<u8>,
+}
+
+impl Opener {
+    /// Begins at the offset `position` in a body with the stored length `length`.
+    ///
+    /// # Errors
+    /// [`Damaged`] if no segment begins at `position`, or if `length` is impossible for an encrypted body.
+    pub fn new(cipher: BodyCipher, position: u64, length: u64) -> Result<Self, Damaged> {
+        let begins_segment = position.is_multiple_of(cipher.lengths().segment()) && position <= length;
+        let is_valid_length = cipher.lengths().plain(length).is_some();
+        let opener = Self { cipher, position, length, partial: Vec::new() };
+        if begins_segment && is_valid_length { Ok(opener) } else { Err(Damaged) }
+    }
+
+    /// Returns how many more stored bytes must be pushed to reach the end of the body.
+    pub fn left(&self) -> u64 {
+        self.length - self.position - self.partial.len() as u64
+    }
+
+    /// Takes the next stored bytes, and appends the plain bytes of complete segments to `plain`. After an error, the
+    /// opener must not be used again.
+    pub fn push(&mut self, mut piece: &[u8], plain: &mut impl Extend<Bytes>) -> Result<(), Damaged> {
+        while !piece.is_empty() {
+            let segment = self.segment_bytes();
+            if self.partial.capacity() == 0 {
+                self.partial.reserve_exact(segment);
+            }
+            let (now, later) = piece.split_at(piece.len().min(segment - self.partial.len()));
+            if now.is_empty() {
+                return Err(Damaged);
+            }
+            self.partial.extend_from_slice(now);
+            piece = later;
+            if self.partial.len() == segment {
+                plain.extend([self.open()?]);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the stored length of the current segment; 0 at the end of the body.
+    fn segment_bytes(&self) -> usize {
+        self.cipher.lengths().segment().min(self.length - self.position) as usize
+    }
+
+    fn open(&mut self) -> Result<Bytes, Damaged> {
+        let mut segment = std::mem::take(&mut self.partial);
+        let number = self.position / self.cipher.lengths().segment();
+        self.position += segment.len() as u64;
+        let place = SegmentPlace { number, is_last: self.position == self.length };
+        if self.cipher.open(place, &mut segment) { Ok(segment.into()) } else { Err(Damaged) }
     }
 }

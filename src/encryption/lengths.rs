@@ -2,13 +2,35 @@
 
 use std::ops::Range;
 
-use crate::sealing_key::Layers;
+use crate::derive::KEY_BYTES;
 
 /// Plaintext bytes in one segment. The last segment may have fewer, but is never empty.
 pub const SEGMENT_BYTES: u64 = 64 * 1024;
 
 /// Length of the authentication tag that each layer adds to a segment.
 pub(crate) const TAG_BYTES: usize = 16;
+
+/// Number of encryption layers.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub enum Layers {
+    One,
+    /// Each layer has an independent key.
+    Two,
+}
+
+impl Layers {
+    fn count(self) -> u64 {
+        match self {
+            Self::One => 1,
+            Self::Two => 2,
+        }
+    }
+
+    /// Returns the length of all data keys together.
+    pub fn secret_bytes(self) -> usize {
+        self.count() as usize * KEY_BYTES
+    }
+}
 
 /// Converts between the plain and the stored length of a body, for a given number of encryption layers.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

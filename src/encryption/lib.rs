@@ -17,22 +17,16 @@
 //! `cairn-objects` decides which bytes are encrypted.
 
 mod body_cipher;
-mod checksum_key;
 mod customer;
 mod derive;
 mod lengths;
-mod opener;
-mod sealer;
 mod sealing_key;
 mod wrapping_key;
 
-pub use body_cipher::BodyCipher;
-pub use checksum_key::ChecksumKey;
+pub use body_cipher::{BodyCipher, Damaged, Opener, Sealer};
 pub use customer::{DerivedCustomerKey, WrongCustomerKey};
-pub use lengths::{SEGMENT_BYTES, SegmentLengths};
-pub use opener::{Damaged, Opener};
-pub use sealer::Sealer;
-pub use sealing_key::{EncryptionId, Layers, PartSalt, SealingKey, SecretError};
+pub use lengths::{Layers, SEGMENT_BYTES, SegmentLengths};
+pub use sealing_key::{ChecksumKey, EncryptionId, PartSalt, SealingKey, SecretError};
 pub use wrapping_key::{UnwrapError, WRAP_NONCE_BYTES, WrappingKey};
 
 #[cfg(test)]

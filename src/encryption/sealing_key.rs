@@ -5,11 +5,10 @@ use std::fmt;
 use bytes::Bytes;
 use zeroize::Zeroizing;
 
-use crate::body_cipher::BodyCipher;
-use crate::checksum_key::ChecksumKey;
+use crate::body_cipher::{BodyCipher, Damaged};
 use crate::derive::{KEY_BYTES, derive};
-use crate::lengths::SegmentLengths;
-use crate::wrapping_key::WrappingKey;
+use crate::lengths::{Layers, SegmentLengths};
+use crate::wrapping_key::{WRAP_NONCE_BYTES, WrappingKey};
 
 /// A random id of an encrypted object. It is stored beside the object, and is an input to all key derivations for the
 /// object.
@@ -44,28 +43,6 @@ impl PartSalt {
     /// Reads the stored form. `None` for a wrong length.
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         if bytes.is_empty() { Some(Self::Whole) } else { bytes.try_into().ok().map(Self::Part) }
-    }
-}
-
-/// Number of encryption layers.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub enum Layers {
-    One,
-    /// Each layer has an independent key.
-    Two,
-}
-
-impl Layers {
-    pub(crate) fn count(self) -> u64 {
-        match self {
-            Self::One => 1,
-            Self::Two => 2,
-        }
-    }
-
-    /// Returns the length of all data keys together.
-    pub fn secret_bytes(self) -> usize {
-        self.count() as usize * KEY_BYTES
     }
 }
 
@@ -112,12 +89,35 @@ impl SealingKey {
 
     /// Derives the key for the checksums of one body of the object.
     pub fn checksums(&self, salt: PartSalt) -> ChecksumKey {
-        ChecksumKey::new(WrappingKey::new(derive(&self.secret, &self.id.0, &[b"cairn checksums"])), salt)
+        ChecksumKey { wrapping: WrappingKey::new(derive(&self.secret, &self.id.0, &[b"cairn checksums"])), salt }
     }
 }
 
 impl fmt::Debug for SealingKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("SealingKey").field(&self.id).finish()
+    }
+}
+
+/// Encrypts the checksums of one body, because the content of a very short body could be guessed from its checksum.
+#[derive(Clone, Debug)]
+pub struct ChecksumKey {
+    wrapping: WrappingKey,
+    salt: PartSalt,
+}
+
+impl ChecksumKey {
+    pub fn salt(&self) -> PartSalt {
+        self.salt
+    }
+
+    /// Encrypts checksums. `nonce` must be random.
+    pub fn seal(&self, nonce: [u8; WRAP_NONCE_BYTES], checksums: &[u8]) -> Bytes {
+        self.wrapping.wrap(&[&self.salt.to_bytes()], nonce, checksums)
+    }
+
+    /// Decrypts checksums from [`ChecksumKey::seal`].
+    pub fn open(&self, sealed: &[u8]) -> Result<Zeroizing<Vec<u8>>, Damaged> {
+        self.wrapping.unwrap(&[&self.salt.to_bytes()], sealed).map_err(|_| Damaged)
     }
 }

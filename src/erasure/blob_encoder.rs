@@ -13,11 +13,9 @@ use cairn_types::{BlobId, Digest128, ErrorKind, FRAGMENTS_MAX, FragmentIndex, Ge
 
 use crate::cell_digest::cell_digest;
 use crate::codec::Codec;
-use crate::layout::{BlobLayout, LayoutError};
+use crate::layout::{BlobLayout, LayoutError, StripeNumber};
 use crate::limits::CELL_BYTES;
 use crate::reed_solomon::codec;
-use crate::resplit::resplit;
-use crate::stripe_number::StripeNumber;
 
 /// Encodes a blob, or one stretch (a range of stripes) of it, into buffers that the caller provides.
 ///
@@ -218,4 +216,48 @@ impl<B: AsMut<[u8]>> BlobEncoder<B> {
 
 fn bytes_before(geometry: Geometry, first_stripe: StripeNumber) -> u64 {
     u64::from(first_stripe.0) * BlobLayout::stripe_bytes_of(geometry)
+}
+
+/// Redistributes a stripe into shorter cells and pads the end with zeros. `from` is the old cell length and `to` the
+/// new length. The stripe has `len` bytes. Each buffer holds one cell, which begins at `start`.
+///
+/// Example: 5 bytes in two cells of 4 bytes are `abcd` `e`. In cells of 3 bytes they are `abc` `de0`.
+///
+/// Shorter cells fill up sooner. So a byte can only move to a later cell, or to a later position in the same cell. The
+/// function moves the last bytes first, and therefore never overwrites a byte that has yet to move.
+fn resplit<B: AsMut<[u8]>>(buffers: &mut [B], start: usize, len: usize, from: usize, to: usize) {
+    assert!(to <= from && len <= buffers.len() * to, "cells must not grow, and must still hold the whole stripe");
+    for target in (0..buffers.len()).rev() {
+        let begin = target * to;
+        let mut end = len.min(begin + to);
+        if from != to {
+            while end > begin {
+                let source = (end - 1) / from;
+                let piece = begin.max(source * from);
+                let read = BufferOffset { buffer: source, offset: start + piece - source * from };
+                let write = BufferOffset { buffer: target, offset: start + piece - begin };
+                move_piece(buffers, read, write, end - piece);
+                end = piece;
+            }
+        }
+        let used = len.clamp(begin, begin + to) - begin;
+        buffers[target].as_mut()[start + used..start + to].fill(0);
+    }
+}
+
+/// A position in one of the buffers.
+#[derive(Clone, Copy)]
+struct BufferOffset {
+    buffer: usize,
+    offset: usize,
+}
+
+fn move_piece<B: AsMut<[u8]>>(buffers: &mut [B], from: BufferOffset, to: BufferOffset, len: usize) {
+    if from.buffer == to.buffer {
+        buffers[to.buffer].as_mut().copy_within(from.offset..from.offset + len, to.offset);
+        return;
+    }
+    let (before, rest) = buffers.split_at_mut(to.buffer);
+    let source = &before[from.buffer].as_mut()[from.offset..from.offset + len];
+    rest[0].as_mut()[to.offset..to.offset + len].copy_from_slice(source);
 }

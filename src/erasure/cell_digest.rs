@@ -2,7 +2,7 @@
 
 use cairn_types::{BlobId, Digest128, FragmentIndex};
 
-use crate::stripe_number::StripeNumber;
+use crate::layout::StripeNumber;
 
 /// Returns the seed for a cell's digest. The seed depends on the cell's position: blob, stripe and index. A cell that
 /// is written to or read from the wrong position therefore fails verification, even if its bytes are intact.
@@ -33,7 +33,7 @@ mod tests {
     use cairn_types::{BlobId, BlobSequence, Geometry, SessionId};
 
     use super::{cell_digest, cell_seed};
-    use crate::stripe_number::StripeNumber;
+    use crate::layout::StripeNumber;
 
     fn blob(session: u64, sequence: u64) -> BlobId {
         BlobId::new(SessionId(session), BlobSequence(sequence))

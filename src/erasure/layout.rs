@@ -1,12 +1,27 @@
 //! Computes where each byte of a blob lies in its fragments.
 
+use std::fmt;
 use std::ops::Range;
 
 use cairn_types::{ErrorKind, FragmentIndex, Geometry, HasKind};
 
-use crate::cell_slices::CellSlices;
 use crate::limits::{BLOB_BYTES_MAX, CELL_BYTES};
-use crate::stripe_number::StripeNumber;
+
+/// The number of a stripe. The first stripe of a blob has the number 0.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Debug)]
+pub struct StripeNumber(pub u32);
+
+impl StripeNumber {
+    pub const fn next(self) -> Self {
+        Self(self.0 + 1)
+    }
+}
+
+impl fmt::Display for StripeNumber {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}", self.0)
+    }
+}
 
 /// The geometry and length of one blob, and every offset that follows from them. Invariant:
 /// `1 <= blob_len <= BLOB_BYTES_MAX`.
@@ -105,6 +120,44 @@ impl BlobLayout {
     /// Returns the parts of data cells that hold `range` of the blob, in the order of the bytes. The part of `range`
     /// beyond the blob's end is ignored.
     pub fn slices(&self, range: Range<u64>) -> CellSlices {
-        CellSlices::new(*self, range)
+        CellSlices { layout: *self, rest: range.start..range.end.min(self.blob_len) }
+    }
+}
+
+/// A part of one data cell.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct CellSlice {
+    pub stripe: StripeNumber,
+    /// Index of the cell. Always a data cell.
+    pub index: FragmentIndex,
+    /// Range within the cell. Never empty and without padding.
+    pub range: Range<usize>,
+}
+
+/// Iterates over the parts of cells that make up a range of a blob, in order. Created by [`BlobLayout::slices`].
+#[derive(Clone, Debug)]
+pub struct CellSlices {
+    layout: BlobLayout,
+    rest: Range<u64>,
+}
+
+impl Iterator for CellSlices {
+    type Item = CellSlice;
+
+    fn next(&mut self) -> Option<CellSlice> {
+        if self.rest.is_empty() {
+            return None;
+        }
+        let stripe_bytes = self.layout.stripe_bytes();
+        // The cast is safe: `rest` is inside the blob, which has at most STRIPES_MAX stripes.
+        let stripe = StripeNumber((self.rest.start / stripe_bytes) as u32);
+        let cell = self.layout.cell_len(stripe) as u64;
+        let within = self.rest.start % stripe_bytes;
+        let raw = u8::try_from(within / cell).ok().and_then(|raw| self.layout.geometry().index(raw));
+        let index = raw.expect("a byte of a stripe lies in one of its data cells");
+        let start = within % cell;
+        let len = (cell - start).min(self.rest.end - self.rest.start);
+        self.rest.start += len;
+        Some(CellSlice { stripe, index, range: start as usize..(start + len) as usize })
     }
 }

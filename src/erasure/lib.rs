@@ -15,23 +15,18 @@
 
 mod blob_encoder;
 mod cell_digest;
-mod cell_slices;
 mod codec;
 mod decode_matrix;
 mod field;
 mod layout;
 pub mod limits;
 mod reed_solomon;
-mod resplit;
-mod stripe_number;
 
 pub use blob_encoder::{BlobEncoder, EncodedBlob, EncodedFragment, EncoderError};
 pub use cell_digest::{cell_digest, cell_seed};
-pub use cell_slices::{CellSlice, CellSlices};
 pub use codec::{Codec, ReconstructError};
-pub use layout::{BlobLayout, LayoutError};
+pub use layout::{BlobLayout, CellSlice, CellSlices, LayoutError, StripeNumber};
 pub use reed_solomon::codec;
-pub use stripe_number::StripeNumber;
 
 #[cfg(test)]
 mod properties;

@@ -14,13 +14,13 @@ use std::io;
 use std::sync::Arc;
 
 use cairn_runtime::disk::is_full;
+use cairn_types::FragmentId;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
 use crate::batch::Change;
 use crate::error::WriteError;
 use crate::index::Index;
-use crate::keys::FragmentKey;
 use crate::lead_cache::LeadCache;
 use crate::limits::BATCH_CHANGES_MAX;
 
@@ -182,7 +182,7 @@ impl Drop for Applier {
 impl Applier {
     /// Writes changes to the index. On a full disk, this function waits until the write succeeds. It retries the write
     /// whenever a new request is refused for lack of space.
-    async fn apply(&mut self, index: &Index, changes: Vec<Change>) -> io::Result<Vec<FragmentKey>> {
+    async fn apply(&mut self, index: &Index, changes: Vec<Change>) -> io::Result<Vec<FragmentId>> {
         let prepared = index.prepare(changes).await?;
         while let Err(error) = index.write(&prepared).await {
             if !is_full(&error) {

@@ -11,62 +11,61 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use cairn_journal::{FileId, Place, Position};
+use cairn_journal::{FileId, Position, RecordPlace};
 use cairn_runtime::kv::KvWrite;
 use cairn_types::record::Record;
-use cairn_types::{Digest128, DiskId, GroupId};
+use cairn_types::{Digest128, DiskId, FragmentId, GroupId};
 
-use crate::keys::{self, FragmentKey};
+use crate::keys;
 use crate::lead::{Bounds, Lead, Tombstone};
 use crate::rows::{
-    BoundsRow, FragmentRow, GroupRow, INDEX_VERSION, MetaRow, ScrubRow, SegmentRow, StoredPlace, TombstoneRow,
+    BoundsRow, FragmentRow, GroupRow, INDEX_VERSION, MetaRow, ScrubRow, SegmentRow, StoredPlace, Tables, TombstoneRow,
     add_file, set_member,
 };
-use crate::tables::Tables;
 
 /// A change to the index.
 #[derive(Clone, Debug)]
 pub(crate) enum Change {
     /// A fragment record, either new or copied by compaction.
-    Fragment(Place, Lead),
+    Fragment(RecordPlace, Lead),
     /// A tombstone, either new or copied by compaction.
-    Tombstone(Place, Tombstone),
+    Tombstone(RecordPlace, Tombstone),
     /// A bounds record (the lowest blob numbers and epochs that the disk accepts), either new or copied by compaction.
-    Bounds(Place, Bounds),
+    Bounds(RecordPlace, Bounds),
     /// A record of a kind that this version of Cairn does not know. The record counts as live, so compaction never
     /// deletes its segment.
-    Unknown(Place),
+    Unknown(RecordPlace),
     /// The index has every record of this segment.
     Complete(FileId),
     Damaged(FileId),
     /// All live records of this segment are damaged.
     AllDamaged(FileId),
     /// The fragment record at this position is damaged.
-    BadFragment(FragmentKey, Position),
+    BadFragment(FragmentId, Position),
     /// New progress of the scrub.
     ScrubProgress(ScrubRow),
     /// Compaction wants to drop the tombstone at this position. The tombstone's row is removed, unless another segment
     /// may still hold a record that the tombstone deletes.
-    DropTombstone(FragmentKey, Position),
+    DropTombstone(FragmentId, Position),
     /// The segment is about to be deleted.
     Freeing(FileId),
     /// The segment was deleted. Removes the references to it from the rows of the listed fragments. The segment's own
     /// row stays until [`Change::SegmentGone`].
-    RecordsGone(FileId, Vec<FragmentKey>),
+    RecordsGone(FileId, Vec<FragmentId>),
     /// Like `RecordsGone`, but also removes the segment's own row.
-    SegmentGone(FileId, Vec<FragmentKey>),
+    SegmentGone(FileId, Vec<FragmentId>),
 }
 
 impl Change {
     /// Returns the fragments whose rows [`Batch`] needs to apply this change.
-    pub(crate) fn keys(&self) -> Vec<FragmentKey> {
+    pub(crate) fn ids(&self) -> Vec<FragmentId> {
         match self {
-            Self::Fragment(_, lead) => vec![FragmentKey { blob: lead.blob, index: lead.index }],
+            Self::Fragment(_, lead) => vec![lead.id()],
             Self::Tombstone(_, tombstone) => {
-                vec![FragmentKey { blob: tombstone.blob, index: tombstone.index }]
+                vec![tombstone.id()]
             }
-            Self::DropTombstone(key, _) | Self::BadFragment(key, _) => vec![*key],
-            Self::RecordsGone(_, keys) | Self::SegmentGone(_, keys) => keys.clone(),
+            Self::DropTombstone(id, _) | Self::BadFragment(id, _) => vec![*id],
+            Self::RecordsGone(_, ids) | Self::SegmentGone(_, ids) => ids.clone(),
             Self::Bounds(..)
             | Self::Unknown(_)
             | Self::Complete(_)
@@ -91,14 +90,14 @@ pub(crate) struct FragmentState {
 pub(crate) struct Batch<'a> {
     disk: DiskId,
     tables: &'a Tables,
-    states: BTreeMap<FragmentKey, FragmentState>,
-    touched: BTreeSet<FragmentKey>,
+    states: BTreeMap<FragmentId, FragmentState>,
+    touched: BTreeSet<FragmentId>,
     /// Fragments that were moved or deleted. Their cached leads are outdated.
-    stale: Vec<FragmentKey>,
+    stale: Vec<FragmentId>,
     segments: BTreeMap<FileId, SegmentRow>,
     groups: BTreeMap<GroupId, GroupRow>,
     /// Fragments that were added to a placement group (`true`) or removed from it.
-    placed: BTreeMap<(GroupId, FragmentKey), bool>,
+    placed: BTreeMap<(GroupId, FragmentId), bool>,
     bounds: Option<BoundsRow>,
     scrub: Option<ScrubRow>,
     gone: Vec<FileId>,
@@ -108,7 +107,7 @@ pub(crate) struct Batch<'a> {
 /// The result of a batch, ready to be written.
 pub(crate) struct PreparedBatch {
     pub(crate) writes: Vec<KvWrite>,
-    pub(crate) stale: Vec<FragmentKey>,
+    pub(crate) stale: Vec<FragmentId>,
     pub(crate) tables: TablesChange,
 }
 
@@ -142,7 +141,7 @@ impl TablesChange {
 
 impl<'a> Batch<'a> {
     /// Starts a batch. `states` must hold the rows of every fragment that the changes name.
-    pub(crate) fn new(disk: DiskId, tables: &'a Tables, states: BTreeMap<FragmentKey, FragmentState>) -> Self {
+    pub(crate) fn new(disk: DiskId, tables: &'a Tables, states: BTreeMap<FragmentId, FragmentState>) -> Self {
         Self {
             disk,
             tables,
@@ -187,13 +186,13 @@ impl<'a> Batch<'a> {
                 let segment = self.segment(file);
                 (segment.is_damaged, segment.is_all_damaged) = (true, true);
             }
-            Change::BadFragment(key, position) => self.bad_fragment(key, position),
+            Change::BadFragment(id, position) => self.bad_fragment(id, position),
             Change::ScrubProgress(scrub) => self.scrub = Some(scrub),
-            Change::DropTombstone(key, position) => self.drop_tombstone(key, position),
+            Change::DropTombstone(id, position) => self.drop_tombstone(id, position),
             Change::Freeing(file) => self.segment(file).is_freeing = true,
-            Change::RecordsGone(file, keys) => self.forget(file, keys),
-            Change::SegmentGone(file, keys) => {
-                self.forget(file, keys);
+            Change::RecordsGone(file, ids) => self.forget(file, ids),
+            Change::SegmentGone(file, ids) => {
+                self.forget(file, ids);
                 self.remove_segment(file);
             }
         }
@@ -202,12 +201,12 @@ impl<'a> Batch<'a> {
     /// Returns the writes for the key-value engine and the matching changes of the in-memory tables.
     pub(crate) fn finish(self) -> PreparedBatch {
         let mut writes = Vec::with_capacity(self.touched.len() * 2 + self.segments.len() + 2);
-        for key in &self.touched {
-            let state = self.states.get(key);
+        for id in &self.touched {
+            let state = self.states.get(id);
             let live = state.and_then(|state| state.live.as_ref());
-            writes.push(put_or_delete(key.fragment_row(), live));
+            writes.push(put_or_delete(keys::fragment_row(*id), live));
             let dead = state.and_then(|state| state.dead.as_ref());
-            writes.push(put_or_delete(key.tombstone_row(), dead));
+            writes.push(put_or_delete(keys::tombstone_row(*id), dead));
         }
         for (file, row) in self.segments.iter().filter(|(file, _)| !self.gone.contains(file)) {
             writes.push(KvWrite::Put(keys::segment_row(*file), row.encode()));
@@ -216,8 +215,8 @@ impl<'a> Batch<'a> {
         for (group, row) in &self.groups {
             writes.push(put_or_delete(keys::group_row(*group), (row.fragments > 0).then_some(row)));
         }
-        for ((group, key), is_there) in &self.placed {
-            let row = key.placed_row(*group);
+        for ((group, id), is_there) in &self.placed {
+            let row = keys::placed_row(*group, *id);
             writes.push(if *is_there { KvWrite::Put(row, Bytes::new()) } else { KvWrite::Delete(row) });
         }
         if let Some(bounds) = &self.bounds {
@@ -236,46 +235,46 @@ impl<'a> Batch<'a> {
     /// Indexes a fragment record. The record becomes the live one, unless the index already has a newer record or a
     /// newer tombstone. The segment of a record that is not live is remembered in a list `older`. These lists decide
     /// how long a tombstone must be kept.
-    fn fragment(&mut self, place: Place, lead: &Lead) {
-        let key = FragmentKey { blob: lead.blob, index: lead.index };
-        let mut state = self.take(key);
+    fn fragment(&mut self, place: RecordPlace, lead: &Lead) {
+        let id = lead.id();
+        let mut state = self.take(id);
         let file = place.position.file;
         if let Some(dead) = state.dead.as_mut().filter(|dead| dead.sequence > lead.sequence) {
             add_file(&mut dead.older, file);
-            return self.put(key, state);
+            return self.put(id, state);
         }
         let mut row = FragmentRow::of(lead, place);
         match state.live.take() {
-            None => self.add_to_group(lead.group, key),
+            None => self.add_to_group(lead.group, id),
             Some(mut live) if indexed_record_wins(live.sequence, live.place, row.sequence, row.place) => {
                 add_file(&mut live.older, file);
                 state.live = Some(live);
-                return self.put(key, state);
+                return self.put(id, state);
             }
             Some(live) => {
                 self.remove_live(live.place, u64::from(live.place.payload_len));
                 if live.group != lead.group {
-                    self.remove_from_group(live.group, key);
-                    self.add_to_group(lead.group, key);
+                    self.remove_from_group(live.group, id);
+                    self.add_to_group(lead.group, id);
                 }
                 row.older.clone_from(&live.older);
                 add_file(&mut row.older, live.file());
-                self.stale.push(key);
+                self.stale.push(id);
             }
         }
         self.add_live(place, u64::from(place.payload_len));
         state.live = Some(row);
-        self.put(key, state);
+        self.put(id, state);
     }
 
-    fn tombstone(&mut self, place: Place, tombstone: &Tombstone) {
-        let key = FragmentKey { blob: tombstone.blob, index: tombstone.index };
-        let mut state = self.take(key);
+    fn tombstone(&mut self, place: RecordPlace, tombstone: &Tombstone) {
+        let id = tombstone.id();
+        let mut state = self.take(id);
         let mut row = TombstoneRow { sequence: tombstone.sequence, place: place.into(), ..TombstoneRow::default() };
         if let Some(dead) = state.dead.take() {
             if indexed_record_wins(dead.sequence, dead.place, row.sequence, row.place) {
                 state.dead = Some(dead);
-                return self.put(key, state);
+                return self.put(id, state);
             }
             self.remove_live(dead.place, 0);
             row.older = dead.older;
@@ -287,15 +286,15 @@ impl<'a> Batch<'a> {
         if let Some(live) = state.live.take_if(|live| live.sequence < tombstone.sequence) {
             add_file(&mut row.older, live.file());
             self.remove_live(live.place, u64::from(live.place.payload_len));
-            self.remove_from_group(live.group, key);
-            self.stale.push(key);
+            self.remove_from_group(live.group, id);
+            self.stale.push(id);
         }
         self.add_live(place, 0);
         state.dead = Some(row);
-        self.put(key, state);
+        self.put(id, state);
     }
 
-    fn bounds(&mut self, place: Place, bounds: Bounds) {
+    fn bounds(&mut self, place: RecordPlace, bounds: Bounds) {
         let known = self.bounds.as_ref().unwrap_or(&self.tables.bounds);
         let (sequence, known_place) = (known.bounds.sequence, known.place);
         if indexed_record_wins(sequence, known_place, bounds.sequence, place.into()) {
@@ -310,17 +309,17 @@ impl<'a> Batch<'a> {
 
     /// Marks a fragment as damaged if its live record is still at `position`. Does nothing if the fragment has been
     /// rewritten or moved.
-    fn bad_fragment(&mut self, key: FragmentKey, position: Position) {
-        let mut state = self.take(key);
+    fn bad_fragment(&mut self, id: FragmentId, position: Position) {
+        let mut state = self.take(id);
         if let Some(live) = state.live.as_mut().filter(|live| live.place.place().position == position) {
             live.is_damaged = true;
             self.segment(position.file).is_damaged = true;
         }
-        self.put(key, state);
+        self.put(id, state);
     }
 
-    fn drop_tombstone(&mut self, key: FragmentKey, position: Position) {
-        let mut state = self.take(key);
+    fn drop_tombstone(&mut self, id: FragmentId, position: Position) {
+        let mut state = self.take(id);
         if let Some(mut dead) = state.dead.take_if(|dead| dead.place.place().position == position) {
             dead.older.retain(|file| FileId(*file) != position.file && self.is_there(FileId(*file)));
             if dead.older.is_empty() {
@@ -329,7 +328,7 @@ impl<'a> Batch<'a> {
                 state.dead = Some(dead);
             }
         }
-        self.put(key, state);
+        self.put(id, state);
     }
 
     fn remove_segment(&mut self, file: FileId) {
@@ -338,14 +337,14 @@ impl<'a> Batch<'a> {
         self.gone.push(file);
     }
 
-    /// Removes the deleted segment `file` from the `older` lists of the fragments in `keys`. Also removes a tombstone's
+    /// Removes the deleted segment `file` from the `older` lists of the fragments in `ids`. Also removes a tombstone's
     /// row if its list becomes empty, or if the tombstone itself was in `file`.
-    fn forget(&mut self, file: FileId, keys: Vec<FragmentKey>) {
+    fn forget(&mut self, file: FileId, ids: Vec<FragmentId>) {
         let retain_others = |files: &mut Vec<u64>, batch: &Self| {
             files.retain(|other| FileId(*other) != file && batch.is_there(FileId(*other)));
         };
-        for key in keys {
-            let mut state = self.take(key);
+        for id in ids {
+            let mut state = self.take(id);
             if let Some(live) = &mut state.live {
                 retain_others(&mut live.older, self);
             }
@@ -357,13 +356,13 @@ impl<'a> Batch<'a> {
                     state.dead = Some(dead);
                 }
             }
-            self.put(key, state);
+            self.put(id, state);
         }
     }
 
     /// Adds a record to the counters of its segment. If the record was indexed before, changes nothing and returns
     /// `false`.
-    fn count_record(&mut self, place: Place, sequence: u64) -> bool {
+    fn count_record(&mut self, place: RecordPlace, sequence: u64) -> bool {
         let segment = self.segment(place.position.file);
         if place.position.offset < segment.indexed_end {
             return false;
@@ -375,7 +374,7 @@ impl<'a> Batch<'a> {
         true
     }
 
-    fn add_live(&mut self, place: Place, payload: u64) {
+    fn add_live(&mut self, place: RecordPlace, payload: u64) {
         let segment = self.segment(place.position.file);
         segment.live_bytes += place.len();
         segment.payload_bytes += payload;
@@ -402,18 +401,18 @@ impl<'a> Batch<'a> {
         self.segments.entry(file).or_insert_with(|| tables.segments.get(&file).cloned().unwrap_or_default())
     }
 
-    fn add_to_group(&mut self, group: GroupId, key: FragmentKey) {
-        self.placed.insert((group, key), true);
+    fn add_to_group(&mut self, group: GroupId, id: FragmentId) {
+        self.placed.insert((group, id), true);
         let row = self.group(group);
         row.fragments += 1;
-        row.set = Digest128(row.set.0.wrapping_add(set_member(key.blob)));
+        row.set = Digest128(row.set.0.wrapping_add(set_member(id.blob)));
     }
 
-    fn remove_from_group(&mut self, group: GroupId, key: FragmentKey) {
-        self.placed.insert((group, key), false);
+    fn remove_from_group(&mut self, group: GroupId, id: FragmentId) {
+        self.placed.insert((group, id), false);
         let row = self.group(group);
         row.fragments = row.fragments.saturating_sub(1);
-        row.set = Digest128(row.set.0.wrapping_sub(set_member(key.blob)));
+        row.set = Digest128(row.set.0.wrapping_sub(set_member(id.blob)));
     }
 
     fn group(&mut self, group: GroupId) -> &mut GroupRow {
@@ -421,13 +420,13 @@ impl<'a> Batch<'a> {
         self.groups.entry(group).or_insert_with(|| tables.groups.get(&group).copied().unwrap_or_default())
     }
 
-    fn take(&mut self, key: FragmentKey) -> FragmentState {
-        self.states.remove(&key).unwrap_or_default()
+    fn take(&mut self, id: FragmentId) -> FragmentState {
+        self.states.remove(&id).unwrap_or_default()
     }
 
-    fn put(&mut self, key: FragmentKey, state: FragmentState) {
-        self.touched.insert(key);
-        self.states.insert(key, state);
+    fn put(&mut self, id: FragmentId, state: FragmentState) {
+        self.touched.insert(id);
+        self.states.insert(id, state);
     }
 }
 

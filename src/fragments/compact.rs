@@ -10,13 +10,15 @@
 //! One compaction runs at a time. Puts, reads and deletes continue and get at least half of the disk's time.
 
 use bytes::Bytes;
-use cairn_journal::{Damage, FileId, Head, Place, Position, ReadError, ReplayDepth, ReplayStep, ReplayedRecord};
+use cairn_journal::{
+    Damage, FileId, Head, Position, ReadJournalError, RecordPlace, ReplayDepth, ReplayStep, ReplayedRecord,
+};
 use cairn_runtime::disk::ReadMode;
 use cairn_runtime::{Clock, Instant};
+use cairn_types::FragmentId;
 
 use crate::batch::Change;
 use crate::error::{CompactError, WriteError};
-use crate::keys::FragmentKey;
 use crate::lead::kind;
 use crate::limits::{
     BATCH_CHANGES_MAX, COMPACTION_BYTES_IN_FLIGHT, COMPACTION_FAILED_READS_MAX, COMPACTION_LIVE_PERCENT,
@@ -46,10 +48,10 @@ struct Compaction<'a> {
     completions: Vec<Completion>,
     bytes_in_flight: u64,
     /// Fragments with records in the segment. Their index rows may name the segment.
-    keys: Vec<FragmentKey>,
+    ids: Vec<FragmentId>,
     damage: Vec<Damage>,
     /// The last error from reading a live record.
-    unreadable: Option<ReadError>,
+    unreadable: Option<ReadJournalError>,
     done: Compacted,
 }
 
@@ -99,7 +101,7 @@ impl FragmentStore {
             resumed: clock.now(),
             completions: Vec::new(),
             bytes_in_flight: 0,
-            keys: Vec::new(),
+            ids: Vec::new(),
             damage: Vec::new(),
             unreadable: None,
             done: Compacted::default(),
@@ -121,7 +123,10 @@ impl Compaction<'_> {
                 Ok(Some(ReplayStep::FlushEnd(_) | ReplayStep::FileEnd(_))) => {}
                 Ok(None) => break,
                 Err(error) => {
-                    tracing::warn!(disk = %self.store.index.disk(), segment = self.segment.0, %error, "cannot read a segment in order: reading its records one by one");
+                    tracing::warn!(
+                        disk = %self.store.index.disk(), segment = self.segment.0, %error,
+                        "cannot read a segment in order: reading its records one by one"
+                    );
                     self.settle().await?;
                     self.move_one_by_one().await?;
                     break;
@@ -141,7 +146,7 @@ impl Compaction<'_> {
                 Ok((Head { kind, head }, payload)) => {
                     self.record(ReplayedRecord { place, kind, head, payload: Some(payload) }).await?;
                 }
-                Err(ReadError::Corrupt(position)) => self.damage.push(Damage::Payload(position)),
+                Err(ReadJournalError::Corrupt(position)) => self.damage.push(Damage::Payload(position)),
                 Err(error) => {
                     self.unreadable = Some(error);
                     failed_reads += 1;
@@ -161,19 +166,19 @@ impl Compaction<'_> {
             self.damage.push(Damage::Record { position: record.place.position, end: record.place.end() });
             return Ok(());
         };
-        self.keys.extend(change.keys());
+        self.ids.extend(change.ids());
         let Some(payload) = record.payload else { return Ok(()) };
         match change {
             Change::Fragment(place, lead) => {
-                let key = FragmentKey { blob: lead.blob, index: lead.index };
-                let row = self.store.index.fragment(key).await.map_err(CompactError::Index)?;
+                let id = lead.id();
+                let row = self.store.index.fragment(id).await.map_err(CompactError::Index)?;
                 if row.is_some_and(|row| row.place.place().position == place.position) {
                     self.copy(place, kind::MOVED, record.head, payload, PendingChange::Fragment(lead)).await?;
                 }
             }
             Change::Tombstone(place, tombstone) => {
-                let key = FragmentKey { blob: tombstone.blob, index: tombstone.index };
-                if self.tombstone_is_needed(key, place.position).await? {
+                let id = tombstone.id();
+                if self.tombstone_is_needed(id, place.position).await? {
                     let pending = PendingChange::Tombstone(tombstone);
                     self.copy(place, kind::TOMBSTONE, record.head, payload, pending).await?;
                 }
@@ -191,15 +196,15 @@ impl Compaction<'_> {
 
     /// Returns whether another segment may still hold a record that this tombstone deletes. If not, removes the
     /// tombstone's index row.
-    async fn tombstone_is_needed(&self, key: FragmentKey, position: Position) -> Result<bool, CompactError> {
-        self.apply(vec![Change::DropTombstone(key, position)]).await?;
-        let row = self.store.index.tombstone(key).await.map_err(CompactError::Index)?;
+    async fn tombstone_is_needed(&self, id: FragmentId, position: Position) -> Result<bool, CompactError> {
+        self.apply(vec![Change::DropTombstone(id, position)]).await?;
+        let row = self.store.index.tombstone(id).await.map_err(CompactError::Index)?;
         Ok(row.is_some_and(|row| row.place.place().position == position))
     }
 
     async fn copy(
         &mut self,
-        place: Place,
+        place: RecordPlace,
         kind: u16,
         head: Bytes,
         payload: Bytes,
@@ -253,11 +258,11 @@ impl Compaction<'_> {
     /// Removes the segment from the index: first the references in fragment rows, then the segment's own row. A crash
     /// in between leaves the segment's row marked `is_freeing`, and the next start completes the removal.
     async fn forget(&mut self) -> Result<(), CompactError> {
-        let mut keys = std::mem::take(&mut self.keys);
-        keys.sort_unstable();
-        keys.dedup();
-        let last = keys.split_off(keys.len() - keys.len() % BATCH_CHANGES_MAX);
-        for some in keys.chunks(BATCH_CHANGES_MAX) {
+        let mut ids = std::mem::take(&mut self.ids);
+        ids.sort_unstable();
+        ids.dedup();
+        let last = ids.split_off(ids.len() - ids.len() % BATCH_CHANGES_MAX);
+        for some in ids.chunks(BATCH_CHANGES_MAX) {
             self.apply(vec![Change::RecordsGone(self.segment, some.to_vec())]).await?;
         }
         self.apply(vec![Change::SegmentGone(self.segment, last)]).await

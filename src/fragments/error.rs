@@ -3,47 +3,16 @@
 use std::io;
 use std::sync::Arc;
 
-use cairn_journal::{AppendError, Damage, FileId, ReadError, ReleaseError};
+use cairn_journal::{AppendError, Damage, FileId, ReadJournalError, ReleaseError};
 use cairn_types::{BlobId, Epoch, ErrorKind, FragmentIndex, Geometry, GroupId, HasKind};
-
-use crate::identity::DiskIdentity;
-
-/// The identity file of a directory is missing or wrong.
-#[derive(Debug, thiserror::Error)]
-pub enum IdentityError {
-    #[error("the directory has no identity file: it is no disk of this cluster")]
-    Missing,
-    /// The directory belongs to another disk or another cluster.
-    #[error("the directory is {found:?}, not {expected:?}")]
-    Foreign { found: DiskIdentity, expected: DiskIdentity },
-    #[error("the identity file of the directory is damaged")]
-    Damaged,
-    #[error("cannot {what} the identity file")]
-    Io {
-        /// The verb for the message: "read" or "write".
-        what: &'static str,
-        #[source]
-        source: io::Error,
-    },
-}
-
-impl HasKind for IdentityError {
-    fn kind(&self) -> ErrorKind {
-        match self {
-            Self::Missing | Self::Foreign { .. } => ErrorKind::Conflict,
-            Self::Damaged => ErrorKind::Corrupt,
-            Self::Io { .. } => ErrorKind::Unavailable,
-        }
-    }
-}
 
 /// Opening the store of a disk failed.
 #[derive(Debug, thiserror::Error)]
-pub enum OpenError {
+pub enum OpenStoreError {
     #[error("cannot open the segments")]
-    Segments(#[source] cairn_journal::OpenError),
+    Segments(#[source] cairn_journal::OpenJournalError),
     #[error("cannot read a segment")]
-    Read(#[source] ReadError),
+    Read(#[source] ReadJournalError),
     /// Reading or writing the index failed.
     #[error("cannot bring the index up to date")]
     Index(#[source] io::Error),
@@ -51,7 +20,7 @@ pub enum OpenError {
     SegmentBytes(u64),
 }
 
-impl HasKind for OpenError {
+impl HasKind for OpenStoreError {
     fn kind(&self) -> ErrorKind {
         match self {
             Self::Segments(source) => source.kind(),
@@ -185,7 +154,7 @@ pub enum GetError {
     #[error("the fragment is damaged on disk")]
     Corrupt,
     #[error("cannot read a segment")]
-    Read(#[source] ReadError),
+    Read(#[source] ReadJournalError),
     #[error("cannot read the index")]
     Index(#[source] io::Error),
     /// The result of a verification or scrub could not be stored in the index.
@@ -213,7 +182,7 @@ pub enum CompactError {
     NotSettled(FileId),
     /// Some live records could not be read. The segment is kept; all readable records were moved.
     #[error("cannot read the segment")]
-    Read(#[source] ReadError),
+    Read(#[source] ReadJournalError),
     #[error("cannot write the copies")]
     Write(#[source] WriteError),
     /// Reading, writing or flushing the index failed.

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use cairn_erasure::{BlobLayout, cell_digest};
-use cairn_types::{BlobId, Digest128, Epoch, FragmentIndex, Geometry, GroupId, Label};
+use cairn_types::{BlobId, Digest128, Epoch, FragmentId, FragmentIndex, Geometry, GroupId, Label};
 
 use crate::error::FragmentError;
 
@@ -28,6 +28,10 @@ pub struct Fragment {
 }
 
 impl Fragment {
+    pub fn id(&self) -> FragmentId {
+        FragmentId::new(self.blob, self.index)
+    }
+
     /// Returns the layout of the blob, after checking that lengths, geometry and digest count are consistent.
     pub fn layout(&self) -> Result<BlobLayout, FragmentError> {
         if self.geometry.index(self.index.get()).is_none() {

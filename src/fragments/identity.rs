@@ -6,9 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cairn_runtime::disk::{Disk, File, read_file, replace_file};
 use cairn_types::record::{Record, record};
-use cairn_types::{ClusterId, Digest128, DiskId, NodeId};
-
-use crate::error::IdentityError;
+use cairn_types::{ClusterId, Digest128, DiskId, ErrorKind, HasKind, NodeId};
 
 const NAME: &str = "identity";
 const MAGIC: &[u8; 8] = b"CAIRNDSK";
@@ -89,13 +87,41 @@ impl DiskIdentity {
     }
 }
 
+/// The identity file of a directory is missing or wrong.
+#[derive(Debug, thiserror::Error)]
+pub enum IdentityError {
+    #[error("the directory has no identity file: it is no disk of this cluster")]
+    Missing,
+    /// The directory belongs to another disk or another cluster.
+    #[error("the directory is {found:?}, not {expected:?}")]
+    Foreign { found: DiskIdentity, expected: DiskIdentity },
+    #[error("the identity file of the directory is damaged")]
+    Damaged,
+    #[error("cannot {what} the identity file")]
+    Io {
+        /// The verb for the message: "read" or "write".
+        what: &'static str,
+        #[source]
+        source: io::Error,
+    },
+}
+
+impl HasKind for IdentityError {
+    fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Missing | Self::Foreign { .. } => ErrorKind::Conflict,
+            Self::Damaged => ErrorKind::Corrupt,
+            Self::Io { .. } => ErrorKind::Unavailable,
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use cairn_runtime::sim::{CrashPolicy, SimDisk};
     use cairn_types::{ClusterId, DiskId, NodeId};
 
-    use super::DiskIdentity;
-    use crate::error::IdentityError;
+    use super::{DiskIdentity, IdentityError};
 
     fn identity() -> DiskIdentity {
         let cluster = ClusterId(*b"0123456789abcdef");

@@ -6,16 +6,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
-use cairn_journal::{FileId, Place};
+use cairn_journal::{FileId, RecordPlace};
 use cairn_runtime::kv::{self, CachedRead, Kv, KvRead, KvWrite};
-use cairn_types::DiskId;
 use cairn_types::record::Record;
+use cairn_types::{DiskId, FragmentId};
 use parking_lot::Mutex;
 
 use crate::batch::{Batch, Change, FragmentState, PreparedBatch, meta_write};
-use crate::keys::{self, FragmentKey};
-use crate::rows::{FragmentRow, INDEX_VERSION, MetaRow, StoredPlace, TombstoneRow, decode};
-use crate::tables::Tables;
+use crate::keys;
+use crate::rows::{FragmentRow, INDEX_VERSION, MetaRow, StoredPlace, Tables, TombstoneRow, decode};
 
 /// Index of one disk. Recovery updates it at startup; after that, only the applier task changes it.
 pub(crate) struct Index {
@@ -72,23 +71,26 @@ impl Index {
         if error.kind() != io::ErrorKind::InvalidData || self.is_condemned.swap(true, Ordering::Relaxed) {
             return;
         }
-        tracing::error!(disk = %self.disk, %error, "the index of the disk is damaged: restart the process to rebuild it from the segments");
+        tracing::error!(
+            disk = %self.disk, %error,
+            "the index of the disk is damaged: restart the process to rebuild it from the segments"
+        );
         if let Err(error) = self.kv.condemn().await {
             tracing::warn!(disk = %self.disk, %error, "cannot mark the index as damaged");
         }
     }
 
     /// Returns the row of a fragment, or `None` if the disk does not have it.
-    pub(crate) async fn fragment(&self, key: FragmentKey) -> io::Result<Option<FragmentRow>> {
-        match self.cached_row(&key.fragment_row())? {
+    pub(crate) async fn fragment(&self, id: FragmentId) -> io::Result<Option<FragmentRow>> {
+        match self.cached_row(&keys::fragment_row(id))? {
             Some(row) => Ok(row),
-            None => self.row(key.fragment_row()).await,
+            None => self.row(keys::fragment_row(id)).await,
         }
     }
 
     /// Returns the tombstone row of a deleted fragment. The row exists only as long as the tombstone is needed.
-    pub(crate) async fn tombstone(&self, key: FragmentKey) -> io::Result<Option<TombstoneRow>> {
-        self.row(key.tombstone_row()).await
+    pub(crate) async fn tombstone(&self, id: FragmentId) -> io::Result<Option<TombstoneRow>> {
+        self.row(keys::tombstone_row(id)).await
     }
 
     async fn row<R: Record + Send + 'static>(&self, key: Bytes) -> io::Result<Option<R>> {
@@ -96,17 +98,17 @@ impl Index {
     }
 
     /// Returns the rows of several fragments, in the order given.
-    pub(crate) async fn fragments(&self, keys: &[FragmentKey]) -> io::Result<Vec<Option<FragmentRow>>> {
-        let mut rows = Vec::with_capacity(keys.len());
-        for key in keys {
-            rows.push(self.fragment(*key).await?);
+    pub(crate) async fn fragments(&self, ids: &[FragmentId]) -> io::Result<Vec<Option<FragmentRow>>> {
+        let mut rows = Vec::with_capacity(ids.len());
+        for id in ids {
+            rows.push(self.fragment(*id).await?);
         }
         Ok(rows)
     }
 
     /// Returns the locations of all live records in `segment`. Scans the whole index, so use it only when a sequential
     /// read of the segment has failed.
-    pub(crate) async fn places_in(&self, segment: FileId) -> io::Result<Vec<Place>> {
+    pub(crate) async fn places_in(&self, segment: FileId) -> io::Result<Vec<RecordPlace>> {
         let read = self.read(move |view| {
             let mut places = read_places(view, keys::FRAGMENTS, segment, |row: FragmentRow| row.place)?;
             places.extend(read_places(view, keys::TOMBSTONES, segment, |row: TombstoneRow| row.place)?);
@@ -121,7 +123,7 @@ impl Index {
 
     /// Applies `changes` in one batch. Returns the fragments that were moved or deleted. Their entries in the
     /// `LeadCache` are now outdated.
-    pub(crate) async fn apply(&self, changes: Vec<Change>) -> io::Result<Vec<FragmentKey>> {
+    pub(crate) async fn apply(&self, changes: Vec<Change>) -> io::Result<Vec<FragmentId>> {
         let prepared = self.prepare(changes).await?;
         self.write(&prepared).await?;
         Ok(self.finish(prepared))
@@ -129,8 +131,8 @@ impl Index {
 
     /// Computes the writes for `changes` without writing them.
     pub(crate) async fn prepare(&self, changes: Vec<Change>) -> io::Result<PreparedBatch> {
-        let keys: BTreeSet<FragmentKey> = changes.iter().flat_map(Change::keys).collect();
-        let states = self.states(keys).await?;
+        let ids: BTreeSet<FragmentId> = changes.iter().flat_map(Change::ids).collect();
+        let states = self.states(ids).await?;
         let tables = self.tables.lock();
         let mut batch = Batch::new(self.disk, &tables, states);
         changes.into_iter().for_each(|change| batch.apply(change));
@@ -151,21 +153,21 @@ impl Index {
 
     /// Updates the in-memory tables after [`Index::write`]. Returns the fragments whose entries in the `LeadCache` are
     /// now outdated.
-    pub(crate) fn finish(&self, written: PreparedBatch) -> Vec<FragmentKey> {
+    pub(crate) fn finish(&self, written: PreparedBatch) -> Vec<FragmentId> {
         written.tables.apply(&mut self.tables.lock());
         written.stale
     }
 
-    /// Returns the rows of all `keys`: from the engine's cache where possible, the rest in one read.
-    async fn states(&self, keys: BTreeSet<FragmentKey>) -> io::Result<BTreeMap<FragmentKey, FragmentState>> {
+    /// Returns the rows of all `ids`: from the engine's cache where possible, the rest in one read.
+    async fn states(&self, ids: BTreeSet<FragmentId>) -> io::Result<BTreeMap<FragmentId, FragmentState>> {
         let mut states = BTreeMap::new();
         let mut missing = Vec::new();
-        for key in keys {
-            match self.cached_state(key)? {
+        for id in ids {
+            match self.cached_state(id)? {
                 Some(state) => {
-                    states.insert(key, state);
+                    states.insert(id, state);
                 }
-                None => missing.push(key),
+                None => missing.push(id),
             }
         }
         if !missing.is_empty() {
@@ -174,9 +176,9 @@ impl Index {
         Ok(states)
     }
 
-    fn cached_state(&self, key: FragmentKey) -> io::Result<Option<FragmentState>> {
-        let Some(live) = self.cached_row(&key.fragment_row())? else { return Ok(None) };
-        let Some(dead) = self.cached_row(&key.tombstone_row())? else { return Ok(None) };
+    fn cached_state(&self, id: FragmentId) -> io::Result<Option<FragmentState>> {
+        let Some(live) = self.cached_row(&keys::fragment_row(id))? else { return Ok(None) };
+        let Some(dead) = self.cached_row(&keys::tombstone_row(id))? else { return Ok(None) };
         Ok(Some(FragmentState { live, dead }))
     }
 
@@ -191,13 +193,13 @@ impl Index {
     }
 }
 
-fn read_states(view: &dyn KvRead, keys: &[FragmentKey]) -> io::Result<Vec<(FragmentKey, FragmentState)>> {
-    let read = |key: &FragmentKey| {
-        let live = view.get(&key.fragment_row())?.map(decode).transpose()?;
-        let dead = view.get(&key.tombstone_row())?.map(decode).transpose()?;
-        Ok((*key, FragmentState { live, dead }))
+fn read_states(view: &dyn KvRead, ids: &[FragmentId]) -> io::Result<Vec<(FragmentId, FragmentState)>> {
+    let read = |id: &FragmentId| {
+        let live = view.get(&keys::fragment_row(*id))?.map(decode).transpose()?;
+        let dead = view.get(&keys::tombstone_row(*id))?.map(decode).transpose()?;
+        Ok((*id, FragmentState { live, dead }))
     };
-    keys.iter().map(read).collect()
+    ids.iter().map(read).collect()
 }
 
 /// Reads and decodes all rows of one table.
@@ -217,7 +219,7 @@ fn read_places<R: Record>(
     table: u8,
     segment: FileId,
     place: fn(R) -> StoredPlace,
-) -> io::Result<Vec<Place>> {
+) -> io::Result<Vec<RecordPlace>> {
     let (start, end) = (keys::table_start(table), keys::table_end(table));
     let places = view.scan(&start[..]..&end[..]).map(|row| Ok(place(decode(row?.1)?).place()));
     places.filter(|found| found.as_ref().map_or(true, |place| place.position.file == segment)).collect()

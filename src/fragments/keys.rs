@@ -4,55 +4,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use cairn_journal::FileId;
-use cairn_types::{BlobId, FragmentIndex, GroupId};
-
-/// Identifies a fragment in row keys and tombstones. `index` is a plain number, not checked against a geometry.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(crate) struct FragmentKey {
-    pub(crate) blob: BlobId,
-    pub(crate) index: u8,
-}
-
-impl FragmentKey {
-    pub(crate) fn new(blob: BlobId, index: FragmentIndex) -> Self {
-        Self { blob, index: index.get() }
-    }
-
-    /// Returns the fragment's key in the table of live fragments.
-    pub(crate) fn fragment_row(self) -> Bytes {
-        self.row(FRAGMENTS)
-    }
-
-    /// Returns the fragment's key in the table of tombstones.
-    pub(crate) fn tombstone_row(self) -> Bytes {
-        self.row(TOMBSTONES)
-    }
-
-    /// Returns the key that lists the fragment under its placement group.
-    pub(crate) fn placed_row(self, group: GroupId) -> Bytes {
-        [&[PLACED], &group.to_be_bytes()[..], &self.blob.to_be_bytes(), &[self.index]].concat().into()
-    }
-
-    /// Parses a key made by [`FragmentKey::placed_row`].
-    pub(crate) fn of_placed_row(key: &[u8]) -> Option<Self> {
-        let (index, blob) = key.get(5..)?.split_last()?;
-        Some(Self { blob: BlobId::from_be_bytes(blob.try_into().ok()?), index: *index })
-    }
-
-    fn row(self, table: u8) -> Bytes {
-        let mut key = Vec::with_capacity(18);
-        key.push(table);
-        key.extend_from_slice(&self.blob.to_be_bytes());
-        key.push(self.index);
-        key.into()
-    }
-
-    /// Parses a key made by [`FragmentKey::fragment_row`].
-    pub(crate) fn of_row(key: &[u8]) -> Option<Self> {
-        let (index, blob) = key.get(1..)?.split_last()?;
-        Some(Self { blob: BlobId::from_be_bytes(blob.try_into().ok()?), index: *index })
-    }
-}
+use cairn_types::{BlobId, FragmentId, FragmentIndex, GroupId};
 
 pub(crate) const FRAGMENTS: u8 = b'f';
 pub(crate) const TOMBSTONES: u8 = b't';
@@ -75,6 +27,40 @@ pub(crate) fn table_end(table: u8) -> Bytes {
 /// Returns the first possible key of `table`.
 pub(crate) fn table_start(table: u8) -> Bytes {
     Bytes::copy_from_slice(&[table])
+}
+
+/// Returns the fragment's key in the table of live fragments.
+pub(crate) fn fragment_row(id: FragmentId) -> Bytes {
+    row_of_fragment(FRAGMENTS, id)
+}
+
+/// Parses a key made by [`fragment_row`].
+pub(crate) fn fragment_of_row(key: &[u8]) -> Option<FragmentId> {
+    parse_fragment(key.get(1..)?)
+}
+
+/// Returns the fragment's key in the table of tombstones.
+pub(crate) fn tombstone_row(id: FragmentId) -> Bytes {
+    row_of_fragment(TOMBSTONES, id)
+}
+
+/// Returns the key that lists the fragment under its placement group.
+pub(crate) fn placed_row(group: GroupId, id: FragmentId) -> Bytes {
+    [&[PLACED], &group.to_be_bytes()[..], &id.blob.to_be_bytes(), &[id.index.get()]].concat().into()
+}
+
+/// Parses a key made by [`placed_row`].
+pub(crate) fn fragment_of_placed_row(key: &[u8]) -> Option<FragmentId> {
+    parse_fragment(key.get(5..)?)
+}
+
+fn row_of_fragment(table: u8, id: FragmentId) -> Bytes {
+    [&[table][..], &id.blob.to_be_bytes(), &[id.index.get()]].concat().into()
+}
+
+fn parse_fragment(bytes: &[u8]) -> Option<FragmentId> {
+    let (index, blob) = bytes.split_last()?;
+    Some(FragmentId::new(BlobId::from_be_bytes(blob.try_into().ok()?), FragmentIndex::new(*index)?))
 }
 
 pub(crate) fn segment_row(file: FileId) -> Bytes {

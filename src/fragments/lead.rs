@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use cairn_erasure::{BlobLayout, cell_digest};
 use cairn_types::record::{Record, record};
-use cairn_types::{BlobId, Digest128, Epoch, FragmentIndex, Geometry, GroupId, Label, SessionId};
+use cairn_types::{BlobId, Digest128, Epoch, FragmentId, FragmentIndex, Geometry, GroupId, Label, SessionId};
 
 use crate::fragment::Fragment;
 
@@ -30,7 +30,7 @@ record! {
         /// Identifies the metadata row of the blob's run.
         2 => pub label: Label,
         3 => pub blob: BlobId,
-        4 => pub index: u8,
+        4 => pub index: FragmentIndex,
         5 => pub geometry: Geometry,
         6 => pub group: GroupId,
         /// The epoch of the placement group when the fragment was written.
@@ -48,7 +48,7 @@ record! {
         /// Sequence number of the record on this disk.
         1 => pub sequence: u64,
         2 => pub blob: BlobId,
-        3 => pub index: u8,
+        3 => pub index: FragmentIndex,
     }
 }
 
@@ -76,7 +76,7 @@ impl Lead {
             sequence,
             label: fragment.label.clone(),
             blob: fragment.blob,
-            index: fragment.index.get(),
+            index: fragment.index,
             geometry: fragment.geometry,
             group: fragment.group,
             epoch: fragment.epoch,
@@ -84,6 +84,10 @@ impl Lead {
             digests: digests.into(),
             ..Self::default()
         }
+    }
+
+    pub(crate) fn id(&self) -> FragmentId {
+        FragmentId::new(self.blob, self.index)
     }
 
     /// Returns the layout of the blob, or `None` if the fields contradict each other.
@@ -95,7 +99,7 @@ impl Lead {
 
     /// Returns the index of the fragment, or `None` if it lies outside the geometry.
     pub(crate) fn fragment_index(&self) -> Option<FragmentIndex> {
-        self.geometry.index(self.index)
+        self.geometry.index(self.index.get())
     }
 
     /// Returns the digest of the cell in `stripe`.
@@ -118,6 +122,12 @@ impl Lead {
     }
 }
 
+impl Tombstone {
+    pub(crate) fn id(&self) -> FragmentId {
+        FragmentId::new(self.blob, self.index)
+    }
+}
+
 /// Verifies the payload of a segment record against its head. The journal calls this whenever it checks a record.
 pub(crate) fn payload_is_good(kind: u16, head: &[u8], payload: &[u8]) -> bool {
     match kind {
@@ -133,7 +143,8 @@ mod tests {
     use bytes::Bytes;
     use cairn_types::record::{Record, Writer};
     use cairn_types::{
-        BlobId, BlobSequence, BucketId, Digest128, Epoch, Geometry, GroupId, Label, ObjectKey, RunId, SessionId,
+        BlobId, BlobSequence, BucketId, Digest128, Epoch, FragmentIndex, Geometry, GroupId, Label, ObjectKey, RunId,
+        SessionId,
     };
     use proptest::prelude::{any, prop_assert_eq, proptest};
 
@@ -145,11 +156,12 @@ mod tests {
 
     fn golden_heads() -> Bytes {
         let label = Label { bucket: BucketId(5), key: ObjectKey::parse("a/b").expect("a key"), run: RunId(blob()) };
+        let index = FragmentIndex::new(4).expect("valid");
         let lead = Lead {
             sequence: 1_000,
             label,
             blob: blob(),
-            index: 4,
+            index,
             geometry: Geometry::new(4, 2).expect("valid"),
             group: GroupId(6),
             epoch: Epoch(7),
@@ -157,7 +169,7 @@ mod tests {
             digests: [Digest128(1).to_be_bytes(), Digest128(2).to_be_bytes()].concat().into(),
             ..Lead::default()
         };
-        let tombstone = Tombstone { sequence: 1_001, blob: blob(), index: 4, ..Tombstone::default() };
+        let tombstone = Tombstone { sequence: 1_001, blob: blob(), index, ..Tombstone::default() };
         let bounds = Bounds {
             sequence: 1_002,
             horizon: SessionId(70),

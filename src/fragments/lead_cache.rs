@@ -7,17 +7,17 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cairn_erasure::BlobLayout;
-use cairn_journal::Place;
+use cairn_journal::RecordPlace;
 use cairn_runtime::gauges;
+use cairn_types::FragmentId;
 use parking_lot::Mutex;
 
-use crate::keys::FragmentKey;
 use crate::lead::Lead;
 
 /// Everything needed to read cells of a fragment.
 #[derive(Debug)]
 pub(crate) struct CachedLead {
-    pub(crate) place: Place,
+    pub(crate) place: RecordPlace,
     pub(crate) layout: BlobLayout,
     pub(crate) lead: Lead,
 }
@@ -34,8 +34,8 @@ impl CachedLead {
 
 #[derive(Default)]
 struct Entries {
-    by_key: BTreeMap<FragmentKey, (Arc<CachedLead>, u64)>,
-    by_use: BTreeMap<u64, FragmentKey>,
+    by_id: BTreeMap<FragmentId, (Arc<CachedLead>, u64)>,
+    by_use: BTreeMap<u64, FragmentId>,
     uses: u64,
     bytes: usize,
     /// Incremented whenever entries are invalidated.
@@ -56,14 +56,14 @@ impl LeadCache {
         gauges::limit("digest_cache_bytes", self.bytes_max as u64, self, |cache| cache.entries.lock().bytes as u64);
     }
 
-    pub(crate) fn get(&self, key: FragmentKey) -> Option<Arc<CachedLead>> {
+    pub(crate) fn get(&self, id: FragmentId) -> Option<Arc<CachedLead>> {
         let mut entries = self.entries.lock();
         entries.uses += 1;
         let now = entries.uses;
-        let (lead, used) = entries.by_key.get_mut(&key)?;
+        let (lead, used) = entries.by_id.get_mut(&id)?;
         let (lead, before) = (Arc::clone(lead), std::mem::replace(used, now));
         entries.by_use.remove(&before);
-        entries.by_use.insert(now, key);
+        entries.by_use.insert(now, id);
         Some(lead)
     }
 
@@ -75,38 +75,38 @@ impl LeadCache {
 
     /// Caches a lead. Does nothing if entries were invalidated since `generation` was taken, because this lead may be
     /// one of them.
-    pub(crate) fn insert(&self, key: FragmentKey, lead: &Arc<CachedLead>, generation: u64) {
+    pub(crate) fn insert(&self, id: FragmentId, lead: &Arc<CachedLead>, generation: u64) {
         let mut entries = self.entries.lock();
         if entries.generation != generation {
             return;
         }
-        entries.remove(key);
+        entries.remove(id);
         entries.uses += 1;
         let now = entries.uses;
         entries.bytes += lead.bytes();
-        entries.by_key.insert(key, (Arc::clone(lead), now));
-        entries.by_use.insert(now, key);
+        entries.by_id.insert(id, (Arc::clone(lead), now));
+        entries.by_use.insert(now, id);
         while entries.bytes > self.bytes_max
-            && let Some((_, oldest)) = entries.by_use.first_key_value().map(|(used, key)| (*used, *key))
+            && let Some((_, oldest)) = entries.by_use.first_key_value().map(|(used, id)| (*used, *id))
         {
             entries.remove(oldest);
         }
     }
 
     /// Removes the leads of fragments that were moved or deleted.
-    pub(crate) fn forget(&self, keys: &[FragmentKey]) {
-        if keys.is_empty() {
+    pub(crate) fn forget(&self, ids: &[FragmentId]) {
+        if ids.is_empty() {
             return;
         }
         let mut entries = self.entries.lock();
         entries.generation += 1;
-        keys.iter().for_each(|key| entries.remove(*key));
+        ids.iter().for_each(|id| entries.remove(*id));
     }
 }
 
 impl Entries {
-    fn remove(&mut self, key: FragmentKey) {
-        if let Some((lead, used)) = self.by_key.remove(&key) {
+    fn remove(&mut self, id: FragmentId) {
+        if let Some((lead, used)) = self.by_id.remove(&id) {
             self.by_use.remove(&used);
             self.bytes -= lead.bytes();
         }

@@ -5,30 +5,32 @@ use std::io;
 
 use bytes::Bytes;
 use cairn_runtime::kv::KvRead;
-use cairn_types::{BlobId, Epoch, FragmentIndex, Geometry, GroupId, Label};
+use cairn_types::record::record;
+use cairn_types::{Epoch, FragmentId, Geometry, GroupId, Label};
 
 use crate::error::GetError;
-use crate::keys::{self, FragmentKey};
+use crate::keys;
 use crate::rows::{FragmentRow, decode};
 use crate::store::FragmentStore;
 
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct ListedFragment {
-    /// Identifies the metadata row of the blob's run.
-    pub label: Label,
-    pub blob: BlobId,
-    /// The fragment's number within the blob, from 0 to `k + m - 1`.
-    pub index: FragmentIndex,
-    pub geometry: Geometry,
-    pub group: GroupId,
-    /// The epoch of the placement group when the fragment was written.
-    pub epoch: Epoch,
-    /// Length of the payload.
-    pub bytes: u64,
-    /// Length of the whole blob.
-    pub blob_bytes: u64,
-    /// Whether the record is known to be damaged.
-    pub is_damaged: bool,
+record! {
+    /// An entry in the list of a disk's fragments. Storage nodes send it as it is (docs/formats/storage-messages.md).
+    #[derive(Eq)]
+    pub struct ListedFragment without unknown {
+        /// Identifies the metadata row of the blob's run.
+        1 => pub label: Label,
+        2 => pub id: FragmentId,
+        /// Length of the payload.
+        3 => pub bytes: u64,
+        4 => pub group: GroupId,
+        /// The epoch of the placement group when the fragment was written.
+        5 => pub epoch: Epoch,
+        6 => pub geometry: Geometry,
+        /// Length of the whole blob.
+        7 => pub blob_bytes: u64,
+        /// Whether the disk knows that it cannot read the fragment back.
+        8 => pub is_damaged: bool,
+    }
 }
 
 impl FragmentStore {
@@ -37,10 +39,9 @@ impl FragmentStore {
     pub async fn list(
         &self,
         group: Option<GroupId>,
-        after: Option<(BlobId, FragmentIndex)>,
+        after: Option<FragmentId>,
         limit: usize,
     ) -> Result<Vec<ListedFragment>, GetError> {
-        let after = after.map(|(blob, index)| FragmentKey::new(blob, index));
         let list = move |view: &dyn KvRead| match group {
             Some(group) => list_group(view, group, after, limit),
             None => list_all(view, after, limit),
@@ -49,13 +50,13 @@ impl FragmentStore {
     }
 }
 
-fn list_all(view: &dyn KvRead, after: Option<FragmentKey>, limit: usize) -> io::Result<Vec<ListedFragment>> {
+fn list_all(view: &dyn KvRead, after: Option<FragmentId>, limit: usize) -> io::Result<Vec<ListedFragment>> {
     let first = || keys::table_start(keys::FRAGMENTS);
-    let start = after.map_or_else(first, |after| next_key(&after.fragment_row()));
+    let start = after.map_or_else(first, |after| next_key(&keys::fragment_row(after)));
     let end = keys::table_end(keys::FRAGMENTS);
     let rows = view.scan(&start[..]..&end[..]).take(limit).map(|row| {
         let (name, value) = row?;
-        listed(FragmentKey::of_row(&name), decode(value)?)
+        listed(keys::fragment_of_row(&name).ok_or_else(invalid)?, decode(value)?)
     });
     rows.collect()
 }
@@ -63,15 +64,15 @@ fn list_all(view: &dyn KvRead, after: Option<FragmentKey>, limit: usize) -> io::
 fn list_group(
     view: &dyn KvRead,
     group: GroupId,
-    after: Option<FragmentKey>,
+    after: Option<FragmentId>,
     limit: usize,
 ) -> io::Result<Vec<ListedFragment>> {
     let range = keys::placed_range(group);
-    let start = after.map_or(range.start, |after| next_key(&after.placed_row(group)));
+    let start = after.map_or(range.start, |after| next_key(&keys::placed_row(group, after)));
     let rows = view.scan(&start[..]..&range.end[..]).take(limit).map(|row| {
-        let key = FragmentKey::of_placed_row(&row?.0).ok_or_else(invalid)?;
-        let value = view.get(&key.fragment_row())?.ok_or_else(invalid)?;
-        listed(Some(key), decode(value)?)
+        let id = keys::fragment_of_placed_row(&row?.0).ok_or_else(invalid)?;
+        let value = view.get(&keys::fragment_row(id))?.ok_or_else(invalid)?;
+        listed(id, decode(value)?)
     });
     rows.collect()
 }
@@ -81,12 +82,11 @@ fn next_key(key: &[u8]) -> Bytes {
     [key, &[0]].concat().into()
 }
 
-fn listed(key: Option<FragmentKey>, row: FragmentRow) -> io::Result<ListedFragment> {
-    let key = key.ok_or_else(invalid)?;
+fn listed(id: FragmentId, row: FragmentRow) -> io::Result<ListedFragment> {
+    row.geometry.index(id.index.get()).ok_or_else(invalid)?;
     Ok(ListedFragment {
-        index: row.geometry.index(key.index).ok_or_else(invalid)?,
         label: row.label,
-        blob: key.blob,
+        id,
         geometry: row.geometry,
         group: row.group,
         epoch: row.epoch,

@@ -13,8 +13,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use cairn_runtime::disk::Disk;
 
-use crate::store::FragmentStore;
-
 const NAME: &str = "unverified";
 
 pub(crate) struct LossMarker {
@@ -44,20 +42,14 @@ impl LossMarker {
             );
         }
     }
-}
 
-impl FragmentStore {
-    /// Returns whether the disk may have lost fragments that the metadata does not know about. This becomes true when
-    /// opening the store rebuilds the index or finds damage. It stays true, also across restarts, until the disk has
-    /// been compared with the metadata.
-    pub fn may_have_unknown_losses(&self) -> bool {
-        self.loss_marker.is_set.load(Ordering::Relaxed)
+    pub(crate) fn is_set(&self) -> bool {
+        self.is_set.load(Ordering::Relaxed)
     }
 
-    /// Clears the marker. Call this once all fragments that the disk has lost are recorded in the metadata.
-    pub async fn note_losses_known(&self) {
-        self.loss_marker.is_set.store(false, Ordering::Relaxed);
+    pub(crate) async fn clear(&self) {
+        self.is_set.store(false, Ordering::Relaxed);
         // Ignore an error: if the file stays, the disk is only compared with the metadata again after the next start.
-        let _ = self.loss_marker.directory.remove(NAME).await;
+        let _ = self.directory.remove(NAME).await;
     }
 }

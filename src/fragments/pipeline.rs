@@ -10,10 +10,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
-use cairn_journal::{Journal, Payload, Place, Record as JournalRecord, Reserve};
-use cairn_types::BlobId;
+use cairn_journal::{Journal, JournalRecord, RecordPayload, RecordPlace, Reserve};
 use cairn_types::planted::Bug;
 use cairn_types::record::Record;
+use cairn_types::{BlobId, FragmentId};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
@@ -21,7 +21,6 @@ use crate::applier::ApplierQueue;
 use crate::batch::Change;
 use crate::error::{PutError, WriteError};
 use crate::fragment::Fragment;
-use crate::keys::FragmentKey;
 use crate::lead::{Bounds, Lead, Tombstone, kind};
 
 /// A record that is not durable yet. Its place in the segment is known only after the write.
@@ -32,7 +31,7 @@ pub(crate) enum PendingChange {
 }
 
 impl PendingChange {
-    fn at(self, place: Place) -> Change {
+    fn at(self, place: RecordPlace) -> Change {
         match self {
             Self::Fragment(lead) => Change::Fragment(place, lead),
             Self::Tombstone(tombstone) => Change::Tombstone(place, tombstone),
@@ -94,17 +93,17 @@ impl Pipeline {
         let mut order = self.order.lock();
         check_bounds(&order.bounds, &fragment)?;
         let lead = Lead::of(&fragment, order.next());
-        let payload = Payload::Covered(fragment.payload);
+        let payload = RecordPayload::Covered(fragment.payload);
         let record = JournalRecord { kind: kind::FRAGMENT, head: lead.encode(), payload };
         self.append(vec![(record, PendingChange::Fragment(lead))], Reserve::Keep).map_err(PutError::Write)
     }
 
     /// Appends one tombstone for each of `fragments`.
-    pub(crate) fn delete(&self, fragments: &[FragmentKey]) -> Result<Completion, WriteError> {
+    pub(crate) fn delete(&self, fragments: &[FragmentId]) -> Result<Completion, WriteError> {
         let mut order = self.order.lock();
-        let prepared = fragments.iter().map(|key| {
+        let prepared = fragments.iter().map(|id| {
             let tombstone =
-                Tombstone { sequence: order.next(), blob: key.blob, index: key.index, ..Tombstone::default() };
+                Tombstone { sequence: order.next(), blob: id.blob, index: id.index, ..Tombstone::default() };
             let record = JournalRecord::of_head(kind::TOMBSTONE, tombstone.encode());
             (record, PendingChange::Tombstone(tombstone))
         });
@@ -142,7 +141,7 @@ impl Pipeline {
         payload: Bytes,
         pending: PendingChange,
     ) -> Result<Completion, WriteError> {
-        let payload = if payload.is_empty() { Payload::None } else { Payload::Covered(vec![payload]) };
+        let payload = if payload.is_empty() { RecordPayload::None } else { RecordPayload::Covered(vec![payload]) };
         self.append(vec![(JournalRecord { kind, head, payload }, pending)], Reserve::Use)
     }
 
@@ -151,7 +150,7 @@ impl Pipeline {
         let (records, pending): (Vec<_>, Vec<_>) = prepared.into_iter().unzip();
         let (waiter, completion) = oneshot::channel();
         let applier = Arc::clone(&self.applier);
-        let done = move |outcome: Result<Vec<Place>, _>| match outcome {
+        let done = move |outcome: Result<Vec<RecordPlace>, _>| match outcome {
             Ok(places) => {
                 let changes = pending.into_iter().zip(places).map(|(pending, place)| pending.at(place));
                 applier.push(changes.collect(), waiter);

@@ -4,13 +4,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cairn_erasure::StripeNumber;
-use cairn_journal::{Place, ReadError};
+use cairn_journal::{ReadJournalError, RecordPlace};
 use cairn_runtime::disk::ReadMode;
 use cairn_types::record::Record;
-use cairn_types::{BlobId, Digest128, FragmentIndex, Geometry};
+use cairn_types::{Digest128, FragmentId, Geometry};
 
 use crate::error::GetError;
-use crate::keys::FragmentKey;
 use crate::lead::Lead;
 use crate::lead_cache::CachedLead;
 use crate::limits::{CACHED_READ_BYTES_MAX, READ_TRIES_MAX};
@@ -19,7 +18,7 @@ use crate::store::FragmentStore;
 /// Cells as they are on disk, with their stored digests. The cells are not verified: the caller must compare them with
 /// the digests.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Cells {
+pub struct StoredCells {
     pub geometry: Geometry,
     /// Length of the blob.
     pub blob_bytes: u64,
@@ -31,39 +30,32 @@ pub struct Cells {
 
 impl FragmentStore {
     /// Reads `stripes` cells, beginning with stripe `first`. Does not wait for the disk if everything is in memory.
-    pub async fn get_cells(
-        &self,
-        blob: BlobId,
-        index: FragmentIndex,
-        first: StripeNumber,
-        stripes: u32,
-    ) -> Result<Cells, GetError> {
-        let key = FragmentKey::new(blob, index);
+    pub async fn get_cells(&self, id: FragmentId, first: StripeNumber, stripes: u32) -> Result<StoredCells, GetError> {
         let mut tries = 0;
         loop {
             tries += 1;
-            let lead = self.lead(key).await?;
+            let lead = self.lead(id).await?;
             match self.read_cells(&lead, first, stripes).await? {
                 Some(cells) => return Ok(cells),
                 // Compaction moved the fragment between the lookup and the read.
-                None if tries < READ_TRIES_MAX => self.leads.forget(&[key]),
+                None if tries < READ_TRIES_MAX => self.leads.forget(&[id]),
                 None => return Err(GetError::Corrupt),
             }
         }
     }
 
     /// Returns the location, layout and digests of a fragment, from the cache or from disk.
-    async fn lead(&self, key: FragmentKey) -> Result<Arc<CachedLead>, GetError> {
-        if let Some(lead) = self.leads.get(key) {
+    async fn lead(&self, id: FragmentId) -> Result<Arc<CachedLead>, GetError> {
+        if let Some(lead) = self.leads.get(id) {
             return Ok(lead);
         }
         for _ in 0..READ_TRIES_MAX {
             let generation = self.leads.generation();
-            let row = self.index.fragment(key).await.map_err(GetError::Index)?;
+            let row = self.index.fragment(id).await.map_err(GetError::Index)?;
             let place = row.ok_or(GetError::NoSuchFragment)?.place.place();
-            if let Some(lead) = self.read_lead(key, place).await? {
+            if let Some(lead) = self.read_lead(id, place).await? {
                 let lead = Arc::new(lead);
-                self.leads.insert(key, &lead, generation);
+                self.leads.insert(id, &lead, generation);
                 return Ok(lead);
             }
         }
@@ -71,7 +63,7 @@ impl FragmentStore {
     }
 
     /// Reads a lead (the header of a fragment record) from disk. Returns `None` if its segment was deleted meanwhile.
-    async fn read_lead(&self, key: FragmentKey, place: Place) -> Result<Option<CachedLead>, GetError> {
+    async fn read_lead(&self, id: FragmentId, place: RecordPlace) -> Result<Option<CachedLead>, GetError> {
         let read = match self.journal.try_read_head(place) {
             Ok(None) => self.journal.read_head(place, ReadMode::Cached).await,
             Ok(Some(head)) => Ok(head),
@@ -79,11 +71,11 @@ impl FragmentStore {
         };
         let head = match read {
             Err(_) if !self.journal.has(place.position.file) => return Ok(None),
-            Err(ReadError::Corrupt(_)) => return Err(GetError::Corrupt),
+            Err(ReadJournalError::Corrupt(_)) => return Err(GetError::Corrupt),
             read => read.map_err(GetError::Read)?,
         };
         let lead = Lead::decode(head.head).map_err(|_| GetError::Corrupt)?;
-        let layout = lead.layout().filter(|_| lead.blob == key.blob && lead.index == key.index);
+        let layout = lead.layout().filter(|_| lead.id() == id);
         let layout = layout.ok_or(GetError::Corrupt)?;
         Ok(Some(CachedLead { place, layout, lead }))
     }
@@ -94,7 +86,7 @@ impl FragmentStore {
         known: &CachedLead,
         first: StripeNumber,
         stripes: u32,
-    ) -> Result<Option<Cells>, GetError> {
+    ) -> Result<Option<StoredCells>, GetError> {
         let count = known.layout.stripe_count();
         let last = first.0.checked_add(stripes).filter(|end| stripes > 0 && *end <= count).map(|end| end - 1);
         let last = last.ok_or(GetError::NoSuchStripe { stripes: count })?;
@@ -107,15 +99,15 @@ impl FragmentStore {
             return Ok(None);
         }
         let payload = match read {
-            Err(ReadError::Corrupt(_)) => return Err(GetError::Corrupt),
+            Err(ReadJournalError::Corrupt(_)) => return Err(GetError::Corrupt),
             read => read.map_err(GetError::Read)?,
         };
         let digests = (first.0..=last).filter_map(|stripe| known.lead.digest(stripe)).collect();
         let (geometry, blob_bytes) = (known.layout.geometry(), known.layout.blob_len());
-        Ok(Some(Cells { geometry, blob_bytes, payload, digests }))
+        Ok(Some(StoredCells { geometry, blob_bytes, payload, digests }))
     }
 
-    async fn read_payload(&self, place: Place, from: u32, len: usize) -> Result<Bytes, ReadError> {
+    async fn read_payload(&self, place: RecordPlace, from: u32, len: usize) -> Result<Bytes, ReadJournalError> {
         if len > CACHED_READ_BYTES_MAX {
             return self.journal.read_payload(place, from, len, ReadMode::Direct).await;
         }

@@ -14,7 +14,7 @@ use cairn_types::DiskId;
 use cairn_types::record::Record;
 
 use crate::batch::Change;
-use crate::error::OpenError;
+use crate::error::OpenStoreError;
 use crate::index::Index;
 use crate::lead::{Bounds, Lead, Tombstone, kind};
 use crate::limits::BATCH_CHANGES_MAX;
@@ -35,9 +35,9 @@ pub(crate) async fn catch_up(
     disk: DiskId,
     kv: &Arc<dyn Kv>,
     loss_marker: &LossMarker,
-) -> Result<CaughtUp, OpenError> {
+) -> Result<CaughtUp, OpenStoreError> {
     let files: BTreeSet<FileId> = journal.files().into_iter().collect();
-    let loaded = Index::load(disk, Arc::clone(kv)).await.map_err(OpenError::Index)?;
+    let loaded = Index::load(disk, Arc::clone(kv)).await.map_err(OpenStoreError::Index)?;
     let is_new = loaded.is_none() && files.is_empty();
     let (index, was_rebuilt) = match loaded.filter(|index| fits(index, &files)) {
         Some(index) => (index, false),
@@ -45,11 +45,11 @@ pub(crate) async fn catch_up(
             if !is_new {
                 loss_marker.set().await;
             }
-            (Index::create(disk, Arc::clone(kv)).await.map_err(OpenError::Index)?, !is_new)
+            (Index::create(disk, Arc::clone(kv)).await.map_err(OpenStoreError::Index)?, !is_new)
         }
     };
     let mut caught_up = CaughtUp { index, damage: Vec::new(), was_rebuilt, replayed: 0 };
-    caught_up.forget_gone(&files).await.map_err(OpenError::Index)?;
+    caught_up.forget_gone(&files).await.map_err(OpenStoreError::Index)?;
     for file in files {
         caught_up.replay(journal, file, loss_marker).await?;
     }
@@ -70,17 +70,22 @@ impl CaughtUp {
         self.index.apply(gone).await.map(drop)
     }
 
-    async fn replay(&mut self, journal: &Journal, file: FileId, loss_marker: &LossMarker) -> Result<(), OpenError> {
+    async fn replay(
+        &mut self,
+        journal: &Journal,
+        file: FileId,
+        loss_marker: &LossMarker,
+    ) -> Result<(), OpenStoreError> {
         let known = self.index.tables(|tables| tables.segments.get(&file).cloned()).unwrap_or_default();
         if known.is_complete {
             return Ok(());
         }
         let from = Position { file, offset: known.indexed_flush };
-        let replay = journal.replay_file(from, ReplayDepth::Heads).map_err(OpenError::Read)?;
+        let replay = journal.replay_file(from, ReplayDepth::Heads).map_err(OpenStoreError::Read)?;
         // Skip ranges that the device cannot read: the rest of the disk is still good.
         let mut replay = replay.past_unreadable();
         let mut changes = Vec::new();
-        while let Some(step) = replay.next().await.map_err(OpenError::Read)? {
+        while let Some(step) = replay.next().await.map_err(OpenStoreError::Read)? {
             match step {
                 ReplayStep::Record(record) if record.place.position.offset < known.indexed_end => {}
                 ReplayStep::Record(record) => changes.push(self.count_and_convert(&record)),
@@ -95,10 +100,10 @@ impl CaughtUp {
                 loss_marker.set().await;
             }
             if changes.len() >= BATCH_CHANGES_MAX {
-                self.index.apply(std::mem::take(&mut changes)).await.map_err(OpenError::Index)?;
+                self.index.apply(std::mem::take(&mut changes)).await.map_err(OpenStoreError::Index)?;
             }
         }
-        self.index.apply(changes).await.map(drop).map_err(OpenError::Index)
+        self.index.apply(changes).await.map(drop).map_err(OpenStoreError::Index)
     }
 
     fn count_and_convert(&mut self, record: &ReplayedRecord) -> Change {

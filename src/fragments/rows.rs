@@ -1,7 +1,9 @@
 //! Rows of the index. The index is derived from the segments, so it is rebuilt if a row cannot be decoded.
 #![allow(unreachable_pub, reason = "the record macro declares its types as pub")]
 
-use cairn_journal::{FileId, Place, Position};
+use std::collections::BTreeMap;
+
+use cairn_journal::{FileId, Position, RecordPlace};
 use cairn_types::record::{Record, record};
 use cairn_types::{BlobId, Digest128, DiskId, Epoch, Geometry, GroupId, Label};
 
@@ -23,8 +25,8 @@ record! {
     }
 }
 
-impl From<Place> for StoredPlace {
-    fn from(place: Place) -> Self {
+impl From<RecordPlace> for StoredPlace {
+    fn from(place: RecordPlace) -> Self {
         Self {
             file: place.position.file.0,
             offset: place.position.offset,
@@ -37,8 +39,8 @@ impl From<Place> for StoredPlace {
 }
 
 impl StoredPlace {
-    pub(crate) fn place(self) -> Place {
-        Place {
+    pub(crate) fn place(self) -> RecordPlace {
+        RecordPlace {
             position: Position { file: FileId(self.file), offset: self.offset },
             flush_offset: self.flush_offset,
             head_len: self.head_len,
@@ -71,7 +73,7 @@ record! {
 }
 
 impl FragmentRow {
-    pub(crate) fn of(lead: &Lead, place: Place) -> Self {
+    pub(crate) fn of(lead: &Lead, place: RecordPlace) -> Self {
         Self {
             sequence: lead.sequence,
             place: place.into(),
@@ -209,4 +211,31 @@ pub(crate) fn add_file(files: &mut Vec<u64>, file: FileId) {
 /// Decodes a row. A row that cannot be decoded is reported as index corruption (`InvalidData`).
 pub(crate) fn decode<R: Record>(value: bytes::Bytes) -> std::io::Result<R> {
     R::decode(value).map_err(|error| std::io::Error::new(std::io::ErrorKind::InvalidData, error))
+}
+
+/// In-memory copies of all index rows except the per-fragment rows. The applier task updates the copies after it has
+/// written a change to the index.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Tables {
+    pub(crate) segments: BTreeMap<FileId, SegmentRow>,
+    pub(crate) groups: BTreeMap<GroupId, GroupRow>,
+    pub(crate) bounds: BoundsRow,
+    pub(crate) scrub: ScrubRow,
+    /// Highest sequence number of any record in the segments that were deleted.
+    pub(crate) sequence_gone: u64,
+}
+
+impl Tables {
+    /// Returns whether the index has every record of the sealed segment `file`. Segments are indexed in order, so
+    /// `file` is complete once the index contains a later segment.
+    pub(crate) fn has_all_of(&self, file: FileId) -> bool {
+        let is_complete = self.segments.get(&file).is_some_and(|segment| segment.is_complete);
+        is_complete || self.segments.last_key_value().is_some_and(|(last, _)| *last > file)
+    }
+
+    /// Returns the highest sequence number that was given to a record.
+    pub(crate) fn sequence_max(&self) -> u64 {
+        let segments = self.segments.values().map(|segment| segment.sequence_max).max();
+        segments.unwrap_or_default().max(self.sequence_gone)
+    }
 }

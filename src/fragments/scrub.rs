@@ -13,13 +13,13 @@
 use std::collections::VecDeque;
 use std::ops::Range;
 
-use cairn_journal::{Damage, FileId, Position, ReadError, Replay, ReplayDepth, ReplayStep};
+use cairn_journal::{Damage, FileId, Position, ReadJournalError, Replay, ReplayDepth, ReplayStep};
 use cairn_runtime::kv::KvRead;
-use cairn_types::{BlobId, FragmentIndex, Label, UnixMillis};
+use cairn_types::{FragmentId, Label, UnixMillis};
 
 use crate::batch::Change;
 use crate::error::GetError;
-use crate::keys::{self, FragmentKey};
+use crate::keys;
 use crate::limits::SCRUB_ROWS_PER_READ;
 use crate::recovery::change_of;
 use crate::rows::{FragmentRow, ScrubRow, decode};
@@ -37,12 +37,11 @@ pub enum ScrubStep {
     BadFragment {
         /// Identifies the metadata row of the blob's run.
         label: Label,
-        blob: BlobId,
-        index: FragmentIndex,
+        id: FragmentId,
     },
     /// The device could not read a fragment. Call [`FragmentStore::read_again`] later to see whether the error
     /// persists.
-    Unreadable { blob: BlobId, index: FragmentIndex },
+    Unreadable(FragmentId),
     /// Damage that cannot be attributed to one fragment, such as a bad header. Later steps report the affected
     /// fragments.
     Damage(Damage),
@@ -115,37 +114,36 @@ impl FragmentStore {
 
     /// Reads a fragment again after [`ScrubStep::Unreadable`]. If the device fails again, the fragment is marked as
     /// damaged.
-    pub async fn read_again(&self, blob: BlobId, index: FragmentIndex) -> Result<Option<ScrubStep>, GetError> {
-        let key = FragmentKey::new(blob, index);
-        let Some(row) = self.index.fragment(key).await.map_err(GetError::Index)? else { return Ok(None) };
-        match self.examine(key, &row).await? {
-            Some(ScrubStep::Unreadable { .. }) => self.bad_fragment(key, &row).await,
+    pub async fn read_again(&self, id: FragmentId) -> Result<Option<ScrubStep>, GetError> {
+        let Some(row) = self.index.fragment(id).await.map_err(GetError::Index)? else { return Ok(None) };
+        match self.examine(id, &row).await? {
+            Some(ScrubStep::Unreadable(_)) => self.bad_fragment(id, &row).await,
             found => Ok(found),
         }
     }
 
     /// Reads one fragment. Returns `None` if it is good.
-    async fn examine(&self, key: FragmentKey, row: &FragmentRow) -> Result<Option<ScrubStep>, GetError> {
+    async fn examine(&self, id: FragmentId, row: &FragmentRow) -> Result<Option<ScrubStep>, GetError> {
         if row.is_damaged {
-            return self.bad_fragment(key, row).await;
+            return self.bad_fragment(id, row).await;
         }
-        match self.is_good(key, row).await {
+        match self.is_good(id, row).await {
             Ok(true) => Ok(None),
-            Ok(false) => self.bad_fragment(key, row).await,
+            Ok(false) => self.bad_fragment(id, row).await,
             Err(GetError::Read(error)) => {
-                tracing::warn!(disk = %self.index.disk(), blob = %key.blob, index = key.index, %error, "cannot read a fragment");
-                let index = row.geometry.index(key.index);
-                Ok(index.map(|index| ScrubStep::Unreadable { blob: key.blob, index }))
+                let (disk, index) = (self.index.disk(), id.index.get());
+                tracing::warn!(%disk, blob = %id.blob, index, %error, "cannot read a fragment");
+                Ok(row.geometry.index(index).map(|_| ScrubStep::Unreadable(id)))
             }
             Err(error) => Err(error),
         }
     }
 
     /// Marks a fragment as damaged and returns the result to report.
-    async fn bad_fragment(&self, key: FragmentKey, row: &FragmentRow) -> Result<Option<ScrubStep>, GetError> {
-        self.mark_damaged(key, row).await?;
-        let index = row.geometry.index(key.index);
-        Ok(index.map(|index| ScrubStep::BadFragment { label: row.label.clone(), blob: key.blob, index }))
+    async fn bad_fragment(&self, id: FragmentId, row: &FragmentRow) -> Result<Option<ScrubStep>, GetError> {
+        self.mark_damaged(id, row).await?;
+        let index = row.geometry.index(id.index.get());
+        Ok(index.map(|_| ScrubStep::BadFragment { label: row.label.clone(), id }))
     }
 
     /// Returns the fragments of a segment whose current records begin in `range`.
@@ -153,7 +151,7 @@ impl FragmentStore {
         &self,
         segment: FileId,
         range: Range<u64>,
-    ) -> Result<Vec<(FragmentKey, FragmentRow)>, GetError> {
+    ) -> Result<Vec<(FragmentId, FragmentRow)>, GetError> {
         let mut found = Vec::new();
         let mut start = keys::table_start(keys::FRAGMENTS).to_vec();
         loop {
@@ -172,7 +170,7 @@ impl FragmentStore {
 /// Result of scanning some index rows. `next` is the row key at which the scan continues, or `None` at the end of the
 /// table.
 struct Page {
-    found: Vec<(FragmentKey, FragmentRow)>,
+    found: Vec<(FragmentId, FragmentRow)>,
     next: Option<Vec<u8>>,
 }
 
@@ -182,9 +180,9 @@ fn page_in(view: &dyn KvRead, start: &[u8], segment: FileId, range: &Range<u64>)
     for row in view.scan(start..&end[..]).take(SCRUB_ROWS_PER_READ) {
         let (name, value) = row?;
         let row: FragmentRow = decode(value)?;
-        let key = FragmentKey::of_row(&name).ok_or_else(|| std::io::Error::from(std::io::ErrorKind::InvalidData))?;
+        let id = keys::fragment_of_row(&name).ok_or_else(|| std::io::Error::from(std::io::ErrorKind::InvalidData))?;
         if row.file() == segment && range.contains(&row.place.offset) {
-            found.push((key, row));
+            found.push((id, row));
         }
         seen += 1;
         last = Some(name);
@@ -246,10 +244,10 @@ impl Scrub<'_> {
         let Some(Change::Fragment(place, lead)) = self.last.take() else {
             return self.damaged(Damage::Payload(position)).await;
         };
-        let key = FragmentKey { blob: lead.blob, index: lead.index };
-        let row = self.store.index.fragment(key).await.map_err(GetError::Index)?;
+        let id = lead.id();
+        let row = self.store.index.fragment(id).await.map_err(GetError::Index)?;
         match row.filter(|row| row.place.place().position == position) {
-            Some(row) => self.ready.extend(self.store.bad_fragment(key, &row).await?),
+            Some(row) => self.ready.extend(self.store.bad_fragment(id, &row).await?),
             None => self.ready.push_back(ScrubStep::Good { bytes: place.len() }),
         }
         Ok(())
@@ -264,15 +262,18 @@ impl Scrub<'_> {
 
     /// Looks up in the index which fragments begin in `range` of the segment, and verifies them one by one.
     async fn examine_all(&mut self, range: Range<u64>) -> Result<(), GetError> {
-        for (key, row) in self.store.fragments_in(self.segment, range).await? {
-            self.ready.extend(self.store.examine(key, &row).await?);
+        for (id, row) in self.store.fragments_in(self.segment, range).await? {
+            self.ready.extend(self.store.examine(id, &row).await?);
         }
         Ok(())
     }
 
     /// Handles a failed sequential read of the segment by reading the remaining fragments one by one.
-    async fn unreadable(&mut self, error: ReadError) -> Result<Option<ScrubStep>, GetError> {
-        tracing::error!(disk = %self.store.index.disk(), segment = self.segment.0, %error, "cannot read a segment in order: reading its fragments one by one");
+    async fn unreadable(&mut self, error: ReadJournalError) -> Result<Option<ScrubStep>, GetError> {
+        tracing::error!(
+            disk = %self.store.index.disk(), segment = self.segment.0, %error,
+            "cannot read a segment in order: reading its fragments one by one"
+        );
         self.examine_all(self.next.offset..u64::MAX).await?;
         Ok(self.ready.pop_front())
     }

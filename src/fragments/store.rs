@@ -3,18 +3,17 @@
 use std::io;
 use std::sync::Arc;
 
-use cairn_journal::{Damage, Journal, OnFence, Options};
+use cairn_journal::{Damage, Journal, JournalOptions, OnFence};
 use cairn_runtime::disk::{Disk, is_full};
 use cairn_runtime::kv::Kv;
 use cairn_runtime::{Entropy, OnExit, TaskHandle, Tasks};
-use cairn_types::{BlobId, DiskId, FragmentIndex};
+use cairn_types::{DiskId, FragmentId};
 use parking_lot::Mutex;
 
 use crate::applier::{self, ApplierQueue};
-use crate::error::{GetError, OpenError, PutError, WriteError};
+use crate::error::{GetError, OpenStoreError, PutError, WriteError};
 use crate::fragment::Fragment;
 use crate::index::Index;
-use crate::keys::FragmentKey;
 use crate::lead::payload_is_good;
 use crate::lead_cache::LeadCache;
 use crate::limits::{
@@ -56,13 +55,13 @@ impl StoreOptions {
         }
     }
 
-    fn journal(&self) -> Options {
-        Options {
+    fn journal(&self) -> JournalOptions {
+        JournalOptions {
             file_bytes: self.segment_bytes,
             spares_max: self.spares_max,
             reserve_bytes: 2 * self.segment_bytes + self.index_reserve_bytes,
             on_fence: self.on_fence,
-            ..Options::for_segments(Arc::new(payload_is_good))
+            ..JournalOptions::for_segments(Arc::new(payload_is_good))
         }
     }
 }
@@ -102,13 +101,13 @@ impl FragmentStore {
         entropy: Entropy,
         tasks: &Tasks,
         options: StoreOptions,
-    ) -> Result<(Self, StoreRecovered), OpenError> {
+    ) -> Result<(Self, StoreRecovered), OpenStoreError> {
         if options.segment_bytes < SEGMENT_BYTES_MIN {
-            return Err(OpenError::SegmentBytes(options.segment_bytes));
+            return Err(OpenStoreError::SegmentBytes(options.segment_bytes));
         }
         let loss_marker = LossMarker::read(Arc::clone(&directory)).await;
         let opened = Journal::open(directory, entropy, tasks, options.journal()).await;
-        let (journal, found) = opened.map_err(OpenError::Segments)?;
+        let (journal, found) = opened.map_err(OpenStoreError::Segments)?;
         if !found.damage.is_empty() {
             loss_marker.set().await;
         }
@@ -164,9 +163,8 @@ impl FragmentStore {
     }
 
     /// Returns for each of `fragments` whether the disk has it undamaged, in the order given.
-    pub async fn contains(&self, fragments: &[(BlobId, FragmentIndex)]) -> Result<Vec<bool>, GetError> {
-        let keys: Vec<_> = fragments.iter().map(|(blob, index)| FragmentKey::new(*blob, *index)).collect();
-        let rows = self.index.fragments(&keys).await.map_err(GetError::Index)?;
+    pub async fn contains(&self, fragments: &[FragmentId]) -> Result<Vec<bool>, GetError> {
+        let rows = self.index.fragments(fragments).await.map_err(GetError::Index)?;
         Ok(rows.iter().map(|row| row.as_ref().is_some_and(|row| !row.is_damaged)).collect())
     }
 
@@ -174,11 +172,10 @@ impl FragmentStore {
     ///
     /// # Cancel safety
     /// Dropping the future does not cancel the deletion; only its result is lost.
-    pub async fn delete(&self, fragments: &[(BlobId, FragmentIndex)]) -> Result<(), WriteError> {
-        let keys: Vec<_> = fragments.iter().map(|(blob, index)| FragmentKey::new(*blob, *index)).collect();
-        let rows = self.index.fragments(&keys).await.map_err(|error| WriteError::Index(Arc::new(error)))?;
-        let there = keys.into_iter().zip(rows).filter(|(_, row)| row.is_some()).map(|(key, _)| key);
-        let there: Vec<FragmentKey> = there.collect();
+    pub async fn delete(&self, fragments: &[FragmentId]) -> Result<(), WriteError> {
+        let rows = self.index.fragments(fragments).await.map_err(|error| WriteError::Index(Arc::new(error)))?;
+        let there = fragments.iter().copied().zip(rows).filter(|(_, row)| row.is_some()).map(|(id, _)| id);
+        let there: Vec<FragmentId> = there.collect();
         let completions: Vec<_> = there.chunks(DELETES_PER_APPEND).map(|some| self.pipeline.delete(some)).collect();
         for completion in completions {
             completion?.await.unwrap_or(Err(WriteError::Closed))?;
@@ -215,6 +212,18 @@ impl FragmentStore {
         self.journal.fenced().or_else(|| self.applier.failed())
     }
 
+    /// Returns whether the disk may have lost fragments that the metadata does not know about. This becomes true when
+    /// opening the store rebuilds the index or finds damage. It stays true, also across restarts, until the disk has
+    /// been compared with the metadata.
+    pub fn may_have_unknown_losses(&self) -> bool {
+        self.loss_marker.is_set()
+    }
+
+    /// Notes that all fragments that the disk has lost are now recorded in the metadata.
+    pub async fn note_losses_known(&self) {
+        self.loss_marker.clear().await;
+    }
+
     /// Shuts down cleanly: writes and indexes everything queued, seals the open segment and flushes the index.
     pub async fn close(&self) -> io::Result<()> {
         self.journal.close().await;
@@ -233,8 +242,7 @@ impl FragmentStore {
 
     /// Returns whether the disk already has this fragment undamaged. Fails if it has different bytes under the same id.
     async fn has_same(&self, fragment: &Fragment) -> Result<bool, PutError> {
-        let key = FragmentKey::new(fragment.blob, fragment.index);
-        let Some(row) = self.index.fragment(key).await.map_err(PutError::Lookup)? else {
+        let Some(row) = self.index.fragment(fragment.id()).await.map_err(PutError::Lookup)? else {
             return Ok(false);
         };
         let digests: Vec<u8> = fragment.digests.iter().flat_map(|digest| digest.to_be_bytes()).collect();

@@ -9,7 +9,7 @@ use crate::store::FragmentStore;
 
 /// Space used on a disk.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Usage {
+pub struct StoreUsage {
     /// Number of segments.
     pub segments: u64,
     /// Number of fragments, without deleted ones.
@@ -58,11 +58,11 @@ pub struct GroupContent {
 
 impl FragmentStore {
     /// Returns the space used on the disk.
-    pub fn usage(&self) -> Usage {
+    pub fn usage(&self) -> StoreUsage {
         self.index.tables(|tables| {
             let sum = |field: fn(&SegmentRow) -> u64| tables.segments.values().map(field).sum::<u64>();
             let live_bytes = sum(|segment| segment.live_bytes);
-            Usage {
+            StoreUsage {
                 segments: tables.segments.len() as u64,
                 fragments: tables.groups.values().map(|group| group.fragments).sum(),
                 payload_bytes: sum(|segment| segment.payload_bytes),

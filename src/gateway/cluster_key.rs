@@ -64,7 +64,7 @@ pub struct ClusterKeyError;
 
 /// A wrapped secret cannot be decrypted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum UnwrapError {
+pub enum UnreadableSecret {
     /// The bytes were written by a newer build, or are not a wrapped secret at all.
     #[error("the secret has an unknown format")]
     Form,
@@ -116,23 +116,23 @@ impl ClusterKey {
     }
 
     /// Decrypts the secret of an access key.
-    pub fn unwrap(&self, owner: SecretOwner<'_>, wrapped: &[u8]) -> Result<SecretKey, UnwrapError> {
-        let (version, rest) = wrapped.split_first().ok_or(UnwrapError::Form)?;
-        let (id, rest) = rest.split_first_chunk::<KEY_ID_BYTES>().ok_or(UnwrapError::Form)?;
-        let (nonce, sealed) = rest.split_first_chunk::<NONCE_BYTES>().ok_or(UnwrapError::Form)?;
+    pub fn unwrap(&self, owner: SecretOwner<'_>, wrapped: &[u8]) -> Result<SecretKey, UnreadableSecret> {
+        let (version, rest) = wrapped.split_first().ok_or(UnreadableSecret::Form)?;
+        let (id, rest) = rest.split_first_chunk::<KEY_ID_BYTES>().ok_or(UnreadableSecret::Form)?;
+        let (nonce, sealed) = rest.split_first_chunk::<NONCE_BYTES>().ok_or(UnreadableSecret::Form)?;
         if *version != VERSION {
-            return Err(UnwrapError::Form);
+            return Err(UnreadableSecret::Form);
         }
         if *id != self.id {
-            return Err(UnwrapError::OtherKey);
+            return Err(UnreadableSecret::OtherKey);
         }
         let payload = Payload { msg: sealed, aad: &owner.associated_data() };
-        let opened = self.cipher.decrypt(&(*nonce).into(), payload).map_err(|_| UnwrapError::Damaged)?;
-        String::from_utf8(opened).map(SecretKey::new).map_err(|_| UnwrapError::Damaged)
+        let opened = self.cipher.decrypt(&(*nonce).into(), payload).map_err(|_| UnreadableSecret::Damaged)?;
+        String::from_utf8(opened).map(SecretKey::new).map_err(|_| UnreadableSecret::Damaged)
     }
 }
 
-impl HasKind for UnwrapError {
+impl HasKind for UnreadableSecret {
     fn kind(&self) -> ErrorKind {
         match self {
             Self::Form | Self::OtherKey | Self::Damaged => ErrorKind::Corrupt,
@@ -153,7 +153,7 @@ mod tests {
     use cairn_s3::auth::SecretKey;
     use cairn_types::CanonicalId;
 
-    use super::{ClusterKey, SecretOwner, UnwrapError};
+    use super::{ClusterKey, SecretOwner, UnreadableSecret};
 
     const TEXT: &str = "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f";
 
@@ -175,9 +175,9 @@ mod tests {
                 SecretOwner { user: "", ..owner },
                 SecretOwner { account: &CanonicalId { digits: "c0ffeea".to_owned() }, user: "nn", ..owner },
             ] {
-                assert_eq!(key.unwrap(stranger, &wrapped).err(), Some(UnwrapError::Damaged));
+                assert_eq!(key.unwrap(stranger, &wrapped).err(), Some(UnreadableSecret::Damaged));
             }
-            assert_eq!(other.unwrap(owner, &wrapped).err(), Some(UnwrapError::OtherKey));
+            assert_eq!(other.unwrap(owner, &wrapped).err(), Some(UnreadableSecret::OtherKey));
             assert_ne!(wrapped, key.wrap(owner, &SecretKey::new("secret".to_owned())), "every nonce is new");
         });
     }

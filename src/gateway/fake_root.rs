@@ -12,9 +12,9 @@ use cairn_catalog::query::{Answer, Query};
 use cairn_catalog::reply::Reply;
 use cairn_metadata::{
     Answered, AppendAnswer, AppendCall, ChangeMembersCall, Directory, ExportAnswer, ExportCall, Health, HelloAnswer,
-    HelloCall, HostCall, JoinAnswer, JoinCall, MetadataClient, MetadataService, NodeStatus, RenewAnswer, RenewCall,
-    ReportAnswer, ReportCall, ServiceError, SessionOwner, SnapshotAnswer, SnapshotCall, TransferCall, VoteAnswer,
-    VoteCall, WriterSession,
+    HelloCall, HostCall, JoinClusterAnswer, JoinClusterCall, MetadataClient, MetadataService, NodeStatus, RenewAnswer,
+    RenewCall, ReportAnswer, ReportCall, ServiceError, SessionOwner, SnapshotAnswer, SnapshotCall, TransferCall,
+    VoteAnswer, VoteCall, WriterSession,
 };
 use cairn_objects::{Objects, Settings};
 use cairn_placement::ClusterMap;
@@ -142,7 +142,7 @@ impl MetadataService for FakeRoot {
         Err(NEVER)
     }
 
-    async fn join(&self, _: JoinCall, _: Instant) -> Result<JoinAnswer, ServiceError> {
+    async fn join(&self, _: JoinClusterCall, _: Instant) -> Result<JoinClusterAnswer, ServiceError> {
         Err(NEVER)
     }
 

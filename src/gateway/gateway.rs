@@ -9,10 +9,11 @@ use cairn_metadata::MetadataClient;
 use cairn_objects::Objects;
 use cairn_replication::link::Link;
 use cairn_replication::regions::Regions;
+use cairn_replication::replicator::Replicator;
 use cairn_replication::{Replication, ReplicationParts};
 use cairn_runtime::net::{BoxStream, Listener};
 use cairn_runtime::select::{Either, Either3, select, select3};
-use cairn_runtime::{Context, OnExit};
+use cairn_runtime::{Context, OnExit, Tasks};
 use cairn_s3::auth::SigningKeyCache;
 use cairn_types::ClusterId;
 use futures::FutureExt;
@@ -26,7 +27,7 @@ use crate::cluster_key::ClusterKey;
 use crate::connections::{Connection, Connections};
 use crate::encryption::Vault;
 use crate::entrance::{Accepted, Entered, Traffic};
-use crate::home::Watches;
+use crate::failover::Watches;
 use crate::http1::{EitherBody, Guarded, serve_connection};
 use crate::identity::Identities;
 use crate::kms::{BuiltInKeys, KeyCatalog, delete_due_keys};
@@ -34,9 +35,10 @@ use crate::leaving::Leaving;
 use crate::limits::ACCEPT_PAUSE;
 use crate::link::{HttpLink, LinkPort, LinkSecrets, answer_call, is_call};
 use crate::metrics::Metrics;
-use crate::pipeline::{DocumentMemory, HttpDate, MinioPages, RefusalLog, RequestIdSource, answer};
+use crate::pipeline::{HttpDate, MinioPages, answer};
 use crate::renames::Renames;
 use crate::replication_host::{GatewayHost, HostParts};
+use crate::request::{DocumentMemory, RefusalLog, RequestIdSource};
 use crate::settings::GatewaySettings;
 
 pub struct Components {
@@ -166,6 +168,12 @@ impl Gateway {
         self.0.leaving.begin(delay);
     }
 
+    /// Replicates with this gateway's keys, link and data path until `tasks` is shut down. The gateway need not serve a
+    /// listener.
+    pub async fn run_replicator(&self, tasks: &Tasks) {
+        Replicator::new(self.replication().clone(), Some(Arc::new(self.clone()))).run(tasks).await;
+    }
+
     /// Returns the number of open connections.
     pub fn connections(&self) -> usize {
         self.0.connections.count()
@@ -209,15 +217,15 @@ impl Gateway {
             Either::Left(Err(error)) => return self.0.refusal_log.log_connection(clock.now(), peer, &error),
             Either::Right(_) => return,
         };
-        let handler = |link, mut request: Request<Incoming>| {
+        let handler = |state, mut request: Request<Incoming>| {
             let busy = connection.begin_request();
             let client = entrance.proxies.client_of(client, request.headers());
             let answered = if traffic == Traffic::Link || is_call(&request) {
-                let answered = Box::pin(answer_call(self.clone(), link, client, traffic, request));
+                let answered = Box::pin(answer_call(self.clone(), state, client, traffic, request));
                 answered.map(|response| response.map(EitherBody::Left)).left_future()
             } else {
                 request.extensions_mut().insert(busy.unauthenticated_sender());
-                let answered = answer(self.clone(), link, client, request);
+                let answered = answer(self.clone(), state, client, request);
                 answered.map(|response| response.map(EitherBody::Right)).right_future()
             };
             answered.map(|response| leaving.mark_last(response).map(|body| Guarded::new(body, busy)))

@@ -1,7 +1,13 @@
 //! The S3 gateway: reads HTTP requests, checks who sent them and what they may do, calls the layers below, and answers.
 //!
-//! `http1` reads a request and `cairn-s3` parses it into a typed operation. `pipeline` authenticates the sender,
-//! authorises the operation, and calls the handler of the same name in `handlers`.
+//! `http1` reads a request and `cairn-s3` parses it into a typed operation. From there, each layer calls only
+//! the layers below it:
+//!
+//! 1. `pipeline` authenticates the sender, authorises the request, and dispatches it.
+//! 2. `operations` has one file per S3 operation: the access that the operation needs, and what it does.
+//! 3. `steps` has the steps that several operations share.
+//! 4. `access` decides what a request may do.
+//! 5. `request` has the context, the body, the answer and the errors of a request.
 //!
 //! A gateway keeps no state of its own. Its caches of identities and buckets are checked against the catalog, so any
 //! gateway can answer any request.
@@ -22,6 +28,7 @@
 //! The syntax of requests and answers (`cairn-s3`), access decisions (`cairn-policy`), bytes and versions
 //! (`cairn-objects`), and the pages for health, metrics and status.
 
+mod access;
 mod access_log;
 mod account_names;
 pub mod admin;
@@ -32,11 +39,10 @@ mod cluster_key;
 mod connections;
 mod encryption;
 mod entrance;
+mod failover;
 #[cfg(test)]
 mod fake_root;
 mod gateway;
-mod handlers;
-mod home;
 mod http1;
 mod identity;
 mod kms;
@@ -44,14 +50,16 @@ mod leaving;
 pub mod limits;
 mod link;
 mod metrics;
+mod operations;
 mod pipeline;
 mod renames;
 mod replication_host;
-mod replicator;
+mod request;
 mod settings;
+mod steps;
 
 pub use access_log::AccessLog;
-pub use cluster_key::{ClusterKey, ClusterKeyError, SecretOwner, UnwrapError};
+pub use cluster_key::{ClusterKey, ClusterKeyError, SecretOwner, UnreadableSecret};
 pub use entrance::{Entrance, ProxyReport, TrustedProxies};
 pub use gateway::{Components, Gateway};
 pub use pipeline::{MinioPage, MinioPages};

@@ -48,7 +48,7 @@ impl Renames {
         }
     }
 
-    pub(crate) fn keep(&self, bucket: BucketId, token: String, (keys, version): (RenameKeys, VersionId)) {
+    pub(crate) fn keep(&self, bucket: BucketId, token: String, keys: RenameKeys, version: VersionId) {
         let mut all = self.0.lock();
         if all.len() >= RENAME_TOKENS_MAX {
             all.pop_front();
@@ -72,14 +72,13 @@ mod tests {
     #[test]
     fn a_token_is_remembered_with_its_keys_and_the_oldest_is_forgotten() {
         let (renames, bucket) = (Renames::default(), BucketId(1));
-        let null = |source: &str| (keys(source), VersionId::Null);
         assert_eq!(renames.done(bucket, "t", &keys("a")), Ok(None));
-        renames.keep(bucket, "t".into(), null("a"));
+        renames.keep(bucket, "t".into(), keys("a"), VersionId::Null);
         assert_eq!(renames.done(bucket, "t", &keys("a")), Ok(Some(VersionId::Null)));
         assert_eq!(renames.done(BucketId(2), "t", &keys("a")), Ok(None));
         let other = renames.done(bucket, "t", &keys("b")).expect_err("another rename");
         assert_eq!(other.code, S3ErrorCode::IdempotencyParameterMismatch);
-        (0..RENAME_TOKENS_MAX).for_each(|number| renames.keep(bucket, number.to_string(), null("c")));
+        (0..RENAME_TOKENS_MAX).for_each(|number| renames.keep(bucket, number.to_string(), keys("c"), VersionId::Null));
         assert_eq!(renames.done(bucket, "t", &keys("a")), Ok(None));
     }
 }

@@ -4,24 +4,24 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use cairn_catalog::query::{Answer, FindAccount, NamedAccount, Query};
+use cairn_catalog::query::{FindAccount, NamedAccount};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{AliasKind, Encryption, EncryptionMode};
 use cairn_metadata::{MetadataClient, MetadataError, Route};
 use cairn_policy::{
-    Acl, Action, Allowed, ConditionKey, Decision, Denied, Fact, ObjectState, Principal, Question, RequestContext,
-    Resource, Value, Values, decide, denies_trusted_source,
+    AccessedResource, Acl, Action, Allowed, ConditionKey, Decision, Denied, Fact, ObjectState, Principal, Question,
+    RequestContext, Value, Values, decide, denies_trusted_source,
 };
 use cairn_replication::homes::is_carried;
 use cairn_replication::limits::SITE_CATALOG_WAIT_MAX;
 use cairn_replication::site::{
-    DataKey, Host, LocalBucket, PolicyAnswer, PolicyQuestion, ReplicationRight, SiteError, reason,
+    DataKey, LocalBucket, PolicyAnswer, PolicyQuestion, ReplicationRight, SiteError, SiteHost, reason,
 };
 use cairn_runtime::{Context, Instant};
 use cairn_s3::address::Namespace;
 use cairn_s3::encryption::BlockedEncryption;
 use cairn_types::record::Record;
-use cairn_types::{AccountId, CanonicalId, ClusterId, HasKind, ShardId, UnixMillis};
+use cairn_types::{AccountId, CanonicalId, ClusterId, HasKind, UnixMillis};
 
 use crate::account_names::{AccountNames, KnownAccount};
 use crate::buckets::{Bucket, Buckets, Moment, QualifiedName};
@@ -66,10 +66,9 @@ impl GatewayHost {
     }
 
     async fn find_account(&self, find: FindAccount) -> Result<Option<NamedAccount>, MetadataError> {
-        match self.parts.metadata.query(Route::ROOT, Query::FindAccount(find), self.deadline()).await {
-            Ok(Answer::Account(account)) => Ok(Some(*account)),
-            Ok(_) => Err(MetadataError::UnexpectedAnswer { shard: ShardId::ROOT }),
-            Err(MetadataError::Refused(Refusal::NoSuchEntity(_))) => Ok(None),
+        match self.parts.metadata.query(Route::ROOT, find, self.deadline()).await {
+            Ok(account) => Ok(Some(*account)),
+            Err(MetadataError::Refused(Refusal::NoSuchEntity)) => Ok(None),
             Err(error) => Err(error),
         }
     }
@@ -97,7 +96,7 @@ impl GatewayHost {
 }
 
 #[async_trait]
-impl Host for GatewayHost {
+impl SiteHost for GatewayHost {
     async fn account_number(&self, account: &CanonicalId) -> Result<Option<AccountId>, SiteError> {
         if let Some(Some(known)) = self.accounts.get(account) {
             return Ok(Some(known.number));
@@ -132,7 +131,11 @@ impl Host for GatewayHost {
                 ReplicationRight::Delete => Action::ReplicateDelete,
                 ReplicationRight::Tags => Action::ReplicateTags,
             },
-            resource: Resource::Object { bucket: &bucket.access, key: question.key, state: ObjectState::Absent },
+            resource: AccessedResource::Object {
+                bucket: &bucket.access,
+                key: question.key,
+                state: ObjectState::Absent,
+            },
             context: &ArrivalContext(self.parts.context.clock.wall()),
         };
         Ok(match decide(&asked) {
@@ -163,7 +166,7 @@ impl Host for GatewayHost {
     async fn accepts_acl(&self, bucket: &LocalBucket, acl: &Bytes) -> Result<bool, SiteError> {
         let bucket = self.compiled(bucket).await?;
         let is_blocked =
-            |acl: &Acl| bucket.access.ownership.has_acls() && bucket.access.public_access_block.refuses_acl(acl);
+            |acl: &Acl| bucket.access.ownership.has_acls() && acl.is_blocked_by(bucket.access.public_access_block);
         Ok(Acl::decode(acl.clone()).is_ok_and(|acl| !is_blocked(&acl)))
     }
 

@@ -7,8 +7,8 @@ use cairn_types::{Digest128, DigestBuilder};
 use crate::flush::{FLUSH_HEADER_BYTES, FlushHeader};
 use crate::frame::{Frame, next_frame};
 use crate::limits::ALIGNED_PAYLOAD_BYTES_MIN;
-use crate::position::{FileId, Place, Position};
-use crate::record::{Payload, Record};
+use crate::position::{FileId, Position, RecordPlace};
+use crate::record::{JournalRecord, RecordPayload};
 
 /// Returns the offset of the first frame in a flush that begins at `start`.
 pub(crate) const fn first_frame(start: u64) -> u64 {
@@ -16,12 +16,12 @@ pub(crate) const fn first_frame(start: u64) -> u64 {
 }
 
 /// Returns the offset at which `record` would end, if the previous record or the flush header ends at `end`.
-pub(crate) fn end_after(end: u64, record: &Record) -> u64 {
+pub(crate) fn end_after(end: u64, record: &JournalRecord) -> u64 {
     let frame = frame_of(record, None);
     frame.payload_offset(next_frame(end)) + u64::from(frame.payload_len)
 }
 
-fn frame_of(record: &Record, payload_digest: Option<Digest128>) -> Frame {
+fn frame_of(record: &JournalRecord, payload_digest: Option<Digest128>) -> Frame {
     let payload_len = record.payload.len();
     Frame {
         kind: record.kind,
@@ -71,7 +71,7 @@ impl Composer {
     }
 
     /// Adds a record and returns its location in the file.
-    pub(crate) fn push(&mut self, record: &Record) -> Place {
+    pub(crate) fn push(&mut self, record: &JournalRecord) -> RecordPlace {
         self.end = next_frame(self.end);
         self.fill_to(self.end);
         let frame = self.sealed_frame(record);
@@ -108,9 +108,9 @@ impl Composer {
 
     /// Returns the frame for a record that starts at `self.end`. Computes the payload digest, unless the record's head
     /// already contains digests for the payload.
-    fn sealed_frame(&self, record: &Record) -> Frame {
-        let Payload::Plain(pieces) = &record.payload else {
-            let covered = matches!(record.payload, Payload::Covered(_));
+    fn sealed_frame(&self, record: &JournalRecord) -> Frame {
+        let RecordPayload::Plain(pieces) = &record.payload else {
+            let covered = matches!(record.payload, RecordPayload::Covered(_));
             return frame_of(record, (!covered).then(Digest128::default));
         };
         let frame = frame_of(record, None);

@@ -1,6 +1,7 @@
-//! One error type for each operation.
+//! One error type for each operation, and the kinds of damage that a journal can find.
 
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 
 use cairn_types::{ErrorKind, HasKind};
@@ -8,7 +9,7 @@ use cairn_types::{ErrorKind, HasKind};
 use crate::position::{FileId, Position};
 
 #[derive(Debug, thiserror::Error)]
-pub enum OpenError {
+pub enum OpenJournalError {
     #[error("cannot {what} of the journal")]
     Io {
         /// Verb and noun for the message, such as "list the files".
@@ -27,7 +28,7 @@ pub enum OpenError {
     },
 }
 
-impl HasKind for OpenError {
+impl HasKind for OpenJournalError {
     fn kind(&self) -> ErrorKind {
         match self {
             Self::Io { .. } => ErrorKind::Unavailable,
@@ -78,7 +79,7 @@ impl HasKind for AppendError {
 }
 
 #[derive(Debug, thiserror::Error)]
-pub enum ReadError {
+pub enum ReadJournalError {
     /// The file never existed or was released.
     #[error("the journal has no file {0}")]
     NoSuchFile(FileId),
@@ -93,7 +94,7 @@ pub enum ReadError {
     Corrupt(Position),
 }
 
-impl HasKind for ReadError {
+impl HasKind for ReadJournalError {
     fn kind(&self) -> ErrorKind {
         match self {
             Self::NoSuchFile(_) => ErrorKind::NotFound,
@@ -129,4 +130,32 @@ impl HasKind for ReleaseError {
             Self::Io { .. } => ErrorKind::Unavailable,
         }
     }
+}
+
+/// Data that differs from what was written. A torn (partly written) flush at the end of the newest file is not damage.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+pub enum Damage {
+    /// The header of a file is damaged, so nothing in the file can be verified.
+    #[error("{0}: the header of the file is damaged")]
+    FileHeader(FileId),
+    #[error("{0}: the file belongs to a journal of another purpose ({1})")]
+    Purpose(FileId, u16),
+    /// Flushes are damaged. A torn write is ruled out, because valid flushes follow or the file is sealed.
+    #[error("{file}: flushes in bytes {}..{} are damaged", range.start, range.end)]
+    Flushes {
+        file: FileId,
+        /// The unreadable bytes.
+        range: Range<u64>,
+    },
+    /// The frame or the head of a record is damaged. The records after it in the same flush cannot be read either.
+    #[error("{position}: a record is damaged, and the rest of its flush up to {end} is unreadable")]
+    Record {
+        /// Expected start of the frame.
+        position: Position,
+        /// End of the unreadable bytes.
+        end: u64,
+    },
+    /// Only the payload of a record is damaged.
+    #[error("{0}: the payload of the record is damaged")]
+    Payload(Position),
 }

@@ -8,7 +8,7 @@ use cairn_runtime::disk::{Disk, ReadMode, SECTOR_BYTES};
 use cairn_types::Digest128;
 
 use crate::bytes_at::{digest_at, put, u16_at, u64_at};
-use crate::names::Name;
+use crate::files::FileName;
 use crate::position::{FileId, Position};
 
 const MAGIC: [u8; 4] = *b"CFNC";
@@ -55,7 +55,7 @@ impl DurableEnd {
 
 /// Writes the fence file durably. `end` is `None` if no file was being written when the failure occurred.
 pub(crate) async fn mark(disk: &dyn Disk, folder: &str, end: Option<DurableEnd>) -> io::Result<()> {
-    let name = Name::Fence.in_folder(folder);
+    let name = FileName::Fence.in_folder(folder);
     let file = disk.create(&name, 0).await?;
     // Make the file's name durable before writing its content: even an empty fence file keeps the journal from being
     // written.
@@ -70,7 +70,7 @@ pub(crate) async fn mark(disk: &dyn Disk, folder: &str, end: Option<DurableEnd>)
 /// Reads the fence file. Returns `None` if the content is missing or damaged. The content is missing, for example, if
 /// no journal file was being written when the failure occurred.
 pub(crate) async fn read(disk: &dyn Disk, folder: &str) -> Option<DurableEnd> {
-    let name = Name::Fence.in_folder(folder);
+    let name = FileName::Fence.in_folder(folder);
     let read = async { disk.open(&name).await?.read_at(0, CONTENT_BYTES, ReadMode::Direct).await };
     match read.await {
         Ok(bytes) => DurableEnd::decode(&bytes),
@@ -84,6 +84,6 @@ pub(crate) async fn read(disk: &dyn Disk, folder: &str) -> Option<DurableEnd> {
 
 /// Removes the fence file durably.
 pub(crate) async fn lift(disk: &dyn Disk, folder: &str) -> io::Result<()> {
-    disk.remove(&Name::Fence.in_folder(folder)).await?;
+    disk.remove(&FileName::Fence.in_folder(folder)).await?;
     disk.sync_names().await
 }

@@ -1,4 +1,4 @@
-//! The header of a file, which fills its first sector.
+//! The header of a file, which fills its first sector, and the digest seeds that follow from its salt.
 
 use bytes::Bytes;
 use cairn_runtime::disk::SECTOR_BYTES;
@@ -6,7 +6,6 @@ use cairn_types::Digest128;
 
 use crate::bytes_at::{digest_at, put, u16_at, u64_at};
 use crate::position::FileId;
-use crate::seed::seed_at;
 
 const MAGIC: [u8; 8] = *b"CAIRNJNL";
 const VERSION: u16 = 1;
@@ -47,4 +46,17 @@ impl FileHeader {
             salt,
         })
     }
+}
+
+/// Returns the digest seed for bytes at `offset` in the file with `salt`. Because the seed depends on both,
+/// verification fails for bytes that were written for another offset, or during an earlier use of the same disk space.
+pub(crate) const fn seed_at(salt: u64, offset: u64) -> u64 {
+    mix(salt ^ mix(offset))
+}
+
+/// The finalizer of SplitMix64: a bijection in which every input bit changes half of the output bits on average.
+const fn mix(mut bits: u64) -> u64 {
+    bits = (bits ^ (bits >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    bits = (bits ^ (bits >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+    bits ^ (bits >> 31)
 }

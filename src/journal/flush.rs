@@ -4,7 +4,7 @@ use cairn_runtime::disk::SECTOR_BYTES;
 use cairn_types::Digest128;
 
 use crate::bytes_at::{digest_at, put, u16_at, u32_at, u64_at};
-use crate::seed::seed_at;
+use crate::file_header::seed_at;
 
 const MAGIC: [u8; 4] = *b"CFLS";
 const VERSION: u16 = 1;

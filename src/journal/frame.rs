@@ -5,9 +5,9 @@ use cairn_runtime::disk::SECTOR_BYTES;
 use cairn_types::Digest128;
 
 use crate::bytes_at::{digest_at, put, u16_at, u32_at};
+use crate::file_header::seed_at;
 use crate::limits::{HEAD_BYTES_MAX, PAYLOAD_BYTES_MAX};
-use crate::position::{Place, Position};
-use crate::seed::seed_at;
+use crate::position::{Position, RecordPlace};
 
 const MAGIC: [u8; 4] = *b"CREC";
 const VERSION: u8 = 1;
@@ -46,9 +46,9 @@ impl Frame {
     }
 
     /// Returns the location of the record whose frame is at `position`, in the flush at `flush_offset`.
-    pub(crate) const fn place(&self, position: Position, flush_offset: u64) -> Place {
+    pub(crate) const fn place(&self, position: Position, flush_offset: u64) -> RecordPlace {
         let offset = position.offset;
-        Place {
+        RecordPlace {
             position,
             flush_offset,
             head_len: self.head_len,

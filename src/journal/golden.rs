@@ -7,7 +7,7 @@ use crate::fence::DurableEnd;
 use crate::file_header::FileHeader;
 use crate::flush::FlushHeader;
 use crate::position::{FileId, Position};
-use crate::record::{Payload, Record};
+use crate::record::{JournalRecord, RecordPayload};
 use crate::recovery::seal_sector;
 
 const SALT: u64 = 0x0123_4567_89ab_cdef;
@@ -16,11 +16,11 @@ const SALT: u64 = 0x0123_4567_89ab_cdef;
 fn golden_file() -> Vec<u8> {
     let mut file = FileHeader { id: FileId(7), purpose: 1, salt: SALT }.encode().to_vec();
     let mut composer = Composer::new(FileId(7), SALT, 4_096);
-    composer.push(&Record::of_head(3, Bytes::from_static(b"head alone")));
-    let plain = Payload::Plain(vec![Bytes::from_static(b"small "), Bytes::from_static(b"payload")]);
-    composer.push(&Record { kind: 4, head: Bytes::from_static(b"packed"), payload: plain });
-    let covered = Payload::Covered(vec![vec![0x5a; 65_541].into()]);
-    composer.push(&Record { kind: 5, head: Bytes::from_static(b"aligned"), payload: covered });
+    composer.push(&JournalRecord::of_head(3, Bytes::from_static(b"head alone")));
+    let plain = RecordPayload::Plain(vec![Bytes::from_static(b"small "), Bytes::from_static(b"payload")]);
+    composer.push(&JournalRecord { kind: 4, head: Bytes::from_static(b"packed"), payload: plain });
+    let covered = RecordPayload::Covered(vec![vec![0x5a; 65_541].into()]);
+    composer.push(&JournalRecord { kind: 5, head: Bytes::from_static(b"aligned"), payload: covered });
     let (header, pieces) = composer.finish(1, 0);
     pieces.iter().for_each(|piece| file.extend_from_slice(piece));
     assert_eq!(file.len() as u64, 4_096 + header.len);

@@ -14,15 +14,15 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use crate::compose::first_frame;
-use crate::error::{AppendError, OpenError, ReadError, ReleaseError};
+use crate::error::{AppendError, OpenJournalError, ReadJournalError, ReleaseError};
 use crate::files::OpenFile;
 use crate::limits::{APPEND_RECORDS_MAX, HEAD_BYTES_MAX, PAYLOAD_BYTES_MAX};
-use crate::options::{Options, Reserve};
-use crate::position::{FileId, Place, Position};
+use crate::options::{JournalOptions, Reserve};
+use crate::position::{FileId, Position, RecordPlace};
 use crate::queue::{Queue, Queued};
 use crate::read::{Head, read_at, read_head, read_record, try_read_head};
-use crate::record::Record;
-use crate::recovery::{Recovered, recover};
+use crate::record::JournalRecord;
+use crate::recovery::{JournalRecovered, recover};
 use crate::replay::{Replay, ReplayDepth};
 use crate::roll::Folder;
 use crate::writer::{Writer, file_end};
@@ -41,10 +41,10 @@ impl Journal {
         disk: Arc<dyn Disk>,
         entropy: Entropy,
         tasks: &Tasks,
-        options: Options,
-    ) -> Result<(Self, Recovered), OpenError> {
+        options: JournalOptions,
+    ) -> Result<(Self, JournalRecovered), OpenJournalError> {
         if !options.is_sound() {
-            return Err(OpenError::FileBytes { file_bytes: options.file_bytes });
+            return Err(OpenJournalError::FileBytes { file_bytes: options.file_bytes });
         }
         let (recovered, files, last) = recover(disk.as_ref(), &options).await?;
         let folder = Arc::new(Folder { disk, options, entropy, files });
@@ -62,7 +62,7 @@ impl Journal {
     ///
     /// # Cancel safety
     /// Dropping the future does not cancel the write.
-    pub fn append(&self, records: Vec<Record>, reserve: Reserve) -> Pending {
+    pub fn append(&self, records: Vec<JournalRecord>, reserve: Reserve) -> Pending {
         let (sender, receiver) = oneshot::channel();
         let done = move |outcome| {
             // The caller may have dropped the future.
@@ -79,38 +79,49 @@ impl Journal {
     /// the writer task is aborted.
     pub fn append_with(
         &self,
-        records: Vec<Record>,
+        records: Vec<JournalRecord>,
         reserve: Reserve,
-        done: impl FnOnce(Result<Vec<Place>, AppendError>) + Send + 'static,
+        done: impl FnOnce(Result<Vec<RecordPlace>, AppendError>) + Send + 'static,
     ) -> Result<(), AppendError> {
         let bytes = self.checked_size(&records)?;
         self.queue.push(Queued { records, bytes, reserve, done: Box::new(done) })
     }
 
     /// Reads and verifies the kind and head of the record at `place`.
-    pub async fn read_head(&self, place: Place, mode: ReadMode) -> Result<Head, ReadError> {
+    pub async fn read_head(&self, place: RecordPlace, mode: ReadMode) -> Result<Head, ReadJournalError> {
         read_head(self.file(place)?.as_ref(), place, mode).await
     }
 
     /// Like [`Journal::read_head`], but returns `None` if the read would block.
-    pub fn try_read_head(&self, place: Place) -> Result<Option<Head>, ReadError> {
+    pub fn try_read_head(&self, place: RecordPlace) -> Result<Option<Head>, ReadJournalError> {
         try_read_head(self.file(place)?.as_ref(), place)
     }
 
     /// Reads `len` payload bytes of the record at `place`, beginning at `from`. Does not verify them.
-    pub async fn read_payload(&self, place: Place, from: u32, len: usize, mode: ReadMode) -> Result<Bytes, ReadError> {
+    pub async fn read_payload(
+        &self,
+        place: RecordPlace,
+        from: u32,
+        len: usize,
+        mode: ReadMode,
+    ) -> Result<Bytes, ReadJournalError> {
         debug_assert!(u64::from(from) + len as u64 <= u64::from(place.payload_len), "the caller stays in the payload");
         read_at(self.file(place)?.as_ref(), place.payload_offset + u64::from(from), len, place, mode).await
     }
 
     /// Like [`Journal::read_payload`], but returns `None` if the read would block.
-    pub fn try_read_payload(&self, place: Place, from: u32, len: usize) -> Result<Option<Bytes>, ReadError> {
+    pub fn try_read_payload(
+        &self,
+        place: RecordPlace,
+        from: u32,
+        len: usize,
+    ) -> Result<Option<Bytes>, ReadJournalError> {
         let read = self.file(place)?.file.try_read_at(place.payload_offset + u64::from(from), len);
-        read.map_err(|source| ReadError::Io { at: place.position, source })
+        read.map_err(|source| ReadJournalError::Io { at: place.position, source })
     }
 
     /// Reads and verifies a whole record. Returns its head and its payload.
-    pub async fn read_record(&self, place: Place, mode: ReadMode) -> Result<(Head, Bytes), ReadError> {
+    pub async fn read_record(&self, place: RecordPlace, mode: ReadMode) -> Result<(Head, Bytes), ReadJournalError> {
         read_record(self.file(place)?.as_ref(), place, mode, &self.folder.options.payload_check).await
     }
 
@@ -121,8 +132,8 @@ impl Journal {
     }
 
     /// Replays the records of one file. The offset of `from` must be the end of a flush, or 0.
-    pub fn replay_file(&self, from: Position, depth: ReplayDepth) -> Result<Replay, ReadError> {
-        let file = self.folder.files.get(from.file).ok_or(ReadError::NoSuchFile(from.file))?;
+    pub fn replay_file(&self, from: Position, depth: ReplayDepth) -> Result<Replay, ReadJournalError> {
+        let file = self.folder.files.get(from.file).ok_or(ReadJournalError::NoSuchFile(from.file))?;
         let files = VecDeque::from([(file, from.offset)]);
         Ok(Replay::new(files, depth, self.folder.options.payload_check.clone()))
     }
@@ -165,7 +176,7 @@ impl Journal {
         Ok(())
     }
 
-    /// Deletes the spare files if the device has less than `Options::reserve_bytes` free.
+    /// Deletes the spare files if the device has less than `JournalOptions::reserve_bytes` free.
     pub async fn give_back_spares(&self) -> io::Result<()> {
         self.folder.has_reserve().await.map(drop)
     }
@@ -209,14 +220,14 @@ impl Journal {
         }
     }
 
-    fn file(&self, place: Place) -> Result<Arc<OpenFile>, ReadError> {
+    fn file(&self, place: RecordPlace) -> Result<Arc<OpenFile>, ReadJournalError> {
         let id = place.position.file;
-        self.folder.files.get(id).ok_or(ReadError::NoSuchFile(id))
+        self.folder.files.get(id).ok_or(ReadJournalError::NoSuchFile(id))
     }
 
     /// Returns the total size of the heads and payloads. Fails if the records exceed a limit or do not fit into one
     /// file.
-    fn checked_size(&self, records: &[Record]) -> Result<u64, AppendError> {
+    fn checked_size(&self, records: &[JournalRecord]) -> Result<u64, AppendError> {
         let bytes = records.iter().map(|record| (record.head.len() + record.payload.len()) as u64).sum();
         let is_bounded = records.len() <= APPEND_RECORDS_MAX
             && records
@@ -228,10 +239,10 @@ impl Journal {
 }
 
 /// A future that resolves when an append is durable. It yields the location of each record.
-pub struct Pending(Result<oneshot::Receiver<Result<Vec<Place>, AppendError>>, Option<AppendError>>);
+pub struct Pending(Result<oneshot::Receiver<Result<Vec<RecordPlace>, AppendError>>, Option<AppendError>>);
 
 impl Future for Pending {
-    type Output = Result<Vec<Place>, AppendError>;
+    type Output = Result<Vec<RecordPlace>, AppendError>;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut PollContext<'_>) -> Poll<Self::Output> {
         match &mut self.0 {

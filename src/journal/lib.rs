@@ -26,7 +26,6 @@
 
 mod bytes_at;
 mod compose;
-mod damage;
 mod error;
 mod fence;
 mod file_header;
@@ -37,7 +36,6 @@ mod frame;
 mod golden;
 mod journal;
 pub mod limits;
-mod names;
 mod options;
 mod position;
 mod queue;
@@ -46,17 +44,15 @@ mod record;
 mod recovery;
 mod replay;
 mod roll;
-mod seed;
 mod walk;
 mod window;
 mod writer;
 
-pub use damage::Damage;
-pub use error::{AppendError, OpenError, ReadError, ReleaseError};
+pub use error::{AppendError, Damage, OpenJournalError, ReadJournalError, ReleaseError};
 pub use journal::{Journal, Pending};
-pub use options::{OnFence, Options, PayloadCheck, Reserve};
-pub use position::{FileId, Place, Position};
+pub use options::{JournalOptions, OnFence, PayloadCheck, Reserve};
+pub use position::{FileId, Position, RecordPlace};
 pub use read::Head;
-pub use record::{Payload, Record};
-pub use recovery::{Cut, Recovered};
+pub use record::{JournalRecord, RecordPayload};
+pub use recovery::{Cut, JournalRecovered};
 pub use replay::{Replay, ReplayDepth, ReplayStep, ReplayedRecord};

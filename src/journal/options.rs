@@ -8,12 +8,12 @@ use cairn_types::{GIB, MIB};
 
 use crate::limits::{FILE_BYTES_MIN, FIRST_BYTES_DEFAULT, GROWTH_BYTES_MAX};
 
-/// Verifies a payload against the digests that the caller put into the record's head (`Payload::Covered`). The
+/// Verifies a payload against the digests that the caller put into the record's head (`RecordPayload::Covered`). The
 /// parameters are the record's kind, head and payload. The journal calls this function when recovery checks a flush
 /// that may be partly written, and whenever a record is read with its payload.
 pub type PayloadCheck = Arc<dyn Fn(u16, &[u8], &[u8]) -> bool + Send + Sync>;
 
-/// Whether an append may use the reserve: the last `Options::reserve_bytes` of free space on the device.
+/// Whether an append may use the reserve: the last `JournalOptions::reserve_bytes` of free space on the device.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Reserve {
     /// Refuse the append as full if it would reduce the free space below the reserve.
@@ -33,7 +33,7 @@ pub enum OnFence {
 }
 
 #[derive(Clone)]
-pub struct Options {
+pub struct JournalOptions {
     /// Folder of the journal on the disk.
     pub folder: String,
     /// Identifies the kind of journal (segments or Raft log). Stored in every file header. A file with another number
@@ -55,7 +55,7 @@ pub struct Options {
     pub on_fence: OnFence,
 }
 
-impl Options {
+impl JournalOptions {
     /// Returns the options for the segments of a disk: files of up to 1 GiB, with space for two of them in reserve.
     pub fn for_segments(payload_check: PayloadCheck) -> Self {
         Self {
@@ -79,7 +79,7 @@ impl Options {
             first_bytes: FIRST_BYTES_DEFAULT,
             spares_max: 2,
             reserve_bytes: 0,
-            // The Raft log never uses `Payload::Covered`: the journal itself computes the digests of all its payloads.
+            // The Raft log never uses `RecordPayload::Covered`: the journal computes the digests of all its payloads.
             // So this check rejects every payload that it is asked about.
             payload_check: Arc::new(|_, _, _| false),
             on_fence: OnFence::Keep,
@@ -100,7 +100,7 @@ impl Options {
     }
 }
 
-impl fmt::Debug for Options {
+impl fmt::Debug for JournalOptions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Options")
             .field("folder", &self.folder)

@@ -35,7 +35,7 @@ impl fmt::Display for Position {
 
 /// The location of one record. It contains everything needed to read any part of the record with a single read.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Debug)]
-pub struct Place {
+pub struct RecordPlace {
     /// Start of the record's frame.
     pub position: Position,
     /// Start of the flush that contains the record. A replay may begin there. Not needed to read the record itself.
@@ -46,7 +46,7 @@ pub struct Place {
     pub payload_len: u32,
 }
 
-impl Place {
+impl RecordPlace {
     /// Returns the offset just past the end of the record.
     pub const fn end(&self) -> u64 {
         self.payload_offset + self.payload_len as u64

@@ -13,17 +13,17 @@ use tokio::sync::{Notify, oneshot};
 use crate::error::AppendError;
 use crate::limits::{FLUSH_BYTES_TARGET, QUEUE_APPENDS_MAX, QUEUE_BYTES_MAX};
 use crate::options::Reserve;
-use crate::position::Place;
-use crate::record::Record;
+use crate::position::RecordPlace;
+use crate::record::JournalRecord;
 
 /// Result of an append. On success the records are durable, and the result has the location of each.
-pub(crate) type Outcome = Result<Vec<Place>, AppendError>;
+pub(crate) type Outcome = Result<Vec<RecordPlace>, AppendError>;
 
 /// Called with the result of an append. The writer makes these calls in the order of the appends.
 pub(crate) type Done = Box<dyn FnOnce(Outcome) + Send + 'static>;
 
 pub(crate) struct Queued {
-    pub(crate) records: Vec<Record>,
+    pub(crate) records: Vec<JournalRecord>,
     pub(crate) bytes: u64,
     pub(crate) reserve: Reserve,
     pub(crate) done: Done,

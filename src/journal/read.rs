@@ -7,12 +7,11 @@ use cairn_runtime::disk::ReadMode;
 use cairn_types::Digest128;
 
 use crate::compose::first_frame;
-use crate::damage::Damage;
-use crate::error::ReadError;
+use crate::error::{Damage, ReadJournalError};
 use crate::files::OpenFile;
 use crate::frame::{FRAME_BYTES, Frame, next_frame};
 use crate::options::PayloadCheck;
-use crate::position::{Place, Position};
+use crate::position::{Position, RecordPlace};
 use crate::walk::FlushAt;
 use crate::window::Window;
 
@@ -26,7 +25,7 @@ pub struct Head {
 
 /// A record found in a flush. Its frame and head are verified, its payload is not.
 pub(crate) struct Found {
-    pub(crate) place: Place,
+    pub(crate) place: RecordPlace,
     pub(crate) frame: Frame,
     pub(crate) head: Bytes,
 }
@@ -131,51 +130,51 @@ pub(crate) async fn flush_is_good(
     Ok(true)
 }
 
-fn plain_payload_is_good(frame: &Frame, digest: Digest128, salt: u64, place: Place, payload: &[u8]) -> bool {
+fn plain_payload_is_good(frame: &Frame, digest: Digest128, salt: u64, place: RecordPlace, payload: &[u8]) -> bool {
     payload.is_empty() || Digest128::of(frame.payload_seed(salt, place.position.offset), payload) == digest
 }
 
 /// Reads and verifies the head at `place`.
-pub(crate) async fn read_head(file: &OpenFile, place: Place, mode: ReadMode) -> Result<Head, ReadError> {
+pub(crate) async fn read_head(file: &OpenFile, place: RecordPlace, mode: ReadMode) -> Result<Head, ReadJournalError> {
     let len = FRAME_BYTES as usize + place.head_len as usize;
     let bytes = read_at(file, place.position.offset, len, place, mode).await?;
     parse_head(file, place, &bytes)
 }
 
 /// Like [`read_head`], but returns `None` if the bytes are not in memory.
-pub(crate) fn try_read_head(file: &OpenFile, place: Place) -> Result<Option<Head>, ReadError> {
+pub(crate) fn try_read_head(file: &OpenFile, place: RecordPlace) -> Result<Option<Head>, ReadJournalError> {
     let len = FRAME_BYTES as usize + place.head_len as usize;
     let read = file.file.try_read_at(place.position.offset, len);
-    let bytes = read.map_err(|source| ReadError::Io { at: place.position, source })?;
+    let bytes = read.map_err(|source| ReadJournalError::Io { at: place.position, source })?;
     bytes.map(|bytes| parse_head(file, place, &bytes)).transpose()
 }
 
 /// Reads and verifies a whole record.
 pub(crate) async fn read_record(
     file: &OpenFile,
-    place: Place,
+    place: RecordPlace,
     mode: ReadMode,
     check: &PayloadCheck,
-) -> Result<(Head, Bytes), ReadError> {
+) -> Result<(Head, Bytes), ReadJournalError> {
     let bytes = read_at(file, place.position.offset, place.len() as usize, place, mode).await?;
     let head_end = FRAME_BYTES as usize + place.head_len as usize;
     let head = parse_head(file, place, &bytes.slice(..head_end))?;
     let payload = bytes.slice((place.payload_offset - place.position.offset) as usize..);
-    let frame = Frame::decode_fields(&bytes).ok_or(ReadError::Corrupt(place.position))?;
+    let frame = Frame::decode_fields(&bytes).ok_or(ReadJournalError::Corrupt(place.position))?;
     let is_good = match frame.payload_digest {
         Some(digest) => plain_payload_is_good(&frame, digest, file.salt, place, &payload),
         None => check(frame.kind, &head.head, &payload),
     };
-    if is_good { Ok((head, payload)) } else { Err(ReadError::Corrupt(place.position)) }
+    if is_good { Ok((head, payload)) } else { Err(ReadJournalError::Corrupt(place.position)) }
 }
 
-fn parse_head(file: &OpenFile, place: Place, bytes: &Bytes) -> Result<Head, ReadError> {
+fn parse_head(file: &OpenFile, place: RecordPlace, bytes: &Bytes) -> Result<Head, ReadJournalError> {
     let offset = place.position.offset;
     let frame = Frame::decode_fields(bytes)
         .filter(|frame| {
             frame.place(place.position, place.flush_offset) == place && Frame::verifies(bytes, file.salt, offset)
         })
-        .ok_or(ReadError::Corrupt(place.position))?;
+        .ok_or(ReadJournalError::Corrupt(place.position))?;
     Ok(Head { kind: frame.kind, head: bytes.slice(FRAME_BYTES as usize..) })
 }
 
@@ -184,13 +183,13 @@ pub(crate) async fn read_at(
     file: &OpenFile,
     offset: u64,
     len: usize,
-    place: Place,
+    place: RecordPlace,
     mode: ReadMode,
-) -> Result<Bytes, ReadError> {
+) -> Result<Bytes, ReadJournalError> {
     match file.file.read_at(offset, len, mode).await {
         Ok(bytes) => Ok(bytes),
         // The file is too short for the record. Report this as damaged data, not as an I/O error of the device.
-        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Err(ReadError::Corrupt(place.position)),
-        Err(source) => Err(ReadError::Io { at: place.position, source }),
+        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Err(ReadJournalError::Corrupt(place.position)),
+        Err(source) => Err(ReadJournalError::Io { at: place.position, source }),
     }
 }

@@ -4,19 +4,19 @@ use bytes::Bytes;
 
 /// One record. The journal does not interpret its content.
 #[derive(Clone, Debug, Default)]
-pub struct Record {
+pub struct JournalRecord {
     /// The record type, as defined by the user of the journal.
     pub kind: u16,
     /// The caller's data that describes the record. It is copied into the flush, and the journal protects it with a
     /// digest.
     pub head: Bytes,
-    pub payload: Payload,
+    pub payload: RecordPayload,
 }
 
 /// The larger part of a record. A payload of at least [`crate::limits::ALIGNED_PAYLOAD_BYTES_MIN`] bytes starts at a
 /// sector boundary, and its whole sectors are written without a copy.
 #[derive(Clone, Debug, Default)]
-pub enum Payload {
+pub enum RecordPayload {
     #[default]
     None,
     /// The journal computes and stores a digest of the payload.
@@ -26,14 +26,14 @@ pub enum Payload {
     Covered(Vec<Bytes>),
 }
 
-impl Record {
+impl JournalRecord {
     /// Builds a record without a payload.
     pub fn of_head(kind: u16, head: Bytes) -> Self {
-        Self { kind, head, payload: Payload::None }
+        Self { kind, head, payload: RecordPayload::None }
     }
 }
 
-impl Payload {
+impl RecordPayload {
     /// Returns the pieces of the payload, in order.
     pub fn pieces(&self) -> &[Bytes] {
         match self {

@@ -12,15 +12,13 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cairn_runtime::disk::{Disk, ReadMode, SECTOR_BYTES, is_unreadable};
 
-use crate::damage::Damage;
-use crate::error::OpenError;
+use crate::error::{Damage, OpenJournalError};
 use crate::fence::{self, DurableEnd};
 use crate::file_header::FileHeader;
-use crate::files::{Files, OpenFile, Spare};
+use crate::files::{FileName, Files, OpenFile, Spare};
 use crate::flush::FlushHeader;
 use crate::limits::WALK_WINDOW_BYTES;
-use crate::names::Name;
-use crate::options::{OnFence, Options};
+use crate::options::{JournalOptions, OnFence};
 use crate::position::{FileId, Position};
 use crate::read::flush_is_good;
 use crate::walk::{FlushAt, Step, Walk};
@@ -28,7 +26,7 @@ use crate::window::OnUnreadable;
 
 /// Findings of [`crate::Journal::open`].
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Recovered {
+pub struct JournalRecovered {
     /// Files with records, oldest first.
     pub files: Vec<FileId>,
     /// Damage in file headers and in the newest file. Damage elsewhere is found only by a replay or a scrub.
@@ -58,10 +56,13 @@ struct Listing {
 }
 
 /// Opens all files and seals the newest. Returns the findings, the files, and the greatest file id in use.
-pub(crate) async fn recover(disk: &dyn Disk, options: &Options) -> Result<(Recovered, Files, FileId), OpenError> {
+pub(crate) async fn recover(
+    disk: &dyn Disk,
+    options: &JournalOptions,
+) -> Result<(JournalRecovered, Files, FileId), OpenJournalError> {
     let listing = list(disk, &options.folder).await?;
     let files = Files::default();
-    let mut recovered = Recovered::default();
+    let mut recovered = JournalRecovered::default();
     let mut newest = None;
     for id in &listing.journals {
         newest = open_file(disk, options, *id, &files, &mut recovered).await?;
@@ -83,34 +84,34 @@ pub(crate) async fn recover(disk: &dyn Disk, options: &Options) -> Result<(Recov
     Ok((recovered, files, last.unwrap_or_default()))
 }
 
-async fn list(disk: &dyn Disk, folder: &str) -> Result<Listing, OpenError> {
+async fn list(disk: &dyn Disk, folder: &str) -> Result<Listing, OpenJournalError> {
     let mut listing = Listing::default();
     for name in disk.list(folder).await.map_err(io_error("list the files"))? {
-        match Name::parse(name.rsplit('/').next().unwrap_or_default()) {
-            Some(Name::Journal(id)) => listing.journals.push(id),
-            Some(Name::Spare(id)) => listing.spares.push(id),
-            Some(Name::Fence) => listing.has_fence = true,
-            None => return Err(OpenError::ForeignFile(name)),
+        match FileName::parse(name.rsplit('/').next().unwrap_or_default()) {
+            Some(FileName::Journal(id)) => listing.journals.push(id),
+            Some(FileName::Spare(id)) => listing.spares.push(id),
+            Some(FileName::Fence) => listing.has_fence = true,
+            None => return Err(OpenJournalError::ForeignFile(name)),
         }
     }
     listing.journals.sort_unstable();
     Ok(listing)
 }
 
-async fn find_spare(disk: &dyn Disk, options: &Options, id: FileId) -> io::Result<Spare> {
-    let file = disk.open(&Name::Spare(id).in_folder(&options.folder)).await?;
+async fn find_spare(disk: &dyn Disk, options: &JournalOptions, id: FileId) -> io::Result<Spare> {
+    let file = disk.open(&FileName::Spare(id).in_folder(&options.folder)).await?;
     Ok(Spare { id, len: file.len().await? })
 }
 
 /// Opens a file and verifies its header. A file with a damaged header is reported and left unchanged.
 async fn open_file(
     disk: &dyn Disk,
-    options: &Options,
+    options: &JournalOptions,
     id: FileId,
     files: &Files,
-    recovered: &mut Recovered,
-) -> Result<Option<Arc<OpenFile>>, OpenError> {
-    let name = Name::Journal(id).in_folder(&options.folder);
+    recovered: &mut JournalRecovered,
+) -> Result<Option<Arc<OpenFile>>, OpenJournalError> {
+    let name = FileName::Journal(id).in_folder(&options.folder);
     let file = disk.open(&name).await.map_err(io_error("open a file"))?;
     let sector = match file.read_at(0, SECTOR_BYTES as usize, ReadMode::Cached).await {
         Err(error) if error.kind() == io::ErrorKind::UnexpectedEof || is_unreadable(&error) => Bytes::new(),
@@ -141,13 +142,13 @@ struct End {
 /// Finds the end of the newest file and seals the file there.
 struct Recovery<'a> {
     file: &'a Arc<OpenFile>,
-    options: &'a Options,
+    options: &'a JournalOptions,
     /// The content of the fence file, if it names this file.
     durable_end: Option<DurableEnd>,
 }
 
 impl Recovery<'_> {
-    async fn run(&self, recovered: &mut Recovered) -> io::Result<()> {
+    async fn run(&self, recovered: &mut JournalRecovered) -> io::Result<()> {
         let file = self.file;
         let len = file.file.len().await?;
         let end = match self.durable_end {
@@ -167,7 +168,7 @@ impl Recovery<'_> {
 
     /// Returns the end that the fence file records. Data after that point was never acknowledged and may not have
     /// reached the disk. Unreadable data before that point is reported as damage.
-    async fn end_at_fence(&self, durable: DurableEnd, len: u64, recovered: &mut Recovered) -> io::Result<End> {
+    async fn end_at_fence(&self, durable: DurableEnd, len: u64, recovered: &mut JournalRecovered) -> io::Result<End> {
         let at = durable.position.offset;
         let mut walk = Walk::new(Arc::clone(self.file), len.min(at), WALK_WINDOW_BYTES, OnUnreadable::TreatAsMissing);
         loop {
@@ -186,7 +187,7 @@ impl Recovery<'_> {
 
     /// Searches for the end of a file without the help of a fence file. Returns `None` if the file is sealed already,
     /// or if unreadable sectors hide its end. In the second case the file is left unchanged.
-    async fn find_end(&self, len: u64, recovered: &mut Recovered) -> io::Result<Option<End>> {
+    async fn find_end(&self, len: u64, recovered: &mut JournalRecovered) -> io::Result<Option<End>> {
         let file = self.file;
         let mut walk = Walk::new(Arc::clone(file), len, WALK_WINDOW_BYTES, OnUnreadable::TreatAsMissing);
         let mut maybe_torn = Vec::new();
@@ -219,7 +220,7 @@ impl Recovery<'_> {
         &self,
         maybe_torn: Vec<FlushAt>,
         walk: &mut Walk,
-        recovered: &mut Recovered,
+        recovered: &mut JournalRecovered,
     ) -> io::Result<Option<End>> {
         for flush in maybe_torn {
             if flush_is_good(flush, self.file, walk.window(), &self.options.payload_check).await? {
@@ -268,6 +269,6 @@ async fn trim_after_seal(file: &OpenFile, len: u64, end: u64) -> io::Result<()> 
     file.file.sync().await
 }
 
-fn io_error(what: &'static str) -> impl FnOnce(io::Error) -> OpenError {
-    move |source| OpenError::Io { what, source }
+fn io_error(what: &'static str) -> impl FnOnce(io::Error) -> OpenJournalError {
+    move |source| OpenJournalError::Io { what, source }
 }

@@ -6,12 +6,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::damage::Damage;
-use crate::error::ReadError;
+use crate::error::{Damage, ReadJournalError};
 use crate::files::OpenFile;
 use crate::limits::{REPLAY_WINDOW_BYTES, WALK_WINDOW_BYTES};
 use crate::options::PayloadCheck;
-use crate::position::{Place, Position};
+use crate::position::{Position, RecordPlace};
 use crate::read::{Found, Records};
 use crate::walk::{FlushAt, Step, Walk};
 use crate::window::OnUnreadable;
@@ -27,7 +26,7 @@ pub enum ReplayDepth {
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ReplayedRecord {
-    pub place: Place,
+    pub place: RecordPlace,
     /// The record type, as defined by the user of the journal.
     pub kind: u16,
     /// The verified head.
@@ -86,7 +85,7 @@ impl Replay {
     ///
     /// # Cancel safety
     /// Not cancel-safe: a step may be lost.
-    pub async fn next(&mut self) -> Result<Option<ReplayStep>, ReadError> {
+    pub async fn next(&mut self) -> Result<Option<ReplayStep>, ReadJournalError> {
         loop {
             if let Some(step) = self.ready.pop_front() {
                 return Ok(Some(step));
@@ -96,20 +95,20 @@ impl Replay {
             }
             let Some(mut walk) = self.walk.take() else { continue };
             let at = Position { file: walk.file.id, offset: 0 };
-            let goes_on = self.advance(&mut walk).await.map_err(|source| ReadError::Io { at, source })?;
+            let goes_on = self.advance(&mut walk).await.map_err(|source| ReadJournalError::Io { at, source })?;
             if goes_on {
                 self.walk = Some(walk);
             }
         }
     }
 
-    async fn open_next(&mut self) -> Result<bool, ReadError> {
+    async fn open_next(&mut self) -> Result<bool, ReadJournalError> {
         let Some((file, from)) = self.files.pop_front() else {
             return Ok(false);
         };
         let at = Position { file: file.id, offset: from };
         let durable_end = file.durable_end();
-        let len = file.file.len().await.map_err(|source| ReadError::Io { at, source })?.min(durable_end);
+        let len = file.file.len().await.map_err(|source| ReadJournalError::Io { at, source })?.min(durable_end);
         let step = match self.depth {
             ReplayDepth::Heads => WALK_WINDOW_BYTES,
             ReplayDepth::Whole => REPLAY_WINDOW_BYTES,

@@ -13,9 +13,8 @@ use cairn_runtime::disk::{Disk, File};
 
 use crate::fence::{self, DurableEnd};
 use crate::file_header::FileHeader;
-use crate::files::{Files, OpenFile, Spare};
-use crate::names::Name;
-use crate::options::{Options, Reserve};
+use crate::files::{FileName, Files, OpenFile, Spare};
+use crate::options::{JournalOptions, Reserve};
 use crate::position::FileId;
 
 /// A file whose header has been synced, but which is still named `.spare`.
@@ -30,7 +29,7 @@ pub(crate) struct PreparedFile {
 /// The folder of a journal.
 pub(crate) struct Folder {
     pub(crate) disk: Arc<dyn Disk>,
-    pub(crate) options: Options,
+    pub(crate) options: JournalOptions,
     pub(crate) entropy: Entropy,
     pub(crate) files: Files,
 }
@@ -110,15 +109,15 @@ impl Folder {
     /// Gives the file its `.journal` name. The name is durable after a sync of the directory. Fails with `NotFound` if
     /// somebody deleted the spare.
     pub(crate) async fn name(&self, ready: &PreparedFile) -> io::Result<()> {
-        let from = Name::Spare(ready.spare.id).in_folder(&self.options.folder);
-        let to = Name::Journal(ready.id).in_folder(&self.options.folder);
+        let from = FileName::Spare(ready.spare.id).in_folder(&self.options.folder);
+        let to = FileName::Journal(ready.id).in_folder(&self.options.folder);
         self.disk.rename(&from, &to).await
     }
 
     /// Durably renames a file with records to a spare.
     pub(crate) async fn release(&self, file: &OpenFile) -> io::Result<()> {
-        let from = Name::Journal(file.id).in_folder(&self.options.folder);
-        let to = Name::Spare(file.id).in_folder(&self.options.folder);
+        let from = FileName::Journal(file.id).in_folder(&self.options.folder);
+        let to = FileName::Spare(file.id).in_folder(&self.options.folder);
         let len = file.file.len().await?;
         self.disk.rename(&from, &to).await?;
         self.disk.sync_names().await?;
@@ -141,7 +140,7 @@ impl Folder {
     /// because its name keeps that id from being used twice.
     async fn drop_surplus(&self, max: usize) -> io::Result<()> {
         while let Some(spare) = self.files.take_surplus_spare(max) {
-            let name = Name::Spare(spare.id).in_folder(&self.options.folder);
+            let name = FileName::Spare(spare.id).in_folder(&self.options.folder);
             let is_needed = self.files.is_newest(spare.id);
             let dropped = if is_needed { self.empty(&name).await } else { self.disk.remove(&name).await };
             match dropped {
@@ -164,7 +163,7 @@ impl Folder {
     /// Takes and opens a spare. Skips spares whose file was deleted.
     async fn open_spare(&self) -> io::Result<Option<(Spare, Arc<dyn File>)>> {
         while let Some(spare) = self.files.take_spare() {
-            let name = Name::Spare(spare.id).in_folder(&self.options.folder);
+            let name = FileName::Spare(spare.id).in_folder(&self.options.folder);
             match self.disk.open(&name).await {
                 Ok(file) => return Ok(Some((spare, file))),
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {
@@ -177,7 +176,7 @@ impl Folder {
     }
 
     async fn create_spare(&self, id: FileId, len: u64) -> io::Result<Arc<dyn File>> {
-        let name = Name::Spare(id).in_folder(&self.options.folder);
+        let name = FileName::Spare(id).in_folder(&self.options.folder);
         let created = self.disk.create(&name, len).await;
         if created.is_err() {
             self.remove_remains(&name).await;

@@ -28,9 +28,9 @@ use crate::files::OpenFile;
 use crate::flush::FlushHeader;
 use crate::limits::SPACE_CHECK_FLUSHES;
 use crate::options::Reserve;
-use crate::position::{FileId, Place, Position};
+use crate::position::{FileId, Position, RecordPlace};
 use crate::queue::{Done, Queue, Queued, Work};
-use crate::record::Record;
+use crate::record::JournalRecord;
 use crate::recovery::seal_sector;
 use crate::roll::Folder;
 
@@ -93,7 +93,7 @@ pub(crate) struct Writer {
 struct Composed {
     header: FlushHeader,
     pieces: Vec<Bytes>,
-    waiters: Vec<(Done, Vec<Place>)>,
+    waiters: Vec<(Done, Vec<RecordPlace>)>,
     /// Total size of the appends in this flush. It is passed to `Queue::written` after the write.
     bytes: u64,
 }
@@ -205,7 +205,7 @@ impl Writer {
 
     /// Makes room for an append: in the current file, which may grow, or in a new one. An error means that the journal
     /// must be fenced.
-    async fn make_room(&mut self, records: &[Record], reserve: Reserve) -> io::Result<Room> {
+    async fn make_room(&mut self, records: &[JournalRecord], reserve: Reserve) -> io::Result<Room> {
         if let Some(current) = &mut self.current {
             let end = file_end(records, first_frame(current.end));
             if end <= current.allocated {
@@ -280,7 +280,7 @@ impl Writer {
 
     /// Seals the current file and starts the next, with room for `records`. An error means that the journal must be
     /// fenced.
-    async fn roll(&mut self, records: &[Record], reserve: Reserve) -> io::Result<Room> {
+    async fn roll(&mut self, records: &[JournalRecord], reserve: Reserve) -> io::Result<Room> {
         let end = file_end(records, first_frame(SECTOR_BYTES));
         let len = match self.folder.length_for(0, end, reserve).await {
             Ok(Some(len)) => len,
@@ -330,7 +330,10 @@ impl Writer {
         if self.queue.fenced().is_some() {
             return;
         }
-        tracing::error!(%error, folder = self.folder.options.folder, "cannot write the journal: all writes are refused");
+        tracing::error!(
+            %error, folder = self.folder.options.folder,
+            "cannot write the journal: all writes are refused"
+        );
         self.folder.mark_fenced(self.durable_end()).await;
         self.queue.fence(error);
     }
@@ -365,6 +368,6 @@ impl Drop for StopQueue {
 
 /// Returns the file size that is needed for `records` and a seal after them. `end` is the end of the previous record or
 /// of the flush header.
-pub(crate) fn file_end(records: &[Record], end: u64) -> u64 {
+pub(crate) fn file_end(records: &[JournalRecord], end: u64) -> u64 {
     records.iter().fold(end, end_after).next_multiple_of(SECTOR_BYTES) + SECTOR_BYTES
 }

@@ -117,10 +117,10 @@ macro_rules! round {
         let [a, b, c, d] = &mut $state;
         let word = |step: usize| &$message[($factor * step + $first) % 16];
         let [first, second, third, fourth] = SHIFTS[$number];
-        step(a, (b, c, d), word($step), SINES[$number * 16 + $step], first, $mix);
-        step(d, (a, b, c), word($step + 1), SINES[$number * 16 + $step + 1], second, $mix);
-        step(c, (d, a, b), word($step + 2), SINES[$number * 16 + $step + 2], third, $mix);
-        step(b, (c, d, a), word($step + 3), SINES[$number * 16 + $step + 3], fourth, $mix);
+        step(a, [b, c, d], word($step), SINES[$number * 16 + $step], first, $mix);
+        step(d, [a, b, c], word($step + 1), SINES[$number * 16 + $step + 1], second, $mix);
+        step(c, [d, a, b], word($step + 2), SINES[$number * 16 + $step + 2], third, $mix);
+        step(b, [c, d, a], word($step + 3), SINES[$number * 16 + $step + 3], fourth, $mix);
     };
 }
 
@@ -169,7 +169,7 @@ fn take_block<const L: usize>(state: &mut State<L>, message: &[Words<L>; 16]) {
 #[inline(always)]
 fn step<const L: usize>(
     a: &mut Words<L>,
-    (b, c, d): (&Words<L>, &Words<L>, &Words<L>),
+    [b, c, d]: [&Words<L>; 3],
     message: &Words<L>,
     sine: u32,
     shift: u32,

@@ -37,7 +37,7 @@ mod session;
 mod state;
 
 pub use buckets::{NewBucket, create_bucket, delete_bucket, record_configuration, set_bucket_document};
-pub use client::{BackupHeader, BackupPiece, BackupSource, MetadataClient, Route};
+pub use client::{AnswerAt, BackupHeader, BackupPiece, BackupSource, MetadataClient, Route};
 pub use cluster::{
     CreateClusterError, Founder, MemberError, NewCluster, add_member, create_cluster, draw_region_number,
     remove_member, remove_member_keeping, renumber_region, shards_of,
@@ -56,11 +56,12 @@ pub use raft::{
 pub use root::{HealthBoard, ReceivedReport, Reports, VoterLack};
 pub use service::{
     Answered, ChangeMembersCall, DigestAt, Directory, DiskHealth, DiskReport, DomainNeeded, EndangeredBlobs,
-    ExportAnswer, ExportCall, ExportStep, FillReport, Health, HelloAnswer, HelloCall, HostCall, JoinAnswer, JoinCall,
-    MemberChange, MemberStatus, MetadataHandler, MetadataService, NodeHealth, NodeStatus, Notice, PlaceName,
-    RebuildProgress, Redundancy, RemoteMetadata, RenewAnswer, RenewCall, ReportAnswer, ReportCall, RoomNeeded,
-    RowRecord, SERVICE_NAME, ServiceError, ShardStatus, SilentShards, SnapshotAnswer, SnapshotCall, SnapshotMetaRecord,
-    StuckBlob, SubmitCall, TooManyMissing, TransferCall, VoterChange, VoterNeeded, identity_of, known_peers,
+    ExportAnswer, ExportCall, ExportStep, FillReport, Health, HelloAnswer, HelloCall, HostCall, JoinClusterAnswer,
+    JoinClusterCall, MemberChange, MemberStatus, MetadataHandler, MetadataService, NodeHealth, NodeStatus, Notice,
+    PlaceName, RebuildProgress, Redundancy, RemoteMetadata, RenewAnswer, RenewCall, ReportAnswer, ReportCall,
+    RoomNeeded, RowRecord, SERVICE_NAME, ServiceError, ShardStatus, SilentShards, SnapshotAnswer, SnapshotCall,
+    SnapshotMetaRecord, StuckBlob, SubmitCall, TooManyMissing, TransferCall, VoterChange, VoterNeeded, identity_of,
+    known_peers,
 };
 pub use session::{BlobTicket, OpenRead, SessionOwner, WriterSession};
 

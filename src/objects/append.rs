@@ -8,25 +8,26 @@
 //! Same as for [`Objects::put`].
 
 use bytes::Bytes;
-use cairn_catalog::command::{AppendObject as Command, CommandBody, Precondition};
-use cairn_catalog::query::{BodyRange, VersionTarget};
-use cairn_catalog::reply::{Published, Reply};
-use cairn_catalog::rows::{BodyFacts, Checksum, ChecksumKind, ETag, ETagKind, Nothing, ObjectMeta, VersionRow};
-use cairn_s3::checksum::{ChecksumType, Md5Digest, ObjectChecksum, PartChecksum, UploadChecksum};
+use cairn_catalog::command::AppendObject;
+use cairn_catalog::query::{BodyRange, LookupTarget};
+use cairn_catalog::reply::Published;
+use cairn_catalog::rows::{BodyFacts, Checksum, ObjectMeta, VersionRow};
+use cairn_s3::checksum::{Md5Digest, ObjectChecksum, PartChecksum, UploadChecksum};
+use cairn_types::s3::{ChecksumType, ETag, ETagKind, Precondition};
 use cairn_types::{ObjectKey, VersionOrder};
 use crc_fast::{CrcAlgorithm, checksum_combine};
 
 use crate::bucket_view::BucketView;
-use crate::checksum_rows::{row, wire_algorithm, wire_value};
-use crate::error::{LookupError, PutError};
+use crate::checksum::{checksum_value, stored_checksum};
+use crate::error::ObjectError;
 use crate::limits::APPEND_TRIES_MAX;
-use crate::objects::{Objects, unexpected_answer};
+use crate::objects::Objects;
 use crate::read::ReadRequest;
 use crate::stage::{Measured, Staged, VerifiedChecksum};
 
 /// The parameters of an append, except for the bytes.
 #[derive(Clone, Debug)]
-pub struct AppendObject {
+pub struct AppendRequest {
     /// The key for which the bytes were staged.
     pub key: ObjectKey,
     /// Condition on the existing object.
@@ -38,7 +39,7 @@ pub struct AppendObject {
     /// The client's checksum of the new bytes, already verified.
     pub checksum: Option<VerifiedChecksum>,
     /// The version for which the caller's rights were checked, or the default value if there was no object. An append
-    /// to any other version fails with [`PutError::SourceChanged`]. `None` allows every version.
+    /// to any other version fails with [`ObjectError::VersionChanged`]. `None` allows every version.
     pub decided: Option<VersionOrder>,
 }
 
@@ -56,44 +57,43 @@ impl Objects {
     pub async fn append(
         &self,
         bucket: &BucketView,
-        append: AppendObject,
+        append: AppendRequest,
         staged: &Staged,
-    ) -> Result<Appended, PutError> {
+    ) -> Result<Appended, ObjectError> {
         let mut tries = 1;
         loop {
             let source = self.find_existing(bucket, &append.key).await?;
             let order = source.as_ref().map(|source| source.order).unwrap_or_default();
             if append.decided.is_some_and(|decided| decided != order) {
-                return Err(PutError::SourceChanged);
+                return Err(ObjectError::VersionChanged);
             }
             match self.append_to(bucket, &append, source.as_ref(), staged).await {
-                Err(PutError::SourceChanged) if tries < APPEND_TRIES_MAX => tries += 1,
+                Err(ObjectError::VersionChanged) if tries < APPEND_TRIES_MAX => tries += 1,
                 result => return result,
             }
         }
     }
 
-    async fn find_existing(&self, bucket: &BucketView, key: &ObjectKey) -> Result<Option<VersionRow>, PutError> {
-        let (target, body) = (VersionTarget::Latest(Nothing::default()), BodyRange::Nothing(Nothing::default()));
+    async fn find_existing(&self, bucket: &BucketView, key: &ObjectKey) -> Result<Option<VersionRow>, ObjectError> {
+        let (target, body) = (LookupTarget::Latest, BodyRange::Nothing);
         match self.open(bucket, ReadRequest { key: key.clone(), target, body }).await {
             Ok(found) => Ok(Some(found.version().clone()).filter(|version| !version.is_marker())),
-            Err(LookupError::NoSuchKey | LookupError::NoSuchVersion) => Ok(None),
-            Err(LookupError::Bucket(refusal)) => Err(PutError::Bucket(refusal)),
-            Err(LookupError::Metadata(error)) => Err(error.into()),
+            Err(ObjectError::NoSuchKey | ObjectError::NoSuchVersion) => Ok(None),
+            Err(error) => Err(error),
         }
     }
 
     async fn append_to(
         &self,
         bucket: &BucketView,
-        append: &AppendObject,
+        append: &AppendRequest,
         source: Option<&VersionRow>,
         staged: &Staged,
-    ) -> Result<Appended, PutError> {
+    ) -> Result<Appended, ObjectError> {
         // The object was replaced by an encrypted one after our caller checked it. Plaintext appended to ciphertext
         // would be unreadable, so the caller must check the request again.
         if source.is_some_and(|source| source.meta.encryption.is_some()) {
-            return Err(PutError::SourceChanged);
+            return Err(ObjectError::VersionChanged);
         }
         let scope = bucket.key_scope(&append.key);
         let entropy = &self.0.context.entropy;
@@ -102,7 +102,7 @@ impl Objects {
             Some(source) if source.facts.size > 0 => facts_after_append(&source.facts, &part, staged.measured()),
             Some(_) | None => staged.body_facts(append.checksum.as_ref(), entropy),
         };
-        let body = CommandBody::AppendObject(Box::new(Command {
+        let command = AppendObject {
             scope: scope.clone(),
             versioning: bucket.versioning,
             precondition: append.precondition.clone(),
@@ -114,12 +114,10 @@ impl Objects {
             body: staged.body(),
             encryption_salt: Bytes::new(),
             upload: self.0.new_upload_id(),
-            ..Command::default()
-        }));
-        match self.0.submit(scope, body, staged.held()).await? {
-            Reply::Published(version) => Ok(Appended { version, facts }),
-            _ => Err(PutError::Metadata(unexpected_answer())),
-        }
+            ..AppendObject::default()
+        };
+        let version = self.0.submit(scope, command, staged.held()).await?;
+        Ok(Appended { version, facts })
     }
 }
 
@@ -148,13 +146,15 @@ fn etag_after_append(before: &ETag, measured: &Measured) -> ETag {
 /// Computes a checksum of the grown object from those of its pieces. Returns `None` unless the checksum is a CRC over
 /// all bytes and was also computed for the new bytes.
 fn checksum_after_append(source: &Checksum, source_size: u64, part: &BodyFacts) -> Option<Checksum> {
-    let algorithm = wire_algorithm(source.algorithm).filter(|_| source.kind == ChecksumKind::FullObject)?;
-    let form = UploadChecksum::new(algorithm, ChecksumType::FullObject).ok()?;
+    if source.kind != ChecksumType::FullObject {
+        return None;
+    }
+    let form = UploadChecksum::new(source.algorithm, ChecksumType::FullObject).ok()?;
     let added = part.checksums.iter().find(|sum| sum.algorithm == source.algorithm)?;
     let pieces = [
-        PartChecksum { value: wire_value(source)?, len: source_size },
-        PartChecksum { value: wire_value(added)?, len: part.size },
+        PartChecksum { value: checksum_value(source)?, len: source_size },
+        PartChecksum { value: checksum_value(added)?, len: part.size },
     ];
     let whole = ObjectChecksum::from_parts(form, pieces)?;
-    Some(row(&whole.value(), ChecksumKind::FullObject, source.origin))
+    Some(stored_checksum(&whole.value(), ChecksumType::FullObject, source.origin))
 }

@@ -13,25 +13,26 @@ use std::error::Error;
 
 use bytes::Bytes;
 use cairn_catalog::command::{
-    AbortArrivingUpload, ArrivalTerms, Arrive, ArrivePart, ArriveRemoval, ArrivingBody, BeginArrivingUpload,
-    CommandBody, ForgetRemoval, KeyScope, PartState, Replacements, Sender, SenderAccess,
+    AbortArrivingUpload, ArrivalSender, ArrivalTerms, Arrive, ArrivePart, ArriveRemoval, ArrivingBody,
+    BeginArrivingUpload, ForgetRemoval, KeyScope, PartState, Replacements, SenderAccess,
 };
-use cairn_catalog::reply::{Arrived, Reply};
-use cairn_catalog::rows::{BodyFacts, Nothing, RemovalRow, VersionName, VersionState};
-use cairn_types::{ObjectKey, UploadId, VersionOrder};
+use cairn_catalog::reply::{Arrived, Refusal};
+use cairn_catalog::rows::{BodyFacts, RemovalRow, VersionName, VersionState};
+use cairn_metadata::MetadataError;
+use cairn_types::{ErrorKind, HasKind, ObjectKey, UploadId, VersionOrder};
 use crc_fast::{CrcAlgorithm, checksum_combine};
 use futures::Stream;
 
 use crate::bucket_view::BucketView;
-use crate::error::{ArrivalError, StageError};
-use crate::objects::{Objects, SubmitError, unexpected_answer};
+use crate::error::{ObjectError, StageError};
+use crate::objects::Objects;
 use crate::stage::{StageTarget, Staged};
 
 /// The key at which something arrives, and its sender.
 #[derive(Clone, Debug)]
 pub struct Arrival {
     pub key: ObjectKey,
-    pub sender: Sender,
+    pub sender: ArrivalSender,
     /// The versions that the sender may write. Never take this value from the sender.
     pub access: SenderAccess,
 }
@@ -102,8 +103,8 @@ impl Objects {
     ) -> Result<Arrived, ArrivalError> {
         let ArrivingVersion { state, replacements } = version;
         let (body, held) = match bytes {
-            ArrivingBytes::Absent => (ArrivingBody::Absent(Nothing::default()), None),
-            ArrivingBytes::ChangeOnly => (ArrivingBody::ChangeOnly(Nothing::default()), None),
+            ArrivingBytes::Absent => (ArrivingBody::Absent, None),
+            ArrivingBytes::ChangeOnly => (ArrivingBody::ChangeOnly, None),
             ArrivingBytes::Upload(upload) => {
                 self.check_pieces(&bucket.key_scope(&arrival.key), &state, upload).await?;
                 (ArrivingBody::Upload(upload), None)
@@ -115,7 +116,7 @@ impl Objects {
         };
         let command = Arrive { terms: arrival.terms(bucket), state, replacements, body, ..Arrive::default() };
         let scope = bucket.key_scope(&arrival.key);
-        arrived(self.0.submit(scope, CommandBody::Arrive(Box::new(command)), held).await?)
+        Ok(self.0.submit(scope, command, held).await?)
     }
 
     /// Compares the pieces of a body without parts with the source's CRC-64. The shard refuses an incomplete upload.
@@ -140,7 +141,7 @@ impl Objects {
     ) -> Result<Arrived, ArrivalError> {
         let command = ArriveRemoval { terms: arrival.terms(bucket), order, removal, ..ArriveRemoval::default() };
         let scope = bucket.key_scope(&arrival.key);
-        arrived(self.0.submit(scope, CommandBody::ArriveRemoval(Box::new(command)), None).await?)
+        Ok(self.0.submit(scope, command, None).await?)
     }
 
     /// Begins the arriving upload of a version, or finds the upload that an earlier attempt has left.
@@ -153,13 +154,9 @@ impl Objects {
         let scope = bucket.key_scope(&arrival.key);
         let new = self.0.new_upload_id();
         let command = BeginArrivingUpload { terms: arrival.terms(bucket), order, upload: new, ..Default::default() };
-        match self.0.submit(scope.clone(), CommandBody::BeginArrivingUpload(Box::new(command)), None).await? {
-            Reply::ArrivingUpload(upload) if upload == new => Ok(ArrivingUpload { upload, parts: Vec::new() }),
-            Reply::ArrivingUpload(upload) => {
-                Ok(ArrivingUpload { upload, parts: self.all_parts(&scope, upload, None).await? })
-            }
-            _ => Err(ArrivalError::Metadata(unexpected_answer())),
-        }
+        let upload = self.0.submit(scope.clone(), command, None).await?;
+        let parts = if upload == new { Vec::new() } else { self.all_parts(&scope, upload, None).await? };
+        Ok(ArrivingUpload { upload, parts })
     }
 
     /// Adds staged bytes as a part of an arriving upload.
@@ -178,7 +175,7 @@ impl Objects {
         let terms = arrival.terms(bucket);
         let command = ArrivePart { terms, order, upload, part, body: staged.body(), ..ArrivePart::default() };
         let scope = bucket.key_scope(&arrival.key);
-        self.0.submit(scope, CommandBody::ArrivePart(Box::new(command)), staged.held()).await?;
+        self.0.submit(scope, command, staged.held()).await?;
         Ok(())
     }
 
@@ -191,7 +188,7 @@ impl Objects {
     ) -> Result<(), ArrivalError> {
         let scope = bucket.key_scope(&version.key);
         let command = AbortArrivingUpload { scope: scope.clone(), order: version.order, upload, ..Default::default() };
-        self.0.submit(scope, CommandBody::AbortArrivingUpload(Box::new(command)), None).await?;
+        self.0.submit(scope, command, None).await?;
         Ok(())
     }
 
@@ -200,17 +197,15 @@ impl Objects {
     pub async fn forget_removal(&self, bucket: &BucketView, version: &VersionName) -> Result<bool, ArrivalError> {
         let scope = bucket.key_scope(&version.key);
         let command = ForgetRemoval { scope: scope.clone(), order: version.order, ..ForgetRemoval::default() };
-        match self.0.submit(scope, CommandBody::ForgetRemoval(Box::new(command)), None).await? {
-            Reply::Stepped(stepped) => Ok(!stepped.more),
-            _ => Err(ArrivalError::Metadata(unexpected_answer())),
-        }
+        let stepped = self.0.submit(scope, command, None).await?;
+        Ok(!stepped.more)
     }
 
     /// Takes back an earlier [`Objects::forget_removal`] that has only marked the row.
     pub async fn keep_removal(&self, bucket: &BucketView, version: &VersionName) -> Result<(), ArrivalError> {
         let scope = bucket.key_scope(&version.key);
         let command = ForgetRemoval { scope: scope.clone(), order: version.order, cancel: true, ..Default::default() };
-        self.0.submit(scope, CommandBody::ForgetRemoval(Box::new(command)), None).await?;
+        self.0.submit(scope, command, None).await?;
         Ok(())
     }
 }
@@ -237,18 +232,66 @@ fn check_bytes(facts: &BodyFacts, staged: &Staged) -> Result<(), ArrivalError> {
     }
 }
 
-fn arrived(reply: Reply) -> Result<Arrived, ArrivalError> {
-    match reply {
-        Reply::Arrived(outcome) => Ok(outcome),
-        _ => Err(ArrivalError::Metadata(unexpected_answer())),
+/// Why a version, part or removal from another bucket was not stored.
+#[derive(Debug, Clone, PartialEq, thiserror::Error)]
+pub enum ArrivalError {
+    #[error("newer replicators have replaced the sender")]
+    OldEpoch,
+    /// The sender must read the version again.
+    #[error("the arrival was sent too long ago, or the sender's clock is behind")]
+    TooOld,
+    /// The same arrival will be accepted later.
+    #[error("the arrival lies in the future: the sender's clock is ahead")]
+    TooEarly,
+    /// The bucket has a different version with this id, or a version that the sender may not change.
+    #[error("another version has this id")]
+    Conflict,
+    #[error("the version is locked, but the bucket has no object lock")]
+    ObjectLockOff,
+    #[error("versioning is not enabled for the bucket")]
+    VersioningOff,
+    #[error("the arriving upload has ended")]
+    NoSuchUpload,
+    /// The caller must abort the upload and begin again.
+    #[error("the arriving upload does not have exactly the parts of the version")]
+    WrongParts,
+    #[error("the state of the version contradicts itself or its body, or exceeds a limit")]
+    Invalid,
+    #[error("the bytes do not match the checksum of the version")]
+    BodyDamaged,
+    /// An error that a client's write can meet too.
+    #[error(transparent)]
+    Object(ObjectError),
+}
+
+impl From<ObjectError> for ArrivalError {
+    fn from(error: ObjectError) -> Self {
+        match &error {
+            ObjectError::ObjectLockOff => Self::ObjectLockOff,
+            ObjectError::NoSuchUpload => Self::NoSuchUpload,
+            ObjectError::InvalidPart(_) => Self::WrongParts,
+            ObjectError::Metadata(MetadataError::Refused(refusal)) => match refusal {
+                Refusal::OldReplicator(_) => Self::OldEpoch,
+                Refusal::ArrivalTooOld => Self::TooOld,
+                Refusal::ArrivalTooEarly => Self::TooEarly,
+                Refusal::VersionConflict => Self::Conflict,
+                Refusal::VersioningOff => Self::VersioningOff,
+                Refusal::OutOfBounds => Self::Invalid,
+                _ => Self::Object(error),
+            },
+            _ => Self::Object(error),
+        }
     }
 }
 
-impl From<SubmitError> for ArrivalError {
-    fn from(error: SubmitError) -> Self {
-        match error {
-            SubmitError::Metadata(error) => error.into(),
-            SubmitError::Stopped => Self::Stopped,
+impl HasKind for ArrivalError {
+    fn kind(&self) -> ErrorKind {
+        match self {
+            Self::OldEpoch | Self::Conflict | Self::WrongParts => ErrorKind::Conflict,
+            Self::TooOld | Self::TooEarly => ErrorKind::Unavailable,
+            Self::ObjectLockOff | Self::VersioningOff | Self::Invalid | Self::BodyDamaged => ErrorKind::Invalid,
+            Self::NoSuchUpload => ErrorKind::NotFound,
+            Self::Object(source) => source.kind(),
         }
     }
 }

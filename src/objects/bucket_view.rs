@@ -24,7 +24,7 @@ pub struct BucketView {
 impl BucketView {
     /// Returns the versioning mode for a command that changes `keys`. This is the bucket's mode, unless the bucket's
     /// configuration excludes all of these keys from versioning.
-    pub(crate) fn versioning_of(&self, keys: &[&ObjectKey]) -> VersioningMode {
+    pub fn versioning_of(&self, keys: &[&ObjectKey]) -> VersioningMode {
         match &self.exclusions {
             Some(excluded) if keys.iter().all(|key| excluded.contains(key.as_str())) => VersioningMode::Excluded,
             _ => self.versioning,

@@ -1,20 +1,21 @@
 //! Deleting keys and versions.
 
-use cairn_catalog::command::{CommandBody, DeleteConditions, DeleteObject, DeleteTarget};
-use cairn_catalog::reply::{Deleted, Reply};
+use cairn_catalog::command::{DeleteConditions, DeleteObject};
+use cairn_catalog::reply::Deleted;
+use cairn_types::s3::VersionSelector;
 use cairn_types::{CanonicalId, ObjectKey};
 use futures::StreamExt;
 use futures::stream;
 
 use crate::bucket_view::BucketView;
-use crate::error::DeleteError;
+use crate::error::ObjectError;
 use crate::limits::DELETES_IN_FLIGHT;
-use crate::objects::{Objects, SubmitError, unexpected_answer};
+use crate::objects::Objects;
 
 #[derive(Clone, Debug)]
 pub struct DeleteRequest {
     pub key: ObjectKey,
-    pub target: DeleteTarget,
+    pub target: VersionSelector,
     /// Conditions on the present version.
     pub conditions: DeleteConditions,
     /// Whether to delete a version that is under governance retention. The caller has checked the right to do so.
@@ -28,9 +29,9 @@ impl Objects {
     ///
     /// # Cancel safety
     /// Dropping the call loses only its reply.
-    pub async fn delete(&self, bucket: &BucketView, delete: DeleteRequest) -> Result<Deleted, DeleteError> {
+    pub async fn delete(&self, bucket: &BucketView, delete: DeleteRequest) -> Result<Deleted, ObjectError> {
         let scope = bucket.key_scope(&delete.key);
-        let body = CommandBody::DeleteObject(Box::new(DeleteObject {
+        let command = DeleteObject {
             scope: scope.clone(),
             versioning: bucket.versioning_of(&[&scope.key]),
             target: delete.target,
@@ -38,30 +39,21 @@ impl Objects {
             bypass_governance: delete.bypass_governance,
             owner: delete.owner,
             ..DeleteObject::default()
-        }));
-        match self.0.submit(scope, body, None).await? {
-            Reply::Deleted(deleted) => Ok(deleted),
-            _ => Err(DeleteError::Metadata(unexpected_answer())),
-        }
+        };
+        self.0.submit(scope, command, None).await.map_err(|error| match error {
+            ObjectError::PreconditionFailed => ObjectError::DeleteConditionFailed,
+            other => other,
+        })
     }
 
     /// Deletes many keys, several at a time. Returns one result for each, in the order given. If a result is
-    /// [`DeleteError::Bucket`], the caller may look the bucket up again and repeat that deletion alone.
+    /// [`ObjectError::Bucket`], the caller may look the bucket up again and repeat that deletion alone.
     pub async fn delete_many(
         &self,
         bucket: &BucketView,
         deletes: Vec<DeleteRequest>,
-    ) -> Vec<Result<Deleted, DeleteError>> {
+    ) -> Vec<Result<Deleted, ObjectError>> {
         let each = deletes.into_iter().map(|delete| self.delete(bucket, delete));
         stream::iter(each).buffered(DELETES_IN_FLIGHT).collect().await
-    }
-}
-
-impl From<SubmitError> for DeleteError {
-    fn from(error: SubmitError) -> Self {
-        match error {
-            SubmitError::Metadata(error) => error.into(),
-            SubmitError::Stopped => Self::Stopped,
-        }
     }
 }

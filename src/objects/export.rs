@@ -7,17 +7,18 @@ use std::ops::Range;
 use cairn_catalog::command::{KeyScope, PartState};
 use cairn_catalog::limits::ENTRIES_PER_QUERY_MAX;
 use cairn_catalog::query::{
-    Answer, ArrivingUploadPage, BodyRange, CursorRange, DigestVersions, ExportVersions, Exported, FingerprintPage,
-    ListFingerprints, PartRows, Query, RangeDigest, RemovalPage, VersionCursor, VersionFilter, VersionTarget,
+    ArrivingUploadPage, BodyRange, CursorRange, DigestVersions, ExportVersions, Exported, FingerprintPage,
+    ListArrivingUploads, ListFingerprints, ListRemovals, LookupTarget, PartRows, RangeDigest, RemovalPage, TypedQuery,
+    VersionCursor, VersionFilter,
 };
 use cairn_catalog::rows::{BodyPlace, VersionName, VersionRow};
 use cairn_metadata::{MetadataError, Route};
 use cairn_types::{ObjectKey, UploadId};
 
 use crate::bucket_view::BucketView;
-use crate::error::LookupError;
+use crate::error::ObjectError;
 use crate::objects::{Objects, unexpected_answer};
-use crate::read::{ObjectRead, ReadRequest};
+use crate::read::{OpenVersion, ReadRequest};
 
 impl Objects {
     /// Returns the present state of each version, in the order of `versions`. Inline bodies are included while their
@@ -27,7 +28,7 @@ impl Objects {
         bucket: &BucketView,
         versions: &[VersionName],
         mut inline_bytes: u64,
-    ) -> Result<Vec<Exported>, LookupError> {
+    ) -> Result<Vec<Exported>, ObjectError> {
         // A shard answers up to the first key of another shard. With sorted keys, each shard is asked once.
         let mut positions: Vec<usize> = (0..versions.len()).collect();
         positions.sort_by_key(|position| &versions[*position].key);
@@ -36,11 +37,10 @@ impl Objects {
         while let Some(first) = rest.first() {
             let asked = rest.iter().take(ENTRIES_PER_QUERY_MAX).map(|position| versions[*position].clone()).collect();
             let query = ExportVersions { scope: bucket.scope(), versions: asked, inline_bytes, ..Default::default() };
-            let entries =
-                match self.ask_at(bucket, versions[*first].key.as_bytes(), Query::ExportVersions(query)).await? {
-                    Answer::Exported(page) if (1..=rest.len()).contains(&page.entries.len()) => page.entries,
-                    _ => return Err(unexpected()),
-                };
+            let entries = self.ask_at(bucket, versions[*first].key.as_bytes(), query).await?.entries;
+            if !(1..=rest.len()).contains(&entries.len()) {
+                return Err(unexpected());
+            }
             let answered;
             (answered, rest) = rest.split_at(entries.len());
             for (position, entry) in answered.iter().zip(entries) {
@@ -51,34 +51,34 @@ impl Objects {
         Ok(exported)
     }
 
-    /// Looks up a version in order to read its stored bytes from `offset` on, with [`ObjectRead::stream_stored`].
+    /// Looks up a version in order to read its stored bytes from `offset` on, with [`OpenVersion::stream_stored`].
     pub async fn open_stored(
         &self,
         bucket: &BucketView,
         version: &VersionName,
         offset: u64,
-    ) -> Result<ObjectRead, LookupError> {
-        let target = VersionTarget::Exact(version.order);
+    ) -> Result<OpenVersion, ObjectError> {
+        let target = LookupTarget::Exact(version.order);
         self.open(bucket, ReadRequest { key: version.key.clone(), target, body: BodyRange::From(offset) }).await
     }
 
     /// Returns the parts of a version in order, or nothing if clients see its body as one piece.
     ///
     /// # Errors
-    /// [`LookupError::NoSuchVersion`] if the version was removed and some of its parts are gone.
+    /// [`ObjectError::NoSuchVersion`] if the version was removed and some of its parts are gone.
     pub async fn part_states(
         &self,
         bucket: &BucketView,
         key: &ObjectKey,
         version: &VersionRow,
-    ) -> Result<Vec<PartState>, LookupError> {
+    ) -> Result<Vec<PartState>, ObjectError> {
         let (BodyPlace::Upload(place), Some(index)) = (&version.body, version.body.parts()) else {
             return Ok(Vec::new());
         };
         let rows = self.all_parts(&bucket.key_scope(key), place.upload, place.home.as_ref()).await?;
         // Both lists are ascending. The rows may include parts that the client uploaded but did not use.
         let mut rows = rows.into_iter();
-        index.iter().map(|part| rows.find(|row| row.number == part.number).ok_or(LookupError::NoSuchVersion)).collect()
+        index.iter().map(|part| rows.find(|row| row.number == part.number).ok_or(ObjectError::NoSuchVersion)).collect()
     }
 
     /// Divides the versions after `from` into ranges of `chunk_versions` versions, and returns the digests of the first
@@ -89,7 +89,7 @@ impl Objects {
         filter: &VersionFilter,
         from: &VersionCursor,
         chunk_versions: u32,
-    ) -> Result<Vec<RangeDigest>, LookupError> {
+    ) -> Result<Vec<RangeDigest>, ObjectError> {
         if from.is_end() {
             return Ok(vec![RangeDigest { end: from.clone(), ..RangeDigest::default() }]);
         }
@@ -105,7 +105,7 @@ impl Objects {
         filter: &VersionFilter,
         from: &VersionCursor,
         ends: &[VersionCursor],
-    ) -> Result<Vec<RangeDigest>, LookupError> {
+    ) -> Result<Vec<RangeDigest>, ObjectError> {
         let mut done = Vec::with_capacity(ends.len());
         let mut open = RangeDigest { end: from.clone(), ..RangeDigest::default() };
         while done.len() < ends.len() {
@@ -127,23 +127,17 @@ impl Objects {
         bucket: &BucketView,
         filter: &VersionFilter,
         range: Range<VersionCursor>,
-    ) -> Result<FingerprintPage, LookupError> {
+    ) -> Result<FingerprintPage, ObjectError> {
         let from = range.start.raw.clone();
         let query =
             ListFingerprints { range: cursor_range(bucket, range), filter: filter.clone(), ..Default::default() };
-        match self.ask_at(bucket, &from, Query::ListFingerprints(Box::new(query))).await? {
-            Answer::Fingerprints(page) => Ok(page),
-            _ => Err(unexpected()),
-        }
+        Ok(self.ask_at(bucket, &from, query).await?)
     }
 
     /// Lists the first removal rows after `from`.
-    pub async fn list_removals(&self, bucket: &BucketView, from: &VersionCursor) -> Result<RemovalPage, LookupError> {
-        let query = Query::ListRemovals(cursor_range(bucket, from.clone()..VersionCursor::end()));
-        match self.ask_at(bucket, &from.raw, query).await? {
-            Answer::Removals(page) => Ok(page),
-            _ => Err(unexpected()),
-        }
+    pub async fn list_removals(&self, bucket: &BucketView, from: &VersionCursor) -> Result<RemovalPage, ObjectError> {
+        let query = ListRemovals(cursor_range(bucket, from.clone()..VersionCursor::end()));
+        Ok(self.ask_at(bucket, &from.raw, query).await?)
     }
 
     /// Lists the first arriving uploads after `from`.
@@ -151,12 +145,9 @@ impl Objects {
         &self,
         bucket: &BucketView,
         from: &VersionCursor,
-    ) -> Result<ArrivingUploadPage, LookupError> {
-        let query = Query::ListArrivingUploads(cursor_range(bucket, from.clone()..VersionCursor::end()));
-        match self.ask_at(bucket, &from.raw, query).await? {
-            Answer::ArrivingUploads(page) => Ok(page),
-            _ => Err(unexpected()),
-        }
+    ) -> Result<ArrivingUploadPage, ObjectError> {
+        let query = ListArrivingUploads(cursor_range(bucket, from.clone()..VersionCursor::end()));
+        Ok(self.ask_at(bucket, &from.raw, query).await?)
     }
 
     /// Reads all part rows of an upload. `home` is the key under which they are stored, if that is another key.
@@ -165,15 +156,13 @@ impl Objects {
         scope: &KeyScope,
         upload: UploadId,
         home: Option<&ObjectKey>,
-    ) -> Result<Vec<PartState>, MetadataError> {
+    ) -> Result<Vec<PartState>, ObjectError> {
         let mut parts: Vec<PartState> = Vec::new();
         loop {
             let (after, max) = (parts.last().map_or(0, |part| part.number), ENTRIES_PER_QUERY_MAX as u32);
             let query =
                 PartRows { scope: scope.clone(), upload, after, max, home: home.cloned(), ..Default::default() };
-            let Answer::Parts(page) = self.0.ask(scope, Query::PartRows(query)).await? else {
-                return Err(unexpected_answer());
-            };
+            let page = self.0.ask(scope, query).await?;
             parts.extend(page.parts.into_iter().map(|part| PartState::of(part.number, part.part)));
             if !page.more {
                 return Ok(parts);
@@ -181,16 +170,19 @@ impl Objects {
         }
     }
 
-    async fn digests(&self, bucket: &BucketView, query: DigestVersions) -> Result<Vec<RangeDigest>, LookupError> {
+    async fn digests(&self, bucket: &BucketView, query: DigestVersions) -> Result<Vec<RangeDigest>, ObjectError> {
         let from = query.from.raw.clone();
-        match self.ask_at(bucket, &from, Query::DigestVersions(Box::new(query))).await? {
-            Answer::Digests(page) if !page.ranges.is_empty() => Ok(page.ranges),
-            _ => Err(unexpected()),
-        }
+        let page = self.ask_at(bucket, &from, query).await?;
+        if page.ranges.is_empty() { Err(unexpected()) } else { Ok(page.ranges) }
     }
 
     /// Sends a query to the shard that holds `place`, which is a key or a cursor.
-    async fn ask_at(&self, bucket: &BucketView, place: &[u8], query: Query) -> Result<Answer, MetadataError> {
+    async fn ask_at<Q: TypedQuery>(
+        &self,
+        bucket: &BucketView,
+        place: &[u8],
+        query: Q,
+    ) -> Result<Q::Answer, MetadataError> {
         self.metadata().query(Route::Key(bucket.id, place), query, self.0.catalog_deadline()).await
     }
 }
@@ -212,10 +204,10 @@ fn cursor_range(bucket: &BucketView, range: Range<VersionCursor>) -> CursorRange
 fn inline_length(entry: &Exported) -> u64 {
     match entry {
         Exported::Version(version) => version.inline.as_ref().map_or(0, |bytes| bytes.len() as u64),
-        Exported::Absent(_) | Exported::Removed(_) => 0,
+        Exported::Absent | Exported::Removed(_) => 0,
     }
 }
 
-fn unexpected() -> LookupError {
-    LookupError::Metadata(unexpected_answer())
+fn unexpected() -> ObjectError {
+    ObjectError::Metadata(unexpected_answer())
 }

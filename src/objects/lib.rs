@@ -1,7 +1,7 @@
 //! The data path: stores request bodies as durable blobs, publishes them as object versions, and reads them back.
 //!
 //! Callers hold an [`Objects`]. To write, they call [`Objects::stage`] and then [`Objects::put`] or
-//! [`Objects::put_part`]; to read, [`Objects::open`] and then [`ObjectRead::stream`].
+//! [`Objects::put_part`]; to read, [`Objects::open`] and then [`OpenVersion::stream`].
 //!
 //! # Invariants
 //! The labels are those of docs/architecture.md. D2: a version is published only when each of its blobs has enough
@@ -22,9 +22,7 @@
 mod append;
 mod arrival;
 mod bucket_view;
-mod checksum_rows;
-mod copy;
-mod degraded;
+mod checksum;
 mod delete;
 mod error;
 mod export;
@@ -37,27 +35,23 @@ mod put;
 mod read;
 mod reencode;
 mod rename;
-mod sealed_checksums;
 mod settings;
 mod stage;
 mod update;
 mod upload;
 
-pub use append::{AppendObject, Appended};
-pub use arrival::{Arrival, ArrivingBytes, ArrivingPart, ArrivingUpload, ArrivingVersion};
+pub use append::{AppendRequest, Appended};
+pub use arrival::{Arrival, ArrivalError, ArrivingBytes, ArrivingPart, ArrivingUpload, ArrivingVersion};
 pub use bucket_view::BucketView;
-pub use checksum_rows::{row_algorithm, row_kind, wire_algorithm, wire_kind, wire_value};
+pub use checksum::{checksum_value, decrypt_part_checksums};
 pub use delete::DeleteRequest;
-pub use error::{
-    ArrivalError, BlobError, BucketRefusal, DeleteError, ListError, LookupError, PutError, ReadError, ReencodeError,
-    StageError, UpdateError, UploadError,
-};
+pub use error::{BlobError, BucketRefusal, ObjectError, StageError, StreamError};
 pub use list::{ListPage, ListRequest};
 pub use objects::Objects;
-pub use put::{PutObject, ReplaceObject};
-pub use read::{BodyStream, ObjectRead, ReadRequest, layers_of};
-pub use rename::RenameObject;
-pub use sealed_checksums::decrypt_part_checksums;
+pub use put::{PutRequest, ReplaceRequest};
+pub use read::{BodyStream, OpenVersion, ReadRequest, layers_of};
+pub use reencode::ReencodeError;
+pub use rename::RenameRequest;
 pub use settings::{Settings, SettingsError};
 pub use stage::{BodySeal, Measured, SealedETag, StageTarget, Staged, VerifiedChecksum};
 pub use update::UpdateRequest;

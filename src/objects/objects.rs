@@ -1,10 +1,11 @@
 //! The entry point of the data path, and the state that all of its operations share.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use cairn_catalog::command::{CommandBody, KeyScope};
-use cairn_catalog::query::{Answer, Query};
-use cairn_catalog::reply::Reply;
+use cairn_catalog::command::{CommandBody, KeyScope, TypedCommand};
+use cairn_catalog::query::TypedQuery;
+use cairn_catalog::reply::{Reply, ReplyValue};
 use cairn_metadata::{MetadataClient, MetadataError, Route, WriterSession};
 use cairn_runtime::buffers::BufferPool;
 use cairn_runtime::permits::ByteBudget;
@@ -12,6 +13,7 @@ use cairn_runtime::{Context, Instant, OnExit, trace};
 use cairn_storage::FragmentServices;
 use cairn_types::ShardId;
 
+use crate::error::ObjectError;
 use crate::limits::{CATALOG_CALL_MAX, SESSION_PAUSE, WAITING_BEGINNINGS_PART};
 use crate::placement_view::PlacementView;
 use crate::read::{Latencies, SuspectQueue, verify_suspects};
@@ -36,12 +38,6 @@ pub(crate) struct Core {
     pub(crate) latencies: Latencies,
     pub(crate) hashers: Hashers,
     pub(crate) suspect_queue: SuspectQueue,
-}
-
-/// Why a command got no reply.
-pub(crate) enum SubmitError {
-    Metadata(MetadataError),
-    Stopped,
 }
 
 impl Objects {
@@ -97,6 +93,21 @@ impl Objects {
     pub async fn refresh_placement(&self) -> Result<(), MetadataError> {
         self.0.placement.refresh(&self.0.context).await.map(drop)
     }
+
+    /// Returns the number of blobs with missing fragments, grouped by how many are missing. The result is exact: each
+    /// shard counts its own blobs.
+    pub async fn degraded_blobs(&self) -> Result<BTreeMap<u8, u64>, MetadataError> {
+        let deadline = self.0.catalog_deadline();
+        let map = self.metadata().shard_map(deadline).await?;
+        let mut total = BTreeMap::new();
+        for shard in &map.shards {
+            let counts = self.metadata().group_counts(shard.id, deadline).await?;
+            for count in counts.into_iter().filter(|count| !count.missing.is_empty()) {
+                *total.entry(count.missing.count()).or_default() += count.blobs;
+            }
+        }
+        Ok(total)
+    }
 }
 
 impl Core {
@@ -106,7 +117,7 @@ impl Core {
     }
 
     /// Sends a query to the shard that owns the key.
-    pub(crate) async fn ask(&self, scope: &KeyScope, query: Query) -> Result<Answer, MetadataError> {
+    pub(crate) async fn ask<Q: TypedQuery>(&self, scope: &KeyScope, query: Q) -> Result<Q::Answer, MetadataError> {
         self.session.client().query(Route::of_scope(scope), query, self.catalog_deadline()).await
     }
 
@@ -118,12 +129,26 @@ impl Core {
     ///
     /// If the session ends before the command takes effect, a command without `held` is tried again under the next
     /// session. A command with `held` fails, because its blobs belong to the ended session.
-    pub(crate) async fn submit(
+    pub(crate) fn submit<C: TypedCommand>(
+        self: &Arc<Self>,
+        scope: KeyScope,
+        command: C,
+        held: Option<Arc<HeldRun>>,
+    ) -> impl Future<Output = Result<C::Reply, ObjectError>> {
+        // Converting here keeps the command, which may be large, out of the caller's future.
+        let body = command.into_body();
+        async move {
+            let reply = self.submit_in_task(scope, body, held).await?;
+            C::Reply::unpack(reply).ok_or_else(|| ObjectError::Metadata(unexpected_answer()))
+        }
+    }
+
+    async fn submit_in_task(
         self: &Arc<Self>,
         scope: KeyScope,
         body: CommandBody,
         held: Option<Arc<HeldRun>>,
-    ) -> Result<Reply, SubmitError> {
+    ) -> Result<Reply, ObjectError> {
         let core = Arc::clone(self);
         let task = async move {
             let result = core.submit_here(&scope, body, held.is_none()).await;
@@ -133,8 +158,8 @@ impl Core {
             result
         };
         match self.context.tasks.spawn("publish", OnExit::Ignore, trace::inherit(task)).await {
-            Ok(result) => result.map_err(SubmitError::Metadata),
-            Err(_) => Err(SubmitError::Stopped),
+            Ok(result) => result.map_err(ObjectError::from),
+            Err(_) => Err(ObjectError::Stopped),
         }
     }
 

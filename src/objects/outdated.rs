@@ -12,7 +12,7 @@
 
 use std::collections::BTreeSet;
 
-use cairn_catalog::query::{Answer, ListRuns, ListedRun, Query, RunBlobs};
+use cairn_catalog::query::{ListRuns, ListedRun, RunBlobs};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::BlobPlace;
 use cairn_metadata::{MetadataError, Route};
@@ -70,11 +70,8 @@ impl Objects {
     async fn reencode_shard(&self, shard: ShardId, outdated: &BTreeSet<GroupId>) -> Result<(), MetadataError> {
         let mut query = ListRuns { max: RUNS_PER_PAGE, ..ListRuns::default() };
         while self.may_move_data().await {
-            let asked = Query::ListRuns(query.clone());
             let deadline = self.0.catalog_deadline();
-            let Answer::Runs(page) = self.metadata().query(Route::Shard(shard), asked, deadline).await? else {
-                return Err(MetadataError::UnexpectedAnswer { shard });
-            };
+            let page = self.metadata().query(Route::Shard(shard), query.clone(), deadline).await?;
             let mut blobs = Vec::new();
             for run in page.runs {
                 let label = run.label.clone();
@@ -104,13 +101,12 @@ impl Objects {
     async fn blobs_of(&self, shard: ShardId, run: ListedRun) -> Result<Vec<BlobPlace>, MetadataError> {
         let mut blobs = run.blobs;
         for page in 1..=run.pages {
-            let asked = Query::RunBlobs(RunBlobs { label: run.label.clone(), page, ..RunBlobs::default() });
+            let asked = RunBlobs { label: run.label.clone(), page, ..RunBlobs::default() };
             let deadline = self.0.catalog_deadline();
             match self.metadata().query(Route::Shard(shard), asked, deadline).await {
-                Ok(Answer::RunPage(found)) => blobs.extend(found.blobs),
-                Ok(_) => return Err(MetadataError::UnexpectedAnswer { shard }),
+                Ok(found) => blobs.extend(found.blobs),
                 // The object was deleted meanwhile.
-                Err(MetadataError::Refused(Refusal::NoSuchKey(_))) => return Ok(Vec::new()),
+                Err(MetadataError::Refused(Refusal::NoSuchKey)) => return Ok(Vec::new()),
                 Err(error) => return Err(error),
             }
         }
@@ -144,7 +140,7 @@ fn urgent_groups(map: &ClusterMap) -> BTreeSet<GroupId> {
 
 #[cfg(test)]
 mod tests {
-    use cairn_placement::{FailureDomain, PlacementGroup, Target};
+    use cairn_placement::{FailureDomain, PlacementGroup, PlacementTarget};
     use cairn_types::Geometry;
 
     use super::{ClusterMap, GroupId, urgent_groups};
@@ -152,7 +148,8 @@ mod tests {
     #[test]
     fn only_blobs_on_one_of_two_nodes_are_reencoded_during_a_restore() {
         let geometry = Geometry::new(1, 1).unwrap();
-        let mut map = ClusterMap { target: Target { geometry, domain: FailureDomain::Node }, ..ClusterMap::default() };
+        let mut map =
+            ClusterMap { target: PlacementTarget { geometry, domain: FailureDomain::Node }, ..ClusterMap::default() };
         for (id, domain) in [(GroupId(1), FailureDomain::Node), (GroupId(2), FailureDomain::Disk)] {
             map.put_group(PlacementGroup { id, geometry, domain, ..PlacementGroup::default() });
         }

@@ -9,19 +9,20 @@
 //! # Cancel safety
 //! The command runs in a task of its own. Dropping the call loses only the reply.
 
-use cairn_catalog::command::{CommandBody, Precondition, PublishVersion, ReplaceMetadata};
-use cairn_catalog::reply::{Published, Reply};
+use cairn_catalog::command::{PublishVersion, ReplaceMetadata};
+use cairn_catalog::reply::Published;
 use cairn_catalog::rows::ObjectMeta;
+use cairn_types::s3::Precondition;
 use cairn_types::{ObjectKey, VersionOrder};
 
 use crate::bucket_view::BucketView;
-use crate::error::PutError;
-use crate::objects::{Objects, SubmitError, unexpected_answer};
+use crate::error::ObjectError;
+use crate::objects::Objects;
 use crate::stage::{Staged, VerifiedChecksum};
 
 /// A new version, except for its bytes.
 #[derive(Clone, Debug)]
-pub struct PutObject {
+pub struct PutRequest {
     /// The key for which the bytes were staged.
     pub key: ObjectKey,
     /// Condition on the key's latest version.
@@ -34,7 +35,7 @@ pub struct PutObject {
 
 /// New metadata for an existing version.
 #[derive(Clone, Debug)]
-pub struct ReplaceObject {
+pub struct ReplaceRequest {
     pub key: ObjectKey,
     /// Condition on the key's latest version.
     pub precondition: Precondition,
@@ -46,10 +47,10 @@ pub struct ReplaceObject {
 
 impl Objects {
     /// Publishes staged bytes as a version, for PutObject and CopyObject. After an error `staged` can be used again: on
-    /// [`PutError::Bucket`] the caller reloads the bucket, authorises the request again, and retries.
-    pub async fn put(&self, bucket: &BucketView, put: PutObject, staged: &Staged) -> Result<Published, PutError> {
+    /// [`ObjectError::Bucket`] the caller reloads the bucket, authorises the request again, and retries.
+    pub async fn put(&self, bucket: &BucketView, put: PutRequest, staged: &Staged) -> Result<Published, ObjectError> {
         let scope = bucket.key_scope(&put.key);
-        let body = CommandBody::PublishVersion(Box::new(PublishVersion {
+        let command = PublishVersion {
             scope: scope.clone(),
             versioning: bucket.versioning_of(&[&scope.key]),
             precondition: put.precondition,
@@ -57,37 +58,28 @@ impl Objects {
             meta: put.meta,
             body: staged.body(),
             ..PublishVersion::default()
-        }));
-        published(self.0.submit(scope, body, staged.held()).await?)
+        };
+        self.0.submit(scope, command, staged.held()).await
     }
 
     /// Replaces the metadata of a null version and keeps its bytes, for a CopyObject of an object onto itself.
-    pub async fn replace_metadata(&self, bucket: &BucketView, replace: ReplaceObject) -> Result<Published, PutError> {
+    pub async fn replace_metadata(
+        &self,
+        bucket: &BucketView,
+        replace: ReplaceRequest,
+    ) -> Result<Published, ObjectError> {
         let scope = bucket.key_scope(&replace.key);
-        let body = CommandBody::ReplaceMetadata(Box::new(ReplaceMetadata {
+        let command = ReplaceMetadata {
             scope: scope.clone(),
             versioning: bucket.versioning_of(&[&scope.key]),
             precondition: replace.precondition,
             source: replace.source,
             meta: replace.meta,
             ..ReplaceMetadata::default()
-        }));
-        published(self.0.submit(scope, body, None).await?)
-    }
-}
-
-fn published(reply: Reply) -> Result<Published, PutError> {
-    match reply {
-        Reply::Published(published) => Ok(published),
-        _ => Err(PutError::Metadata(unexpected_answer())),
-    }
-}
-
-impl From<SubmitError> for PutError {
-    fn from(error: SubmitError) -> Self {
-        match error {
-            SubmitError::Metadata(error) => error.into(),
-            SubmitError::Stopped => Self::Stopped,
-        }
+        };
+        self.0.submit(scope, command, None).await.map_err(|error| match error {
+            ObjectError::VersionChanged => ObjectError::CopySourceChanged,
+            other => other,
+        })
     }
 }

@@ -11,11 +11,13 @@
 //! Until the command commits, the new blob is an orphan and will be collected. After the commit, the old one is
 //! garbage.
 
-use cairn_catalog::command::{CommandBody, KeyScope, ReplaceBlob};
+use cairn_catalog::command::{KeyScope, ReplaceBlob};
+use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::BlobPlace;
-use cairn_types::Label;
+use cairn_metadata::MetadataError;
+use cairn_types::{ErrorKind, HasKind, Label};
 
-use crate::error::ReencodeError;
+use crate::error::{ObjectError, StageError, StreamError};
 use crate::objects::Objects;
 
 impl Objects {
@@ -25,11 +27,11 @@ impl Objects {
     ///
     /// # Cancel safety
     /// Dropping the call may leave an orphan, which is collected.
-    pub async fn reencode(&self, label: &Label, old: &BlobPlace) -> Result<BlobPlace, ReencodeError> {
+    pub(crate) async fn reencode(&self, label: &Label, old: &BlobPlace) -> Result<BlobPlace, ReencodeError> {
         self.reencode_from(label, old, None).await
     }
 
-    /// Works like [`Objects::reencode`], but takes the blob's bytes from `known` if it is given. The old fragments are
+    /// Works like `Objects::reencode`, but takes the blob's bytes from `known` if it is given. The old fragments are
     /// then not read, so this works even if they are lost.
     pub async fn reencode_from(
         &self,
@@ -42,8 +44,40 @@ impl Objects {
         // depend on the bucket's configuration.
         let scope = KeyScope { bucket: label.bucket, key: label.key.clone(), ..KeyScope::default() };
         let (label, old, new) = (label.clone(), old.blob, staged.place.clone());
-        let body = CommandBody::ReplaceBlob(Box::new(ReplaceBlob { label, old, new, ..ReplaceBlob::default() }));
-        self.0.submit(scope, body, Some(staged.held)).await?;
+        let command = ReplaceBlob { label, old, new, ..ReplaceBlob::default() };
+        self.0.submit(scope, command, Some(staged.held)).await?;
         Ok(staged.place)
+    }
+}
+
+/// Why re-encoding a blob failed. Readers are not affected.
+#[derive(Debug, Clone, PartialEq, thiserror::Error)]
+pub enum ReencodeError {
+    /// The old blob could not be read, or the new blob could not be stored with all of its fragments.
+    #[error("could not store the bytes of the blob again")]
+    Stage(#[from] StageError<StreamError>),
+    /// The blob's object was deleted or overwritten, or another blob has replaced this one.
+    #[error("no object uses the blob any more")]
+    NotUsed,
+    #[error("could not put the new blob in the place of the old one")]
+    Replace(#[source] ObjectError),
+}
+
+impl From<ObjectError> for ReencodeError {
+    fn from(error: ObjectError) -> Self {
+        match error {
+            ObjectError::Metadata(MetadataError::Refused(Refusal::BlobNotUsed(_))) => Self::NotUsed,
+            other => Self::Replace(other),
+        }
+    }
+}
+
+impl HasKind for ReencodeError {
+    fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Stage(source) => source.kind(),
+            Self::NotUsed => ErrorKind::NotFound,
+            Self::Replace(source) => source.kind(),
+        }
     }
 }

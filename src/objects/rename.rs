@@ -1,15 +1,15 @@
 //! Renaming an object: the version moves to another key, and its bytes stay where they are.
 
-use cairn_catalog::command::{CommandBody, HttpConditions, RenameObject as Command};
-use cairn_catalog::reply::{Published, Reply};
+use cairn_catalog::command::{HttpConditions, RenameObject};
+use cairn_catalog::reply::Published;
 use cairn_types::{CanonicalId, ObjectKey, VersionOrder};
 
 use crate::bucket_view::BucketView;
-use crate::error::PutError;
-use crate::objects::{Objects, unexpected_answer};
+use crate::error::ObjectError;
+use crate::objects::Objects;
 
 #[derive(Clone, Debug)]
-pub struct RenameObject {
+pub struct RenameRequest {
     pub key: ObjectKey,
     /// The old key, in the same bucket.
     pub source: ObjectKey,
@@ -30,9 +30,9 @@ impl Objects {
     ///
     /// # Cancel safety
     /// Dropping the call loses only its reply.
-    pub async fn rename(&self, bucket: &BucketView, rename: RenameObject) -> Result<Published, PutError> {
+    pub async fn rename(&self, bucket: &BucketView, rename: RenameRequest) -> Result<Published, ObjectError> {
         let scope = bucket.key_scope(&rename.key);
-        let body = CommandBody::RenameObject(Box::new(Command {
+        let command = RenameObject {
             scope: scope.clone(),
             versioning: bucket.versioning_of(&[&rename.source, &rename.key]),
             source: rename.source,
@@ -40,11 +40,8 @@ impl Objects {
             conditions: rename.conditions,
             owner: rename.owner,
             decided: rename.decided,
-            ..Command::default()
-        }));
-        match self.0.submit(scope, body, None).await? {
-            Reply::Published(published) => Ok(published),
-            _ => Err(PutError::Metadata(unexpected_answer())),
-        }
+            ..RenameObject::default()
+        };
+        self.0.submit(scope, command, None).await
     }
 }

@@ -67,12 +67,12 @@ impl Settings {
     }
 
     /// Returns the memory budget for incoming bodies, in bytes.
-    pub fn stage_bytes(&self) -> u64 {
+    pub(crate) fn stage_bytes(&self) -> u64 {
         self.stage_bytes
     }
 
     /// Returns the memory budget for reading ahead, in bytes.
-    pub fn readahead_bytes(&self) -> u64 {
+    pub(crate) fn readahead_bytes(&self) -> u64 {
         self.readahead_bytes
     }
 }

@@ -1,17 +1,18 @@
 //! Changes the attributes of a version: tags, ACL, retention and legal hold. The body is not touched.
 
-use cairn_catalog::command::{CommandBody, UpdateTarget, UpdateVersion, VersionChange};
-use cairn_catalog::reply::{Published, Reply};
+use cairn_catalog::command::{UpdateVersion, VersionChange};
+use cairn_catalog::reply::Published;
+use cairn_types::s3::VersionSelector;
 use cairn_types::{ObjectKey, VersionOrder};
 
 use crate::bucket_view::BucketView;
-use crate::error::UpdateError;
-use crate::objects::{Objects, SubmitError, unexpected_answer};
+use crate::error::ObjectError;
+use crate::objects::Objects;
 
 #[derive(Clone, Debug)]
 pub struct UpdateRequest {
     pub key: ObjectKey,
-    pub target: UpdateTarget,
+    pub target: VersionSelector,
     /// Changes that take effect together.
     pub changes: Vec<VersionChange>,
     /// The version that the caller was allowed to change, if the permission depends on the version. The shard then
@@ -24,28 +25,16 @@ impl Objects {
     ///
     /// # Cancel safety
     /// If the future is dropped, the command still runs to its end. Only the reply is lost.
-    pub async fn update(&self, bucket: &BucketView, update: UpdateRequest) -> Result<Published, UpdateError> {
+    pub async fn update(&self, bucket: &BucketView, update: UpdateRequest) -> Result<Published, ObjectError> {
         let scope = bucket.key_scope(&update.key);
-        let body = CommandBody::UpdateVersion(Box::new(UpdateVersion {
+        let command = UpdateVersion {
             scope: scope.clone(),
             target: update.target,
             object_lock: bucket.object_lock,
             changes: update.changes,
             decided: update.decided,
             ..UpdateVersion::default()
-        }));
-        match self.0.submit(scope, body, None).await? {
-            Reply::Published(published) => Ok(published),
-            _ => Err(UpdateError::Metadata(unexpected_answer())),
-        }
-    }
-}
-
-impl From<SubmitError> for UpdateError {
-    fn from(error: SubmitError) -> Self {
-        match error {
-            SubmitError::Metadata(error) => error.into(),
-            SubmitError::Stopped => Self::Stopped,
-        }
+        };
+        self.0.submit(scope, command, None).await
     }
 }

@@ -6,23 +6,11 @@
 use std::collections::BTreeSet;
 
 use cairn_types::record::{record, record_enum};
-use cairn_types::{DiskId, Epoch, Geometry, GroupCount, GroupId, NodeId};
-
-record_enum! {
-    /// The state that the cluster wants a node to be in. The map does not say whether the node answers right now.
-    pub enum NodeState {
-        /// The node is in service.
-        1 => Active,
-        /// The node hands its work over to others and takes nothing new.
-        2 => Draining,
-        /// The node will not come back. Its id is never used again.
-        3 => Gone,
-    }
-}
+use cairn_types::{DiskId, Epoch, Geometry, GroupCount, GroupId, NodeId, NodeState};
 
 record! {
     #[derive(Eq)]
-    pub struct Node {
+    pub struct MappedNode {
         1 => pub id: NodeId,
         /// Nodes of the same zone may fail together. Nodes without a zone (empty text) count as one zone.
         2 => pub zone: String,
@@ -37,8 +25,9 @@ record! {
 }
 
 record_enum! {
-    /// The state that the cluster wants a disk to be in.
-    pub enum DiskState {
+    /// The state that the cluster wants a disk to be in. It follows the catalog's `DiskState`, but is stored with other
+    /// numbers.
+    pub enum MappedDiskState {
         /// The disk takes fragments.
         1 => Active,
         /// The disk hands its fragments over to others and takes nothing new.
@@ -53,13 +42,13 @@ record_enum! {
 
 record! {
     #[derive(Eq)]
-    pub struct Disk {
+    pub struct MappedDisk {
         1 => pub id: DiskId,
         /// The node that the disk is mounted on.
         2 => pub node: NodeId,
         /// The disk's size. It is only used to give larger disks more groups than smaller ones.
         3 => pub capacity_bytes: u64,
-        4 => pub state: DiskState,
+        4 => pub state: MappedDiskState,
     }
 }
 
@@ -115,7 +104,7 @@ impl PlacementGroup {
 record! {
     /// The best placement for new blobs. Smaller geometries are used only while too few domains are up.
     #[derive(Copy, Eq)]
-    pub struct Target without unknown {
+    pub struct PlacementTarget without unknown {
         1 => pub geometry: Geometry,
         /// The kind of failure domain. No two fragments of a blob lie in the same domain of this kind.
         2 => pub domain: FailureDomain,
@@ -128,10 +117,10 @@ record! {
     pub struct ClusterMap {
         /// Version of the map. Only grows.
         1 => pub epoch: Epoch,
-        2 => pub nodes: Vec<Node>,
-        3 => pub disks: Vec<Disk>,
+        2 => pub nodes: Vec<MappedNode>,
+        3 => pub disks: Vec<MappedDisk>,
         4 => pub groups: Vec<PlacementGroup>,
-        5 => pub target: Target,
+        5 => pub target: PlacementTarget,
         /// New groups start with an epoch above this one. It is set when the metadata is restored from a backup. Groups
         /// that were made after the backup are then forgotten, and new groups reuse their ids. But disks may still
         /// remember the epochs of the forgotten groups, and would refuse lower ones.
@@ -140,11 +129,11 @@ record! {
 }
 
 impl ClusterMap {
-    pub fn node(&self, id: NodeId) -> Option<&Node> {
+    pub fn node(&self, id: NodeId) -> Option<&MappedNode> {
         find(&self.nodes, id, |node| node.id)
     }
 
-    pub fn disk(&self, id: DiskId) -> Option<&Disk> {
+    pub fn disk(&self, id: DiskId) -> Option<&MappedDisk> {
         find(&self.disks, id, |disk| disk.id)
     }
 
@@ -153,7 +142,7 @@ impl ClusterMap {
     }
 
     /// Returns the node that `disk` is mounted on.
-    pub fn node_of(&self, disk: DiskId) -> Option<&Node> {
+    pub fn node_of(&self, disk: DiskId) -> Option<&MappedNode> {
         self.node(self.disk(disk)?.node)
     }
 
@@ -176,23 +165,23 @@ impl ClusterMap {
     pub fn is_gone(&self, disk: DiskId) -> bool {
         let Some(disk) = self.disk(disk) else { return true };
         let node = self.node(disk.node);
-        disk.state == DiskState::Gone || node.is_none_or(|node| node.state == NodeState::Gone)
+        disk.state == MappedDiskState::Gone || node.is_none_or(|node| node.state == NodeState::Removed)
     }
 
     /// Returns whether `disk` may take new fragments according to the map. The disk may still be down.
     pub fn takes_writes(&self, disk: DiskId) -> bool {
         let Some(disk) = self.disk(disk) else { return false };
         let node = self.node(disk.node);
-        disk.state == DiskState::Active && node.is_some_and(|node| node.state == NodeState::Active)
+        disk.state == MappedDiskState::Active && node.is_some_and(|node| node.state == NodeState::Active)
     }
 
     /// Adds the node, or replaces the node with the same id.
-    pub fn put_node(&mut self, node: Node) {
+    pub fn put_node(&mut self, node: MappedNode) {
         put(&mut self.nodes, node, |node| node.id);
     }
 
     /// Adds the disk, or replaces the disk with the same id.
-    pub fn put_disk(&mut self, disk: Disk) {
+    pub fn put_disk(&mut self, disk: MappedDisk) {
         put(&mut self.disks, disk, |disk| disk.id);
     }
 

@@ -3,7 +3,7 @@
 
 use cairn_types::Geometry;
 
-use crate::cluster_map::{ClusterMap, FailureDomain, PlacementGroup, Target};
+use crate::cluster_map::{ClusterMap, FailureDomain, PlacementGroup, PlacementTarget};
 use crate::topology::{Topology, distinct};
 
 /// Returns the target geometry for a number of failure domains, or `None` for 0.
@@ -43,16 +43,16 @@ pub fn smaller_geometries(target: Geometry) -> Vec<Geometry> {
 /// With a single node, each disk is a failure domain, so the groups do not survive the loss of the node. With more
 /// nodes, the number of nodes determines the geometry. The fragments of a blob then lie in distinct zones if there are
 /// enough zones. Otherwise they lie in distinct nodes, spread evenly over the zones.
-pub fn fitting_target(map: &ClusterMap) -> Option<Target> {
+pub fn fitting_target(map: &ClusterMap) -> Option<PlacementTarget> {
     let disks: Vec<_> = map.disks.iter().filter(|disk| map.takes_writes(disk.id)).collect();
     let nodes: Vec<_> = distinct(disks.iter().map(|disk| disk.node));
     if nodes.len() <= 1 {
-        return Some(Target { geometry: geometry_of(disks.len())?, domain: FailureDomain::Disk });
+        return Some(PlacementTarget { geometry: geometry_of(disks.len())?, domain: FailureDomain::Disk });
     }
     let geometry = geometry_of(nodes.len())?;
     let zones = distinct(nodes.iter().filter_map(|node| map.node(*node)).map(|node| &node.zone)).len();
     let enough = zones >= usize::from(geometry.fragments());
-    Some(Target { geometry, domain: if enough { FailureDomain::Zone } else { FailureDomain::Node } })
+    Some(PlacementTarget { geometry, domain: if enough { FailureDomain::Zone } else { FailureDomain::Node } })
 }
 
 /// Returns the target that the cluster should have from now on, or `None` if no disk takes writes.
@@ -60,8 +60,9 @@ pub fn fitting_target(map: &ClusterMap) -> Option<Target> {
 /// The target is never downgraded automatically, even after the loss of a node. Until a new node is added, blobs are
 /// written with the smaller geometries, and nothing that is stored has to be encoded again. To give up the old target,
 /// an administrator sets the map's target to [`fitting_target`].
-pub(crate) fn next_target(map: &ClusterMap) -> Option<Target> {
-    let quality = |target: &Target| (target.domain > FailureDomain::Disk, target.geometry.fragments(), target.domain);
+pub(crate) fn next_target(map: &ClusterMap) -> Option<PlacementTarget> {
+    let quality =
+        |target: &PlacementTarget| (target.domain > FailureDomain::Disk, target.geometry.fragments(), target.domain);
     let fitting = fitting_target(map)?;
     Some(if quality(&fitting) < quality(&map.target) { map.target } else { fitting })
 }

@@ -2,7 +2,7 @@
 
 use cairn_types::{DiskId, GroupId};
 
-use crate::cluster_map::{ClusterMap, FailureDomain, PlacementGroup, Target};
+use crate::cluster_map::{ClusterMap, FailureDomain, PlacementGroup, PlacementTarget};
 use crate::geometry_rule::{next_target, smaller_geometries};
 use crate::group_builder::{GeometryRole, GroupBuilder};
 use crate::topology::Topology;
@@ -15,7 +15,7 @@ use crate::topology::Topology;
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Growth {
     /// The best placement for new blobs from now on.
-    pub target: Target,
+    pub target: PlacementTarget,
     /// New groups. Their ids continue after the map's highest id. A long list may be added to the map in several steps.
     pub groups: Vec<PlacementGroup>,
 }
@@ -32,10 +32,10 @@ pub fn growth(map: &ClusterMap) -> Option<Growth> {
     let is_spread = |group: &PlacementGroup| group.domain >= target.domain;
     grower.add(&topology, target, GeometryRole::Target, is_spread);
     for geometry in smaller_geometries(target.geometry) {
-        grower.add(&topology, Target { geometry, ..target }, GeometryRole::Smaller, is_spread);
+        grower.add(&topology, PlacementTarget { geometry, ..target }, GeometryRole::Smaller, is_spread);
     }
     if target.needs_both_nodes() {
-        let on_one_node = Target { domain: FailureDomain::Disk, ..target };
+        let on_one_node = PlacementTarget { domain: FailureDomain::Disk, ..target };
         for node in &map.nodes {
             let is_here = |disk: &DiskId| map.disk(*disk).is_some_and(|disk| disk.node == node.id);
             let is_on_node = |group: &PlacementGroup| group.disks.iter().all(is_here);
@@ -45,7 +45,7 @@ pub fn growth(map: &ClusterMap) -> Option<Growth> {
     Some(Growth { target, groups: grower.groups })
 }
 
-impl Target {
+impl PlacementTarget {
     /// Returns whether this is the target of a two-node cluster, in which each blob needs both nodes. While one node is
     /// down, blobs go to two disks of the other node, and are spread over both nodes later.
     pub fn needs_both_nodes(&self) -> bool {
@@ -66,11 +66,11 @@ impl Grower<'_> {
     fn add(
         &mut self,
         topology: &Topology,
-        wanted: Target,
+        wanted: PlacementTarget,
         role: GeometryRole,
         serves: impl Fn(&PlacementGroup) -> bool,
     ) {
-        let Target { geometry, domain } = wanted;
+        let PlacementTarget { geometry, domain } = wanted;
         let mut builder = GroupBuilder::new(topology, geometry, role);
         let counts =
             |group: &&PlacementGroup| group.geometry == geometry && serves(group) && !self.map.is_broken(group);

@@ -29,7 +29,9 @@ mod strays;
 mod topology;
 
 pub use choose::{PlacementChoice, PlacementTable};
-pub use cluster_map::{ClusterMap, Disk, DiskState, FailureDomain, Filling, Node, NodeState, PlacementGroup, Target};
+pub use cluster_map::{
+    ClusterMap, FailureDomain, Filling, MappedDisk, MappedDiskState, MappedNode, PlacementGroup, PlacementTarget,
+};
 pub use danger::{Danger, PlaceToFill, danger};
 pub use durability::{DiskFailures, loss_per_year, survives};
 pub use geometry_rule::{fitting_target, geometry_of, smaller_geometries};

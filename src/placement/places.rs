@@ -132,7 +132,7 @@ mod tests {
     use cairn_types::{DiskId, Epoch, FragmentIndex, Geometry, GroupId};
 
     use super::PlaceMove;
-    use crate::cluster_map::{ClusterMap, Disk, DiskState, Node, PlacementGroup};
+    use crate::cluster_map::{ClusterMap, MappedDisk, MappedDiskState, MappedNode, PlacementGroup};
 
     fn group() -> PlacementGroup {
         let disks = (1..=6).map(DiskId).collect();
@@ -178,8 +178,8 @@ mod tests {
     /// Returns a map with ten disks on one node, and [`group`].
     fn map() -> ClusterMap {
         let mut map = ClusterMap { epoch: Epoch(5), ..ClusterMap::default() };
-        map.put_node(Node::default());
-        (1..=10).for_each(|id| map.put_disk(Disk { id: DiskId(id), ..Disk::default() }));
+        map.put_node(MappedNode::default());
+        (1..=10).for_each(|id| map.put_disk(MappedDisk { id: DiskId(id), ..MappedDisk::default() }));
         map.put_group(group());
         map
     }
@@ -223,13 +223,13 @@ mod tests {
     #[test]
     fn a_group_is_broken_while_more_disks_are_gone_than_it_has_parity() {
         let mut map = map();
-        map.disks[0].state = DiskState::Gone;
-        map.disks[1].state = DiskState::Gone;
+        map.disks[0].state = MappedDiskState::Gone;
+        map.disks[1].state = MappedDiskState::Gone;
         assert!(!map.is_broken(&map.groups[0]));
         map.move_places(&[PlaceMove { group: GroupId(17), index: index(0), to: DiskId(9) }]);
-        map.disks[2].state = DiskState::Gone;
+        map.disks[2].state = MappedDiskState::Gone;
         assert!(map.is_broken(&map.groups[0]), "disk 9 does not have all fragments of disk 1 yet");
-        map.disks[2].state = DiskState::Active;
+        map.disks[2].state = MappedDiskState::Active;
         assert!(!map.is_broken(&map.groups[0]), "disk 3 was admitted again");
     }
 }

@@ -90,7 +90,7 @@ mod tests {
     use cairn_types::{Geometry, NodeId};
 
     use super::{ClusterMap, DiskId, FailureDomain, GroupId, PlacementGroup, StrayFragments};
-    use crate::cluster_map::{Disk, Node};
+    use crate::cluster_map::{MappedDisk, MappedNode};
 
     /// Returns the disks that may have a place's fragments after the correction, the present disk first. The place was
     /// on disk 10, and its fragment turns up on the disk `found`. The group's other place is on disk 20. Disks 20 and
@@ -98,8 +98,8 @@ mod tests {
     fn holders_after(found: u64) -> Vec<u64> {
         let mut map = ClusterMap::default();
         for disk in [10, 20, 21, 30] {
-            map.put_node(Node { id: NodeId(disk / 10), ..Node::default() });
-            map.put_disk(Disk { id: DiskId(disk), node: NodeId(disk / 10), ..Disk::default() });
+            map.put_node(MappedNode { id: NodeId(disk / 10), ..MappedNode::default() });
+            map.put_disk(MappedDisk { id: DiskId(disk), node: NodeId(disk / 10), ..MappedDisk::default() });
         }
         let (geometry, disks) = (Geometry::new(1, 1).unwrap(), vec![DiskId(10), DiskId(20)]);
         map.put_group(PlacementGroup { geometry, disks, domain: FailureDomain::Node, ..PlacementGroup::default() });

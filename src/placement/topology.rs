@@ -2,7 +2,7 @@
 
 use cairn_types::{DiskId, NodeId};
 
-use crate::cluster_map::{ClusterMap, Disk, FailureDomain};
+use crate::cluster_map::{ClusterMap, FailureDomain, MappedDisk};
 
 /// Index of a disk, a domain or a zone within a [`Topology`].
 pub(crate) type Index = usize;
@@ -36,17 +36,17 @@ impl Topology {
         Self::of_disks(map, map.disks.iter().filter(|disk| disk.node == node).collect(), FailureDomain::Disk)
     }
 
-    fn of_disks(map: &ClusterMap, mut disks: Vec<&Disk>, domain: FailureDomain) -> Self {
+    fn of_disks(map: &ClusterMap, mut disks: Vec<&MappedDisk>, domain: FailureDomain) -> Self {
         disks.retain(|disk| map.takes_writes(disk.id));
-        let zone_of = |disk: &Disk| map.node(disk.node).map_or("", |node| node.zone.as_str());
+        let zone_of = |disk: &MappedDisk| map.node(disk.node).map_or("", |node| node.zone.as_str());
         let zones = distinct(disks.iter().map(|disk| zone_of(disk)));
-        let domain_of = |disk: &Disk| match domain {
+        let domain_of = |disk: &MappedDisk| match domain {
             FailureDomain::Disk => disk.id.0,
             FailureDomain::Node => disk.node.0,
             FailureDomain::Zone => index_in(&zones, &zone_of(disk)) as u64,
         };
         let names = distinct(disks.iter().map(|disk| domain_of(disk)));
-        let slot = |disk: &&Disk| Slot {
+        let slot = |disk: &&MappedDisk| Slot {
             id: disk.id,
             domain: index_in(&names, &domain_of(disk)),
             zone: index_in(&zones, &zone_of(disk)),

@@ -26,15 +26,14 @@ mod pattern;
 mod principal;
 mod public_access;
 
-pub use acl::{Acl, AclError, AclTarget, CannedAcl, Grant, Grantee, Group, Permission};
+pub use acl::{Acl, AclError, AclTarget};
 pub use action::{Action, ActionScope, ActionSet};
 pub use arn::BucketRef;
 pub use condition_key::{ConditionKey, Fact};
 pub use context::{NoContext, RequestContext, Value, Values};
 pub use decide::{
-    Allowed, BucketAccess, Decision, Denied, ObjectState, Question, Resource, decide, denies_trusted_source,
+    AccessedResource, Allowed, BucketAccess, Decision, Denied, ObjectState, Question, decide, denies_trusted_source,
 };
 pub use document::{BucketPolicy, IdentityPolicy, KeptPolicy, KeptUser, NamedPrincipal, PolicyError};
-pub use ownership::{NewAcl, Ownership};
+pub use ownership::NewAcl;
 pub use principal::Principal;
-pub use public_access::PublicAccessBlock;

@@ -1,21 +1,9 @@
-//! Decides who owns an object that another account writes into a bucket.
+//! Applies the object ownership of a bucket: which ACLs a request may set, and who owns a new object.
 
 use cairn_types::CanonicalId;
+use cairn_types::s3::{CannedAcl, Grantee, ObjectOwnership, Permission};
 
-use crate::acl::{Acl, CannedAcl, Grantee, Permission};
-
-/// The ownership controls of a bucket: who owns new objects, and whether ACLs are enabled.
-#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
-pub enum Ownership {
-    /// The writer owns the object.
-    #[default]
-    ObjectWriter,
-    /// The bucket's owner owns the object if the request gives the canned ACL `bucket-owner-full-control`. Otherwise
-    /// the writer does.
-    BucketOwnerPreferred,
-    /// The bucket's owner owns all objects, and ACLs are switched off.
-    BucketOwnerEnforced,
-}
+use crate::acl::Acl;
 
 /// The ACL that a request sets, if any.
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -25,20 +13,15 @@ pub enum NewAcl<'a> {
     Grants(&'a Acl),
 }
 
-impl Ownership {
-    /// Returns whether ACLs are enabled.
-    pub fn has_acls(self) -> bool {
-        self != Self::BucketOwnerEnforced
-    }
-
+impl NewAcl<'_> {
     /// Returns whether a request may set this ACL. If ACLs are switched off, only an ACL that changes nothing is
     /// accepted: full control for the bucket's owner. S3 refuses any other ACL (`AccessControlListNotSupported`).
-    pub fn accepts_acl(self, given: NewAcl<'_>, bucket_owner: &CanonicalId) -> bool {
-        match given {
-            NewAcl::Nothing => true,
-            _ if self.has_acls() => true,
-            NewAcl::Canned(canned) => canned == CannedAcl::BucketOwnerFullControl,
-            NewAcl::Grants(acl) => {
+    pub fn is_accepted(self, ownership: ObjectOwnership, bucket_owner: &CanonicalId) -> bool {
+        match self {
+            Self::Nothing => true,
+            _ if ownership.has_acls() => true,
+            Self::Canned(canned) => canned == CannedAcl::BucketOwnerFullControl,
+            Self::Grants(acl) => {
                 !acl.grants.is_empty() && !acl.grants_others(bucket_owner) && {
                     let owner = Grantee::Account(bucket_owner.clone());
                     acl.grants(&owner, Permission::FullControl)
@@ -48,19 +31,19 @@ impl Ownership {
     }
 
     /// Returns the owner of an object that `writer` writes with this ACL.
-    pub fn owner_of_new<'a>(
+    pub fn object_owner<'a>(
         self,
+        ownership: ObjectOwnership,
         writer: &'a CanonicalId,
         bucket_owner: &'a CanonicalId,
-        given: NewAcl<'_>,
     ) -> &'a CanonicalId {
         // Only the canned ACL transfers ownership. Setting the same grants through `x-amz-grant-*` headers does not.
-        let hands_over = given == NewAcl::Canned(CannedAcl::BucketOwnerFullControl);
-        match self {
-            Self::ObjectWriter => writer,
-            Self::BucketOwnerPreferred if hands_over => bucket_owner,
-            Self::BucketOwnerPreferred => writer,
-            Self::BucketOwnerEnforced => bucket_owner,
+        let hands_over = self == Self::Canned(CannedAcl::BucketOwnerFullControl);
+        match ownership {
+            ObjectOwnership::ObjectWriter => writer,
+            ObjectOwnership::BucketOwnerPreferred if hands_over => bucket_owner,
+            ObjectOwnership::BucketOwnerPreferred => writer,
+            ObjectOwnership::BucketOwnerEnforced => bucket_owner,
         }
     }
 }
@@ -68,9 +51,9 @@ impl Ownership {
 #[cfg(test)]
 mod tests {
     use cairn_types::CanonicalId;
+    use cairn_types::s3::{CannedAcl, Grant, Group, ObjectOwnership, Permission};
 
-    use super::{Acl, CannedAcl, NewAcl, Ownership};
-    use crate::acl::{Grant, Group, Permission};
+    use super::{Acl, NewAcl};
 
     fn id(digit: &str) -> CanonicalId {
         CanonicalId { digits: digit.repeat(64) }
@@ -81,16 +64,16 @@ mod tests {
         let (writer, owner) = (id("b"), id("a"));
         let full_control = NewAcl::Canned(CannedAcl::BucketOwnerFullControl);
         for (ownership, given, wanted) in [
-            (Ownership::ObjectWriter, NewAcl::Nothing, &writer),
-            (Ownership::ObjectWriter, full_control, &writer),
-            (Ownership::BucketOwnerPreferred, NewAcl::Nothing, &writer),
-            (Ownership::BucketOwnerPreferred, NewAcl::Canned(CannedAcl::BucketOwnerRead), &writer),
-            (Ownership::BucketOwnerPreferred, full_control, &owner),
-            (Ownership::BucketOwnerEnforced, NewAcl::Nothing, &owner),
+            (ObjectOwnership::ObjectWriter, NewAcl::Nothing, &writer),
+            (ObjectOwnership::ObjectWriter, full_control, &writer),
+            (ObjectOwnership::BucketOwnerPreferred, NewAcl::Nothing, &writer),
+            (ObjectOwnership::BucketOwnerPreferred, NewAcl::Canned(CannedAcl::BucketOwnerRead), &writer),
+            (ObjectOwnership::BucketOwnerPreferred, full_control, &owner),
+            (ObjectOwnership::BucketOwnerEnforced, NewAcl::Nothing, &owner),
         ] {
-            assert_eq!(ownership.owner_of_new(&writer, &owner, given), wanted, "{ownership:?} {given:?}");
+            assert_eq!(given.object_owner(ownership, &writer, &owner), wanted, "{ownership:?} {given:?}");
         }
-        assert_eq!(Ownership::default(), Ownership::ObjectWriter);
+        assert_eq!(ObjectOwnership::default(), ObjectOwnership::ObjectWriter);
     }
 
     #[test]
@@ -98,18 +81,18 @@ mod tests {
         let owner = id("a");
         let public = Acl::new(vec![Grant::to_group(Group::AllUsers, Permission::Read)]).expect("few grants");
         let own = Acl::private(&owner);
-        let (enforced, writer) = (Ownership::BucketOwnerEnforced, Ownership::ObjectWriter);
-        assert!(enforced.accepts_acl(NewAcl::Nothing, &owner));
-        assert!(enforced.accepts_acl(NewAcl::Canned(CannedAcl::BucketOwnerFullControl), &owner));
-        assert!(enforced.accepts_acl(NewAcl::Grants(&own), &owner));
-        assert!(!enforced.accepts_acl(NewAcl::Grants(&own), &id("b")));
-        assert!(!enforced.accepts_acl(NewAcl::Grants(&public), &owner));
+        let (enforced, writer) = (ObjectOwnership::BucketOwnerEnforced, ObjectOwnership::ObjectWriter);
+        assert!(NewAcl::Nothing.is_accepted(enforced, &owner));
+        assert!(NewAcl::Canned(CannedAcl::BucketOwnerFullControl).is_accepted(enforced, &owner));
+        assert!(NewAcl::Grants(&own).is_accepted(enforced, &owner));
+        assert!(!NewAcl::Grants(&own).is_accepted(enforced, &id("b")));
+        assert!(!NewAcl::Grants(&public).is_accepted(enforced, &owner));
         for canned in CannedAcl::ALL {
             assert_eq!(
-                enforced.accepts_acl(NewAcl::Canned(*canned), &owner),
-                *canned == CannedAcl::BucketOwnerFullControl
+                NewAcl::Canned(canned).is_accepted(enforced, &owner),
+                canned == CannedAcl::BucketOwnerFullControl
             );
-            assert!(writer.accepts_acl(NewAcl::Canned(*canned), &owner));
+            assert!(NewAcl::Canned(canned).is_accepted(writer, &owner));
         }
     }
 }

@@ -1,21 +1,10 @@
 //! Recognises public policies and ACLs, and blocks them according to the bucket's public access block.
 
+use cairn_types::s3::PublicAccessBlock;
+
 use crate::acl::Acl;
 use crate::condition::{Comparison, Condition, Test};
 use crate::document::{BucketPolicy, Effect, Policy, Statement};
-
-/// The public access block of a bucket: four switches, all off by default.
-#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
-pub struct PublicAccessBlock {
-    /// Refuse requests that set a public ACL.
-    pub block_public_acls: bool,
-    /// Ignore ACL grants to public groups.
-    pub ignore_public_acls: bool,
-    /// Refuse requests that set a public policy.
-    pub block_public_policy: bool,
-    /// If the bucket's policy is public, ignore everything that it allows to callers outside the bucket's account.
-    pub restrict_public_buckets: bool,
-}
 
 /// Whether grants to public groups count.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -24,19 +13,23 @@ pub(crate) enum PublicAcls {
     Ignored,
 }
 
-impl PublicAccessBlock {
-    /// Returns whether a request that sets this ACL is refused (S3: `AccessDenied`).
-    pub fn refuses_acl(self, acl: &Acl) -> bool {
-        self.block_public_acls && acl.is_public()
+impl PublicAcls {
+    pub(crate) fn under(block: PublicAccessBlock) -> Self {
+        if block.ignore_public_acls { Self::Ignored } else { Self::Applied }
     }
+}
 
-    /// Returns whether a request that sets this policy is refused (S3: `AccessDenied`).
-    pub fn refuses_policy(self, policy: &BucketPolicy) -> bool {
-        self.block_public_policy && policy.is_public()
+impl Acl {
+    /// Returns whether `block` refuses a request that sets this ACL (S3: `AccessDenied`).
+    pub fn is_blocked_by(&self, block: PublicAccessBlock) -> bool {
+        block.block_public_acls && self.is_public()
     }
+}
 
-    pub(crate) fn public_acls(self) -> PublicAcls {
-        if self.ignore_public_acls { PublicAcls::Ignored } else { PublicAcls::Applied }
+impl BucketPolicy {
+    /// Returns whether `block` refuses a request that sets this policy (S3: `AccessDenied`).
+    pub fn is_blocked_by(&self, block: PublicAccessBlock) -> bool {
+        block.block_public_policy && self.is_public()
     }
 }
 
@@ -73,8 +66,7 @@ fn restricts_callers(statement: &Statement) -> bool {
 }
 
 /// Returns whether the condition accepts only specific values: no wildcards, no negation and no very broad network.
-/// Returns `false` if a request
-/// without the condition key also meets the condition, because that restricts nobody.
+/// A condition that also holds without its key restricts nobody, so the result is then `false`.
 fn is_fixed(condition: &Condition) -> bool {
     let Test::Compare { operator, comparison } = &condition.test else { return false };
     if operator.is_negated || operator.holds_without_key() {

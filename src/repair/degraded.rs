@@ -11,17 +11,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use cairn_catalog::command::{CommandBody, FragmentNote};
-use cairn_catalog::query::{Answer, DegradedEntry, DegradedPage, ListDegraded, Query};
+use cairn_catalog::command::{ClearDegraded, FragmentNote};
+use cairn_catalog::query::{DegradedEntry, DegradedPage, ListDegraded};
 use cairn_catalog::rows::DegradedBlob;
-use cairn_types::{DiskId, ShardId};
+use cairn_types::{DiskId, FragmentId, ShardId};
 
-use crate::collected::CollectionReport;
-use crate::disks::{DiskFailure, Disks, FragmentName};
+use crate::disks::{DiskFailure, Disks};
 use crate::error::{CollectError, ShardStep};
 use crate::limits::{DEGRADED_PER_PAGE, FRAGMENTS_PER_CALL, FRAGMENTS_PER_VERIFY};
 use crate::places::BlobGroup;
-use crate::round::{Round, unexpected_answer};
+use crate::report::CollectionReport;
+use crate::round::Round;
 
 /// Checks the degraded blobs of every shard, and records those of their missing fragments that exist after all. If
 /// `pages` is set, checks at most that many pages per shard, and the next call resumes where this one stopped.
@@ -51,7 +51,7 @@ async fn clear_shard(
         let page = list(round, shard, after).await?;
         after = page.next.clone();
         for (disk, suspects) in suspects(round, page.entries, collected).await? {
-            let result = clear_on(round, disks, shard, (disk, suspects), collected).await;
+            let result = clear_on(round, disks, shard, disk, suspects, collected).await;
             collected.take(result);
         }
         if after.is_empty() {
@@ -67,15 +67,12 @@ async fn clear_shard(
 async fn list(round: &Round, shard: ShardId, after: Bytes) -> Result<DegradedPage, CollectError> {
     let step = ShardStep::ListDegraded;
     let query = ListDegraded { after, max: DEGRADED_PER_PAGE, ..ListDegraded::default() };
-    match round.ask(shard, step, Query::ListDegraded(query)).await?.answer {
-        Answer::Degraded(page) => Ok(page),
-        _ => Err(unexpected_answer(shard, step)),
-    }
+    Ok(round.ask(shard, step, query).await?.answer)
 }
 
 /// A fragment that is listed as missing, and the note to send to the catalog if its disk turns out to have it.
 struct Suspect {
-    name: FragmentName,
+    id: FragmentId,
     note: FragmentNote,
 }
 
@@ -97,39 +94,40 @@ async fn suspects(
                 }
                 Err(error) => return Err(error),
             }
-            for (disk, name) in missing(round, blob_group, blob) {
-                let (label, index) = (entry.label.clone(), name.1.get());
+            for (disk, id) in missing(round, blob_group, blob) {
+                let (label, index) = (entry.label.clone(), id.index.get());
                 let note = FragmentNote { label, blob: blob.blob, index, ..FragmentNote::default() };
-                suspects.entry(disk).or_default().push(Suspect { name, note });
+                suspects.entry(disk).or_default().push(Suspect { id, note });
             }
         }
     }
     Ok(suspects)
 }
 
-fn missing(round: &Round, blob_group: BlobGroup, blob: &DegradedBlob) -> Vec<(DiskId, FragmentName)> {
+fn missing(round: &Round, blob_group: BlobGroup, blob: &DegradedBlob) -> Vec<(DiskId, FragmentId)> {
     let disks = round.places.disks_of(blob_group).into_iter();
     let missing = disks.filter(|(_, index)| blob.missing.contains(*index));
-    missing.map(|(disk, index)| (disk, (blob.blob, index))).collect()
+    missing.map(|(disk, index)| (disk, FragmentId::new(blob.blob, index))).collect()
 }
 
 async fn clear_on(
     round: &Round,
     disks: &Disks<'_>,
     shard: ShardId,
-    (disk, suspects): (DiskId, Vec<Suspect>),
+    disk: DiskId,
+    suspects: Vec<Suspect>,
     collected: &mut CollectionReport,
 ) -> Result<(), CollectError> {
     for some in suspects.chunks(FRAGMENTS_PER_CALL) {
-        let names = some.iter().map(|suspect| suspect.name).collect();
-        let present = match present(disks, disk, names).await {
+        let ids = some.iter().map(|suspect| suspect.id).collect();
+        let present = match present(disks, disk, ids).await {
             Ok(present) => present,
             Err(DiskFailure::Down) => return Ok(()),
             Err(DiskFailure::Later(error)) => return Err(error),
         };
-        for suspect in some.iter().filter(|suspect| present.contains(&suspect.name)) {
-            let body = CommandBody::ClearDegraded(suspect.note.clone());
-            round.submit(shard, ShardStep::ClearDegraded, body).await?;
+        for suspect in some.iter().filter(|suspect| present.contains(&suspect.id)) {
+            let command = ClearDegraded(suspect.note.clone());
+            round.submit(shard, ShardStep::ClearDegraded, command).await?;
             collected.cleared += 1;
         }
     }
@@ -138,13 +136,9 @@ async fn clear_on(
 
 /// Returns the fragments that the disk has and can read back. Starts with a cheap existence check, because most of the
 /// fragments do not exist.
-async fn present(
-    disks: &Disks<'_>,
-    disk: DiskId,
-    names: Vec<FragmentName>,
-) -> Result<BTreeSet<FragmentName>, DiskFailure> {
+async fn present(disks: &Disks<'_>, disk: DiskId, ids: Vec<FragmentId>) -> Result<BTreeSet<FragmentId>, DiskFailure> {
     let mut present = BTreeSet::new();
-    for some in disks.contained(disk, names).await?.chunks(FRAGMENTS_PER_VERIFY) {
+    for some in disks.contained(disk, ids).await?.chunks(FRAGMENTS_PER_VERIFY) {
         present.extend(disks.verified(disk, some.to_vec()).await?);
     }
     Ok(present)

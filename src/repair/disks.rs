@@ -9,15 +9,13 @@ use std::future::Future;
 use std::sync::Arc;
 
 use cairn_runtime::Instant;
-use cairn_storage::{FoundFragment, FragmentService, ListRange, StorageError};
-use cairn_types::{BlobId, DiskId, FragmentIndex};
+use cairn_storage::{FragmentService, ListRange, ListedFragment, StorageError};
+use cairn_types::{DiskId, FragmentId};
 use parking_lot::Mutex;
 
 use crate::error::{CollectError, DiskStep};
 use crate::limits::{DISK_CALL_MAX, FRAGMENTS_PER_CALL};
 use crate::round::Round;
-
-pub(crate) type FragmentName = (BlobId, FragmentIndex);
 
 /// Calls disks during one phase of a garbage collection round, and remembers which disks are down.
 pub(crate) struct Disks<'a> {
@@ -45,11 +43,11 @@ impl<'a> Disks<'a> {
     }
 
     /// Deletes fragments. When the call returns, the deletions are durable.
-    pub(crate) async fn delete(&self, disk: DiskId, names: &[FragmentName]) -> Result<(), DiskFailure> {
+    pub(crate) async fn delete(&self, disk: DiskId, ids: &[FragmentId]) -> Result<(), DiskFailure> {
         // Nothing may be deleted while a restore of the metadata is unfinished. Check that here, before every deletion,
         // because a restore may have begun since the start of the round.
         self.round.check_may_delete().await.map_err(DiskFailure::Later)?;
-        for some in names.chunks(FRAGMENTS_PER_CALL) {
+        for some in ids.chunks(FRAGMENTS_PER_CALL) {
             let call = |service: Arc<dyn FragmentService>, until| {
                 let some = some.to_vec();
                 async move { service.delete(disk, some, until).await }
@@ -61,37 +59,29 @@ impl<'a> Disks<'a> {
     }
 
     /// Returns a page of the disk's fragments; empty at the end.
-    pub(crate) async fn list(&self, disk: DiskId, range: ListRange) -> Result<Vec<FoundFragment>, DiskFailure> {
+    pub(crate) async fn list(&self, disk: DiskId, range: ListRange) -> Result<Vec<ListedFragment>, DiskFailure> {
         let call = |service: Arc<dyn FragmentService>, until| async move {
             service.list(disk, range, FRAGMENTS_PER_CALL, until).await
         };
         self.call(disk, DiskStep::List, call).await
     }
 
-    /// Returns the fragments in `names` that the disk has. Does not read the fragments. Takes at most
-    /// [`FRAGMENTS_PER_CALL`] names.
-    pub(crate) async fn contained(
-        &self,
-        disk: DiskId,
-        names: Vec<FragmentName>,
-    ) -> Result<Vec<FragmentName>, DiskFailure> {
-        let asked = names.clone();
+    /// Returns the fragments in `ids` that the disk has. Does not read the fragments. Takes at most
+    /// [`FRAGMENTS_PER_CALL`] ids.
+    pub(crate) async fn contained(&self, disk: DiskId, ids: Vec<FragmentId>) -> Result<Vec<FragmentId>, DiskFailure> {
+        let asked = ids.clone();
         let call = |service: Arc<dyn FragmentService>, until| async move { service.contains(disk, asked, until).await };
         let present = self.call(disk, DiskStep::Contains, call).await?;
-        accepted(disk, DiskStep::Contains, names, &present)
+        accepted(disk, DiskStep::Contains, ids, &present)
     }
 
-    /// Returns the fragments in `names` that the disk can read back undamaged. Takes at most
+    /// Returns the fragments in `ids` that the disk can read back undamaged. Takes at most
     /// [`FRAGMENTS_PER_VERIFY`](crate::limits::FRAGMENTS_PER_VERIFY) names.
-    pub(crate) async fn verified(
-        &self,
-        disk: DiskId,
-        names: Vec<FragmentName>,
-    ) -> Result<Vec<FragmentName>, DiskFailure> {
-        let asked = names.clone();
+    pub(crate) async fn verified(&self, disk: DiskId, ids: Vec<FragmentId>) -> Result<Vec<FragmentId>, DiskFailure> {
+        let asked = ids.clone();
         let call = |service: Arc<dyn FragmentService>, until| async move { service.verify(disk, asked, until).await };
         let good = self.call(disk, DiskStep::Verify, call).await?;
-        accepted(disk, DiskStep::Verify, names, &good)
+        accepted(disk, DiskStep::Verify, ids, &good)
     }
 
     pub(crate) async fn call<T, F>(
@@ -150,19 +140,19 @@ impl<'a> Disks<'a> {
     }
 }
 
-/// Returns the names for which the disk answered yes.
+/// Returns the fragments for which the disk answered yes.
 fn accepted(
     disk: DiskId,
     step: DiskStep,
-    names: Vec<FragmentName>,
+    ids: Vec<FragmentId>,
     answers: &[bool],
-) -> Result<Vec<FragmentName>, DiskFailure> {
-    if answers.len() != names.len() {
+) -> Result<Vec<FragmentId>, DiskFailure> {
+    if answers.len() != ids.len() {
         let source =
-            StorageError::Invalid(format!("the disk gave {} answers for {} fragments", answers.len(), names.len()));
+            StorageError::Invalid(format!("the disk gave {} answers for {} fragments", answers.len(), ids.len()));
         return Err(later(disk, step, source));
     }
-    Ok(names.into_iter().zip(answers).filter(|(_, yes)| **yes).map(|(name, _)| name).collect())
+    Ok(ids.into_iter().zip(answers).filter(|(_, yes)| **yes).map(|(id, _)| id).collect())
 }
 
 fn later(disk: DiskId, step: DiskStep, source: StorageError) -> DiskFailure {

@@ -30,7 +30,6 @@
 //! The leader of the root shard removes the seals of deleted buckets (`cairn-metadata`). Compaction frees the disk
 //! space of deleted fragments (`cairn-storage`).
 
-mod collected;
 mod collector;
 mod degraded;
 mod disks;
@@ -41,25 +40,22 @@ mod heal;
 pub mod limits;
 mod map;
 mod marks;
-mod pace;
 mod places;
+mod report;
 mod restored;
 mod round;
-mod run;
-mod settings;
 mod sweep;
 mod verify;
 
 #[cfg(test)]
 mod tests;
 
-pub use collected::CollectionReport;
-pub use collector::Collector;
+pub use collector::{Collector, CollectorSettings};
 pub use error::{CollectError, DiskStep, ShardStep};
 pub use fill::{Backlog, Filler};
 pub use heal::{Healer, HealerSettings, LeadingBoard};
 pub use map::{change_map, grow_map};
 pub use marks::DegradedMarks;
+pub use report::CollectionReport;
 pub use restored::{BlobStore, CheckPosition, LostObject, RestoreCheck};
-pub use settings::CollectorSettings;
 pub use verify::VerifiedRedundancy;

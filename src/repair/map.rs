@@ -1,14 +1,14 @@
 //! Changes of the map of placement groups.
 
-use cairn_catalog::command::{CommandBody, MapChange, SetMaps};
-use cairn_catalog::query::{Answer, MemberDisk, MemberNode, Members, Query};
+use cairn_catalog::command::{MapChange, SetMaps};
+use cairn_catalog::query::{GetMembers, MemberDisk, MemberNode, Members};
 use cairn_catalog::reply::Refusal;
-use cairn_catalog::rows::{self, MapKind, Nothing};
+use cairn_catalog::rows::{DiskState, MapKind};
 use cairn_metadata::{MetadataClient, MetadataError, Route};
-use cairn_placement::{ClusterMap, Disk, DiskState, Node, NodeState, growth};
+use cairn_placement::{ClusterMap, MappedDisk, MappedDiskState, MappedNode, growth};
 use cairn_runtime::Instant;
+use cairn_types::Epoch;
 use cairn_types::record::Record;
-use cairn_types::{Epoch, ShardId};
 
 /// Changes the map, and returns the new one. If another process changes the map at the same time, `change` is called
 /// again with the present map. All registered nodes and disks are on the map that `change` gets.
@@ -57,8 +57,8 @@ impl MapUpdate<'_> {
         let document = map.encode();
         let change = MapChange { kind: MapKind::Groups, expected: self.expected, document, ..MapChange::default() };
         let set = SetMaps { maps: vec![change], ..SetMaps::default() };
-        match client.submit(Route::ROOT, CommandBody::SetMaps(set), deadline).await {
-            Ok(_) => Ok(true),
+        match client.submit(Route::ROOT, set, deadline).await {
+            Ok(()) => Ok(true),
             Err(MetadataError::Refused(Refusal::EpochChanged(_))) => Ok(false),
             Err(error) => Err(error),
         }
@@ -75,10 +75,7 @@ pub(crate) async fn current_map(
 
 /// Returns all registered nodes and disks.
 pub(crate) async fn members(client: &MetadataClient, deadline: Instant) -> Result<Members, MetadataError> {
-    match client.query(Route::ROOT, Query::Members(Nothing::default()), deadline).await? {
-        Answer::Members(members) => Ok(members),
-        _ => Err(MetadataError::UnexpectedAnswer { shard: ShardId::ROOT }),
-    }
+    client.query(Route::ROOT, GetMembers, deadline).await
 }
 
 /// Puts registered nodes and disks on the map.
@@ -87,31 +84,33 @@ pub(crate) fn take_members(map: &mut ClusterMap, members: &Members) {
     members.disks.iter().for_each(|member| map.put_disk(disk(member)));
 }
 
-fn node(member: &MemberNode) -> Node {
+fn node(member: &MemberNode) -> MappedNode {
     let profile = &member.row.profile;
     let plays = |role: &str| profile.roles.iter().any(|played| played == role);
     let address_of = |role: &str| if plays(role) { profile.address.clone() } else { String::new() };
-    Node {
+    MappedNode {
         id: member.node,
-        state: match member.row.state {
-            rows::NodeState::Active => NodeState::Active,
-            rows::NodeState::Draining => NodeState::Draining,
-            rows::NodeState::Removed => NodeState::Gone,
-        },
+        state: member.row.state,
         storage_address: address_of("storage"),
         metadata_address: address_of("metadata"),
         name: profile.name.clone(),
         zone: profile.zone.clone(),
-        ..Node::default()
+        ..MappedNode::default()
     }
 }
 
-fn disk(member: &MemberDisk) -> Disk {
+fn disk(member: &MemberDisk) -> MappedDisk {
     let state = match member.row.state {
-        rows::DiskState::Active => DiskState::Active,
-        rows::DiskState::Fenced => DiskState::Fenced,
-        rows::DiskState::Draining => DiskState::Draining,
-        rows::DiskState::Removed => DiskState::Gone,
+        DiskState::Active => MappedDiskState::Active,
+        DiskState::Fenced => MappedDiskState::Fenced,
+        DiskState::Draining => MappedDiskState::Draining,
+        DiskState::Removed => MappedDiskState::Gone,
     };
-    Disk { id: member.disk, node: member.row.node, capacity_bytes: member.row.capacity, state, ..Disk::default() }
+    MappedDisk {
+        id: member.disk,
+        node: member.row.node,
+        capacity_bytes: member.row.capacity,
+        state,
+        ..MappedDisk::default()
+    }
 }

@@ -1,7 +1,7 @@
 //! When a disk reports a lost fragment, records the loss in the shard that owns the blob.
 
 use async_trait::async_trait;
-use cairn_catalog::command::{CommandBody, FragmentNote};
+use cairn_catalog::command::{FragmentNote, MarkDegraded};
 use cairn_metadata::{MetadataClient, MetadataError, Route};
 use cairn_runtime::Context;
 use cairn_storage::{LostFragment, LostFragments, Noted};
@@ -30,20 +30,20 @@ impl LostFragments for DegradedMarks {
     async fn note(&self, lost: &LostFragment) -> Noted {
         let note = FragmentNote {
             label: lost.label.clone(),
-            blob: lost.blob,
-            index: lost.index.get(),
+            blob: lost.id.blob,
+            index: lost.id.index.get(),
             ..FragmentNote::default()
         };
         let deadline = self.context.clock.now() + SHARD_CALL_MAX;
-        let marked = self.client.submit(Route::of_label(&lost.label), CommandBody::MarkDegraded(note), deadline).await;
+        let marked = self.client.submit(Route::of_label(&lost.label), MarkDegraded(note), deadline).await;
         match marked {
-            Ok(_) => Noted::Yes,
+            Ok(()) => Noted::Yes,
             // Treat the note as delivered. The shard would refuse it again, so retrying would block the scrub forever.
             Err(MetadataError::Refused(refusal)) => {
                 tracing::error!(
                     disk = %lost.disk,
-                    blob = %lost.blob,
-                    index = %lost.index,
+                    blob = %lost.id.blob,
+                    index = %lost.id.index,
                     ?refusal,
                     "a shard refused the note of a lost fragment"
                 );
@@ -52,8 +52,8 @@ impl LostFragments for DegradedMarks {
             Err(error) => {
                 tracing::warn!(
                     disk = %lost.disk,
-                    blob = %lost.blob,
-                    index = %lost.index,
+                    blob = %lost.id.blob,
+                    index = %lost.id.index,
                     %error,
                     "could not note a lost fragment in the catalog; the disk will report it again"
                 );

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use cairn_catalog::rows::BlobPlace;
-use cairn_placement::{ClusterMap, DiskState, NodeState};
+use cairn_placement::{ClusterMap, MappedDiskState};
 use cairn_runtime::Instant;
-use cairn_storage::FoundFragment;
-use cairn_types::{DiskId, Epoch, FragmentIndex, Geometry, GroupId, NodeId};
+use cairn_storage::ListedFragment;
+use cairn_types::{DiskId, Epoch, FragmentIndex, Geometry, GroupId, NodeId, NodeState};
 use parking_lot::RwLock;
 
 use crate::collector::Core;
@@ -104,11 +104,11 @@ impl Places {
 
     /// Returns the disk that has taken over the place of `found`, a fragment on `disk`. Returns `None` if `disk` still
     /// has the place, if the new disk is gone, or if the new disk is still filling the place.
-    pub(crate) fn successor(&self, disk: DiskId, found: &FoundFragment) -> Option<DiskId> {
+    pub(crate) fn successor(&self, disk: DiskId, found: &ListedFragment) -> Option<DiskId> {
         let map = self.map.read();
-        let group = map.group(found.group.0)?;
-        let present = *group.disks.get(usize::from(found.index.get()))?;
-        let is_whole = group.filling_of(found.index).is_none() && is_not_gone(&map, present);
+        let group = map.group(found.group)?;
+        let present = *group.disks.get(usize::from(found.id.index.get()))?;
+        let is_whole = group.filling_of(found.id.index).is_none() && is_not_gone(&map, present);
         (present != disk && is_whole).then_some(present)
     }
 
@@ -121,7 +121,7 @@ impl Places {
     /// Returns the disks to sweep: all disks except the fenced and removed ones.
     pub(crate) fn disks_to_sweep(&self) -> Vec<DiskId> {
         let map = self.map.read();
-        let disks = map.disks.iter().filter(|disk| disk.state != DiskState::Fenced && is_not_gone(&map, disk.id));
+        let disks = map.disks.iter().filter(|disk| disk.state != MappedDiskState::Fenced && is_not_gone(&map, disk.id));
         disks.map(|disk| disk.id).collect()
     }
 
@@ -152,8 +152,8 @@ impl Places {
 
 fn is_not_gone(map: &ClusterMap, id: DiskId) -> bool {
     let node = map.node_of(id);
-    map.disk(id).is_some_and(|disk| disk.state != DiskState::Gone)
-        && node.is_some_and(|node| node.state != NodeState::Gone)
+    map.disk(id).is_some_and(|disk| disk.state != MappedDiskState::Gone)
+        && node.is_some_and(|node| node.state != NodeState::Removed)
 }
 
 async fn current(core: &Core, deadline: Instant) -> Result<Arc<ClusterMap>, CollectError> {

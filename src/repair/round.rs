@@ -1,20 +1,21 @@
 //! State that is shared by all phases of one round of garbage collection. A round is one pass over the shards or disks.
 
+use std::num::NonZeroU32;
 use std::sync::Arc;
+use std::time::Duration;
 
-use cairn_catalog::command::CommandBody;
-use cairn_catalog::query::{Answer, Query, RunBlobs};
-use cairn_catalog::reply::{Refusal, Reply};
+use cairn_catalog::command::TypedCommand;
+use cairn_catalog::query::{RunBlobs, TypedQuery};
+use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::BlobPlace;
-use cairn_metadata::{MetadataError, Route};
-use cairn_runtime::Instant;
+use cairn_metadata::{AnswerAt, MetadataError, Route};
+use cairn_runtime::{Clock, Instant};
 use cairn_types::{Label, ShardId};
 
 use crate::collector::Core;
 use crate::disks::Disks;
 use crate::error::{CollectError, ShardStep};
 use crate::limits::SHARD_CALL_MAX;
-use crate::pace::Pace;
 use crate::places::Places;
 
 pub(crate) struct Round {
@@ -24,9 +25,6 @@ pub(crate) struct Round {
     pub(crate) places: Places,
     pub(crate) shards: Vec<ShardId>,
 }
-
-/// A shard's answer, and the log index at which the answer was read.
-pub(crate) type Answered = cairn_metadata::Answered;
 
 impl Round {
     /// Begins a round: looks up the shard map and the placement map.
@@ -69,7 +67,12 @@ impl Round {
         Disks::new(self)
     }
 
-    pub(crate) async fn ask(&self, shard: ShardId, step: ShardStep, query: Query) -> Result<Answered, CollectError> {
+    pub(crate) async fn ask<Q: TypedQuery>(
+        &self,
+        shard: ShardId,
+        step: ShardStep,
+        query: Q,
+    ) -> Result<AnswerAt<Q::Answer>, CollectError> {
         self.check_deadline()?;
         let answered = self.core.client.query_at(Route::Shard(shard), query, self.call_deadline()).await;
         answered.map_err(|source| CollectError::Shard { shard, step, source })
@@ -84,25 +87,22 @@ impl Round {
     ) -> Result<Option<Vec<BlobPlace>>, CollectError> {
         let step = ShardStep::ReadRun;
         let query = RunBlobs { label: label.clone(), page, ..RunBlobs::default() };
-        match self.ask(shard, step, Query::RunBlobs(query)).await {
-            Ok(answered) => match answered.answer {
-                Answer::RunPage(found) => Ok(Some(found.blobs)),
-                _ => Err(unexpected_answer(shard, step)),
-            },
-            Err(CollectError::Shard { source: MetadataError::Refused(Refusal::NoSuchKey(_)), .. }) => Ok(None),
+        match self.ask(shard, step, query).await {
+            Ok(answered) => Ok(Some(answered.answer.blobs)),
+            Err(CollectError::Shard { source: MetadataError::Refused(Refusal::NoSuchKey), .. }) => Ok(None),
             Err(error) => Err(error),
         }
     }
 
     /// Sends a command to a shard.
-    pub(crate) async fn submit(
+    pub(crate) async fn submit<C: TypedCommand>(
         &self,
         shard: ShardId,
         step: ShardStep,
-        body: CommandBody,
-    ) -> Result<Reply, CollectError> {
+        command: C,
+    ) -> Result<C::Reply, CollectError> {
         self.check_deadline()?;
-        let reply = self.core.client.submit(Route::Shard(shard), body, self.call_deadline()).await;
+        let reply = self.core.client.submit(Route::Shard(shard), command, self.call_deadline()).await;
         reply.map_err(|source| CollectError::Shard { shard, step, source })
     }
 }
@@ -110,4 +110,36 @@ impl Round {
 /// Returns the error for an answer whose type does not match the request.
 pub(crate) fn unexpected_answer(shard: ShardId, step: ShardStep) -> CollectError {
     CollectError::Shard { shard, step, source: MetadataError::UnexpectedAnswer { shard } }
+}
+
+#[derive(Clone)]
+pub(crate) enum Pace {
+    Unlimited,
+    /// Fragments per second.
+    PerSecond(NonZeroU32),
+}
+
+impl Pace {
+    /// Sleeps for `fragments / rate` seconds. Returns at once if the pace is unlimited.
+    pub(crate) async fn spend(&self, clock: &Clock, fragments: usize) {
+        if let Self::PerSecond(rate) = self {
+            clock.sleep(time_for(*rate, fragments)).await;
+        }
+    }
+}
+
+fn time_for(rate: NonZeroU32, fragments: usize) -> Duration {
+    Duration::from_secs_f64(fragments as f64 / f64::from(rate.get()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Duration, NonZeroU32, time_for};
+
+    #[test]
+    fn the_pause_is_the_number_of_fragments_divided_by_the_rate() {
+        let rate = NonZeroU32::new(2_000).unwrap();
+        assert_eq!(time_for(rate, 1_000), Duration::from_millis(500));
+        assert_eq!(time_for(rate, 0), Duration::ZERO);
+    }
 }

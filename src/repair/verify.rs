@@ -6,20 +6,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use cairn_catalog::query::{Answer, BlobCheck, BlobState, CheckBlobs, ListRuns, Query};
+use cairn_catalog::query::{BlobCheck, BlobState, CheckBlobs, ListRuns};
 use cairn_catalog::rows::BlobPlace;
 use cairn_runtime::Instant;
 use cairn_storage::{LostFragment, LostFragments, Noted};
-use cairn_types::{DiskId, Label, ShardId};
+use cairn_types::{DiskId, FragmentId, Label, ShardId};
 
 use crate::collector::Collector;
-use crate::disks::{DiskFailure, Disks, FragmentName};
+use crate::disks::{DiskFailure, Disks};
 use crate::error::{CollectError, ShardStep};
 use crate::limits::{FRAGMENTS_PER_CALL, RUNS_PER_PAGE};
 use crate::marks::DegradedMarks;
-use crate::pace::Pace;
 use crate::places::BlobGroup;
-use crate::round::{Round, unexpected_answer};
+use crate::round::{Pace, Round, unexpected_answer};
 
 /// The redundancy of all blobs, according to the disks.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -47,10 +46,7 @@ impl Collector {
         for shard in &round.shards {
             let mut query = ListRuns { max: RUNS_PER_PAGE, ..ListRuns::default() };
             loop {
-                let answered = round.ask(*shard, ShardStep::ListRuns, Query::ListRuns(query.clone())).await?;
-                let Answer::Runs(page) = answered.answer else {
-                    return Err(unexpected_answer(*shard, ShardStep::ListRuns));
-                };
+                let page = round.ask(*shard, ShardStep::ListRuns, query.clone()).await?.answer;
                 let mut blobs = Vec::new();
                 for run in page.runs {
                     let further = (1..=run.pages).collect::<Vec<u32>>();
@@ -81,16 +77,16 @@ async fn count(
     blobs: Vec<(Label, BlobPlace)>,
     verified: &mut VerifiedRedundancy,
 ) -> Result<(), CollectError> {
-    let mut wanted: BTreeMap<DiskId, Vec<FragmentName>> = BTreeMap::new();
+    let mut wanted: BTreeMap<DiskId, Vec<FragmentId>> = BTreeMap::new();
     for (_, blob) in &blobs {
         round.places.ensure_known(&round.core, BlobGroup::from(blob), round.call_deadline()).await?;
         for (disk, index) in round.places.holders(BlobGroup::from(blob)) {
-            wanted.entry(disk).or_default().push((blob.blob, index));
+            wanted.entry(disk).or_default().push(FragmentId::new(blob.blob, index));
         }
     }
-    let mut present: BTreeSet<FragmentName> = BTreeSet::new();
-    for (disk, names) in wanted {
-        for some in names.chunks(FRAGMENTS_PER_CALL) {
+    let mut present: BTreeSet<FragmentId> = BTreeSet::new();
+    for (disk, ids) in wanted {
+        for some in ids.chunks(FRAGMENTS_PER_CALL) {
             match disks.contained(disk, some.to_vec()).await {
                 Ok(found) => present.extend(found),
                 Err(DiskFailure::Down) => break,
@@ -102,7 +98,8 @@ async fn count(
     let mut endangered = Vec::new();
     for (label, blob) in blobs {
         let geometry = blob.geometry;
-        let found = geometry.indexes().filter(|index| present.contains(&(blob.blob, *index))).count() as u8;
+        let found =
+            geometry.indexes().filter(|index| present.contains(&FragmentId::new(blob.blob, *index))).count() as u8;
         if found < geometry.fragments() || round.places.could_be_safer(BlobGroup::from(&blob)) {
             endangered.push((label, blob, found.checked_sub(geometry.data())));
         }
@@ -111,8 +108,9 @@ async fn count(
     let (down, marks) = (disks.down(), DegradedMarks::new(round.core.context.clone(), round.core.client.clone()));
     for ((label, blob, can_lose), _) in endangered.into_iter().zip(is_used).filter(|(_, is_used)| *is_used) {
         for (disk, index) in round.places.whole_places(BlobGroup::from(&blob)) {
-            if !(present.contains(&(blob.blob, index)) || blob.missing.contains(index) || down.contains(&disk)) {
-                let noted = marks.note(&LostFragment { disk, label: label.clone(), blob: blob.blob, index }).await;
+            let id = FragmentId::new(blob.blob, index);
+            if !(present.contains(&id) || blob.missing.contains(index) || down.contains(&disk)) {
+                let noted = marks.note(&LostFragment { disk, label: label.clone(), id }).await;
                 verified.unrecorded += u64::from(noted == Noted::Later);
             }
         }
@@ -139,12 +137,11 @@ async fn still_used(
             ..BlobCheck::default()
         };
         let query = CheckBlobs { blobs: some.iter().map(check).collect(), ..CheckBlobs::default() };
-        match round.ask(shard, ShardStep::CheckFragments, Query::CheckBlobs(query)).await?.answer {
-            Answer::Checked(checked) if checked.states.len() == some.len() => {
-                used.extend(checked.states.iter().map(|state| *state == BlobState::Referenced));
-            }
-            _ => return Err(unexpected_answer(shard, ShardStep::CheckFragments)),
+        let states = round.ask(shard, ShardStep::CheckFragments, query).await?.answer.states;
+        if states.len() != some.len() {
+            return Err(unexpected_answer(shard, ShardStep::CheckFragments));
         }
+        used.extend(states.iter().map(|state| *state == BlobState::Referenced));
     }
     Ok(used)
 }

@@ -1,15 +1,15 @@
 //! Says which of two linked regions is the home of a carried account, and which one takes the writes of a bucket.
 //!
 //! Each link has one [`Move`]: the last handover or takeover. Each carried account and each paired bucket has a
-//! [`Claim`], which names its region and the term of the last move before the claim was made. A move with a higher term
-//! overrules the claim. So one stored move changes the home of all accounts at once, and two regions that know the same
-//! move agree on everything.
+//! [`HomeClaim`], which names its region and the term of the last move before the claim was made. A move with a higher
+//! term overrules the claim. So one stored move changes the home of all accounts at once, and two regions that know
+//! the same move agree on everything.
 //!
 //! # Invariants
 //! The stored move is only ever replaced by one with a higher term. Two regions never choose the same term.
 //!
 //! # Not here
-//! The calls between the regions, and the copying of accounts: both need the cluster key (`src/gateway/home/`).
+//! The calls between the regions, and the copying of accounts: both need the cluster key (`src/gateway/failover/`).
 
 use std::collections::BTreeMap;
 
@@ -17,13 +17,13 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use cairn_catalog::command::VersionCheck;
 use cairn_catalog::reply::Refusal;
-use cairn_catalog::rows::{BucketAddress, Nothing};
+use cairn_catalog::rows::BucketAddress;
 use cairn_metadata::{MetadataClient, MetadataError, WriterSession};
 use cairn_runtime::Instant;
 use cairn_types::record::{Record, record};
 use cairn_types::{CanonicalId, ClusterId, ShardId, UnixMillis};
 
-/// The name of the bucket document that holds [`Writer`].
+/// The name of the bucket document that holds [`WriterDocument`].
 pub const WRITER_DOCUMENT: &str = "replication-writer";
 
 /// The region document that holds [`Homes`] has this name, followed by the cluster id of the other region.
@@ -41,7 +41,7 @@ record! {
 
 record! {
     /// Names the region that held an account or a bucket while the last move had this term.
-    pub struct Claim {
+    pub struct HomeClaim {
         1 => pub region: ClusterId,
         2 => pub term: u64,
     }
@@ -50,7 +50,7 @@ record! {
 record! {
     pub struct CarriedAccount {
         1 => pub id: CanonicalId,
-        2 => pub home: Claim,
+        2 => pub home: HomeClaim,
         /// Whether a region has changed its copy while the link was removed. The account is then no longer carried,
         /// because copying it again would undo the change, and could bring a revoked key back.
         3 => pub is_detached: bool,
@@ -79,7 +79,7 @@ record! {
         /// A random id of the handover that this region has begun. Until the handover ends, this region refuses to
         /// change the accounts and buckets that it holds.
         3 => pub handover: Option<u64>,
-        /// Whether the [`Writer`] documents of the buckets may still lack the last change of `last_move` or `handover`.
+        /// Whether a bucket's [`WriterDocument`] may still lack the last change of `last_move` or `handover`.
         4 => pub is_unsettled: bool,
         5 => pub takeover: Option<Takeover>,
     }
@@ -90,7 +90,7 @@ record! {
     pub struct Partner {
         1 => pub bucket: BucketAddress,
         /// The region that takes client writes.
-        2 => pub writer: Claim,
+        2 => pub writer: HomeClaim,
         /// Whether the other region refuses client writes. False for a one-way bucket that has never moved.
         3 => pub is_exclusive: bool,
         /// The id of the handover that has frozen this bucket.
@@ -103,7 +103,7 @@ record! {
 
 record! {
     /// The bucket document that decides whether this region takes client writes. Every partner must allow them.
-    pub struct Writer {
+    pub struct WriterDocument {
         1 => pub partners: Vec<Partner>,
     }
 }
@@ -128,7 +128,7 @@ impl Ends {
     }
 }
 
-impl Claim {
+impl HomeClaim {
     /// Returns the region that holds the account or the bucket after `last_move`.
     pub fn holder(&self, last_move: &Move) -> ClusterId {
         if last_move.term > self.term { last_move.to } else { self.region }
@@ -149,8 +149,8 @@ impl Homes {
     }
 
     /// Returns a claim of `region` that holds until the next move.
-    pub fn claim(&self, region: ClusterId) -> Claim {
-        Claim { region, term: self.last_move.term, ..Claim::default() }
+    pub fn claim(&self, region: ClusterId) -> HomeClaim {
+        HomeClaim { region, term: self.last_move.term, ..HomeClaim::default() }
     }
 
     /// Returns the term for a move that this region makes now.
@@ -188,7 +188,11 @@ impl Partner {
         let holder = self.writer.holder(&homes.last_move);
         let has_moved = holder != self.writer.region;
         Self {
-            writer: Claim { region: holder, term: self.writer.term.max(homes.last_move.term), ..Claim::default() },
+            writer: HomeClaim {
+                region: holder,
+                term: self.writer.term.max(homes.last_move.term),
+                ..HomeClaim::default()
+            },
             is_exclusive: self.is_exclusive || has_moved,
             handover: homes.handover.filter(|_| holder == here),
             ..self.clone()
@@ -206,7 +210,7 @@ impl Partner {
     }
 }
 
-impl Writer {
+impl WriterDocument {
     pub fn partner(&self, bucket: &BucketAddress) -> Option<&Partner> {
         self.partners.iter().find(|partner| partner.bucket == *bucket)
     }
@@ -257,7 +261,7 @@ pub async fn change<E: From<MetadataError>>(
     loop {
         let (check, before) = match session.client().region_document(&name, deadline).await? {
             Some(row) => (VersionCheck::Is(row.version), decode(row.document)?),
-            None => (VersionCheck::Absent(Nothing::default()), Homes::default()),
+            None => (VersionCheck::Absent, Homes::default()),
         };
         let mut homes = before.clone();
         edit(&mut homes)?;
@@ -282,7 +286,9 @@ fn decode(document: Bytes) -> Result<Homes, MetadataError> {
 
 #[cfg(test)]
 mod tests {
-    use super::{CanonicalId, CarriedAccount, ClusterId, Ends, Homes, Move, Partner, Record, UnixMillis, Writer};
+    use super::{
+        CanonicalId, CarriedAccount, ClusterId, Ends, Homes, Move, Partner, Record, UnixMillis, WriterDocument,
+    };
 
     const EAST: ClusterId = ClusterId([1; 16]);
     const WEST: ClusterId = ClusterId([2; 16]);
@@ -373,12 +379,12 @@ mod tests {
         homes.set_handover(Some(7));
         let partner =
             Partner { writer: homes.claim(EAST), is_exclusive: true, handover: Some(7), ..Partner::default() };
-        let writer = Writer { partners: vec![partner], ..Writer::default() };
+        let writer = WriterDocument { partners: vec![partner], ..WriterDocument::default() };
         let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
         let (east, west) = (hex(&EAST.0), hex(&WEST.0));
         let expected = format!("0a1608031210{west}1801121b0a030a016112140a10{east}1003180720012a140a10{west}1004");
         assert_eq!(hex(&homes.encode()), expected);
         assert_eq!(hex(&writer.encode()), format!("0a1a12140a10{east}100318012007"));
-        assert_eq!((Homes::decode(homes.encode()), Writer::decode(writer.encode())), (Ok(homes), Ok(writer)));
+        assert_eq!((Homes::decode(homes.encode()), WriterDocument::decode(writer.encode())), (Ok(homes), Ok(writer)));
     }
 }

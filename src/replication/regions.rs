@@ -12,7 +12,6 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cairn_catalog::command::VersionCheck;
 use cairn_catalog::reply::Refusal;
-use cairn_catalog::rows::Nothing;
 use cairn_metadata::{MetadataClient, MetadataError, WriterSession};
 use cairn_runtime::{Context, Instant};
 use cairn_types::record::{Record, record};
@@ -172,7 +171,7 @@ impl Regions {
             let mut links = stored.links.clone();
             let result = edit(&mut links)?;
             links.regions.sort_by(|first, second| first.name.cmp(&second.name));
-            if links == stored.links || write(session, Stored { links, ..stored }, deadline).await? {
+            if links == stored.links || write(session, StoredVersions { links, ..stored }, deadline).await? {
                 *self.0.cached.lock() = None;
                 return Ok(result);
             }
@@ -217,23 +216,23 @@ impl Regions {
         Ok(snapshot)
     }
 
-    async fn read(&self, deadline: Instant) -> Result<Stored, MetadataError> {
+    async fn read(&self, deadline: Instant) -> Result<StoredVersions, MetadataError> {
         let Some(row) = self.0.metadata.region_document(DOCUMENT, deadline).await? else {
-            return Ok(Stored { links: Links::default(), check: VersionCheck::Absent(Nothing::default()) });
+            return Ok(StoredVersions { links: Links::default(), check: VersionCheck::Absent });
         };
         let links = Links::decode(row.document).map_err(|_| MetadataError::Corrupt { shard: ShardId::ROOT })?;
-        Ok(Stored { links, check: VersionCheck::Is(row.version) })
+        Ok(StoredVersions { links, check: VersionCheck::Is(row.version) })
     }
 }
 
-struct Stored {
+struct StoredVersions {
     links: Links,
     /// The condition that the row has not changed since it was read.
     check: VersionCheck,
 }
 
 /// Stores the document. Returns `false` if its row no longer has the version that was read.
-async fn write(session: &WriterSession, stored: Stored, deadline: Instant) -> Result<bool, MetadataError> {
+async fn write(session: &WriterSession, stored: StoredVersions, deadline: Instant) -> Result<bool, MetadataError> {
     match session.put_region_document(DOCUMENT, stored.check, stored.links.encode(), deadline).await {
         Ok(_) => Ok(true),
         Err(MetadataError::Refused(Refusal::VersionDiffers(_))) => Ok(false),

@@ -11,7 +11,7 @@ use cairn_types::{BucketId, BucketName, ClusterId};
 
 use crate::link::Link;
 use crate::regions::Regions;
-use crate::site::{Counterpart, Host, LocalBucket, LocalSite, SiteError, Sites};
+use crate::site::{Counterpart, LocalBucket, LocalSite, SiteError, SiteHost, Sites};
 
 pub struct ReplicationParts {
     pub context: Context,
@@ -20,7 +20,7 @@ pub struct ReplicationParts {
     pub cluster: ClusterId,
     pub regions: Regions,
     pub link: Arc<dyn Link>,
-    pub host: Arc<dyn Host>,
+    pub host: Arc<dyn SiteHost>,
 }
 
 /// Everything that replication needs in a process. Clones are cheap and share all state.
@@ -32,7 +32,7 @@ pub struct Replication {
     pub cluster: ClusterId,
     pub regions: Regions,
     pub link: Arc<dyn Link>,
-    pub host: Arc<dyn Host>,
+    pub host: Arc<dyn SiteHost>,
     pub sites: Sites,
 }
 

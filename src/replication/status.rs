@@ -22,8 +22,8 @@ use crate::limits::{
     BACKLOG_QUERIES_MAX, REPLICATOR_SILENCE_MAX, REPLICATOR_WAIT_MAX, STATUS_CALL_WAIT_MAX, STATUS_ROWS_MAX,
 };
 use crate::link::LinkError;
-use crate::rules::Route;
-use crate::site::{Backlog, LocalBucket, SiteError};
+use crate::rules::ReplicationRoute;
+use crate::site::{LocalBucket, RegionBacklog, SiteError};
 
 /// The reports are region documents whose names begin with this text.
 const REPORT_PREFIX: &str = "replicator-report/";
@@ -165,8 +165,8 @@ impl Undelivered {
         Duration::from_millis(self.oldest.map_or(0, |oldest| wall.0.saturating_sub(oldest.0)))
     }
 
-    pub(crate) fn announced(&self) -> Backlog {
-        Backlog { versions: self.versions, bytes: self.bytes, oldest: self.oldest }
+    pub(crate) fn announced(&self) -> RegionBacklog {
+        RegionBacklog { versions: self.versions, bytes: self.bytes, oldest: self.oldest }
     }
 }
 
@@ -203,7 +203,7 @@ pub(crate) async fn backlogs(replication: &Replication) -> Result<BTreeMap<Clust
 pub async fn route_status(
     replication: &Replication,
     source: &LocalBucket,
-    route: &Route,
+    route: &ReplicationRoute,
 ) -> Result<RouteStatus, MetadataError> {
     let (client, deadline, bucket) = (replication.metadata(), deadline(replication), source.view.id);
     let mut shares = Vec::new();
@@ -423,11 +423,11 @@ impl Facts {
     fn explain_refusals(&self, failed: u64) -> String {
         let mut rows = self.shares.iter().flat_map(|share| &share.set_aside);
         let reason = rows.find_map(|row| match &row.reason {
-            SetAsideReason::Failed(reason) if reason == crate::site::reason::TOO_EARLY => {
-                Some(format!(" ({reason}: this region's clock may be ahead, or a retention has not ended)"))
+            SetAsideReason::Failed(reason) if reason.starts_with(crate::site::reason::TOO_EARLY) => {
+                Some(format!(" ({reason}; this region's clock may be ahead, or a retention has not ended)"))
             }
             SetAsideReason::Failed(reason) => Some(format!(" ({reason})")),
-            SetAsideReason::Slow(_) => None,
+            SetAsideReason::Slow => None,
         });
         format!(
             "refused versions: {failed}{}; `cairn admin replication failures` lists them",

@@ -17,7 +17,7 @@ use parking_lot::Mutex;
 use crate::limits::LINK_HEAD_BYTES_MAX;
 use crate::link::{Link, LinkBody, LinkError, LinkService};
 use crate::regions::Region;
-use crate::site::{DataKey, Host, LocalBucket, PolicyAnswer, PolicyQuestion, SiteError, reason};
+use crate::site::{DataKey, LocalBucket, PolicyAnswer, PolicyQuestion, SiteError, SiteHost, reason};
 
 /// Connects clusters of one process. Clones share all state.
 #[derive(Clone)]
@@ -28,7 +28,7 @@ pub struct MemoryNetwork {
 
 /// The calls that a network has carried so far, and the bytes of their bodies in both directions.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
-pub struct Traffic {
+pub struct LinkTraffic {
     pub calls: u64,
     pub body_bytes: u64,
 }
@@ -40,7 +40,7 @@ struct NetworkState {
     /// The network is cut as soon as `traffic.body_bytes` exceeds this number.
     cut_at: Option<u64>,
     delay: Duration,
-    traffic: Traffic,
+    traffic: LinkTraffic,
 }
 
 struct MemoryLink {
@@ -80,7 +80,7 @@ impl MemoryNetwork {
         self.state.lock().delay = delay;
     }
 
-    pub fn traffic(&self) -> Traffic {
+    pub fn traffic(&self) -> LinkTraffic {
         self.state.lock().traffic
     }
 
@@ -167,7 +167,7 @@ impl SimpleHost {
 }
 
 #[async_trait]
-impl Host for SimpleHost {
+impl SiteHost for SimpleHost {
     async fn account_number(&self, account: &CanonicalId) -> Result<Option<AccountId>, SiteError> {
         Ok((1..).zip(&self.accounts).find(|(_, known)| *known == account).map(|(number, _)| AccountId { number }))
     }

@@ -3,12 +3,9 @@
 
 #![allow(clippy::disallowed_types, reason = "this is the replacement that the ban names")]
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 
 use xxhash_rust::xxh3::Xxh3DefaultBuilder;
 
 /// A hash map that iterates in the same order in every run.
 pub type FixedMap<K, V> = HashMap<K, V, Xxh3DefaultBuilder>;
-
-/// A hash set that iterates in the same order in every run.
-pub type FixedSet<K> = HashSet<K, Xxh3DefaultBuilder>;

@@ -5,7 +5,7 @@
 //! - [`operation`] parses the head of the request into an [`operation::S3Request`].
 //! - [`auth`] checks the signature.
 //! - [`payload`] decodes the body into plain bytes.
-//! - [`response`] turns the result into a response. Every refusal is an [`S3Error`].
+//! - [`response::IntoResponse`] turns the result into a response. Every refusal is an [`S3Error`].
 //!
 //! # Invariants
 //!

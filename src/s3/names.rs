@@ -1,4 +1,5 @@
-//! Lists all known names in requests: operations, headers and query parameters.
+//! Lists the known names in requests: headers, query parameters, and the operations that are not implemented. The names
+//! of served operations come from the table in [`crate::operation`].
 //!
 //! `tests/clients/test_service_model.py` compares these lists with the service model of the installed SDK. It fails if
 //! a new SDK has a name that is missing here. To fix the test, implement the feature, or add the name to
@@ -7,97 +8,10 @@
 //! # Invariants
 //!
 //! A request for a feature that is known but not implemented gets `501 NotImplemented` before anything is authorised,
-//! read or stored (invariant X1 in `docs/architecture.md`). To switch a feature on, move its names to the `*_SERVED` or
-//! `*_READ` lists.
+//! read or stored (invariant X1 in `docs/architecture.md`). To switch a feature on, remove its operations from
+//! `OPERATIONS_NOT_BUILT` and move its other names to the `*_READ` lists.
 //!
 //! All lists must be sorted, because lookups use binary search.
-
-/// Operations that are served. SDKs send these names in the query parameter `x-id`.
-pub(crate) const OPERATIONS_SERVED: &[&str] = &[
-    "AbortMultipartUpload",
-    "CompleteMultipartUpload",
-    "CopyObject",
-    "CreateBucket",
-    "CreateMultipartUpload",
-    "DeleteBucket",
-    "DeleteBucketCors",
-    "DeleteBucketEncryption",
-    "DeleteBucketOwnershipControls",
-    "DeleteBucketPolicy",
-    "DeleteBucketReplication",
-    "DeleteBucketTagging",
-    "DeleteObject",
-    "DeleteObjectTagging",
-    "DeleteObjects",
-    "DeletePublicAccessBlock",
-    "GetBucketAbac",
-    "GetBucketAccelerateConfiguration",
-    "GetBucketAcl",
-    "GetBucketAnalyticsConfiguration",
-    "GetBucketCors",
-    "GetBucketEncryption",
-    "GetBucketIntelligentTieringConfiguration",
-    "GetBucketInventoryConfiguration",
-    "GetBucketLifecycle",
-    "GetBucketLifecycleConfiguration",
-    "GetBucketLocation",
-    "GetBucketLogging",
-    "GetBucketMetadataConfiguration",
-    "GetBucketMetadataTableConfiguration",
-    "GetBucketMetricsConfiguration",
-    "GetBucketNotification",
-    "GetBucketNotificationConfiguration",
-    "GetBucketOwnershipControls",
-    "GetBucketPolicy",
-    "GetBucketPolicyStatus",
-    "GetBucketReplication",
-    "GetBucketRequestPayment",
-    "GetBucketTagging",
-    "GetBucketVersioning",
-    "GetBucketWebsite",
-    "GetObject",
-    "GetObjectAcl",
-    "GetObjectAttributes",
-    "GetObjectLegalHold",
-    "GetObjectLockConfiguration",
-    "GetObjectRetention",
-    "GetObjectTagging",
-    "GetPublicAccessBlock",
-    "HeadBucket",
-    "HeadObject",
-    "ListBucketAnalyticsConfigurations",
-    "ListBucketIntelligentTieringConfigurations",
-    "ListBucketInventoryConfigurations",
-    "ListBucketMetricsConfigurations",
-    "ListBuckets",
-    "ListMultipartUploads",
-    "ListObjectVersions",
-    "ListObjects",
-    "ListObjectsV2",
-    "ListParts",
-    "ListTagsForResource",
-    "PutBucketAcl",
-    "PutBucketCors",
-    "PutBucketEncryption",
-    "PutBucketOwnershipControls",
-    "PutBucketPolicy",
-    "PutBucketReplication",
-    "PutBucketRequestPayment",
-    "PutBucketTagging",
-    "PutBucketVersioning",
-    "PutObject",
-    "PutObjectAcl",
-    "PutObjectLegalHold",
-    "PutObjectLockConfiguration",
-    "PutObjectRetention",
-    "PutObjectTagging",
-    "PutPublicAccessBlock",
-    "RenameObject",
-    "TagResource",
-    "UntagResource",
-    "UploadPart",
-    "UploadPartCopy",
-];
 
 /// Operations that are not implemented.
 pub(crate) const OPERATIONS_NOT_BUILT: &[&str] = &[
@@ -113,6 +27,7 @@ pub(crate) const OPERATIONS_NOT_BUILT: &[&str] = &[
     "DeleteBucketMetricsConfiguration",
     "DeleteBucketWebsite",
     "DeleteObjectAnnotation",
+    "GetBucketDefaultStorageClass",
     "GetObjectAnnotation",
     "GetObjectTorrent",
     "ListDirectoryBuckets",
@@ -120,6 +35,7 @@ pub(crate) const OPERATIONS_NOT_BUILT: &[&str] = &[
     "PutBucketAbac",
     "PutBucketAccelerateConfiguration",
     "PutBucketAnalyticsConfiguration",
+    "PutBucketDefaultStorageClass",
     "PutBucketIntelligentTieringConfiguration",
     "PutBucketInventoryConfiguration",
     "PutBucketLifecycle",
@@ -299,6 +215,11 @@ pub(crate) const PARAMETERS_READ: &[&str] = &[
     "x-id",
 ];
 
+/// Parameters that only a GET of an object reads. The router lets unknown parameters pass in such a request, so only
+/// tests need this list. In all other requests these parameters count as unknown: `DELETE /b/k?part` is refused.
+#[cfg(test)]
+pub(crate) const PARAMETERS_OF_OBJECT_READS: &[&str] = &["part"];
+
 /// Parameters that select an operation, such as `acl`. A request may have only one of them.
 pub(crate) const SUB_RESOURCES: &[&str] = &[
     "abac",
@@ -341,6 +262,7 @@ pub(crate) const PARAMETERS_NOT_BUILT: &[&str] = &[
     "annotation",
     "annotation-prefix",
     "annotationName",
+    "default-storage-class",
     "max-annotation-results",
     "max-directory-buckets",
     "metadataAnnotationTable",
@@ -360,20 +282,20 @@ pub(crate) fn has(list: &[&str], name: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use cairn_types::s3::ChecksumAlgorithm;
+
     use super::{
-        HEADERS_HARMLESS, HEADERS_NOT_BUILT, HEADERS_READ, OPERATIONS_NOT_BUILT, OPERATIONS_SERVED,
-        PARAMETERS_NOT_BUILT, PARAMETERS_READ, SUB_RESOURCES, has,
+        HEADERS_HARMLESS, HEADERS_NOT_BUILT, HEADERS_READ, OPERATIONS_NOT_BUILT, PARAMETERS_NOT_BUILT,
+        PARAMETERS_OF_OBJECT_READS, PARAMETERS_READ, SUB_RESOURCES, has,
     };
-    use crate::checksum::ChecksumAlgorithm;
-    use crate::operation::BucketConfiguration;
 
     const ALL: [&[&str]; 8] = [
-        OPERATIONS_SERVED,
         OPERATIONS_NOT_BUILT,
         HEADERS_READ,
         HEADERS_HARMLESS,
         HEADERS_NOT_BUILT,
         PARAMETERS_READ,
+        PARAMETERS_OF_OBJECT_READS,
         SUB_RESOURCES,
         PARAMETERS_NOT_BUILT,
     ];
@@ -390,14 +312,7 @@ mod tests {
     }
 
     #[test]
-    fn configurations_and_checksums_are_in_the_lists() {
-        for kind in BucketConfiguration::ALL {
-            assert!(has(SUB_RESOURCES, kind.parameter()), "{kind:?}");
-            assert!(has(OPERATIONS_SERVED, kind.operation_name()), "{kind:?}");
-            for name in [kind.put_operation_name(), kind.delete_operation_name()].into_iter().flatten() {
-                assert!(has(OPERATIONS_SERVED, name) || has(OPERATIONS_NOT_BUILT, name), "{name}");
-            }
-        }
+    fn the_header_of_each_checksum_is_listed_as_read() {
         for algorithm in ChecksumAlgorithm::ALL {
             assert!(has(HEADERS_READ, algorithm.header_name()), "{algorithm}");
         }

@@ -9,20 +9,17 @@ use bytes::Bytes;
 use cairn_rpc::{Caller, Failure, Handler, Message};
 use cairn_runtime::{Clock, Instant};
 use cairn_types::record::{FieldError, Record};
-use cairn_types::{BlobId, Epoch, ErrorKind, FragmentIndex, GroupId};
+use cairn_types::{Epoch, ErrorKind, FragmentIndex, GroupId};
 use parking_lot::Mutex;
 
-use crate::error::StorageError;
+use crate::error::{StorageError, to_failure};
 use crate::limits::{LEAVE_CHECK_INTERVAL, LIST_FRAGMENTS_MAX, RESERVATION_KEEP_MAX, RESERVATIONS_MAX};
 use crate::messages::{
-    ContainsAnswer, DiskStatusRecord, FragmentName, FragmentsCall, ListAnswer, ListCall, ListedFragment, NO_PROMISE,
-    NoteSweptCall, PutCall, RaiseEpochsCall, ReadAnswer, ReadCall, ReleaseCall, ReserveAnswer, ReserveCall,
-    StatusAnswer, join_digests, split_digests,
+    CellsAnswer, ContainsAnswer, FragmentsCall, ListAnswer, ListCall, NO_PROMISE, NoteSweptCall, PutCall,
+    RaiseEpochsCall, ReadCall, ReleaseCall, ReserveAnswer, ReserveCall, StatusAnswer, join_digests, split_digests,
 };
 use crate::received::verify;
-use crate::remote::any_index;
 use crate::service::{FragmentService, ListRange, PutFragment, ReadCells, Reservation};
-use crate::wire_error::to_failure;
 
 /// Answers `storage/…` calls with a node's own service.
 ///
@@ -131,7 +128,8 @@ impl StorageHandler {
                 .index(call.index)
                 .ok_or_else(|| invalid("the geometry has no fragment with this index"))?,
             geometry: call.geometry,
-            group: (call.group, call.epoch),
+            group: call.group,
+            epoch: call.epoch,
             blob_bytes: call.blob_bytes,
             payload: message.payload,
             traffic: call.traffic,
@@ -160,53 +158,43 @@ impl StorageHandler {
 
     async fn read(&self, head: Bytes, deadline: Instant) -> Result<Message, Failure> {
         let call: ReadCall = decode(head)?;
-        let index = any_index(call.index).ok_or_else(|| to_failure(&StorageError::NoSuchFragment))?;
+        let index = FragmentIndex::new(call.index).ok_or_else(|| to_failure(&StorageError::NoSuchFragment))?;
         let (blob, first_stripe, stripes) = (call.blob, call.first_stripe, call.stripes);
         let cells = ReadCells { blob, index, first_stripe, stripes, traffic: call.traffic };
         let cells = self.service.read_cells(call.disk, cells, deadline).await.map_err(|error| to_failure(&error))?;
-        let head = ReadAnswer { digests: join_digests(&cells.digests), ..ReadAnswer::default() }.encode();
+        let head = CellsAnswer { digests: join_digests(&cells.digests), ..CellsAnswer::default() }.encode();
         Ok(Message { head, payload: vec![cells.payload] })
     }
 
     async fn contains(&self, head: Bytes, deadline: Instant) -> Result<Message, Failure> {
         let call: FragmentsCall = decode(head)?;
-        let fragments = fragments(call.fragments)?;
-        let there = self.service.contains(call.disk, fragments, deadline).await.map_err(|error| to_failure(&error))?;
+        let there =
+            self.service.contains(call.disk, call.fragments, deadline).await.map_err(|error| to_failure(&error))?;
         let there = there.into_iter().map(u8::from).collect();
         Ok(Message::of(ContainsAnswer { there, ..ContainsAnswer::default() }.encode()))
     }
 
     async fn verify(&self, head: Bytes, deadline: Instant) -> Result<Message, Failure> {
         let call: FragmentsCall = decode(head)?;
-        let fragments = fragments(call.fragments)?;
-        let good = self.service.verify(call.disk, fragments, deadline).await.map_err(|error| to_failure(&error))?;
+        let good =
+            self.service.verify(call.disk, call.fragments, deadline).await.map_err(|error| to_failure(&error))?;
         let there = good.into_iter().map(u8::from).collect();
         Ok(Message::of(ContainsAnswer { there, ..ContainsAnswer::default() }.encode()))
     }
 
     async fn delete(&self, head: Bytes, deadline: Instant) -> Result<Message, Failure> {
         let call: FragmentsCall = decode(head)?;
-        let fragments = fragments(call.fragments)?;
-        self.service.delete(call.disk, fragments, deadline).await.map_err(|error| to_failure(&error))?;
+        self.service.delete(call.disk, call.fragments, deadline).await.map_err(|error| to_failure(&error))?;
         Ok(Message::default())
     }
 
     async fn list(&self, head: Bytes, deadline: Instant) -> Result<Message, Failure> {
         let call: ListCall = decode(head)?;
-        let range = ListRange { group: call.group, after: call.after.map(fragment).transpose()? };
+        let range = ListRange { group: call.group, after: call.after };
         let limit = usize::try_from(call.limit).unwrap_or(usize::MAX).min(LIST_FRAGMENTS_MAX);
-        let found = self.service.list(call.disk, range, limit, deadline).await.map_err(|error| to_failure(&error))?;
-        let listed = found.into_iter().map(|found| ListedFragment {
-            label: found.label,
-            name: FragmentName { blob: found.blob, index: found.index.get() },
-            bytes: found.bytes,
-            group: found.group.0,
-            epoch: found.group.1,
-            geometry: found.geometry,
-            blob_bytes: found.blob_bytes,
-            is_damaged: found.is_damaged,
-        });
-        Ok(Message::of(ListAnswer { fragments: listed.collect(), ..ListAnswer::default() }.encode()))
+        let fragments =
+            self.service.list(call.disk, range, limit, deadline).await.map_err(|error| to_failure(&error))?;
+        Ok(Message::of(ListAnswer { fragments, ..ListAnswer::default() }.encode()))
     }
 
     async fn note_swept(&self, head: Bytes, deadline: Instant) -> Result<Message, Failure> {
@@ -225,21 +213,7 @@ impl StorageHandler {
 
     async fn status(&self, deadline: Instant) -> Result<Message, Failure> {
         let disks = self.service.status(deadline).await.map_err(|error| to_failure(&error))?;
-        let disks = disks.into_iter().map(|disk| DiskStatusRecord {
-            disk: disk.disk,
-            is_readable: disk.is_readable,
-            is_hanging: disk.is_hanging,
-            writable: disk.writable,
-            is_stalled: disk.is_stalled,
-            missing_bytes: disk.missing_bytes,
-            free_bytes: disk.free_bytes,
-            capacity_bytes: disk.capacity_bytes,
-            used_bytes: disk.used_bytes,
-            live_bytes: disk.live_bytes,
-            fragments: disk.fragments,
-            ..DiskStatusRecord::default()
-        });
-        Ok(Message::of(StatusAnswer { disks: disks.collect(), ..StatusAnswer::default() }.encode()))
+        Ok(Message::of(StatusAnswer { disks, ..StatusAnswer::default() }.encode()))
     }
 }
 
@@ -270,13 +244,4 @@ impl Handler for StorageHandler {
 fn decode<R: Record>(head: Bytes) -> Result<R, Failure> {
     R::decode(head)
         .map_err(|error: FieldError| to_failure(&StorageError::Invalid(format!("the call cannot be read: {error}"))))
-}
-
-fn fragment(name: FragmentName) -> Result<(BlobId, FragmentIndex), Failure> {
-    let index = any_index(name.index).ok_or_else(|| to_failure(&StorageError::NoSuchFragment))?;
-    Ok((name.blob, index))
-}
-
-fn fragments(names: Vec<FragmentName>) -> Result<Vec<(BlobId, FragmentIndex)>, Failure> {
-    names.into_iter().map(fragment).collect()
 }

@@ -20,7 +20,6 @@ mod directory;
 mod error;
 mod handler;
 pub mod limits;
-mod lost;
 mod maintenance;
 mod messages;
 mod node;
@@ -29,21 +28,20 @@ mod received;
 mod remote;
 mod scrub;
 mod service;
-mod stall;
 #[cfg(test)]
 mod tests;
 mod watch;
-mod wire_error;
 
 pub use ballast::{BALLAST_NAME, needs_ballast};
+pub use cairn_fragments::ListedFragment;
 pub use directory::StorageDirectory;
 pub use error::StorageError;
 pub use handler::StorageHandler;
-pub use lost::{LostFragment, LostFragments, Noted};
 pub use maintenance::Maintenance;
 pub use node::{MountedDisk, StorageNode};
 pub use remote::RemoteStorage;
+pub use scrub::{LostFragment, LostFragments, Noted};
 pub use service::{
-    Cells, DiskStatus, FoundFragment, FragmentService, FragmentServices, ListRange, PutFragment, ReadCells,
-    Reservation, RoomGuard, Traffic,
+    Cells, DiskStatus, FragmentService, FragmentServices, ListRange, PutFragment, ReadCells, Reservation, RoomGuard,
+    Traffic,
 };

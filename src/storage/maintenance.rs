@@ -21,9 +21,8 @@ use parking_lot::Mutex;
 
 use crate::ballast::Ballast;
 use crate::limits::{COMPACTION_RETRY, IDLE_SEGMENT_DEAD_BYTES_MIN, MAINTENANCE_INTERVAL};
-use crate::lost::LostFragments;
 use crate::node::MountedDisk;
-use crate::scrub::DiskScrub;
+use crate::scrub::{DiskScrub, LostFragments};
 
 /// Lock that a disk holds while it compacts; all disks of one device share it.
 type Turn = Arc<tokio::sync::Mutex<()>>;

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use cairn_fragments::ListedFragment;
 use cairn_types::record::record;
-use cairn_types::{BlobId, Digest128, DiskId, Epoch, Geometry, GroupId, Label, SessionId};
+use cairn_types::{BlobId, Digest128, DiskId, Epoch, FragmentId, Geometry, GroupId, Label, SessionId};
 
-use crate::service::Traffic;
+use crate::service::{DiskStatus, Traffic};
 
 pub(crate) const RESERVE: &str = "storage/reserve";
 pub(crate) const RELEASE: &str = "storage/release";
@@ -86,17 +87,9 @@ record! {
 
 record! {
     /// The answer to a `ReadCall`. The cells are the payload of the message.
-    pub struct ReadAnswer {
+    pub struct CellsAnswer {
         /// Digests of the cells, 16 bytes each.
         1 => pub digests: Bytes,
-    }
-}
-
-record! {
-    #[derive(Copy, Eq)]
-    pub struct FragmentName without unknown {
-        1 => pub blob: BlobId,
-        2 => pub index: u8,
     }
 }
 
@@ -104,7 +97,7 @@ record! {
     /// Fragments of a disk that the caller asks about, verifies or deletes.
     pub struct FragmentsCall {
         1 => pub disk: DiskId,
-        2 => pub fragments: Vec<FragmentName>,
+        2 => pub fragments: Vec<FragmentId>,
     }
 }
 
@@ -121,28 +114,11 @@ record! {
     pub struct ListCall {
         1 => pub disk: DiskId,
         /// The answer begins after this fragment; `None` begins with the first one.
-        2 => pub after: Option<FragmentName>,
+        2 => pub after: Option<FragmentId>,
         /// Maximum number of fragments in the answer.
         3 => pub limit: u64,
         /// Only the fragments of this placement group; `None` for those of all groups.
         4 => pub group: Option<GroupId>,
-    }
-}
-
-record! {
-    /// A fragment in a listing.
-    pub struct ListedFragment without unknown {
-        1 => pub label: Label,
-        2 => pub name: FragmentName,
-        /// Payload bytes.
-        3 => pub bytes: u64,
-        4 => pub group: GroupId,
-        /// Epoch of the group under which the fragment was written.
-        5 => pub epoch: Epoch,
-        6 => pub geometry: Geometry,
-        /// Length of the whole blob.
-        7 => pub blob_bytes: u64,
-        8 => pub is_damaged: bool,
     }
 }
 
@@ -171,47 +147,8 @@ record! {
 }
 
 record! {
-    pub struct DiskStatusRecord {
-        1 => pub disk: DiskId,
-        2 => pub writable: bool,
-        /// Size of the device.
-        3 => pub capacity_bytes: u64,
-        /// Bytes taken by segments.
-        4 => pub used_bytes: u64,
-        /// Payload bytes of fragments that are not deleted.
-        5 => pub live_bytes: u64,
-        /// Number of fragments that are not deleted.
-        6 => pub fragments: u64,
-        /// Bytes that must become free before the disk takes new fragments again.
-        7 => pub missing_bytes: u64,
-        /// Free space of the device; 0 while the disk takes no new fragments.
-        8 => pub free_bytes: u64,
-        /// Whether the device answers reads.
-        9 => pub is_readable: bool,
-        /// Whether writes have been waiting for the device for seconds, and none has ended.
-        10 => pub is_stalled: bool,
-        /// Whether the device has finished no read or write for seconds, although a read is waiting.
-        11 => pub is_hanging: bool,
-    }
-}
-
-record! {
     pub struct StatusAnswer {
-        1 => pub disks: Vec<DiskStatusRecord>,
-    }
-}
-
-record! {
-    /// A storage error on the wire.
-    pub struct ErrorRecord {
-        /// The variant of `StorageError`: 1 = no such disk, 2 = no such fragment, 3 = busy, 4 = full, 5 = fenced,
-        /// 6 = stale epoch, 7 = below the swept floor, 8 = invalid, 9 = corrupt, 10 = unreachable, 11 = answer lost,
-        /// 12 = input/output.
-        1 => pub number: u32,
-        /// The disk, if the error names one.
-        2 => pub disk: DiskId,
-        /// A human-readable explanation.
-        3 => pub text: String,
+        1 => pub disks: Vec<DiskStatus>,
     }
 }
 

@@ -15,24 +15,22 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use async_trait::async_trait;
 use cairn_erasure::StripeNumber;
 use cairn_erasure::limits::CELL_BYTES;
-use cairn_fragments::{Fragment, FragmentStore, GetError, PutError, SweptFloor, WriteError};
+use cairn_fragments::{Fragment, FragmentStore, GetError, ListedFragment, PutError, SweptFloor, WriteError};
 use cairn_runtime::disk::{Disk, Space};
 use cairn_runtime::permits::{ByteBudget, BytePermit};
 use cairn_runtime::trace::Span;
 use cairn_runtime::{Clock, Instant};
-use cairn_types::{BlobId, DiskId, Epoch, FragmentIndex, GroupId, MIB, SessionId};
+use cairn_types::{DiskId, Epoch, FragmentId, GroupId, MIB, SessionId};
 use futures::future::join;
 use parking_lot::{Mutex, RwLock};
 
 use crate::bandwidth::Bandwidth;
 use crate::error::StorageError;
 use crate::limits::SPACE_WAIT_MAX;
-use crate::probe::{DeviceProbe, DeviceState};
+use crate::probe::{DeviceProbe, DeviceState, StallWatch};
 use crate::service::{
-    Cells, DiskStatus, FoundFragment, FragmentService, ListRange, PutFragment, ReadCells, Reservation, RoomGuard,
-    Traffic,
+    Cells, DiskStatus, FragmentService, ListRange, PutFragment, ReadCells, Reservation, RoomGuard, Traffic,
 };
-use crate::stall::StallWatch;
 
 /// An open disk that a [`StorageNode`] takes over.
 pub struct MountedDisk {
@@ -184,20 +182,20 @@ impl StorageNode {
             used_bytes: usage.live_bytes + usage.dead_bytes,
             live_bytes: usage.payload_bytes,
             fragments: usage.fragments,
+            ..DiskStatus::default()
         }
     }
 }
 
 /// Converts a fragment into the type that the store takes.
 pub(crate) fn fragment_of(put: PutFragment) -> Fragment {
-    let (group, epoch) = put.group;
     Fragment {
         label: put.label,
         blob: put.blob,
         index: put.index,
         geometry: put.geometry,
-        group,
-        epoch,
+        group: put.group,
+        epoch: put.epoch,
         blob_bytes: put.blob_bytes,
         payload: put.payload,
         digests: put.digests,
@@ -270,7 +268,7 @@ impl FragmentService for StorageNode {
         let first = StripeNumber(cells.first_stripe);
         let read = async {
             let _transfer = mounted.bandwidth.begin(cells.traffic, u64::from(cells.stripes) * CELL_BYTES as u64).await;
-            let read = mounted.store.get_cells(cells.blob, cells.index, first, cells.stripes);
+            let read = mounted.store.get_cells(FragmentId::new(cells.blob, cells.index), first, cells.stripes);
             mounted.watch_progress(&self.clock, read).await
         };
         let read = Span::step("read cells").with_number("cairn.disk", disk.0).run(read);
@@ -282,7 +280,7 @@ impl FragmentService for StorageNode {
     async fn contains(
         &self,
         disk: DiskId,
-        fragments: Vec<(BlobId, FragmentIndex)>,
+        fragments: Vec<FragmentId>,
         _deadline: Instant,
     ) -> Result<Vec<bool>, StorageError> {
         self.disk(disk)?.store.contains(&fragments).await.map_err(|error| get_error(&error))
@@ -291,7 +289,7 @@ impl FragmentService for StorageNode {
     async fn verify(
         &self,
         disk: DiskId,
-        fragments: Vec<(BlobId, FragmentIndex)>,
+        fragments: Vec<FragmentId>,
         deadline: Instant,
     ) -> Result<Vec<bool>, StorageError> {
         let mounted = self.disk(disk)?;
@@ -305,12 +303,7 @@ impl FragmentService for StorageNode {
         verified.map_err(|error| get_error(&error))
     }
 
-    async fn delete(
-        &self,
-        disk: DiskId,
-        fragments: Vec<(BlobId, FragmentIndex)>,
-        _deadline: Instant,
-    ) -> Result<(), StorageError> {
+    async fn delete(&self, disk: DiskId, fragments: Vec<FragmentId>, _deadline: Instant) -> Result<(), StorageError> {
         self.disk(disk)?.store.delete(&fragments).await.map_err(|error| write_error(&error))
     }
 
@@ -320,19 +313,8 @@ impl FragmentService for StorageNode {
         range: ListRange,
         limit: usize,
         _deadline: Instant,
-    ) -> Result<Vec<FoundFragment>, StorageError> {
-        let listed = self.disk(disk)?.store.list(range.group, range.after, limit).await;
-        let found = listed.map_err(|error| get_error(&error))?.into_iter().map(|listed| FoundFragment {
-            label: listed.label,
-            blob: listed.blob,
-            index: listed.index,
-            bytes: listed.bytes,
-            group: (listed.group, listed.epoch),
-            geometry: listed.geometry,
-            blob_bytes: listed.blob_bytes,
-            is_damaged: listed.is_damaged,
-        });
-        Ok(found.collect())
+    ) -> Result<Vec<ListedFragment>, StorageError> {
+        self.disk(disk)?.store.list(range.group, range.after, limit).await.map_err(|error| get_error(&error))
     }
 
     async fn raise_epochs(

@@ -1,4 +1,5 @@
-//! Finds out whether a device still answers, by reading one sector in each status call.
+//! Finds out whether a device still answers, by reading one sector in each status call. Also notices that a device
+//! has stopped writing without reporting an error.
 //!
 //! This probe read waits in the same queue as the reads of clients, so on a busy device it may take many seconds.
 //! Therefore the device counts as hanging only if it also finishes no other read or write while the probe read waits.
@@ -6,13 +7,13 @@
 use std::io;
 use std::sync::{Arc, OnceLock};
 
-use cairn_fragments::DiskIdentity;
+use cairn_fragments::{Appends, DiskIdentity};
 use cairn_runtime::Instant;
 use cairn_runtime::disk::{Disk, File, ReadMode};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
 
-use crate::limits::{DEVICE_SILENCE_MAX, READ_ERRORS_MAX, READ_STALL_MAX};
+use crate::limits::{DEVICE_SILENCE_MAX, READ_ERRORS_MAX, READ_STALL_MAX, WRITE_STALL_MAX};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum DeviceState {
@@ -134,5 +135,25 @@ mod tests {
         assert_eq!([case.state_at(0, Some(false)), case.state_at(2, Some(true))], [Working; 2]);
         assert_eq!([4, 7, 8].map(|second| case.state_at(second, Some(false))), [Working, Working, Unreadable]);
         assert_eq!([case.state_at(9, None), case.state_at(10, Some(true))], [Unreadable, Working]);
+    }
+}
+
+/// Detects a stalled disk by comparing its counts of begun and ended appends (journal writes) from one status call to
+/// the next.
+#[derive(Default)]
+pub(crate) struct StallWatch {
+    /// Number of appends that had ended by the last call.
+    ended: u64,
+    /// Start of the current wait without progress; `None` if all appends have ended.
+    waiting_since: Option<Instant>,
+}
+
+impl StallWatch {
+    /// Records the current counts, and returns whether the disk is stalled: appends have been waiting for
+    /// `WRITE_STALL_MAX`, and none has ended in that time.
+    pub(crate) fn note(&mut self, appends: Appends, now: Instant) -> bool {
+        let since = self.waiting_since.filter(|_| appends.ended == self.ended).unwrap_or(now);
+        *self = Self { ended: appends.ended, waiting_since: (appends.begun > appends.ended).then_some(since) };
+        self.waiting_since.is_some_and(|since| now >= since + WRITE_STALL_MAX)
     }
 }

@@ -6,23 +6,21 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use cairn_fragments::ListedFragment;
 use cairn_rpc::{CallClass, Message, Method, Peer, Transport};
 use cairn_runtime::{Context, Instant, OnExit};
 use cairn_types::record::{FieldError, Record};
-use cairn_types::{BlobId, DiskId, Epoch, FragmentIndex, GroupId, SessionId};
+use cairn_types::{DiskId, Epoch, FragmentId, GroupId, SessionId};
 use parking_lot::Mutex;
 
-use crate::error::StorageError;
+use crate::error::{StorageError, from_call};
 use crate::limits::{RELEASE_WAIT_MAX, ROOM_SHORT_FOR, ROOM_WITH_DATA_BYTES_MAX};
 use crate::messages::{
-    CONTAINS, ContainsAnswer, DELETE, FragmentName, FragmentsCall, LIST, ListAnswer, ListCall, NO_PROMISE, NOTE_SWEPT,
-    NoteSweptCall, PUT, PutCall, RAISE_EPOCHS, READ, RELEASE, RESERVE, RaiseEpochsCall, ReadAnswer, ReadCall,
-    ReleaseCall, ReserveAnswer, ReserveCall, STATUS, StatusAnswer, VERIFY, join_digests, split_digests,
+    CONTAINS, CellsAnswer, ContainsAnswer, DELETE, FragmentsCall, LIST, ListAnswer, ListCall, NO_PROMISE, NOTE_SWEPT,
+    NoteSweptCall, PUT, PutCall, RAISE_EPOCHS, READ, RELEASE, RESERVE, RaiseEpochsCall, ReadCall, ReleaseCall,
+    ReserveAnswer, ReserveCall, STATUS, StatusAnswer, VERIFY, join_digests, split_digests,
 };
-use crate::service::{
-    Cells, DiskStatus, FoundFragment, FragmentService, ListRange, PutFragment, ReadCells, Reservation, RoomGuard,
-};
-use crate::wire_error::from_call;
+use crate::service::{Cells, DiskStatus, FragmentService, ListRange, PutFragment, ReadCells, Reservation, RoomGuard};
 
 pub struct RemoteStorage {
     context: Context,
@@ -69,11 +67,11 @@ impl RemoteStorage {
         &self,
         method: Method,
         disk: DiskId,
-        fragments: Vec<(BlobId, FragmentIndex)>,
+        fragments: Vec<FragmentId>,
         deadline: Instant,
     ) -> Result<Vec<bool>, StorageError> {
         let asked = fragments.len();
-        let head = FragmentsCall { disk, fragments: names(fragments), ..FragmentsCall::default() }.encode();
+        let head = FragmentsCall { disk, fragments, ..FragmentsCall::default() }.encode();
         let answer: ContainsAnswer = self.ask(disk, method, head, deadline).await?;
         let there: Vec<bool> = answer.there.iter().map(|there| *there == 1).collect();
         if there.len() == asked { Ok(there) } else { Err(StorageError::Lost) }
@@ -101,7 +99,6 @@ impl RemoteStorage {
         fragment: PutFragment,
         deadline: Instant,
     ) -> Result<(), StorageError> {
-        let (group, epoch) = fragment.group;
         let head = PutCall {
             disk,
             number,
@@ -109,8 +106,8 @@ impl RemoteStorage {
             blob: fragment.blob,
             index: fragment.index.get(),
             geometry: fragment.geometry,
-            group,
-            epoch,
+            group: fragment.group,
+            epoch: fragment.epoch,
             blob_bytes: fragment.blob_bytes,
             digests: join_digests(&fragment.digests),
             traffic: fragment.traffic,
@@ -187,10 +184,6 @@ impl Drop for Promise {
     }
 }
 
-fn names(fragments: Vec<(BlobId, FragmentIndex)>) -> Vec<FragmentName> {
-    fragments.into_iter().map(|(blob, index)| FragmentName { blob, index: index.get() }).collect()
-}
-
 #[async_trait]
 impl FragmentService for RemoteStorage {
     async fn reserve(&self, disk: DiskId, bytes: u64, deadline: Instant) -> Result<Reservation, StorageError> {
@@ -230,7 +223,7 @@ impl FragmentService for RemoteStorage {
             ..ReadCall::default()
         };
         let message = Message::of(head.encode());
-        let (answer, payload) = self.call::<ReadAnswer>(CallClass::Disk(disk), READ, message, deadline).await?;
+        let (answer, payload) = self.call::<CellsAnswer>(CallClass::Disk(disk), READ, message, deadline).await?;
         let digests = split_digests(&answer.digests).ok_or(StorageError::Lost)?;
         Ok(Cells { payload, digests })
     }
@@ -238,7 +231,7 @@ impl FragmentService for RemoteStorage {
     async fn contains(
         &self,
         disk: DiskId,
-        fragments: Vec<(BlobId, FragmentIndex)>,
+        fragments: Vec<FragmentId>,
         deadline: Instant,
     ) -> Result<Vec<bool>, StorageError> {
         self.ask_of_each(CONTAINS, disk, fragments, deadline).await
@@ -247,19 +240,14 @@ impl FragmentService for RemoteStorage {
     async fn verify(
         &self,
         disk: DiskId,
-        fragments: Vec<(BlobId, FragmentIndex)>,
+        fragments: Vec<FragmentId>,
         deadline: Instant,
     ) -> Result<Vec<bool>, StorageError> {
         self.ask_of_each(VERIFY, disk, fragments, deadline).await
     }
 
-    async fn delete(
-        &self,
-        disk: DiskId,
-        fragments: Vec<(BlobId, FragmentIndex)>,
-        deadline: Instant,
-    ) -> Result<(), StorageError> {
-        let head = FragmentsCall { disk, fragments: names(fragments), ..FragmentsCall::default() }.encode();
+    async fn delete(&self, disk: DiskId, fragments: Vec<FragmentId>, deadline: Instant) -> Result<(), StorageError> {
+        let head = FragmentsCall { disk, fragments, ..FragmentsCall::default() }.encode();
         self.ask::<EmptyAnswer>(disk, DELETE, head, deadline).await.map(drop)
     }
 
@@ -269,11 +257,11 @@ impl FragmentService for RemoteStorage {
         range: ListRange,
         limit: usize,
         deadline: Instant,
-    ) -> Result<Vec<FoundFragment>, StorageError> {
-        let after = range.after.map(|(blob, index)| FragmentName { blob, index: index.get() });
-        let call = ListCall { disk, after, limit: limit as u64, group: range.group, ..ListCall::default() };
+    ) -> Result<Vec<ListedFragment>, StorageError> {
+        let ListRange { group, after } = range;
+        let call = ListCall { disk, after, limit: limit as u64, group, ..ListCall::default() };
         let answer: ListAnswer = self.ask(disk, LIST, call.encode(), deadline).await?;
-        answer.fragments.into_iter().map(|listed| found(listed).ok_or(StorageError::Lost)).collect()
+        Ok(answer.fragments)
     }
 
     async fn note_swept(
@@ -298,40 +286,6 @@ impl FragmentService for RemoteStorage {
 
     async fn status(&self, deadline: Instant) -> Result<Vec<DiskStatus>, StorageError> {
         let (answer, _) = self.call::<StatusAnswer>(CallClass::Control, STATUS, Message::default(), deadline).await?;
-        let status = |disk: crate::messages::DiskStatusRecord| DiskStatus {
-            disk: disk.disk,
-            is_readable: disk.is_readable,
-            is_hanging: disk.is_hanging,
-            writable: disk.writable,
-            is_stalled: disk.is_stalled,
-            missing_bytes: disk.missing_bytes,
-            free_bytes: disk.free_bytes,
-            capacity_bytes: disk.capacity_bytes,
-            used_bytes: disk.used_bytes,
-            live_bytes: disk.live_bytes,
-            fragments: disk.fragments,
-        };
-        Ok(answer.disks.into_iter().map(status).collect())
+        Ok(answer.disks)
     }
-}
-
-fn found(listed: crate::messages::ListedFragment) -> Option<FoundFragment> {
-    let index = any_index(listed.name.index)?;
-    Some(FoundFragment {
-        label: listed.label,
-        blob: listed.name.blob,
-        index,
-        bytes: listed.bytes,
-        group: (listed.group, listed.epoch),
-        geometry: listed.geometry,
-        blob_bytes: listed.blob_bytes,
-        is_damaged: listed.is_damaged,
-    })
-}
-
-/// Converts `raw` to a fragment index without knowing the blob's geometry. Returns `None` if it is too large for even
-/// the widest geometry. The disk that has the fragment does the exact check.
-pub(crate) fn any_index(raw: u8) -> Option<FragmentIndex> {
-    let widest = cairn_types::Geometry::new(cairn_types::FRAGMENTS_MAX, 0).ok()?;
-    widest.index(raw)
 }

@@ -22,17 +22,41 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use cairn_fragments::{FragmentStore, GetError, Scrub, ScrubProgress, ScrubStep};
 use cairn_journal::Position;
 use cairn_runtime::select::{Either, select};
 use cairn_runtime::{Context, Instant};
-use cairn_types::{BlobId, DiskId, FragmentIndex, UnixMillis};
+use cairn_types::{DiskId, FragmentId, Label, UnixMillis};
 
 use crate::limits::{
     MAINTENANCE_INTERVAL, SCRUB_BURST_BYTES, SCRUB_BYTES_PER_SECOND_MIN, SCRUB_CATCH_UP_MAX, SCRUB_INTERVAL,
     SCRUB_RECHECK_PAUSE, SCRUB_RETRY, SCRUB_ROUND, SCRUB_SAVE_BYTES, SCRUB_SUSPECTS_MAX,
 };
-use crate::lost::{LostFragment, LostFragments, Noted};
+
+/// A fragment that its disk cannot read back any more.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct LostFragment {
+    pub disk: DiskId,
+    pub label: Label,
+    pub id: FragmentId,
+}
+
+/// Answer to the report of a lost fragment.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Noted {
+    /// The loss is recorded, or the blob is not in use and needs no record.
+    Yes,
+    /// The loss could not be recorded now: report it again later.
+    Later,
+}
+
+/// Records lost fragments in the catalog, which counts the blobs that have lost redundancy.
+#[async_trait]
+pub trait LostFragments: Send + Sync + 'static {
+    /// Records one lost fragment. Recording the same fragment again changes nothing.
+    async fn note(&self, lost: &LostFragment) -> Noted;
+}
 
 pub(crate) struct DiskScrub {
     context: Context,
@@ -53,8 +77,7 @@ pub(crate) struct DiskScrub {
 /// A fragment that the device failed to return. It is read again before it counts as lost.
 #[derive(Clone, Copy)]
 struct Suspect {
-    blob: BlobId,
-    index: FragmentIndex,
+    id: FragmentId,
     /// A position before the fragment. A scrub that resumes here after a restart finds the fragment again.
     position: Position,
     /// The time of the second read. A temporary failure of the device should be over by then.
@@ -203,13 +226,13 @@ impl DiskScrub {
     async fn found(&mut self, found: ScrubStep, position: Position) -> Result<(), Stopped> {
         match found {
             ScrubStep::Good { .. } => {}
-            ScrubStep::BadFragment { label, blob, index } => {
-                let lost = LostFragment { disk: self.disk, label, blob, index };
+            ScrubStep::BadFragment { label, id } => {
+                let lost = LostFragment { disk: self.disk, label, id };
                 self.report(&lost).await?;
             }
-            ScrubStep::Unreadable { blob, index } => {
+            ScrubStep::Unreadable(id) => {
                 let due = self.context.clock.now() + SCRUB_RECHECK_PAUSE;
-                self.suspects.push_back(Suspect { blob, index, position, due });
+                self.suspects.push_back(Suspect { id, position, due });
                 if self.suspects.len() >= SCRUB_SUSPECTS_MAX {
                     self.recheck_all_suspects().await?;
                 }
@@ -231,18 +254,18 @@ impl DiskScrub {
 
     /// Reads again each suspect fragment whose `due` time has passed. Reports the fragments that turn out to be lost.
     async fn recheck_due_suspects(&mut self) -> Result<(), Stopped> {
-        while let Some(Suspect { blob, index, due, .. }) = self.suspects.front().copied()
+        while let Some(Suspect { id, due, .. }) = self.suspects.front().copied()
             && due <= self.context.clock.now()
         {
             self.suspects.pop_front();
-            match self.store.read_again(blob, index).await {
-                Ok(Some(ScrubStep::BadFragment { label, blob, index })) => {
-                    self.report(&LostFragment { disk: self.disk, label, blob, index }).await?;
+            match self.store.read_again(id).await {
+                Ok(Some(ScrubStep::BadFragment { label, id })) => {
+                    self.report(&LostFragment { disk: self.disk, label, id }).await?;
                 }
                 Ok(_) => {}
                 Err(error) => {
                     tracing::warn!(
-                        disk = %self.disk, %blob, %error,
+                        disk = %self.disk, blob = %id.blob, %error,
                         "an unreadable fragment could not be read again; the next scrub round checks it"
                     )
                 }

@@ -15,10 +15,11 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use cairn_fragments::ListedFragment;
 use cairn_placement::ClusterMap;
 use cairn_runtime::Instant;
-use cairn_types::record::record_enum;
-use cairn_types::{BlobId, Digest128, DiskId, Epoch, FragmentIndex, Geometry, GroupId, Label, SessionId};
+use cairn_types::record::{record, record_enum};
+use cairn_types::{BlobId, Digest128, DiskId, Epoch, FragmentId, FragmentIndex, Geometry, GroupId, Label, SessionId};
 
 use crate::error::StorageError;
 
@@ -40,8 +41,9 @@ pub struct PutFragment {
     /// Position of the fragment's cells in each stripe.
     pub index: FragmentIndex,
     pub geometry: Geometry,
-    /// Placement group, and its epoch as the sender knows it.
-    pub group: (GroupId, Epoch),
+    pub group: GroupId,
+    /// Epoch of the group as the sender knows it.
+    pub epoch: Epoch,
     /// Length of the blob, which determines the lengths of all cells.
     pub blob_bytes: u64,
     /// All cells, one after the other; 4 KiB-aligned pieces are written without a copy.
@@ -49,6 +51,12 @@ pub struct PutFragment {
     /// Digest of each cell, in order.
     pub digests: Vec<Digest128>,
     pub traffic: Traffic,
+}
+
+impl PutFragment {
+    pub fn id(&self) -> FragmentId {
+        FragmentId::new(self.blob, self.index)
+    }
 }
 
 /// Selects cells of one fragment.
@@ -99,51 +107,36 @@ pub struct ListRange {
     /// Only the fragments of this placement group; `None` for those of all groups.
     pub group: Option<GroupId>,
     /// Start the listing after this fragment.
-    pub after: Option<(BlobId, FragmentIndex)>,
+    pub after: Option<FragmentId>,
 }
 
-/// An entry in the list of a disk's fragments.
-#[derive(Clone, PartialEq, Debug)]
-pub struct FoundFragment {
-    pub label: Label,
-    pub blob: BlobId,
-    pub index: FragmentIndex,
-    /// Payload bytes.
-    pub bytes: u64,
-    /// Placement group, and the epoch under which the fragment was written.
-    pub group: (GroupId, Epoch),
-    pub geometry: Geometry,
-    /// Length of the whole blob.
-    pub blob_bytes: u64,
-    /// Whether the disk knows that it cannot read the fragment back.
-    pub is_damaged: bool,
-}
-
-/// State of a disk, as its node reports it.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct DiskStatus {
-    pub disk: DiskId,
-    /// Whether the device answers reads. If not, gateways avoid the disk.
-    pub is_readable: bool,
-    /// Whether the device has finished no read or write for seconds, although a read is waiting.
-    pub is_hanging: bool,
-    /// Whether the disk takes writes; a fenced disk still serves reads.
-    pub writable: bool,
-    /// Whether writes have been waiting for the device for seconds, and none has ended.
-    pub is_stalled: bool,
-    /// Bytes that must become free before the disk takes new fragments again; 0 while it takes them. Deletes always
-    /// work.
-    pub missing_bytes: u64,
-    /// Free space of the device; 0 while the disk takes no new fragments.
-    pub free_bytes: u64,
-    /// Size of the device.
-    pub capacity_bytes: u64,
-    /// Bytes taken by segments.
-    pub used_bytes: u64,
-    /// Total payload size of the live (not deleted) fragments.
-    pub live_bytes: u64,
-    /// Number of live fragments.
-    pub fragments: u64,
+record! {
+    /// State of a disk, as its node reports it.
+    #[derive(Eq)]
+    pub struct DiskStatus {
+        1 => pub disk: DiskId,
+        /// Whether the disk takes writes; a fenced disk still serves reads.
+        2 => pub writable: bool,
+        /// Size of the device.
+        3 => pub capacity_bytes: u64,
+        /// Bytes taken by segments.
+        4 => pub used_bytes: u64,
+        /// Total payload size of the live (not deleted) fragments.
+        5 => pub live_bytes: u64,
+        /// Number of live fragments.
+        6 => pub fragments: u64,
+        /// Bytes that must become free before the disk takes new fragments again; 0 while it takes them. Deletes always
+        /// work.
+        7 => pub missing_bytes: u64,
+        /// Free space of the device; 0 while the disk takes no new fragments.
+        8 => pub free_bytes: u64,
+        /// Whether the device answers reads. If not, gateways avoid the disk.
+        9 => pub is_readable: bool,
+        /// Whether writes have been waiting for the device for seconds, and none has ended.
+        10 => pub is_stalled: bool,
+        /// Whether the device has finished no read or write for seconds, although a read is waiting.
+        11 => pub is_hanging: bool,
+    }
 }
 
 impl DiskStatus {
@@ -181,7 +174,7 @@ pub trait FragmentService: Send + Sync + 'static {
     async fn contains(
         &self,
         disk: DiskId,
-        fragments: Vec<(BlobId, FragmentIndex)>,
+        fragments: Vec<FragmentId>,
         deadline: Instant,
     ) -> Result<Vec<bool>, StorageError>;
 
@@ -191,17 +184,12 @@ pub trait FragmentService: Send + Sync + 'static {
     async fn verify(
         &self,
         disk: DiskId,
-        fragments: Vec<(BlobId, FragmentIndex)>,
+        fragments: Vec<FragmentId>,
         deadline: Instant,
     ) -> Result<Vec<bool>, StorageError>;
 
     /// Deletes fragments; returns when their tombstones are durable. Deleting a missing fragment succeeds.
-    async fn delete(
-        &self,
-        disk: DiskId,
-        fragments: Vec<(BlobId, FragmentIndex)>,
-        deadline: Instant,
-    ) -> Result<(), StorageError>;
+    async fn delete(&self, disk: DiskId, fragments: Vec<FragmentId>, deadline: Instant) -> Result<(), StorageError>;
 
     /// Lists at most `limit` fragments of a disk in the order of their blob ids.
     async fn list(
@@ -210,7 +198,7 @@ pub trait FragmentService: Send + Sync + 'static {
         range: ListRange,
         limit: usize,
         deadline: Instant,
-    ) -> Result<Vec<FoundFragment>, StorageError>;
+    ) -> Result<Vec<ListedFragment>, StorageError>;
 
     /// Durably records the epochs of placement groups. From then on, the disk refuses puts with an older epoch.
     async fn raise_epochs(

@@ -9,13 +9,13 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use cairn_erasure::{BlobEncoder, StripeNumber, cell_digest};
 use cairn_fragments::{FragmentStore, StoreOptions};
-use cairn_placement::{ClusterMap, Disk, DiskState, Node, NodeState};
+use cairn_placement::{ClusterMap, MappedDisk, MappedDiskState, MappedNode};
 use cairn_rpc::{CallError, HttpTransport, Message, Method, Peer, Router, Security, Transport, serve_http};
 use cairn_runtime::sim::{SimNode, SimWorld};
 use cairn_runtime::{Context, Instant, OnExit};
 use cairn_types::{
-    BlobId, BlobSequence, BucketId, DiskId, Epoch, Geometry, GroupId, KIB, Label, MIB, NodeId, ObjectKey, PerFragment,
-    RunId, SessionId,
+    BlobId, BlobSequence, BucketId, DiskId, Epoch, FragmentId, Geometry, GroupId, KIB, Label, MIB, NodeId, NodeState,
+    ObjectKey, PerFragment, RunId, SessionId,
 };
 use parking_lot::Mutex;
 
@@ -52,7 +52,8 @@ pub(crate) fn fragment(sequence: u64, index: u8, len: u64) -> PutFragment {
         blob,
         index,
         geometry: geometry(),
-        group: (GroupId(1), Epoch(1)),
+        group: GroupId(1),
+        epoch: Epoch(1),
         blob_bytes: len,
         payload: vec![payload.slice(..payload.len() / 3), payload.slice(payload.len() / 3..)],
         digests: encoded.fragments[index].digests.clone(),
@@ -139,7 +140,7 @@ async fn stores_reads_and_deletes(service: &Arc<dyn FragmentService>) {
     put(service, first.clone()).await.unwrap();
     put(service, first.clone()).await.unwrap();
     put(service, second.clone()).await.unwrap();
-    let names = vec![(first.blob, first.index), (first.blob, second.index), (second.blob, second.index)];
+    let names = vec![first.id(), FragmentId::new(first.blob, second.index), second.id()];
     assert_eq!(service.contains(DISK, names, after(1_000)).await.unwrap(), [true, false, true]);
 
     let wanted =
@@ -150,15 +151,15 @@ async fn stores_reads_and_deletes(service: &Arc<dyn FragmentService>) {
     assert_eq!((cells.digests.len(), cells.digests[0]), (2, digest));
 
     let listed = service.list(DISK, ListRange::default(), 1, after(1_000)).await.unwrap();
-    assert_eq!((listed[0].blob, listed[0].label.clone()), (first.blob, first.label.clone()));
+    assert_eq!((listed[0].id.blob, listed[0].label.clone()), (first.blob, first.label.clone()));
     let rest = service
-        .list(DISK, ListRange { after: Some((first.blob, first.index)), ..ListRange::default() }, 10, after(1_000))
+        .list(DISK, ListRange { after: Some(first.id()), ..ListRange::default() }, 10, after(1_000))
         .await
         .unwrap();
-    assert_eq!(rest.iter().map(|found| found.blob).collect::<Vec<_>>(), [second.blob]);
+    assert_eq!(rest.iter().map(|found| found.id.blob).collect::<Vec<_>>(), [second.blob]);
 
-    service.delete(DISK, vec![(first.blob, first.index)], after(1_000)).await.unwrap();
-    service.delete(DISK, vec![(first.blob, first.index)], after(1_000)).await.unwrap();
+    service.delete(DISK, vec![first.id()], after(1_000)).await.unwrap();
+    service.delete(DISK, vec![first.id()], after(1_000)).await.unwrap();
     let gone = service.read_cells(DISK, wanted, after(1_000)).await;
     assert_eq!(gone.unwrap_err(), StorageError::NoSuchFragment);
 
@@ -189,7 +190,7 @@ fn a_fragment_that_was_changed_on_its_way_is_not_stored() {
         let mut bytes = changed.payload.concat();
         bytes[7] ^= 1;
         changed.payload = vec![bytes.into()];
-        let name = vec![(changed.blob, changed.index)];
+        let name = vec![changed.id()];
         assert!(matches!(put(&client, changed).await, Err(StorageError::Invalid(_))));
         assert_eq!(service.contains(DISK, name, after(1_000)).await.unwrap(), [false]);
     });
@@ -331,13 +332,13 @@ fn the_reservation_of_a_crashed_caller_expires() {
 
 fn map(address: SocketAddr) -> ClusterMap {
     let mut map = ClusterMap { epoch: Epoch(1), ..ClusterMap::default() };
-    map.put_node(Node {
+    map.put_node(MappedNode {
         id: NodeId(1),
         state: NodeState::Active,
         storage_address: address.to_string(),
-        ..Node::default()
+        ..MappedNode::default()
     });
-    map.put_disk(Disk { id: DISK, node: NodeId(1), state: DiskState::Active, ..Disk::default() });
+    map.put_disk(MappedDisk { id: DISK, node: NodeId(1), state: MappedDiskState::Active, ..MappedDisk::default() });
     map
 }
 
@@ -358,7 +359,7 @@ fn a_node_that_went_away_is_noticed_and_so_is_its_return() {
         assert!(!directory.is_up(DISK));
         let mut drained = map(SocketAddr::new(host.address(), PORT));
         drained.epoch = Epoch(2);
-        drained.disks[0].state = DiskState::Draining;
+        drained.disks[0].state = MappedDiskState::Draining;
         directory.follow(&drained);
         directory.follow(&map(SocketAddr::new(host.address(), PORT)));
         directory.note(DISK, true);
@@ -396,7 +397,12 @@ fn a_disk_missing_from_the_node_status_counts_as_down() {
         let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone(), Security::NONE));
         let directory = StorageDirectory::new(context.clone(), transport, BTreeMap::new());
         let mut map = map(SocketAddr::new(host.address(), PORT));
-        map.put_disk(Disk { id: DiskId(9), node: NodeId(1), state: DiskState::Active, ..Disk::default() });
+        map.put_disk(MappedDisk {
+            id: DiskId(9),
+            node: NodeId(1),
+            state: MappedDiskState::Active,
+            ..MappedDisk::default()
+        });
         directory.follow(&map);
         directory.ping(&mut BTreeSet::new()).await;
         assert!(directory.is_up(DISK));

@@ -12,9 +12,8 @@ use rustls::pki_types::CertificateDer;
 use time::OffsetDateTime;
 use zeroize::Zeroizing;
 
-use crate::certificate::{CertificateFacts, Identity, Role};
+use crate::certificate::{CertificateFacts, Identity, Role, Untrusted};
 use crate::limits::{AUTHORITY_LIFETIME, CLOCK_SKEW_MAX};
-use crate::verify::Untrusted;
 
 const CERTIFICATE_START: &str = "-----BEGIN CERTIFICATE-----";
 

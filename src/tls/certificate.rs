@@ -11,7 +11,6 @@ use x509_parser::extensions::GeneralName;
 use x509_parser::time::ASN1Time;
 
 use crate::limits::{NAME_BYTES_MAX, SERIAL_DIGITS_MAX};
-use crate::verify::Untrusted;
 
 pub(crate) const DOMAIN: &str = "cairn.internal";
 
@@ -168,4 +167,25 @@ fn host(name: &GeneralName<'_>) -> Option<String> {
         }
         _ => None,
     }
+}
+
+/// The reason why a certificate is refused.
+#[derive(Debug, Clone, PartialEq, thiserror::Error)]
+pub enum Untrusted {
+    #[error("no certificate was shown")]
+    Missing,
+    #[error("the certificate was not issued by an authority in ca.crt")]
+    OtherAuthority,
+    #[error("the certificate has expired: check the clock, or renew the certificate")]
+    Expired,
+    #[error("the certificate must have exactly one DNS name of the form NAME.ROLE.{DOMAIN}")]
+    NoIdentity,
+    #[error("the certificate belongs to {found}, but {expected} was expected")]
+    OtherHolder { found: Identity, expected: String },
+    #[error("certificate {serial} of {holder} is revoked")]
+    Revoked { holder: Identity, serial: Serial },
+    #[error("{0} was removed from the cluster")]
+    Removed(Identity),
+    #[error(transparent)]
+    Invalid(rustls::Error),
 }

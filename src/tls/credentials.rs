@@ -21,11 +21,10 @@ use rustls::version::TLS13;
 use rustls::{ClientConfig, ServerConfig};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-use crate::certificate::{CertificateFacts, DOMAIN, Identity, Role, Serial, expiry_of};
+use crate::certificate::{CertificateFacts, DOMAIN, Identity, Role, Serial, Untrusted, expiry_of};
 use crate::files::{Followed, PemFile, TlsError};
 use crate::limits::{EXPIRY_CHECK_INTERVAL, SEND_BUFFER_BYTES};
-use crate::refusals::Refusals;
-use crate::verify::{TrustedAuthorities, Untrusted, expect_holder};
+use crate::verify::{Refusals, TrustedAuthorities, expect_holder};
 use crate::{buffered, provider};
 
 // Kubernetes and cert-manager use these file names.

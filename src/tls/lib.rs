@@ -17,7 +17,6 @@ mod files;
 mod https;
 pub mod limits;
 mod link;
-mod refusals;
 #[cfg(test)]
 mod tests;
 mod verify;
@@ -29,7 +28,7 @@ use rustls::crypto::CryptoProvider;
 use tokio::io::{AsyncRead, BufReader};
 
 pub use authority::{Authority, CertificateOrder, IssueError, Issued};
-pub use certificate::{CertificateFacts, Identity, Role, Serial};
+pub use certificate::{CertificateFacts, Identity, Role, Serial, Untrusted};
 pub use credentials::{
     AUTHORITIES_FILE, CERTIFICATE_FILE, CertifiedPeer, Credentials, ExpectedName, KEY_FILE, KnownPeers,
 };
@@ -40,8 +39,7 @@ pub use https::{
 pub use link::{
     Greeted, HandshakeError, LINK_HOST_NAME, LinkAcceptor, LinkConnector, NotAuthorities, certificates_in_pem,
 };
-pub use refusals::Refusals;
-pub use verify::Untrusted;
+pub use verify::Refusals;
 
 /// Returns the algorithms of all TLS connections. AES-128-GCM comes first, because it is the fastest.
 pub fn provider() -> Arc<CryptoProvider> {

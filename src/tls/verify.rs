@@ -1,5 +1,6 @@
 //! Verifies certificates against the authorities of a cluster. Host names and addresses play no part.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
@@ -10,29 +11,8 @@ use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::{CertificateError, DigitallySignedStruct, RootCertStore, SignatureScheme};
 
-use crate::certificate::{CertificateFacts, DOMAIN, Identity, Role, Serial};
+use crate::certificate::{CertificateFacts, Identity, Role, Serial, Untrusted};
 use crate::files::{PemFile, TlsError};
-
-/// The reason why a certificate is refused.
-#[derive(Debug, Clone, PartialEq, thiserror::Error)]
-pub enum Untrusted {
-    #[error("no certificate was shown")]
-    Missing,
-    #[error("the certificate was not issued by an authority in ca.crt")]
-    OtherAuthority,
-    #[error("the certificate has expired: check the clock, or renew the certificate")]
-    Expired,
-    #[error("the certificate must have exactly one DNS name of the form NAME.ROLE.{DOMAIN}")]
-    NoIdentity,
-    #[error("the certificate belongs to {found}, but {expected} was expected")]
-    OtherHolder { found: Identity, expected: String },
-    #[error("certificate {serial} of {holder} is revoked")]
-    Revoked { holder: Identity, serial: Serial },
-    #[error("{0} was removed from the cluster")]
-    Removed(Identity),
-    #[error(transparent)]
-    Invalid(rustls::Error),
-}
 
 impl From<rustls::Error> for Untrusted {
     fn from(error: rustls::Error) -> Self {
@@ -122,5 +102,38 @@ impl ServerCertVerifier for TrustedAuthorities {
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
         self.algorithms.supported_schemes()
+    }
+}
+
+/// The certificates and names that a cluster refuses.
+#[derive(Clone, Default, PartialEq, Eq, Debug)]
+pub struct Refusals {
+    pub revoked: BTreeSet<Serial>,
+    pub removed: BTreeSet<Identity>,
+    /// The version of `removed`. It rises with each registration and removal of a node. Two lists of removed names
+    /// cannot be merged, because a removed name can be admitted again. So `merge` uses this number to pick the newer
+    /// list.
+    pub node_changes: u64,
+}
+
+impl Refusals {
+    /// Fails if the certificate is revoked, or else if its holder was removed.
+    pub fn check(&self, certificate: &CertificateFacts) -> Result<(), Untrusted> {
+        let CertificateFacts { identity, serial, .. } = certificate;
+        if self.revoked.contains(serial) {
+            return Err(Untrusted::Revoked { holder: identity.clone(), serial: serial.clone() });
+        }
+        if self.removed.contains(identity) {
+            return Err(Untrusted::Removed(identity.clone()));
+        }
+        Ok(())
+    }
+
+    /// Adds the revocations of `other`, and takes its removed names if they are newer.
+    pub(crate) fn merge(&mut self, other: Self) {
+        self.revoked.extend(other.revoked);
+        if other.node_changes > self.node_changes {
+            (self.removed, self.node_changes) = (other.removed, other.node_changes);
+        }
     }
 }

@@ -1,9 +1,9 @@
-//! Ids of blobs and runs.
+//! Ids of blobs, fragments and runs.
 
 use std::fmt;
 
-use crate::SessionId;
 use crate::record::record;
+use crate::{FragmentIndex, SessionId};
 
 /// Number of a blob within the session that wrote it. Starts at 1.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Debug)]
@@ -70,6 +70,21 @@ impl fmt::Display for BlobId {
     }
 }
 
+record! {
+    /// Identifies a fragment: the cells of one blob that have the same index in their stripes. Ids sort by blob first.
+    #[derive(Copy, Eq, PartialOrd, Ord, Hash)]
+    pub struct FragmentId without unknown {
+        1 => pub blob: BlobId,
+        2 => pub index: FragmentIndex,
+    }
+}
+
+impl FragmentId {
+    pub fn new(blob: BlobId, index: FragmentIndex) -> Self {
+        Self { blob, index }
+    }
+}
+
 /// Identifies a run (the blobs of one body) by the id of its first blob.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Debug)]
 pub struct RunId(pub BlobId);
@@ -85,5 +100,23 @@ impl crate::record::Field for RunId {
 
     fn merge(&mut self, reader: &mut crate::record::Reader) -> Result<(), crate::record::FieldError> {
         self.0.merge(reader)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{BlobId, BlobSequence, FragmentId, FragmentIndex, SessionId};
+    use crate::record::{FieldError, Record};
+
+    #[test]
+    fn a_fragment_id_is_encoded_as_its_blob_and_its_index() {
+        let id = FragmentId::new(BlobId::new(SessionId(7), BlobSequence(9)), FragmentIndex::new(31).unwrap());
+        assert_eq!(id.encode(), [0x0a, 4, 0x08, 7, 0x10, 9, 0x10, 31][..]);
+        assert_eq!(FragmentId::decode(id.encode()), Ok(id));
+    }
+
+    #[test]
+    fn a_fragment_id_with_an_index_beyond_every_geometry_is_refused() {
+        assert_eq!(FragmentId::decode(vec![0x10, 32]), Err(FieldError::OutOfRange));
     }
 }

@@ -113,12 +113,18 @@ impl Field for Geometry {
     }
 }
 
-/// Position of a cell in its stripe, and so of a fragment in its blob. Counts from 0. Indexes are created only by
-/// [`Geometry`].
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+/// Position of a cell in its stripe, and so of a fragment in its blob. Counts from 0, and is always below
+/// [`FRAGMENTS_MAX`].
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Debug)]
 pub struct FragmentIndex(u8);
 
 impl FragmentIndex {
+    /// Returns the index `raw`, or `None` if it is too large for even the widest geometry. Prefer [`Geometry::index`]
+    /// where the geometry is known.
+    pub const fn new(raw: u8) -> Option<Self> {
+        if raw < FRAGMENTS_MAX { Some(Self(raw)) } else { None }
+    }
+
     pub const fn get(self) -> u8 {
         self.0
     }
@@ -127,6 +133,21 @@ impl FragmentIndex {
 impl fmt::Display for FragmentIndex {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", self.0)
+    }
+}
+
+impl Field for FragmentIndex {
+    fn is_absent(&self) -> bool {
+        self.0 == 0
+    }
+
+    fn write(&self, tag: u32, out: &mut Writer) {
+        out.varint_field(tag, u64::from(self.0));
+    }
+
+    fn merge(&mut self, reader: &mut Reader) -> Result<(), FieldError> {
+        *self = u8::try_from(reader.varint()?).ok().and_then(Self::new).ok_or(FieldError::OutOfRange)?;
+        Ok(())
     }
 }
 

@@ -1,4 +1,5 @@
-//! The vocabulary that all crates share: ids, names, sizes, digests, error kinds and the record encoding.
+//! The vocabulary that all crates share: ids, names, sizes, digests, error kinds, S3's nouns and the record
+//! encoding.
 //!
 //! No async, no I/O, no clock, no randomness.
 
@@ -13,14 +14,16 @@ mod group_count;
 mod ids;
 mod label;
 mod names;
+mod node_state;
 pub mod planted;
 mod principal;
 pub mod record;
+pub mod s3;
 mod time;
 mod version;
 
 pub use address::{Address, AddressError, Host};
-pub use blob::{BlobId, BlobSequence, RunId};
+pub use blob::{BlobId, BlobSequence, FragmentId, RunId};
 pub use bytesize::{GIB, KIB, MIB, part_text, size_text};
 pub use digest::{Digest128, DigestBuilder, DigestMismatch, Digested};
 pub use error_kind::{ErrorKind, HasKind};
@@ -33,6 +36,7 @@ pub use ids::{
 };
 pub use label::Label;
 pub use names::{BucketName, KEY_BYTES_MAX, NameError, ObjectKey};
+pub use node_state::NodeState;
 pub use principal::{AccountId, CanonicalId};
 pub use time::{UnixMillis, civil_from_unix_days};
 pub use version::{VersionId, VersionIdError, VersionOrder};

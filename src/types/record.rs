@@ -151,6 +151,13 @@ impl Reader {
         Ok(Self::new(self.bytes()?))
     }
 
+    /// Reads the current field as a value of type `T`.
+    pub fn value<T: Field>(&mut self) -> Result<T, FieldError> {
+        let mut value = T::default();
+        value.merge(self)?;
+        Ok(value)
+    }
+
     /// Copies the current field to `unknown`, unchanged.
     pub fn keep(&mut self, tag: u32, unknown: &mut Unknown) -> Result<(), FieldError> {
         let mut writer = Writer { out: std::mem::take(&mut unknown.0) };
@@ -335,9 +342,7 @@ impl<T: Field> Field for Vec<T> {
     }
 
     fn merge(&mut self, reader: &mut Reader) -> Result<(), FieldError> {
-        let mut value = T::default();
-        value.merge(reader)?;
-        self.push(value);
+        self.push(reader.value()?);
         Ok(())
     }
 }
@@ -353,6 +358,34 @@ impl<T: Field> Field for Box<T> {
 
     fn merge(&mut self, reader: &mut Reader) -> Result<(), FieldError> {
         self.as_mut().merge(reader)
+    }
+}
+
+/// `()` is the empty record: an answer that only says "done", or a row whose key says everything. A reader skips any
+/// fields that it finds.
+impl Record for () {
+    fn write_fields(&self, _out: &mut Writer) {}
+
+    fn merge_fields(&mut self, reader: &mut Reader) -> Result<(), FieldError> {
+        let mut ignored = Unknown::default();
+        while let Some(tag) = reader.next_tag()? {
+            reader.keep(tag, &mut ignored)?;
+        }
+        Ok(())
+    }
+}
+
+impl Field for () {
+    fn is_absent(&self) -> bool {
+        true
+    }
+
+    fn write(&self, tag: u32, out: &mut Writer) {
+        out.bytes_field(tag, &[]);
+    }
+
+    fn merge(&mut self, reader: &mut Reader) -> Result<(), FieldError> {
+        self.merge_fields(&mut reader.nested()?)
     }
 }
 
@@ -537,8 +570,12 @@ macro_rules! __record_enum {
     };
 }
 
-/// Declares an enum in which every variant holds one value. It is encoded as a record with exactly one field, whose tag
-/// is the variant's number. The default is the first variant with its default value.
+/// Declares an enum whose variants hold one value (`1 => Inline(Bytes),`) or none (`2 => Absent,`). The enum is encoded
+/// as a record with exactly one field, whose tag is the variant's number. The default is the first variant with its
+/// default value.
+///
+/// A variant without data is encoded as an empty record. Never add data to such a variant: an older release would drop
+/// the data when it rewrites the row. Add a new variant instead.
 ///
 /// A variant that this release does not know is refused. Shard members never receive such a variant: a leader proposes
 /// a command only if the format number of the shard allows it.
@@ -546,24 +583,24 @@ macro_rules! __record_enum {
 #[doc(hidden)]
 macro_rules! __record_choice {
     ($(#[$meta:meta])* pub enum $name:ident {
-        $(#[$first_meta:meta])* $first_tag:literal => $first:ident($first_type:ty),
-        $($(#[$variant_meta:meta])* $tag:literal => $variant:ident($type:ty),)*
+        $($(#[$variant_meta:meta])* $tag:literal => $variant:ident $(($type:ty))?,)+
     }) => {
         $(#[$meta])*
         #[derive(Clone, PartialEq, Debug)]
-        pub enum $name { $(#[$first_meta])* $first($first_type), $($(#[$variant_meta])* $variant($type),)* }
+        pub enum $name { $($(#[$variant_meta])* $variant $(($type))?,)+ }
 
         impl Default for $name {
             fn default() -> Self {
-                Self::$first(Default::default())
+                $crate::__record_variant!(default $($variant $(($type))?,)+)
             }
         }
 
         impl $crate::record::Record for $name {
             fn write_fields(&self, out: &mut $crate::record::Writer) {
                 match self {
-                    Self::$first(value) => $crate::record::Field::write(value, $first_tag, out),
-                    $(Self::$variant(value) => $crate::record::Field::write(value, $tag, out),)*
+                    $($crate::__record_variant!(pattern value, $variant $(($type))?) => {
+                        $crate::record::Field::write($crate::__record_variant!(data value $(($type))?), $tag, out);
+                    })+
                 }
             }
 
@@ -571,19 +608,10 @@ macro_rules! __record_choice {
                 &mut self,
                 reader: &mut $crate::record::Reader,
             ) -> Result<(), $crate::record::FieldError> {
-                match reader.next_tag()? {
-                    Some($first_tag) => {
-                        let mut value = <$first_type>::default();
-                        $crate::record::Field::merge(&mut value, reader)?;
-                        *self = Self::$first(value);
-                    }
-                    $(Some($tag) => {
-                        let mut value = <$type>::default();
-                        $crate::record::Field::merge(&mut value, reader)?;
-                        *self = Self::$variant(value);
-                    })*
+                *self = match reader.next_tag()? {
+                    $(Some($tag) => $crate::__record_variant!(read reader, $variant $(($type))?),)+
                     _ => return Err($crate::record::FieldError::Form),
-                }
+                };
                 match reader.next_tag()? {
                     None => Ok(()),
                     Some(_) => Err($crate::record::FieldError::Form),
@@ -592,6 +620,36 @@ macro_rules! __record_choice {
         }
 
         $crate::__record_as_field!($name);
+    };
+}
+
+/// The parts of `record_choice!` that differ between a variant with data and a variant without.
+#[macro_export]
+#[doc(hidden)]
+macro_rules! __record_variant {
+    (default $first:ident($type:ty), $($rest:tt)*) => {
+        Self::$first(Default::default())
+    };
+    (default $first:ident, $($rest:tt)*) => {
+        Self::$first
+    };
+    (pattern $value:ident, $variant:ident($type:ty)) => {
+        Self::$variant($value)
+    };
+    (pattern $value:ident, $variant:ident) => {
+        Self::$variant
+    };
+    (data $value:ident($type:ty)) => {
+        $value
+    };
+    (data $value:ident) => {
+        &()
+    };
+    (read $reader:ident, $variant:ident($type:ty)) => {
+        Self::$variant($reader.value()?)
+    };
+    (read $reader:ident, $variant:ident) => {
+        $reader.value().map(|()| Self::$variant)?
     };
 }
 
@@ -626,6 +684,7 @@ mod tests {
         pub enum Choice {
             1 => Inline(Bytes),
             2 => Row(Old),
+            3 => Absent,
         }
     }
 
@@ -670,6 +729,14 @@ mod tests {
     fn golden_bytes_stay() {
         let row = Old { number: 300, text: Some("hi".into()), ..Old::default() };
         assert_eq!(row.encode().as_ref(), b"\x08\xac\x02\x12\x02hi");
+    }
+
+    #[test]
+    fn a_variant_without_data_is_an_empty_record() {
+        assert_eq!(Choice::Absent.encode().as_ref(), b"\x1a\x00");
+        assert_eq!(Choice::decode(&b"\x1a\x00"[..]), Ok(Choice::Absent));
+        assert_eq!(Choice::decode(&b"\x1a\x02\x08\x01"[..]), Ok(Choice::Absent), "unknown fields are skipped");
+        assert_eq!(Choice::decode(&b"\x18\x00"[..]), Err(FieldError::Form), "a number is not a record");
     }
 
     #[test]

@@ -1,8 +1,8 @@
 """Compares botocore's description of the S3 API (its "service model") with the names that Cairn knows.
 
-A new SDK version may add operations, headers and parameters. Each of them must appear in one of the lists in
-`src/s3/names.rs`: supported ("served" or "read"), harmless to ignore, or not implemented ("not built"). The lists must
-also be accurate: if a header is listed as read, the code must really read it.
+A new SDK version may add operations, headers and parameters. Each of them must be an operation in `src/s3/operation/`
+or appear in one of the lists in `src/s3/names.rs`: read, harmless to ignore, or not implemented ("not built"). The
+lists must also be accurate: if a header is listed as read, the code must really read it.
 """
 
 import re
@@ -15,7 +15,7 @@ import pytest
 SOURCE = Path(__file__).parents[2] / "src" / "s3"
 NAMES = SOURCE / "names.rs"
 HEADER_LISTS = ("HEADERS_READ", "HEADERS_HARMLESS", "HEADERS_NOT_BUILT")
-PARAMETER_LISTS = ("PARAMETERS_READ", "SUB_RESOURCES", "PARAMETERS_NOT_BUILT")
+PARAMETER_LISTS = ("PARAMETERS_READ", "PARAMETERS_OF_OBJECT_READS", "SUB_RESOURCES", "PARAMETERS_NOT_BUILT")
 
 
 @cache
@@ -23,6 +23,14 @@ def lists():
     """Returns the lists in `names.rs` as {name of the list: names in it}."""
     found = re.findall(r"pub\(crate\) const (\w+): &\[&str\] =\s*&\[(.*?)\];", NAMES.read_text(), re.DOTALL)
     return {name: re.findall(r'"([^"]+)"', inside) for name, inside in found}
+
+
+def implemented_operations():
+    """Returns the API names that the operations declare, and those in the table of bucket configurations."""
+    folder = SOURCE / "operation"
+    declared = re.findall(r'OperationName::Api\("(\w+)"\)', "".join(path.read_text() for path in folder.glob("*.rs")))
+    table = (folder / "arguments" / "bucket_configuration.rs").read_text()
+    return [*declared, *re.findall(r'"((?:Get|Put|Delete)[A-Z]\w+|ListBucket\w+Configurations)"', table)]
 
 
 @cache
@@ -58,7 +66,7 @@ def unknown(names, known):
 
 
 def test_every_operation_is_served_or_listed_as_not_built():
-    known = {*lists()["OPERATIONS_SERVED"], *lists()["OPERATIONS_NOT_BUILT"]}
+    known = {*implemented_operations(), *lists()["OPERATIONS_NOT_BUILT"]}
     missing = [operation.name for operation in model() if operation.name not in known]
     assert not missing, f"add these operations to a list in {NAMES}"
 
@@ -78,7 +86,7 @@ def test_every_parameter_is_read_or_listed_as_not_built():
     assert not missing, f"add these query parameters to a list in {NAMES}"
 
 
-@pytest.mark.parametrize("listed", ["HEADERS_READ", "PARAMETERS_READ", "SUB_RESOURCES"])
+@pytest.mark.parametrize("listed", ["HEADERS_READ", "PARAMETERS_READ", "PARAMETERS_OF_OBJECT_READS", "SUB_RESOURCES"])
 def test_every_name_listed_as_read_is_read_somewhere(listed):
     files = [path for path in SOURCE.parent.rglob("*.rs") if path != NAMES and "tests" not in path.parts]
     source = "\n".join(path.read_text().partition("#[cfg(test)]")[0] for path in files)

@@ -3,13 +3,13 @@
 use anyhow::Result;
 use cairn_gateway::admin::{
     AccountCreated, AccountInfo, AccountList, AccountName, AccountReference, CreateAccount, DeleteAccount, Email,
-    ListAccounts, NamespaceName, SetAccountState, ShowAccount, State,
+    EnabledState, ListAccounts, NamespaceName, SetAccountState, ShowAccount,
 };
 use clap::{Arg, ArgMatches, Command};
 
 use super::arguments::{api_command, name_argument, required};
-use super::show::{OutputFormat, fields, table};
 use super::signed_client::SignedClient;
+use crate::output::{OutputFormat, fields, table};
 
 const ACCOUNT_HELP: &str = "name, e-mail address, 12-digit id or canonical id";
 
@@ -49,8 +49,8 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
         }
         "list" => output.print(&all(client)?, list),
         "show" => output.print(&client.call(&ShowAccount { account: account_reference(matches)? })?, info),
-        "disable" => set(client, output, matches, State::Disabled),
-        "enable" => set(client, output, matches, State::Active),
+        "disable" => set(client, output, matches, EnabledState::Disabled),
+        "enable" => set(client, output, matches, EnabledState::Active),
         "delete" => {
             let account = account_reference(matches)?;
             let text = format!("account '{account}' is deleted\n");
@@ -64,7 +64,7 @@ fn account_reference(matches: &ArgMatches) -> Result<AccountReference> {
     Ok(AccountReference::parse(required(matches, "name"))?)
 }
 
-fn set(client: &SignedClient, output: OutputFormat, matches: &ArgMatches, state: State) -> Result<()> {
+fn set(client: &SignedClient, output: OutputFormat, matches: &ArgMatches, state: EnabledState) -> Result<()> {
     output.print(&client.call(&SetAccountState { account: account_reference(matches)?, state })?, info)
 }
 

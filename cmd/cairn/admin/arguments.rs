@@ -1,12 +1,15 @@
 //! Arguments that several admin commands share.
 
+use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 
-use anyhow::Result;
-use cairn_gateway::admin::{AccountReference, NameError, UserName};
+use anyhow::{Result, bail};
+use cairn_gateway::admin::{AccountReference, InvalidName, UserName};
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 
 use crate::cluster::{certificates_argument, metadata_argument};
+use crate::config;
+use crate::output::OutputFormat;
 
 pub(super) fn endpoint_argument() -> Arg {
     let help =
@@ -81,10 +84,34 @@ pub(super) fn user(matches: &ArgMatches) -> Result<Option<UserName>> {
     Ok(optional(matches, "user", UserName::parse)?)
 }
 
+/// Returns the directories in the argument `--data`.
+pub(super) fn data(matches: &ArgMatches) -> Result<Vec<PathBuf>> {
+    let given: Vec<String> = matches.get_many("data").into_iter().flatten().cloned().collect();
+    let data = config::directories(&given)?;
+    refuse_root(&data)?;
+    Ok(data)
+}
+
+/// Fails if this command runs as the Unix user root and a directory belongs to another user. The server runs as that
+/// user, and could not open files that root has created.
+fn refuse_root(data: &[PathBuf]) -> Result<()> {
+    for directory in data {
+        let uid = directory.metadata().map_or(0, |metadata| metadata.uid());
+        if uid != 0 && nix::unistd::geteuid().is_root() {
+            bail!("{} belongs to uid {uid}: run this command as that user, not as root", directory.display());
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn output(matches: &ArgMatches) -> OutputFormat {
+    if matches.get_flag("json") { OutputFormat::Json } else { OutputFormat::Text }
+}
+
 fn optional<T>(
     matches: &ArgMatches,
     name: &str,
-    parse: impl FnOnce(&str) -> Result<T, NameError>,
-) -> Result<Option<T>, NameError> {
+    parse: impl FnOnce(&str) -> Result<T, InvalidName>,
+) -> Result<Option<T>, InvalidName> {
     matches.get_one::<String>(name).map(|text| parse(text)).transpose()
 }

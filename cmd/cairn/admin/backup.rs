@@ -10,92 +10,12 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result, ensure};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use cairn_gateway::admin::Operation;
 use clap::{Arg, ArgMatches, Command, value_parser};
-use serde::{Deserialize, Serialize};
 
 use super::arguments::{api_command, lose_argument};
-use super::show::{OutputFormat, fields, table};
 use super::signed_client::SignedClient;
-
-/// Asks for the next bytes of a backup file. The request holds all state of the download, so any gateway can answer it.
-#[derive(Serialize, Deserialize, Default)]
-pub(crate) struct ReadBackup {
-    /// The id of the backup; `None` begins a new one.
-    pub(crate) backup: Option<String>,
-    /// The number of the piece to read from each shard, counted from 0. A shard is copied in pieces of about 1 MiB.
-    pub(crate) piece: u64,
-    /// The shards that are not fully copied yet, as pairs of a shard id and the id of the node that it is read from.
-    pub(crate) sources: Vec<(u32, u64)>,
-}
-
-#[derive(Serialize, Deserialize)]
-pub(crate) struct BackupBytes {
-    pub(crate) base64: String,
-    /// The request for the following bytes. `None` at the end of the file.
-    pub(crate) next: Option<ReadBackup>,
-}
-
-/// Asks for one step of the check that compares the restored metadata with the fragments on the disks. The fields say
-/// where the step begins.
-#[derive(Serialize, Deserialize, Default)]
-pub(crate) struct CheckRestore {
-    pub(crate) shards_done: usize,
-    /// The position after which the check continues in the first unfinished shard, in base64.
-    pub(crate) after: String,
-}
-
-#[derive(Serialize, Deserialize, Default)]
-pub(crate) struct RestoreReport {
-    pub(crate) blobs: u64,
-    pub(crate) moved_fragments: u64,
-    pub(crate) reencoded_blobs: u64,
-    pub(crate) disks_down: BTreeSet<u64>,
-    pub(crate) lost: BTreeSet<LostLine>,
-    /// Objects whose data was found, but could not be stored again because of `store_failure`.
-    pub(crate) not_stored: BTreeSet<LostLine>,
-    pub(crate) store_failure: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) next: Option<CheckRestore>,
-}
-
-#[derive(Serialize, Deserialize, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct LostLine {
-    pub(crate) namespace: String,
-    pub(crate) bucket: String,
-    pub(crate) key: String,
-    pub(crate) version: Option<String>,
-    pub(crate) upload: Option<String>,
-    /// Set only for a renamed object whose present key is unknown. Without it, two such objects with the same earlier
-    /// key would be equal lines, and `--lose` would count them once.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) run: Option<String>,
-}
-
-/// Finishes a restore. Between the restore and this request, the cluster deletes no fragments.
-#[derive(Serialize, Deserialize)]
-pub(crate) struct FinishRestore {}
-
-#[derive(Serialize, Deserialize)]
-pub(crate) struct FinishedRestore {
-    /// `false` if the cluster was never restored, or if its restore was already finished.
-    pub(crate) was_under_way: bool,
-}
-
-impl Operation for ReadBackup {
-    const PATH: &'static str = "metadata/backup";
-    type Answer = BackupBytes;
-}
-
-impl Operation for CheckRestore {
-    const PATH: &'static str = "metadata/check-restore";
-    type Answer = RestoreReport;
-}
-
-impl Operation for FinishRestore {
-    const PATH: &'static str = "metadata/finish-restore";
-    type Answer = FinishedRestore;
-}
+use crate::output::{OutputFormat, fields, table};
+use crate::roles::backup_jobs::{CheckRestore, FinishRestore, LostLine, ReadBackup, RestoreReport};
 
 pub(super) fn commands() -> [Command; 3] {
     [

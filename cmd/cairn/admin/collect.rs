@@ -1,18 +1,18 @@
 //! `cairn admin collect`
 
 use anyhow::Result;
-use cairn_gateway::admin::Operation;
+use cairn_gateway::admin::AdminOperation;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use super::show::OutputFormat;
 use super::signed_client::SignedClient;
+use crate::output::OutputFormat;
 
 /// Runs one pass of the garbage collector. The answer has a count for each kind of work, such as `fragments_deleted`.
 #[derive(Serialize, Deserialize)]
 struct CollectNow {}
 
-impl Operation for CollectNow {
+impl AdminOperation for CollectNow {
     const PATH: &'static str = "collect";
     type Answer = Map<String, Value>;
 }

@@ -6,9 +6,10 @@ use cairn_types::size_text;
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 
 use super::arguments::{api_command, lose_argument, narrower_argument, required};
-use super::heal::{self, DiskSummary};
-use super::show::{OutputFormat, gib, table};
+use super::heal;
 use super::signed_client::SignedClient;
+use crate::admin_listener::DiskSummary;
+use crate::output::{OutputFormat, gib, table};
 
 pub(super) fn command() -> Command {
     let disk = || {

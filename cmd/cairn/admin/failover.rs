@@ -8,8 +8,8 @@ use cairn_gateway::admin::{
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 
 use super::arguments::{api_command, required};
-use super::show::{OutputFormat, fields, table};
 use super::signed_client::SignedClient;
+use crate::output::{OutputFormat, fields, table};
 
 pub(super) fn commands() -> [Command; 5] {
     let region = Arg::new("region").value_name("REGION").required(true).help("name of the other region");

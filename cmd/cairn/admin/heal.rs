@@ -4,210 +4,15 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use anyhow::Result;
-use cairn_catalog::rows;
-use cairn_gateway::admin::Operation;
-use cairn_metadata::{DiskHealth, Health, NodeHealth, Notice, Redundancy};
-use cairn_placement::FailureDomain;
-use cairn_types::{MIB, UnixMillis, part_text, size_text};
+use cairn_gateway::admin::AdminOperation;
+use cairn_types::{MIB, part_text, size_text};
 use clap::Command;
 use serde::{Deserialize, Serialize};
 
 use super::arguments::api_command;
-use super::show::OutputFormat;
 use super::signed_client::SignedClient;
-
-/// The summary from the healer (the component that plans rebuilds), in the form that `--json` prints.
-#[derive(Serialize, Deserialize, Default, Debug)]
-pub(crate) struct HealPage {
-    pub(super) disks: Vec<DiskSummary>,
-    pub(super) nodes: Vec<NodeSummary>,
-    /// Number of blobs that cannot be read now. `None` if the number is unknown because a shard did not answer.
-    unreadable: Option<u64>,
-    /// Counts of the readable blobs below full redundancy. An entry `1 => 500` means that 500 blobs can each lose one
-    /// more fragment and stay readable.
-    can_lose: Option<BTreeMap<u8, u64>>,
-    /// Shards that did not answer.
-    silent_shards: Vec<u32>,
-    shards: u64,
-    /// The lowest number of live voters in any shard. `None` if unknown.
-    fewest_voters: Option<u64>,
-    /// Whether a shard has too few voters, and a free metadata node will become its new voter.
-    awaits_voter: bool,
-    places_not_whole: u64,
-    rebuilt_bytes: u64,
-    left_bytes: u64,
-    bytes_per_second: u64,
-    left_seconds: Option<u64>,
-    /// Problems that block the rebuilding, with advice for the operator.
-    notices: Vec<String>,
-    /// Blobs that cannot be rebuilt.
-    stuck: Vec<StuckLine>,
-}
-
-/// A disk, as the healer sees it.
-#[derive(Serialize, Deserialize, Debug)]
-pub(super) struct DiskSummary {
-    pub(super) disk: u64,
-    pub(super) node: u64,
-    pub(super) node_name: String,
-    pub(super) directory: String,
-    /// `active`, `draining`, `fenced` or `removed`.
-    pub(super) state: String,
-    /// Minutes since the disk went missing. `None` if the disk is not missing.
-    pub(super) missing_minutes: Option<u64>,
-    pub(super) takes_writes: bool,
-    pub(super) capacity_bytes: u64,
-    pub(super) used_bytes: u64,
-    /// Number of places (positions in placement groups) assigned to the disk.
-    pub(super) places: u64,
-    /// Number of the disk's places whose data still has to be copied or rebuilt.
-    pub(super) places_not_whole: u64,
-    pub(super) left_bytes: u64,
-    /// Number of disks that are taking over data from this disk.
-    pub(super) successors: u64,
-}
-
-/// A node, as the healer sees it.
-#[derive(Serialize, Deserialize, Debug)]
-pub(super) struct NodeSummary {
-    pub(super) node: u64,
-    pub(super) name: String,
-    pub(super) zone: String,
-    /// `active`, `draining` or `removed`.
-    pub(super) state: String,
-    /// Remaining minutes of planned maintenance. `None` if no maintenance is planned.
-    pub(super) held_minutes: Option<u64>,
-}
-
-#[derive(Serialize, Deserialize, Debug)]
-struct StuckLine {
-    /// The bucket of the object that the blob belongs to. Only administrators and operators may read this page, so the
-    /// server always sets `bucket` and `key`.
-    bucket: Option<String>,
-    key: Option<String>,
-    /// The object's version id. `None` for a part of an open upload, and for an object that was renamed.
-    version: Option<String>,
-    blob: String,
-    reason: String,
-}
-
-impl From<&Health> for HealPage {
-    fn from(health: &Health) -> Self {
-        let (unreadable, can_lose, silent) = match &health.redundancy {
-            Redundancy::Known(blobs) => (Some(blobs.unreadable), Some(blobs.by_spare_fragments.clone()), &[][..]),
-            Redundancy::Unknown(silent) => (None, None, &silent.shards[..]),
-        };
-        let rebuild = health.rebuild.clone().unwrap_or_default();
-        let stuck = health.stuck.iter().map(|stuck| StuckLine {
-            bucket: Some(stuck.bucket.clone()),
-            version: stuck.version.clone(),
-            key: Some(String::from_utf8_lossy(stuck.label.key.as_bytes()).into_owned()),
-            blob: stuck.blob.to_string(),
-            reason: stuck.reason.clone(),
-        });
-        Self {
-            disks: health.disks.iter().map(|disk| disk_state(disk, health)).collect(),
-            nodes: health.nodes.iter().map(|node| node_state(node, health.made)).collect(),
-            unreadable,
-            can_lose,
-            silent_shards: silent.iter().map(|shard| shard.0).collect(),
-            shards: health.shards,
-            fewest_voters: health.fewest_voters,
-            awaits_voter: health
-                .notices
-                .iter()
-                .any(|notice| matches!(notice, Notice::VoterNeeded(needed) if needed.is_coming)),
-            places_not_whole: health.disks.iter().map(|disk| disk.places_not_whole).sum(),
-            rebuilt_bytes: rebuild.done_bytes,
-            left_bytes: rebuild.left_bytes,
-            bytes_per_second: rebuild.bytes_per_second,
-            left_seconds: rebuild.left_seconds,
-            notices: health.notices.iter().map(notice).collect(),
-            stuck: stuck.collect(),
-        }
-    }
-}
-
-fn disk_state(disk: &DiskHealth, health: &Health) -> DiskSummary {
-    let node = health.nodes.iter().find(|node| node.node == disk.node);
-    let is_draining = node.is_some_and(|node| node.state == rows::NodeState::Draining);
-    let state = match disk.state {
-        rows::DiskState::Active | rows::DiskState::Fenced if is_draining => "draining",
-        rows::DiskState::Active => "active",
-        rows::DiskState::Draining => "draining",
-        rows::DiskState::Fenced => "fenced",
-        rows::DiskState::Removed => "removed",
-    };
-    DiskSummary {
-        disk: disk.disk.0,
-        node: disk.node.0,
-        node_name: node.map(|node| node.name.clone()).unwrap_or_default(),
-        directory: disk.directory.clone(),
-        state: state.to_owned(),
-        missing_minutes: disk.missing_since.map(|since| minutes(since, health.made)),
-        takes_writes: disk.takes_writes,
-        capacity_bytes: disk.capacity_bytes,
-        used_bytes: disk.used_bytes,
-        places: disk.places,
-        places_not_whole: disk.places_not_whole,
-        left_bytes: disk.left_bytes,
-        successors: disk.successors,
-    }
-}
-
-fn node_state(node: &NodeHealth, now: UnixMillis) -> NodeSummary {
-    let state = match node.state {
-        rows::NodeState::Active => "active",
-        rows::NodeState::Draining => "draining",
-        rows::NodeState::Removed => "removed",
-    };
-    NodeSummary {
-        node: node.node.0,
-        name: node.name.clone(),
-        zone: node.zone.clone(),
-        state: state.to_owned(),
-        held_minutes: node.held_until.map(|until| minutes(now, until)),
-    }
-}
-
-fn minutes(since: UnixMillis, now: UnixMillis) -> u64 {
-    now.0.saturating_sub(since.0) / 60_000
-}
-
-fn notice(notice: &Notice) -> String {
-    match notice {
-        Notice::TooManyMissing(missing) => format!(
-            "{} of {} disks are missing: nothing is rebuilt until some are back. Look for a failed switch or power line",
-            missing.missing, missing.disks
-        ),
-        Notice::DomainNeeded(needed) => {
-            let (domains, addition) = match needed.domain {
-                FailureDomain::Disk => ("disks", "a disk"),
-                FailureDomain::Node => ("nodes", "a disk in another node"),
-                FailureDomain::Zone => ("zones", "a disk in another zone"),
-            };
-            format!(
-                "{} needs {} {domains}, and {} can take data: add {addition}, or bring the missing disks back",
-                needed.geometry,
-                needed.geometry.fragments(),
-                needed.usable
-            )
-        }
-        Notice::RoomNeeded(needed) => format!(
-            "{} must move, and the disks that may take it have room for {}: add a disk, or delete objects",
-            size_text(needed.needed_bytes),
-            size_text(needed.free_bytes)
-        ),
-        Notice::VoterNeeded(needed) => {
-            let advice = if needed.is_coming {
-                "another metadata node takes over if the missing one stays away"
-            } else {
-                "bring the missing one back, or add a metadata node"
-            };
-            format!("shard {} has only {} live metadata members: {advice}", needed.shard, needed.voters)
-        }
-    }
-}
+use crate::admin_listener::{DiskSummary, HealPage, NodeSummary, StuckLine};
+use crate::output::OutputFormat;
 
 pub(super) fn command() -> Command {
     let about = "Shows how many objects are in danger, and how far rebuilding is";
@@ -243,7 +48,7 @@ struct Verified {
     disks_down: u64,
 }
 
-impl Operation for Verify {
+impl AdminOperation for Verify {
     const PATH: &'static str = "heal/verify";
     type Answer = Verified;
 }
@@ -347,11 +152,14 @@ fn numbers(unreadable: u64, can_lose: &BTreeMap<u8, u64>) -> String {
 #[cfg(test)]
 mod tests {
     use cairn_metadata::{
-        DomainNeeded, EndangeredBlobs, RebuildProgress, SilentShards, StuckBlob, TooManyMissing, VoterNeeded,
+        DiskHealth, DomainNeeded, EndangeredBlobs, Health, NodeHealth, Notice, RebuildProgress, Redundancy,
+        SilentShards, StuckBlob, TooManyMissing, VoterNeeded,
     };
-    use cairn_types::{DiskId, GIB, Geometry, NodeId, ObjectKey, ShardId};
+    use cairn_placement::FailureDomain;
+    use cairn_types::{DiskId, GIB, Geometry, NodeId, ObjectKey, ShardId, UnixMillis};
 
-    use super::{DiskHealth, FailureDomain, HealPage, Health, MIB, NodeHealth, Notice, Redundancy, UnixMillis, text};
+    use super::{MIB, text};
+    use crate::admin_listener::HealPage;
 
     #[test]
     fn a_missing_disk_and_the_time_left_are_shown() {

@@ -1,12 +1,12 @@
 //! The commands of `cairn admin key`.
 
 use anyhow::Result;
-use cairn_gateway::admin::{CreateKey, DeleteKey, KeyCreated, KeyInfo, KeyList, ListKeys, SetKeyState, State};
+use cairn_gateway::admin::{CreateKey, DeleteKey, EnabledState, KeyCreated, KeyInfo, KeyList, ListKeys, SetKeyState};
 use clap::{ArgMatches, Command};
 
 use super::arguments::{account, account_argument, api_command, name_argument, required, user, user_argument};
-use super::show::{OutputFormat, fields, table};
 use super::signed_client::SignedClient;
+use crate::output::{OutputFormat, fields, table};
 
 pub(super) fn command() -> Command {
     let of_user = |name, about| {
@@ -32,8 +32,10 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
             output.print(&client.call(&create)?, created)
         }
         "list" => output.print(&client.call(&ListKeys { account: account(matches)?, user: user(matches)? })?, list),
-        "disable" => output.print(&client.call(&SetKeyState { access_key: id(), state: State::Disabled })?, info),
-        "enable" => output.print(&client.call(&SetKeyState { access_key: id(), state: State::Active })?, info),
+        "disable" => {
+            output.print(&client.call(&SetKeyState { access_key: id(), state: EnabledState::Disabled })?, info)
+        }
+        "enable" => output.print(&client.call(&SetKeyState { access_key: id(), state: EnabledState::Active })?, info),
         "delete" => {
             let text = format!("access key '{}' is deleted\n", id());
             output.print(&client.call(&DeleteKey { access_key: id() })?, |_| text)

@@ -2,14 +2,14 @@
 
 use anyhow::Result;
 use cairn_gateway::admin::{
-    AccountReference, CancelKmsKeyDeletion, CreateKmsKey, DeleteKmsKey, KmsKeyDeletion, KmsKeyInfo, KmsKeyList,
-    KmsKeyName, ListKmsKeys, RotateKmsKey, SetKmsKeyState, ShareKmsKey, ShowKmsKey, State,
+    AccountReference, CancelKmsKeyDeletion, CreateKmsKey, DeleteKmsKey, EnabledState, KmsKeyDeletion, KmsKeyInfo,
+    KmsKeyList, KmsKeyName, ListKmsKeys, RotateKmsKey, SetKmsKeyState, ShareKmsKey, ShowKmsKey,
 };
 use clap::{Arg, ArgMatches, Command, value_parser};
 
 use super::arguments::{account, account_argument, api_command, name_argument, required};
-use super::show::{OutputFormat, fields, table};
 use super::signed_client::SignedClient;
+use crate::output::{OutputFormat, fields, table};
 
 pub(super) fn command() -> Command {
     let description = Arg::new("description")
@@ -69,8 +69,8 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
         "share" => client.call(&ShareKmsKey { account, name, with: with()?, allow: true })?,
         "unshare" => client.call(&ShareKmsKey { account, name, with: with()?, allow: false })?,
         "rotate" => client.call(&RotateKmsKey { account, name })?,
-        "disable" => client.call(&SetKmsKeyState { account, name, state: State::Disabled })?,
-        "enable" => client.call(&SetKmsKeyState { account, name, state: State::Active })?,
+        "disable" => client.call(&SetKmsKeyState { account, name, state: EnabledState::Disabled })?,
+        "enable" => client.call(&SetKmsKeyState { account, name, state: EnabledState::Active })?,
         "delete" => client.call(&DeleteKmsKey { account, name, when: deletion(matches) })?,
         "cancel-deletion" => client.call(&CancelKmsKeyDeletion { account, name })?,
         other => unreachable!("clap knows no admin kms {other}"),

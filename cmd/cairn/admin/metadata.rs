@@ -3,14 +3,15 @@
 use std::collections::BTreeMap;
 
 use anyhow::Result;
-use cairn_gateway::admin::Operation;
+use cairn_gateway::admin::AdminOperation;
 use clap::ArgMatches;
 use serde::{Deserialize, Serialize};
 
 use super::arguments::required;
-use super::client::status_page;
-use super::show::{OutputFormat, table};
 use super::signed_client::SignedClient;
+use super::status::status_page;
+use crate::admin_listener::NodeLine;
+use crate::output::{OutputFormat, table};
 
 /// Adds the metadata node at an address to the cluster.
 #[derive(Serialize, Deserialize)]
@@ -32,12 +33,12 @@ struct RemoveMetadataNode {
 #[derive(Serialize, Deserialize)]
 struct Nothing {}
 
-impl Operation for AddMetadataNode {
+impl AdminOperation for AddMetadataNode {
     const PATH: &'static str = "metadata/add";
     type Answer = AddedNode;
 }
 
-impl Operation for RemoveMetadataNode {
+impl AdminOperation for RemoveMetadataNode {
     const PATH: &'static str = "metadata/remove";
     type Answer = Nothing;
 }
@@ -64,7 +65,7 @@ pub(super) fn list(client: &SignedClient, output: OutputFormat) -> Result<()> {
         shard.leader.into_iter().for_each(|leader| *leads.entry(leader).or_default() += 1);
     }
     let nodes = page.nodes.into_iter().filter(|node| node.role.split(' ').any(|role| role == "metadata"));
-    let line = |node: super::NodeLine| MetadataNodeLine {
+    let line = |node: NodeLine| MetadataNodeLine {
         members: members.get(&node.node).copied().unwrap_or_default(),
         leads: leads.get(&node.node).copied().unwrap_or_default(),
         node: node.node,

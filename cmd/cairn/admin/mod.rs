@@ -1,57 +1,34 @@
-//! `cairn admin`: the admin listener that every process has, and the commands that talk to it.
+//! `cairn admin`: the commands of administrators. Most of them talk to the admin listener of a running process.
 
 mod account;
 mod arguments;
-pub(crate) mod backup;
-mod client;
+mod backup;
 mod collect;
 mod disk;
-mod exposition;
 mod failover;
 mod heal;
-mod health;
-pub(crate) mod http;
 mod key;
-mod key_source;
 mod kms;
-mod listener;
 mod metadata;
 mod node;
 mod policy;
-mod problems;
 mod recover;
 mod region;
 mod replication;
 mod restore;
 mod root_key;
-mod show;
 mod signed_client;
 mod status;
-mod survey_cache;
-mod text;
 mod user;
 
-use std::os::unix::fs::MetadataExt as _;
-use std::path::PathBuf;
-
-use anyhow::{Result, bail};
+use anyhow::Result;
 use cairn_types::NodeId;
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 
-use arguments::api_command;
-use show::OutputFormat;
-pub(crate) use show::table;
-use signed_client::SignedClient;
-
-use crate::{config, roles};
-
-pub(crate) use heal::HealPage;
-pub(crate) use health::{HealthCheck, Readiness};
-pub(crate) use http::SYSTEM_AUTHORITIES;
-pub(crate) use listener::{AdminListener, Job};
-pub(crate) use status::{
-    ClusterVerdict, DiskLine, GroupCounts, MemberLine, NodeLine, ShardLine, StatusPage, StatusSource, UpgradeLine,
-};
+use self::arguments::{api_command, data, output};
+use self::signed_client::SignedClient;
+use crate::output::OutputFormat;
+use crate::roles;
 
 const KEY_HELP: &str = "\
 Commands with --endpoint need an operator's certificate (--certificates) or an administrator's access key. Set
@@ -134,8 +111,8 @@ fn check_argument() -> Arg {
 pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
     match matches.subcommand().expect("clap requires a subcommand") {
         ("status", matches) => signed(matches, |client, output| {
-            let page = client::status(client, output)?;
-            if matches.get_flag("check") { client::check(&page) } else { Ok(()) }
+            let page = status::status(client, output)?;
+            if matches.get_flag("check") { status::check(&page) } else { Ok(()) }
         }),
         ("heal", matches) => match matches.subcommand().expect("clap requires a subcommand") {
             ("verify", matches) => signed(matches, heal::verify),
@@ -184,30 +161,6 @@ pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
 fn signed(matches: &ArgMatches, command: impl FnOnce(&SignedClient, OutputFormat) -> Result<()>) -> Result<()> {
     let output = output(matches);
     roles::run_client(async |context| command(&SignedClient::of(matches, &context).await?, output))
-}
-
-/// Returns the directories in the argument `--data`.
-fn data(matches: &ArgMatches) -> Result<Vec<PathBuf>> {
-    let given: Vec<String> = matches.get_many("data").into_iter().flatten().cloned().collect();
-    let data = config::directories(&given)?;
-    refuse_root(&data)?;
-    Ok(data)
-}
-
-/// Fails if this command runs as the Unix user root and a directory belongs to another user. The server runs as that
-/// user, and could not open files that root has created.
-fn refuse_root(data: &[PathBuf]) -> Result<()> {
-    for directory in data {
-        let uid = directory.metadata().map_or(0, |metadata| metadata.uid());
-        if uid != 0 && nix::unistd::geteuid().is_root() {
-            bail!("{} belongs to uid {uid}: run this command as that user, not as root", directory.display());
-        }
-    }
-    Ok(())
-}
-
-fn output(matches: &ArgMatches) -> OutputFormat {
-    if matches.get_flag("json") { OutputFormat::Json } else { OutputFormat::Text }
 }
 
 #[cfg(test)]

@@ -7,10 +7,11 @@ use cairn_gateway::admin::{AdmitNode, DrainNode, HoldNode, RemoveNode};
 use clap::{Arg, ArgMatches, Command, value_parser};
 
 use super::arguments::{api_command, lose_argument, narrower_argument, required};
-use super::heal::{self, NodeSummary};
-use super::show::{OutputFormat, table};
+use super::heal;
 use super::signed_client::SignedClient;
+use crate::admin_listener::NodeSummary;
 use crate::config::duration;
+use crate::output::{OutputFormat, table};
 
 pub(super) fn command() -> Command {
     let node = || {

@@ -10,8 +10,8 @@ use cairn_gateway::admin::{
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 
 use super::arguments::{account, account_argument, api_command, name_argument, required, user_argument};
-use super::show::{OutputFormat, fields, table};
 use super::signed_client::SignedClient;
+use crate::output::{OutputFormat, fields, table};
 
 pub(super) fn command() -> Command {
     let document = Arg::new("document")

@@ -12,18 +12,15 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use cairn_metadata::limits::DATA_SHARDS;
-use cairn_metadata::{
-    MemberFiles, RecoveredShard, examine_member, give_up_members, recover as recover_directory, recover_shards,
-};
+use cairn_metadata::{MemberFiles, RecoveredShard, examine_member, give_up_members, recover_shards};
 use cairn_runtime::Context;
 use cairn_runtime::production::{KvBudget, KvProfile, OpenDiskError, RocksKv};
 use cairn_types::{ClusterId, NodeId, ShardId};
 use serde::Serialize;
 
-use super::show::OutputFormat;
-use crate::directories;
+use crate::output::OutputFormat;
 use crate::release::{self, WrongRelease};
-use crate::roles;
+use crate::{directories, roles};
 
 #[derive(Debug)]
 struct Member {
@@ -80,7 +77,7 @@ pub(crate) fn recover(data: &[PathBuf], output: OutputFormat) -> Result<()> {
         }
         let data_directory = &survivor(&members)?.data_directory;
         let MemberFiles { disk, kv, release } = open_files(data_directory)?;
-        let recovered = recover_directory(&context, disk, kv, release).await;
+        let recovered = cairn_metadata::recover(&context, disk, kv, release).await;
         let recovered = recovered.with_context(|| format!("cannot recover {}", data_directory.display()))?;
         let shards = recovered.shards.iter().map(|shard| ShardLine::new(recovered.node, shard)).collect();
         let faults = recovered.faults.iter().map(ToString::to_string).collect();

@@ -10,9 +10,9 @@ use cairn_gateway::admin::{
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 
 use super::arguments::{api_command, required};
-use super::show::{OutputFormat, fields, table};
 use super::signed_client::SignedClient;
 use crate::config;
+use crate::output::{OutputFormat, fields, table};
 
 pub(super) fn command() -> Command {
     let name = |help| Arg::new("name").long("name").value_name("NAME").help(help);

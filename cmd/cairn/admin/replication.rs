@@ -1,5 +1,6 @@
 //! The commands of `cairn admin replication`.
 
+use std::collections::BTreeSet;
 use std::mem;
 
 use anyhow::{Result, bail};
@@ -8,14 +9,14 @@ use cairn_gateway::admin::{
     ListedDirection, ReplicationEnabled, ReplicationFailure, ReplicationFailureList, ReplicationMode, RouteAction,
     RouteChoice, RouteInfo, RouteList, RuleOptions, ShowReplication, VerifyIdentities, VerifyReplication,
 };
-use cairn_replication::compare::{Difference, Options, Progress, Tally};
+use cairn_replication::compare::{ComparisonOptions, Difference, Progress, Tally};
 use cairn_types::{MIB, UnixMillis};
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use serde::Serialize;
 
 use super::arguments::{api_command, required};
-use super::show::{OutputFormat, fields, table};
 use super::signed_client::SignedClient;
+use crate::output::{OutputFormat, fields, table};
 
 pub(super) fn command() -> Command {
     let to = || Arg::new("region").long("to").value_name("REGION");
@@ -95,7 +96,7 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
             return output.print(&client.call(&AcceptReplication { route: routes, allow })?, |_| text);
         }
         "verify" => {
-            let options = Options { deep: matches.get_flag("deep"), repair: matches.get_flag("repair") };
+            let options = ComparisonOptions { deep: matches.get_flag("deep"), repair: matches.get_flag("repair") };
             let verified = verify(client, routes, options)?;
             output.print(&verified, verified_text)?;
             return if verified.equal { Ok(()) } else { bail!("the two sides are not equal") };
@@ -203,7 +204,10 @@ fn failures_text(list: &ReplicationFailureList) -> String {
         [destination.to_string(), printable(&key), version_id, printable(&reason), attempts.to_string(), next_try]
     };
     let rows: Vec<_> = list.failures.iter().map(row).collect();
-    table(["DESTINATION", "KEY", "VERSION", "REASON", "ATTEMPTS", "NEXT TRY"], &rows)
+    let explain = |failure: &ReplicationFailure| printable(&format!("{}: {}", failure.reason, failure.explanation));
+    let explanations: BTreeSet<_> = list.failures.iter().map(explain).collect();
+    let table = table(["DESTINATION", "KEY", "VERSION", "REASON", "ATTEMPTS", "NEXT TRY"], &rows);
+    format!("{table}\n{}\n", Vec::from_iter(explanations).join("\n"))
 }
 
 /// Escapes the control characters of a text that a client or another region has chosen.
@@ -231,7 +235,7 @@ struct VerifiedDirection {
     left_out: Vec<String>,
 }
 
-fn verify(client: &SignedClient, routes: RouteChoice, options: Options) -> Result<Verified> {
+fn verify(client: &SignedClient, routes: RouteChoice, options: ComparisonOptions) -> Result<Verified> {
     let mut directions = Vec::new();
     for ListedDirection { direction, left_out } in client.call(&ListDirections { routes: routes.clone() })? {
         if let Some(tally) = compare(client, &direction, options)? {
@@ -247,7 +251,7 @@ fn verify(client: &SignedClient, routes: RouteChoice, options: Options) -> Resul
 }
 
 /// Compares one direction, step by step. Returns `None` if no rule replicates in this direction.
-fn compare(client: &SignedClient, direction: &Direction, options: Options) -> Result<Option<Tally>> {
+fn compare(client: &SignedClient, direction: &Direction, options: ComparisonOptions) -> Result<Option<Tally>> {
     let (mut progress, mut differences) = (Progress::default(), Vec::new());
     while !progress.is_done {
         let Some(next) = client.call(&VerifyReplication { direction: direction.clone(), options, progress })? else {

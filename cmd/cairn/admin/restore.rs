@@ -20,9 +20,10 @@ use clap::{Arg, ArgAction, ArgMatches, Command};
 use super::backup::{file, file_argument};
 use super::recover::{open_files, with_added_directories};
 use crate::backup_file::BackupReader;
+use crate::cluster_key::{ClusterKeySource, cluster_key_argument, known_cluster_key};
 use crate::directories::{self, METADATA, RESTORING, ROWS};
-use crate::founding::{ClusterKeySource, cluster_key_argument, known_cluster_key};
-use crate::roles::{self, register};
+use crate::register;
+use crate::roles;
 
 pub(super) fn command() -> Command {
     Command::new("restore")

@@ -12,10 +12,10 @@ use cairn_runtime::Context;
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, Command};
 
-use super::arguments::json_argument;
-use super::show::{OutputFormat, fields};
-use crate::founding::{ClusterKeySource, check_cluster_key};
-use crate::{cluster, credentials, founding, roles, root_key};
+use super::arguments::{data, json_argument};
+use crate::cluster_key::{ClusterKeySource, check_cluster_key, cluster_key_argument, known_cluster_key};
+use crate::output::{OutputFormat, fields};
+use crate::{cluster, credentials, register, roles, root_key};
 
 const WAIT_MAX: Duration = Duration::from_secs(30);
 
@@ -30,7 +30,7 @@ pub(super) fn command() -> Command {
         .arg(data)
         .arg(cluster::metadata_argument().required(false))
         .arg(cluster::certificates_argument().required(false))
-        .arg(founding::cluster_key_argument())
+        .arg(cluster_key_argument())
         .arg(json_argument())
 }
 
@@ -48,8 +48,8 @@ pub(super) fn run(matches: &ArgMatches) -> Result<()> {
             let client = cluster::Contacts::of(matches)?.client(&context).await?;
             return give(&context, &client, &key, &pair).await;
         }
-        let data = super::data(matches)?;
-        let source = source.or_else(|| founding::known_cluster_key(&data));
+        let data = data(matches)?;
+        let source = source.or_else(|| known_cluster_key(&data));
         let key = source.context("no directory contains the file cluster-key: name a copy with --cluster-key-file")?;
         let key = key.read(&context.entropy)?;
         let nodes = roles::RunningMembers::default();
@@ -84,7 +84,7 @@ async fn give(
     pair: &credentials::RootPair,
 ) -> Result<Vec<String>> {
     let deadline = context.clock.now() + WAIT_MAX;
-    check_cluster_key(&roles::register::cluster(context, client, deadline).await?, key)?;
+    check_cluster_key(&register::cluster(context, client, deadline).await?, key)?;
     root_key::give(context, client, key, pair, deadline).await
 }
 

@@ -1,7 +1,10 @@
 //! Calls the admin API. Each request is authenticated by an administrator's signature or an operator's certificate.
 
+use std::env;
+use std::path::PathBuf;
+
 use anyhow::{Context as _, Result, bail};
-use cairn_gateway::admin::{AdminFailure, Operation, PATH_PREFIX, SERVICE};
+use cairn_gateway::admin::{AdminFailure, AdminOperation, PATH_PREFIX, SERVICE};
 use cairn_runtime::{Clock, Context};
 use cairn_s3::auth::SecretKey;
 use cairn_s3::auth::sign::{Signer, UnsignedRequest};
@@ -12,9 +15,8 @@ use serde::de::DeserializeOwned;
 use sha2::{Digest, Sha256};
 
 use super::arguments::required;
-use super::http::{Endpoint, Request, exchange};
-use super::key_source::{self, Administrator};
 use crate::cluster::Contacts;
+use crate::http_client::{Endpoint, Request, exchange};
 
 /// Region used to sign requests. Every admin listener accepts it, regardless of the cluster's real region.
 const REGION: &str = "us-east-1";
@@ -35,12 +37,12 @@ impl SignedClient {
             let endpoint = Endpoint::for_operator(url, &trust.credentials)?;
             return Ok(Self { endpoint, signer: None, clock });
         }
-        let Administrator { access_key, secret_key } = key_source::from_environment()?;
+        let AdministratorKey { access_key, secret_key } = key_from_environment()?;
         let signer = Signer::new(access_key, SecretKey::new(secret_key), REGION.to_owned()).with_service(SERVICE);
         Ok(Self { endpoint: Endpoint::new(url, matches.get_one("ca-file"))?, signer: Some(signer), clock })
     }
 
-    pub(super) fn call<O: Operation>(&self, operation: &O) -> Result<O::Answer> {
+    pub(super) fn call<O: AdminOperation>(&self, operation: &O) -> Result<O::Answer> {
         self.send(&Method::POST, O::PATH, &serde_json::to_vec(operation).context("cannot write the request")?)
     }
 
@@ -79,5 +81,45 @@ impl SignedClient {
             value.to_str().map(str::to_owned).context("a header contains characters that are not text")
         };
         headers.iter().map(|(name, value)| Ok((name.to_string(), text(value)?))).collect()
+    }
+}
+
+/// The key pair of an administrator. It does not implement `Debug`, to keep the secret out of logs.
+struct AdministratorKey {
+    access_key: String,
+    secret_key: String,
+}
+
+/// Reads the key pair from the `CAIRN_ADMIN_…` variables, falling back to `CAIRN_ROOT_…`.
+fn key_from_environment() -> Result<AdministratorKey> {
+    for owner in ["ADMIN", "ROOT"] {
+        let access = variable(&format!("CAIRN_{owner}_ACCESS_KEY"))?;
+        let secret = variable(&format!("CAIRN_{owner}_SECRET_KEY"))?;
+        match (access, secret) {
+            (Some(access_key), Some(secret_key)) => return Ok(AdministratorKey { access_key, secret_key }),
+            (None, None) => {}
+            _ => bail!(
+                "CAIRN_{owner}_ACCESS_KEY and CAIRN_{owner}_SECRET_KEY must be set together: one of them is missing"
+            ),
+        }
+    }
+    bail!(
+        "this command needs an administrator's key: set CAIRN_ADMIN_ACCESS_KEY and CAIRN_ADMIN_SECRET_KEY, or export \
+         the two variables of the file root-credentials. In a cluster of many processes, --certificates works too"
+    )
+}
+
+/// Returns the value of the environment variable `name`, or the content of the file whose path is in `{name}_FILE`.
+fn variable(name: &str) -> Result<Option<String>> {
+    let file_name = format!("{name}_FILE");
+    match (env::var(name).ok(), env::var_os(&file_name)) {
+        (Some(_), Some(_)) => bail!("{name} and {file_name} are both set: remove one of them"),
+        (Some(plain), None) => Ok(Some(plain)),
+        (None, Some(file)) => {
+            let file = PathBuf::from(file);
+            let text = std::fs::read_to_string(&file).with_context(|| format!("cannot read {}", file.display()))?;
+            Ok(Some(text.trim_end().to_owned()))
+        }
+        (None, None) => Ok(None),
     }
 }

@@ -1,130 +1,182 @@
-//! The status page of a cluster.
+//! `cairn admin status`: fetches the status page, and formats it for people.
 
-use async_trait::async_trait;
-use cairn_metadata::MetadataError;
-use cairn_types::NodeId;
-use serde::{Deserialize, Serialize};
+use std::fmt::{self, Write as _};
 
-use super::heal::HealPage;
+use anyhow::{Result, bail};
 
-#[async_trait]
-pub(crate) trait StatusSource: Send + Sync + 'static {
-    /// Collects the status of all nodes. A node that does not answer in time is reported as down.
-    async fn status(&self) -> StatusPage;
+use super::signed_client::SignedClient;
+use crate::admin_listener::{DiskLine, MemberLine, NodeLine, ShardLine, StatusPage, problems};
+use crate::output::{OutputFormat, gib};
 
-    /// Returns the healer's summary.
-    async fn heal(&self) -> Result<HealPage, MetadataError>;
-
-    /// Surveys all nodes to find out whether the cluster accepts writes. If `leaving` is set, also checks whether that
-    /// node may stop now.
-    async fn verdict(&self, leaving: Option<NodeId>) -> ClusterVerdict;
+/// Prints the status of the cluster, and returns it.
+pub(super) fn status(client: &SignedClient, output: OutputFormat) -> Result<StatusPage> {
+    let page = status_page(client)?;
+    output.print(&page, text)?;
+    Ok(page)
 }
 
-/// The answer to a health check. The strings are reasons for operators.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) enum ClusterVerdict {
-    Fine,
-    Unavailable(String),
-    /// The cluster accepts writes, but the node that was asked about must not stop now.
-    NodeNeeded(String),
+/// Fails if an operator must act. The error lists all the reasons.
+pub(super) fn check(page: &StatusPage) -> Result<()> {
+    let found: Vec<String> = problems(page).into_iter().map(|problem| problem.text).collect();
+    if found.is_empty() {
+        return Ok(());
+    }
+    bail!("needs attention: {}", found.join("; "))
 }
 
-/// The status of a cluster. A count is `None` if it is unknown because a shard did not answer.
-#[derive(Serialize, Deserialize, Default, Debug)]
-pub(crate) struct StatusPage {
-    /// The id of the cluster. `None` before the cluster is created.
-    pub(crate) cluster: Option<String>,
-    pub(crate) region: Option<String>,
-    pub(crate) nodes: Vec<NodeLine>,
-    pub(crate) disks: Vec<DiskLine>,
-    pub(crate) shards: Vec<ShardLine>,
-    /// The numbers of placement groups. `None` while the cluster map cannot be read.
-    pub(crate) groups: Option<GroupCounts>,
-    /// Number of versions and parts whose rows list a fragment as missing, counted exactly.
-    pub(crate) degraded_versions: Option<u64>,
-    /// Number of blobs below full redundancy, including those with a fragment on a missing disk. The number comes from
-    /// the healer's summary.
-    pub(crate) degraded_blobs: Option<u64>,
-    /// Deleted objects and parts whose space is still to be freed.
-    pub(crate) garbage_rows: Option<u64>,
-    /// While a restore is unfinished: the time at which its backup was taken.
-    pub(crate) unfinished_restore: Option<String>,
-    /// Shards whose members have written different rows for the same commands.
-    #[serde(default)]
-    pub(crate) diverged_shards: Vec<u32>,
-    /// The upgrade to a new release that is under way. `None` if there is none.
-    pub(crate) upgrade: Option<UpgradeLine>,
+/// Returns the status of the cluster.
+pub(super) fn status_page(client: &SignedClient) -> Result<StatusPage> {
+    client.page("status")
 }
 
-#[derive(Serialize, Deserialize, Default, Debug)]
-pub(crate) struct NodeLine {
-    pub(crate) node: u64,
-    pub(crate) name: String,
-    /// The roles, separated by spaces.
-    pub(crate) role: String,
-    /// The node's network address. Empty for a metadata member inside `cairn server`, which has none.
-    pub(crate) address: String,
-    pub(crate) up: bool,
+fn text(page: &StatusPage) -> String {
+    let mut text = String::new();
+    write(page, &mut text).expect("a String write cannot fail");
+    text
 }
 
-#[derive(Serialize, Deserialize, Default, Debug)]
-pub(crate) struct DiskLine {
-    pub(crate) disk: u64,
-    pub(crate) node: u64,
-    /// `active`, `fenced` (only serves reads) or `draining`; `failed` if the disk cannot be read; `missing` if its node
-    /// has started without it; `down` if its node does not answer.
-    pub(crate) state: String,
-    /// The directory where the disk was mounted last.
-    pub(crate) directory: String,
-    /// Size of the device.
-    pub(crate) capacity_bytes: u64,
-    /// Free space of the device; 0 if the disk is full.
-    #[serde(default)]
-    pub(crate) free_bytes: u64,
-    /// Bytes occupied by fragments, including deleted fragments whose space is not yet reclaimed.
-    pub(crate) used_bytes: u64,
-    /// Payload bytes of the fragments that are not deleted.
-    pub(crate) live_bytes: u64,
-    pub(crate) fragments: u64,
-    /// Bytes that must become free before a full disk takes new data; 0 if the disk is not full.
-    #[serde(default)]
-    pub(crate) missing_bytes: u64,
+fn write(page: &StatusPage, to: &mut String) -> fmt::Result {
+    let or_unknown = |text: &Option<String>| text.clone().unwrap_or_else(unknown);
+    writeln!(to, "cluster {} in {}", or_unknown(&page.cluster), or_unknown(&page.region))?;
+    if let Some(upgrade) = &page.upgrade {
+        let state = if upgrade.can_roll_back {
+            "the old release can still come back"
+        } else {
+            "if `cairn cluster upgrade finish` was interrupted, run it again"
+        };
+        writeln!(to, "the upgrade to release {} is not finished: {state}", upgrade.release)?;
+    }
+    page.nodes.iter().try_for_each(|line| node(line, to))?;
+    page.disks.iter().try_for_each(|line| disk(line, to))?;
+    page.shards.iter().try_for_each(|line| shard(line, to))?;
+    if let Some(groups) = &page.groups {
+        writeln!(to, "placement groups with a disk down or gone: {} of {}", groups.impaired, groups.all)?;
+    }
+    writeln!(to, "blobs below full redundancy: {}", count(page.degraded_blobs))?;
+    writeln!(to, "versions and parts with a fragment noted as lost: {}", count(page.degraded_versions))?;
+    writeln!(to, "garbage rows to collect: {}", count(page.garbage_rows))?;
+    let found = problems(page);
+    if found.is_empty() {
+        return writeln!(to, "nothing needs attention");
+    }
+    writeln!(to, "\nneeds attention:")?;
+    found.iter().try_for_each(|problem| writeln!(to, "- {}", problem.text))
 }
 
-#[derive(Serialize, Deserialize, Debug, PartialEq, Eq)]
-pub(crate) struct GroupCounts {
-    pub(crate) all: u64,
-    /// Groups with a disk that is down or gone. Their objects stay readable, with less redundancy.
-    pub(crate) impaired: u64,
+fn node(line: &NodeLine, to: &mut String) -> fmt::Result {
+    let up = if line.up { "up" } else { "down" };
+    let place = if line.address.is_empty() { "in this process".to_owned() } else { format!("at {}", line.address) };
+    writeln!(to, "node {:>4}  {up:<8} {:<16} {} {place}", line.node, line.role, line.name)
 }
 
-#[derive(Serialize, Deserialize, Debug)]
-pub(crate) struct ShardLine {
-    /// The id of the shard; 0 is the root shard.
-    pub(crate) shard: u32,
-    pub(crate) leader: Option<u64>,
-    pub(crate) members: Vec<MemberLine>,
+fn disk(line: &DiskLine, to: &mut String) -> fmt::Result {
+    write!(to, "disk {:>4}  {:<8} on node {} at {}", line.disk, line.state, line.node, line.directory)?;
+    match line.state.as_str() {
+        "down" | "missing" => writeln!(to, ", {} GiB", gib(line.capacity_bytes)),
+        _ => {
+            let (used, capacity) = (gib(line.used_bytes), gib(line.capacity_bytes));
+            writeln!(to, ", {used} of {capacity} GiB, {} GiB in {} fragments", gib(line.live_bytes), line.fragments)
+        }
+    }
 }
 
-#[derive(Serialize, Deserialize, Default, Debug)]
-pub(crate) struct MemberLine {
-    pub(crate) node: u64,
-    /// Number of log entries by which the member lags behind the leader. `None` if the shard has no leader.
-    pub(crate) lag_entries: Option<u64>,
-    /// Why the member has failed; `None` if it is healthy. A failed member still counts when the size of a majority is
-    /// calculated.
-    #[serde(default)]
-    pub(crate) failure: Option<String>,
-    /// Whether the member is still starting, or lags many log entries behind its leader. If so, its node fails the
-    /// health check `ready`.
-    #[serde(default)]
-    pub(crate) is_catching_up: bool,
+fn shard(line: &ShardLine, to: &mut String) -> fmt::Result {
+    let leader = line.leader.map_or_else(|| "no node".to_owned(), |leader| format!("node {leader}"));
+    let members: Vec<String> = line.members.iter().map(member).collect();
+    writeln!(to, "shard {:>3}  led by {leader}, members {}", line.shard, members.join(", "))
 }
 
-#[derive(Serialize, Deserialize, Debug)]
-pub(crate) struct UpgradeLine {
-    /// The new release.
-    pub(crate) release: String,
-    /// Whether the cluster can still return to the old release. False once `cairn cluster upgrade finish` has begun.
-    pub(crate) can_roll_back: bool,
+fn member(line: &MemberLine) -> String {
+    match line.lag_entries {
+        _ if line.failure.is_some() => format!("{} (takes no part)", line.node),
+        Some(0) => line.node.to_string(),
+        Some(lag) => format!("{} (lacks {lag} entries)", line.node),
+        None => format!("{} (lag unknown)", line.node),
+    }
+}
+
+fn count(count: Option<u64>) -> String {
+    count.map_or_else(unknown, |count| count.to_string())
+}
+
+fn unknown() -> String {
+    "unknown".to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_types::GIB;
+
+    use super::{DiskLine, MemberLine, NodeLine, ShardLine, StatusPage, text};
+    use crate::admin_listener::GroupCounts;
+
+    fn disk(disk: u64, state: &str) -> DiskLine {
+        DiskLine {
+            disk,
+            node: 4,
+            state: state.to_owned(),
+            directory: format!("/mnt/{disk}"),
+            capacity_bytes: 8 * GIB,
+            free_bytes: 6 * GIB,
+            used_bytes: 2 * GIB,
+            live_bytes: GIB,
+            fragments: 700,
+            missing_bytes: 0,
+        }
+    }
+
+    #[test]
+    fn a_page_is_readable() {
+        let members = [(1, Some(0)), (2, Some(7)), (3, None)];
+        let member = |(node, lag_entries)| MemberLine { node, lag_entries, ..MemberLine::default() };
+        let members = members.map(member);
+        let page = StatusPage {
+            unfinished_restore: None,
+            cluster: Some("c1".to_owned()),
+            region: Some("us-east-1".to_owned()),
+            nodes: vec![NodeLine {
+                node: 4,
+                name: "storage-1".to_owned(),
+                role: "storage".to_owned(),
+                address: "10.0.0.4:7000".to_owned(),
+                up: true,
+            }],
+            disks: vec![disk(1, "active"), disk(2, "down")],
+            shards: vec![ShardLine { shard: 0, leader: Some(1), members: members.into() }],
+            groups: Some(GroupCounts { all: 60, impaired: 12 }),
+            degraded_versions: Some(3),
+            degraded_blobs: Some(5),
+            garbage_rows: None,
+            diverged_shards: Vec::new(),
+            upgrade: None,
+        };
+        let lines = [
+            "cluster c1 in us-east-1",
+            "node    4  up       storage          storage-1 at 10.0.0.4:7000",
+            "disk    1  active   on node 4 at /mnt/1, 2.0 of 8.0 GiB, 1.0 GiB in 700 fragments",
+            "disk    2  down     on node 4 at /mnt/2, 8.0 GiB",
+            "shard   0  led by node 1, members 1, 2 (lacks 7 entries), 3 (lag unknown)",
+            "placement groups with a disk down or gone: 12 of 60",
+            "blobs below full redundancy: 5",
+            "versions and parts with a fragment noted as lost: 3",
+            "garbage rows to collect: unknown",
+            "",
+            "needs attention:",
+            "- disk 2 on node 4 cannot be reached, because its node does not answer",
+            "- 5 blobs are below full redundancy: `cairn admin heal status` says what they need",
+        ];
+        assert_eq!(text(&page).lines().collect::<Vec<_>>(), lines);
+    }
+
+    #[test]
+    fn missing_answers_are_shown_as_unknown() {
+        let text = text(&StatusPage::default());
+        assert!(text.starts_with("cluster unknown in unknown\n"), "{text}");
+        assert!(
+            text.contains(
+                "blobs below full redundancy: unknown\nversions and parts with a fragment noted as lost: unknown"
+            ),
+            "{text}"
+        );
+    }
 }

@@ -5,8 +5,8 @@ use cairn_gateway::admin::{CreateUser, DeleteUser, ListUsers, ShowUser, UserInfo
 use clap::{Arg, ArgMatches, Command};
 
 use super::arguments::{account, account_argument, api_command, name_argument, required};
-use super::show::{OutputFormat, fields, table};
 use super::signed_client::SignedClient;
+use crate::output::{OutputFormat, fields, table};
 
 pub(super) fn command() -> Command {
     let path = Arg::new("path")

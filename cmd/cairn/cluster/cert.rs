@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime};
 
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use bytes::Bytes;
-use cairn_catalog::command::{CommandBody, RevokeCertificate};
+use cairn_catalog::command::RevokeCertificate;
 use cairn_catalog::limits::REVOKED_CERTIFICATES_MAX;
 use cairn_catalog::reply::Refusal;
 use cairn_metadata::{MetadataClient, MetadataError, Route, known_peers};
@@ -16,9 +16,8 @@ use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 
 use super::cert_directory::{CertificateDirectory, LIFETIME_DEFAULT, OPERATOR};
 use super::contacts::{Contacts, certificates_argument, metadata_argument};
-use crate::admin::table;
-use crate::roles::{self, register};
-use crate::{braces, config, directories};
+use crate::output::table;
+use crate::{braces, config, directories, register, roles};
 
 /// Longest wait for the root shard.
 const WAIT_MAX: Duration = Duration::from_secs(30);
@@ -246,13 +245,13 @@ async fn submit_revocation(
     deadline: Instant,
 ) -> Result<()> {
     let revoke = RevokeCertificate { serial: serial.to_string(), expires, ..RevokeCertificate::default() };
-    match client.submit(Route::ROOT, CommandBody::RevokeCertificate(revoke), deadline).await {
-        Err(MetadataError::Refused(Refusal::OutOfBounds(_))) => {
+    match client.submit(Route::ROOT, revoke, deadline).await {
+        Err(MetadataError::Refused(Refusal::OutOfBounds)) => {
             bail!(
                 "{REVOKED_CERTIFICATES_MAX} certificates are revoked already: use `cairn cluster cert rotate` instead"
             )
         }
-        reply => reply.map(drop).with_context(|| format!("cannot revoke certificate {serial}")),
+        reply => reply.with_context(|| format!("cannot revoke certificate {serial}")),
     }
 }
 

@@ -21,11 +21,11 @@ use cairn_types::{Address, ClusterId, ErrorKind, NodeId};
 use clap::{Arg, ArgMatches, Command, value_parser};
 
 use super::contacts::{Contacts, certificates_argument, metadata_argument};
-use crate::config::{RootPairSource, Secret};
-use crate::credentials::{self, RootPair};
-use crate::founding::{self, ClusterKeySource, FounderNode, Founding};
-use crate::roles::{self, register};
-use crate::root_key;
+use crate::cluster_key::{ClusterKeySource, cluster_key_argument};
+use crate::credentials::{self, RootPair, RootPairSource, Secret};
+use crate::founding::{self, FounderNode, Founding};
+use crate::roles;
+use crate::{register, root_key};
 
 /// Name of a temporary folder next to the file `root-credentials`. A generated root key pair is kept in this folder
 /// until the cluster is complete.
@@ -57,7 +57,7 @@ pub(crate) fn command() -> Command {
         .arg(
             Arg::new("region").long("region").env("CAIRN_REGION").default_value("us-east-1").help("name of the region"),
         )
-        .arg(founding::cluster_key_argument().long_help(
+        .arg(cluster_key_argument().long_help(
             "file of the cluster key; created if it does not exist. Every gateway needs a copy of it. \
              CAIRN_CLUSTER_KEY may contain the key itself instead",
         ))

@@ -11,9 +11,9 @@ use clap::parser::ValueSource;
 
 use super::cert_directory::{CertificateDirectory, OPERATOR};
 use super::file::{ClusterFile, ProcessEntry};
+use crate::cluster_key::ensure_cluster_key;
 use crate::config::Role;
 use crate::credentials::{self, ROOT_PAIR_FILE, RootPair};
-use crate::founding;
 
 /// The number of processes of each role, and the name of the region.
 pub(crate) struct Shape {
@@ -84,7 +84,7 @@ pub(crate) fn lay_out(
         }
         (given, _) => credentials::write(directory, &given.unwrap_or_else(|| credentials::generate(entropy)))?,
     };
-    founding::ensure_cluster_key(&cluster_key_file(directory), entropy)?;
+    ensure_cluster_key(&cluster_key_file(directory), entropy)?;
     let certificates = CertificateDirectory::create(&directory.join(CERTIFICATES))?;
     let mut ports = Ports { entropy, held: Vec::new() };
     let mut processes = Vec::new();

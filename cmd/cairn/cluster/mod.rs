@@ -15,8 +15,6 @@ use std::path::PathBuf;
 use anyhow::Result;
 use clap::{Arg, ArgMatches, Command, value_parser};
 
-pub(crate) use process::supervisor_ended;
-
 pub(crate) use cert_directory::LIFETIME_DEFAULT;
 pub(crate) use contacts::{Contacts, certificates_argument, metadata_argument};
 pub(crate) use init::{InitRequest, Initialised, grow, initialise};

@@ -1,25 +1,20 @@
 //! Starts, watches and signals the processes of a cluster on this machine.
 
 use std::fs::OpenOptions;
-use std::io::{ErrorKind, Read, Write};
+use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
-use std::os::fd::AsFd;
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use rustix::process::{Pid, Signal, kill_process};
-use tokio::net::unix::pipe::Receiver;
 
 use super::file::{ProcessEntry, ProcessId};
+use crate::roles::SUPERVISED;
 
 /// How long to wait for a process to answer.
 pub(crate) const READY_WAIT_MAX: Duration = Duration::from_secs(60);
-
-/// Environment variable that tells a child process to stop when its standard input is closed. The input is a pipe from
-/// the supervisor, so it closes when the supervisor exits.
-const SUPERVISED: &str = "CAIRN_SUPERVISED";
 
 /// Whether a child process stops together with its parent.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -52,15 +47,6 @@ pub(crate) fn spawn(entry: &ProcessEntry, lifetime: Lifetime) -> Result<Child> {
         .process_group(0)
         .spawn()
         .with_context(|| format!("cannot start {}", entry.name))
-}
-
-/// Waits until the supervisor of this process (`cairn cluster up`) has ended. Waits forever if there is no supervisor.
-pub(crate) async fn supervisor_ended() {
-    let input = std::io::stdin().as_fd().try_clone_to_owned();
-    let pipe = input.ok().filter(|_| std::env::var_os(SUPERVISED).is_some()).map(Receiver::from_owned_fd);
-    let Some(Ok(pipe)) = pipe else { return std::future::pending().await };
-    let is_waiting = |read: std::io::Result<usize>| read.is_err_and(|error| error.kind() == ErrorKind::WouldBlock);
-    while is_waiting(pipe.try_read(&mut [0])) && pipe.readable().await.is_ok() {}
 }
 
 /// Waits until the process answers `path` on its admin port with 200. Fails if the process ends, or at `until`.

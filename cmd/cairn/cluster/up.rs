@@ -17,8 +17,8 @@ use super::file::{ClusterFile, ProcessEntry, ProcessId};
 use super::init::{self, InitRequest, Initialised, initialise, root_pair_source};
 use super::layout::{Shape, cluster_key_file, lay_out};
 use super::process::{Lifetime, READY_WAIT_MAX, is_alive, kill, process_id, spawn, terminate, wait_for};
+use crate::cluster_key::ClusterKeySource;
 use crate::credentials::{self, RootPair};
-use crate::founding::ClusterKeySource;
 use crate::roles;
 
 /// How long to wait for processes to stop. After that they are killed.

@@ -10,17 +10,17 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use cairn_catalog::query::{Answer, MemberNode, Query};
-use cairn_catalog::rows::{FormatRow, NodeState, Nothing, ReleaseInfo};
+use cairn_catalog::query::{GetOpenSessions, MemberNode};
+use cairn_catalog::rows::{FormatRow, ReleaseInfo};
 use cairn_metadata::{MetadataClient, NodeStatus, Route, ShardStatus};
 use cairn_runtime::Context;
-use cairn_types::{FormatNumber, ShardId};
+use cairn_types::{FormatNumber, NodeState, ShardId};
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use serde_json::{Value, json};
 
 use super::{Contacts, certificates_argument, metadata_argument};
-use crate::release;
-use crate::roles::{self, register};
+use crate::roles;
+use crate::{register, release};
 
 /// Time limit for each step of a command, such as reading the status or raising the format number.
 const STEP_WAIT_MAX: Duration = Duration::from_secs(30);
@@ -130,8 +130,8 @@ impl Status {
         let deadline = context.clock.now() + STEP_WAIT_MAX;
         let members = register::members(client, deadline).await?;
         let (root, map) = (client.format(ShardId::ROOT, deadline).await?, client.refresh_shard_map(deadline).await?);
-        let open = client.query(Route::ROOT, Query::OpenSessions(Nothing::default()), deadline).await?;
-        let Answer::OpenSessions(open) = open else { bail!("the root shard sent an answer of the wrong kind") };
+        let open = client.query(Route::ROOT, GetOpenSessions, deadline).await?;
+        let open = open;
         let answers = client.status(context.clock.now() + STATUS_WAIT_MAX).await;
         let takes_part = |member: &MemberNode| {
             let has_session = open.sessions.iter().any(|session| session.row.node == member.node);

@@ -5,12 +5,9 @@
 //! reported at once.
 
 mod budget;
-mod fault;
 mod fixed_limits;
 mod key;
 mod keys;
-mod memory;
-mod nearest;
 mod print;
 mod resolve;
 mod typed;
@@ -23,8 +20,8 @@ pub(crate) use keys::{keys_of, reference};
 pub(crate) use print::print;
 pub(crate) use resolve::{Resolved, resolve};
 pub(crate) use typed::{
-    Common, DataPathSettings, DiskLimits, GatewayConfig, MemberSettings, MetadataConfig, ReplicatorConfig,
-    RootPairSource, RootPairUse, S3Settings, Secret, ServerConfig, StorageConfig, check, directories,
+    Common, DataPathSettings, DiskLimits, GatewayConfig, MemberSettings, MetadataConfig, ReplicatorConfig, RootPairUse,
+    S3Settings, ServerConfig, StorageConfig, check, directories,
 };
 pub(crate) use value::{duration, size, size_text};
 pub(crate) use warnings::warnings;

@@ -2,12 +2,11 @@
 //! them.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::path::Path;
 
-use super::fault::Faults;
 use super::key::{Count, Key, Role};
 use super::keys::keys_of;
-use super::nearest::nearest;
 
 /// Where a value came from.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -41,6 +40,46 @@ impl Resolved {
 
 /// Values given on the command line.
 pub(crate) type Flags = BTreeMap<&'static str, Vec<String>>;
+
+/// All errors of a configuration, so that the operator can fix them in one go. The list is never empty when it is
+/// returned as an `Err`.
+#[derive(Debug, Default)]
+pub(crate) struct Faults(Vec<String>);
+
+impl Faults {
+    pub(crate) fn add(&mut self, fault: impl Into<String>) {
+        self.0.push(fault.into());
+    }
+
+    /// Returns the value on success. On failure, adds the error to the list, prefixed with `key`, and returns `None`.
+    pub(crate) fn ok_or_add<T>(&mut self, key: &str, value: Result<T, String>) -> Option<T> {
+        value.map_err(|fault| self.add(format!("{key}: {fault}"))).ok()
+    }
+
+    /// Returns the list as an error unless it is empty.
+    pub(crate) fn check(self) -> Result<(), Self> {
+        if self.0.is_empty() { Ok(()) } else { Err(self) }
+    }
+
+    #[cfg(test)]
+    pub(crate) fn list(&self) -> &[String] {
+        &self.0
+    }
+}
+
+impl fmt::Display for Faults {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.0.as_slice() {
+            [one] => write!(f, "{one}"),
+            many => {
+                write!(f, "the configuration has {} errors:", many.len())?;
+                many.iter().try_for_each(|fault| write!(f, "\n  {fault}"))
+            }
+        }
+    }
+}
+
+impl std::error::Error for Faults {}
 
 /// Finds the value of every key of `role`.
 pub(crate) fn resolve(role: Role, flags: Flags, file: Option<&Path>) -> Result<Resolved, Faults> {
@@ -159,11 +198,39 @@ fn text(value: &toml::Value) -> Result<String, String> {
     }
 }
 
+/// Returns the known name with the smallest edit distance to `unknown`, or `None` if more than half of the letters
+/// differ.
+fn nearest<'a>(unknown: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+    let unknown = unknown.replace('_', "-").to_lowercase();
+    known
+        .map(|name| (distance(&unknown, name), name))
+        .min()
+        .filter(|(changes, name)| *changes <= name.len().max(unknown.len()) / 2)
+        .map(|(_, name)| name)
+}
+
+/// Returns the Levenshtein distance: the fewest insertions, deletions and substitutions that turn one string into the
+/// other.
+pub(super) fn distance(left: &str, right: &str) -> usize {
+    let right: Vec<char> = right.chars().collect();
+    let mut row: Vec<usize> = (0..=right.len()).collect();
+    for (i, a) in left.chars().enumerate() {
+        let mut diagonal = row[0];
+        row[0] = i + 1;
+        for (j, b) in right.iter().enumerate() {
+            let substituted = diagonal + usize::from(a != *b);
+            diagonal = row[j + 1];
+            row[j + 1] = substituted.min(diagonal + 1).min(row[j] + 1);
+        }
+    }
+    row[right.len()]
+}
+
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
 
-    use super::{Faults, Flags, Resolved, Role, Source, resolve_from};
+    use super::{Faults, Flags, Resolved, Role, Source, nearest, resolve_from};
 
     fn resolve_gateway(flags: Flags, variables: &[(&str, &str)], file: &str) -> (Resolved, Faults) {
         let variables: BTreeMap<&str, &str> = variables.iter().copied().collect();
@@ -236,5 +303,13 @@ mod tests {
     fn a_repeated_flag_for_a_single_value_is_an_error() {
         let flags = Flags::from([("certificates", vec!["a".to_owned(), "b".to_owned()])]);
         assert_eq!(resolve_gateway(flags, &[], "").1.list(), ["certificates: takes one value, not 2"]);
+    }
+
+    #[test]
+    fn a_typo_finds_the_name_that_was_meant() {
+        let known = ["listen", "admin-listen", "data", "domain"];
+        assert_eq!(nearest("lissen", known.into_iter()), Some("listen"));
+        assert_eq!(nearest("admin_listen", known.into_iter()), Some("admin-listen"));
+        assert_eq!(nearest("zzzzzzzz", known.into_iter()), None);
     }
 }

@@ -14,13 +14,13 @@ use cairn_tls::{CertificateFiles, Credentials};
 use cairn_types::{Address, GIB, Host, KIB, MIB};
 
 use super::budget::{MEMORY_BYTES_MIN, MemoryBudget, PART_BYTES_MAX, Part};
-use super::fault::Faults;
 use super::key::Role;
-use super::resolve::{Resolved, Source, list};
-use super::{memory, value};
+use super::resolve::{Faults, Resolved, Source, list};
+use super::{budget, value};
 use crate::braces;
-use crate::dropin::minio::DefaultBuckets;
-use crate::founding::ClusterKeySource;
+use crate::cluster_key::ClusterKeySource;
+use crate::credentials::{RootPairSource, Secret};
+use crate::default_buckets::DefaultBuckets;
 use crate::telemetry::access_log::Destination;
 use crate::telemetry::traces::{TraceEndpoint, TraceSettings};
 
@@ -88,32 +88,12 @@ impl DataPathSettings {
     }
 }
 
-/// Settings for the root key pair of a new cluster. The access key and the secret key can each be given directly or as
-/// the path of a file.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct RootPairSource {
-    pub(crate) access_key: Option<String>,
-    pub(crate) access_key_file: Option<PathBuf>,
-    pub(crate) secret_key_file: Option<PathBuf>,
-    pub(crate) secret_key: Option<Secret>,
-}
-
 /// When the configured root key pair takes effect.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum RootPairUse {
     FirstStart,
     /// At every start. If the configured pair has changed, it replaces the stored one, as users of MinIO expect.
     EveryStart,
-}
-
-/// A string whose content is hidden in `Debug` output.
-#[derive(Clone)]
-pub(crate) struct Secret(pub(crate) String);
-
-impl std::fmt::Debug for Secret {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("(redacted)")
-    }
 }
 
 /// Settings of the roles that keep metadata: metadata and server.
@@ -261,7 +241,7 @@ impl<'a> Reader<'a> {
         let mut faults = Faults::default();
         let mut size = |key: &str, least, most| faults.ok_or_add(key, value::size(resolved.one(key)?, least, most));
         let total =
-            size("memory", MEMORY_BYTES_MIN, u64::MAX).unwrap_or_else(|| memory::available_bytes(Path::new("/")));
+            size("memory", MEMORY_BYTES_MIN, u64::MAX).unwrap_or_else(|| budget::available_bytes(Path::new("/")));
         let disks = expand(resolved.list("data")).map_or(0, |directories| directories.len());
         let memory = MemoryBudget::divide(total, role, disks, |rule| size(rule.key, rule.least, PART_BYTES_MAX));
         if memory.assigned > memory.total {

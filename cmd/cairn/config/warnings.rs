@@ -4,11 +4,11 @@ use std::path::Path;
 
 use cairn_types::MIB;
 
+use super::budget;
 use super::budget::MEMORY_BYTES_MIN;
 use super::key::{Key, Role};
 use super::keys::keys_of;
-use super::memory;
-use super::nearest::distance;
+use super::resolve::distance;
 
 /// A variable counts as a misspelt key if at most this many letters are wrong. The limit is low because many valid
 /// `CAIRN_*` variables are not keys: Kubernetes sets `CAIRN_METADATA_PORT`, and `cairn admin` reads
@@ -20,7 +20,7 @@ const PREFIX: &str = "CAIRN_";
 /// Returns the warnings that a role logs at its start, and that `cairn config check` prints.
 pub(crate) fn warnings() -> Vec<String> {
     let variables = std::env::vars_os().filter_map(|(name, _)| misspelt_variable(name.to_str()?));
-    variables.chain(too_little_memory(memory::available_bytes(Path::new("/")))).collect()
+    variables.chain(too_little_memory(budget::available_bytes(Path::new("/")))).collect()
 }
 
 /// Returns a warning if `name` is close to the variable of a key. The keys of all roles count, because several

@@ -15,8 +15,8 @@ use clap::Parser;
 use http::{Method, Request, Response, Uri, header};
 use hyper::body::Incoming;
 
-use super::http::{HttpClient, Verification};
 use crate::roles::run_client;
+use crate::s3_client::connections::{HttpClient, Verification};
 
 // Exit statuses of the real curl. Every other failure ends with 1.
 const CONNECTION_REFUSED: u8 = 7;

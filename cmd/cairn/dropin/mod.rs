@@ -1,19 +1,16 @@
 //! The commands `minio`, `mc` and `curl`, for compose files and scripts written for MinIO (decision 1020). In the image
 //! that replaces MinIO's, these commands and the entry point are all links to the `cairn` binary.
 
-mod anonymous;
 mod curl;
-mod http;
 mod mc;
-pub(crate) mod minio;
-mod s3;
+mod minio;
 
 use std::ffi::OsString;
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::{Command, ExitCode};
 
-use crate::exit_code;
+use crate::cli::exit_code;
 
 /// Runs the command under whose name the binary was called. Returns `None` for any other name, such as `cairn`.
 pub(crate) fn run() -> Option<ExitCode> {

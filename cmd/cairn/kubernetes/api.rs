@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result, anyhow};
 use serde_json::Value;
 
 use super::read;
-use crate::admin::http::{Answer, Endpoint, Request, exchange};
+use crate::http_client::{Answer, Endpoint, Request, exchange};
 
 /// The directory with the token, the namespace and the API server's certificate authority.
 const SERVICE_ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";

@@ -9,18 +9,18 @@ use std::time::Duration;
 
 use anyhow::Result;
 use cairn_catalog::query::MemberNode;
-use cairn_catalog::rows::NodeState;
 use cairn_metadata::{MetadataClient, RemoteMetadata};
 use cairn_rpc::{Peer, Transport};
 use cairn_runtime::production::stop_requested;
 use cairn_runtime::select::select;
 use cairn_runtime::{Context, Instant};
-use cairn_types::NodeId;
+use cairn_types::{NodeId, NodeState};
 use clap::{ArgMatches, Command, value_parser};
 
 use super::{option, value};
 use crate::cluster::{Contacts, certificates_argument, metadata_argument};
-use crate::roles::{self, Trust, register};
+use crate::register;
+use crate::roles::{self, Trust};
 
 /// Pause between two searches for new pods, and the longest wait for one answer.
 const SEARCH_INTERVAL: Duration = Duration::from_secs(3);

@@ -21,8 +21,9 @@ use super::api::{Api, in_own_namespace};
 use super::prepare::{AuthoritySecret, ISSUER_FILE};
 use super::{directory_option, option, value};
 use crate::cluster::{Contacts, InitRequest, Initialised, grow, initialise, metadata_argument};
-use crate::config::{RootPairSource, Secret};
-use crate::founding::{CLUSTER_KEY_FILE, ClusterKeySource};
+use crate::cluster_key::ClusterKeySource;
+use crate::credentials::{RootPairSource, Secret};
+use crate::directories::CLUSTER_KEY_FILE;
 use crate::{credentials, roles};
 
 const ACCESS_KEY: &str = "access-key";

@@ -1,5 +1,6 @@
 //! The admin jobs behind `cairn admin metadata backup`, `check-restore` and `finish-restore`.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -7,19 +8,17 @@ use anyhow::{Context as _, Result};
 use async_trait::async_trait;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use cairn_catalog::command::CommandBody;
-use cairn_catalog::rows::{BlobPlace, Nothing};
-use cairn_gateway::admin::Operation;
+use cairn_catalog::command;
+use cairn_catalog::rows::BlobPlace;
+use cairn_gateway::admin::AdminOperation;
 use cairn_metadata::{BackupHeader, BackupSource, MetadataClient, Route};
 use cairn_objects::Objects;
 use cairn_repair::{BlobStore, CheckPosition, Collector, LostObject};
 use cairn_runtime::Clock;
 use cairn_types::{ErrorKind, HasKind as _, Label, NodeId, ShardId};
+use serde::{Deserialize, Serialize};
 
-use crate::admin::Job;
-use crate::admin::backup::{
-    BackupBytes, CheckRestore, FinishRestore, FinishedRestore, LostLine, ReadBackup, RestoreReport,
-};
+use crate::admin_listener::Job;
 use crate::backup_file::BackupEncoder;
 
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(60);
@@ -31,6 +30,85 @@ const CHECK_STEP_MAX: Duration = Duration::from_secs(3_500);
 /// fragments must be stored.
 const STORE_ATTEMPTS_MAX: u32 = 5;
 const STORE_PAUSE: Duration = Duration::from_secs(1);
+
+/// Asks for the next bytes of a backup file. The request holds all state of the download, so any gateway can answer it.
+#[derive(Serialize, Deserialize, Default)]
+pub(crate) struct ReadBackup {
+    /// The id of the backup; `None` begins a new one.
+    pub(crate) backup: Option<String>,
+    /// The number of the piece to read from each shard, counted from 0. A shard is copied in pieces of about 1 MiB.
+    pub(crate) piece: u64,
+    /// The shards that are not fully copied yet, as pairs of a shard id and the id of the node that it is read from.
+    pub(crate) sources: Vec<(u32, u64)>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct BackupBytes {
+    pub(crate) base64: String,
+    /// The request for the following bytes. `None` at the end of the file.
+    pub(crate) next: Option<ReadBackup>,
+}
+
+/// Asks for one step of the check that compares the restored metadata with the fragments on the disks. The fields say
+/// where the step begins.
+#[derive(Serialize, Deserialize, Default)]
+pub(crate) struct CheckRestore {
+    pub(crate) shards_done: usize,
+    /// The position after which the check continues in the first unfinished shard, in base64.
+    pub(crate) after: String,
+}
+
+#[derive(Serialize, Deserialize, Default)]
+pub(crate) struct RestoreReport {
+    pub(crate) blobs: u64,
+    pub(crate) moved_fragments: u64,
+    pub(crate) reencoded_blobs: u64,
+    pub(crate) disks_down: BTreeSet<u64>,
+    pub(crate) lost: BTreeSet<LostLine>,
+    /// Objects whose data was found, but could not be stored again because of `store_failure`.
+    pub(crate) not_stored: BTreeSet<LostLine>,
+    pub(crate) store_failure: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) next: Option<CheckRestore>,
+}
+
+#[derive(Serialize, Deserialize, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct LostLine {
+    pub(crate) namespace: String,
+    pub(crate) bucket: String,
+    pub(crate) key: String,
+    pub(crate) version: Option<String>,
+    pub(crate) upload: Option<String>,
+    /// Set only for a renamed object whose present key is unknown. Without it, two such objects with the same earlier
+    /// key would be equal lines, and `--lose` would count them once.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) run: Option<String>,
+}
+
+/// Finishes a restore. Between the restore and this request, the cluster deletes no fragments.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct FinishRestore {}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct FinishedRestore {
+    /// `false` if the cluster was never restored, or if its restore was already finished.
+    pub(crate) was_under_way: bool,
+}
+
+impl AdminOperation for ReadBackup {
+    const PATH: &'static str = "metadata/backup";
+    type Answer = BackupBytes;
+}
+
+impl AdminOperation for CheckRestore {
+    const PATH: &'static str = "metadata/check-restore";
+    type Answer = RestoreReport;
+}
+
+impl AdminOperation for FinishRestore {
+    const PATH: &'static str = "metadata/finish-restore";
+    type Answer = FinishedRestore;
+}
 
 pub(super) struct BackupJobs {
     pub(super) clock: Clock,
@@ -49,7 +127,7 @@ impl BackupJobs {
 
     fn job<O, F>(self: &Arc<Self>, perform: fn(Arc<Self>, O) -> F) -> (&'static str, Job)
     where
-        O: Operation + 'static,
+        O: AdminOperation + 'static,
         F: Future<Output = Result<O::Answer>> + Send + 'static,
     {
         let jobs = Arc::clone(self);
@@ -108,8 +186,7 @@ impl BackupJobs {
     async fn finish_restore(self: Arc<Self>, _: FinishRestore) -> Result<FinishedRestore> {
         let cluster = self.client.cluster_row(self.clock.now() + ANSWER_WAIT_MAX).await?;
         let was_under_way = cluster.is_some_and(|row| row.unfinished_restore().is_some());
-        let finish = CommandBody::FinishRestore(Nothing::default());
-        self.client.submit(Route::ROOT, finish, self.clock.now() + ANSWER_WAIT_MAX).await?;
+        self.client.submit(Route::ROOT, command::FinishRestore, self.clock.now() + ANSWER_WAIT_MAX).await?;
         Ok(FinishedRestore { was_under_way })
     }
 }

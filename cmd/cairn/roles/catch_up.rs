@@ -16,7 +16,7 @@ use cairn_storage::{DiskStatus, FragmentService};
 use cairn_types::DiskId;
 
 use super::local_disks::LocalDisks;
-use crate::admin::Readiness;
+use crate::admin_listener::Readiness;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 

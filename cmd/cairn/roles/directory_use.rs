@@ -12,10 +12,10 @@ use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
 use cairn_catalog::query::{MemberDisk, MemberNode, Members};
-use cairn_catalog::rows::{DiskState, NodeProfile, NodeState};
+use cairn_catalog::rows::{DiskState, NodeProfile};
 use cairn_fragments::DiskIdentity;
 use cairn_tls::Serial;
-use cairn_types::{ClusterId, DiskId, NodeId};
+use cairn_types::{ClusterId, DiskId, NodeId, NodeState};
 
 /// The content of a data directory, read before anything is changed.
 #[derive(Clone, Debug)]

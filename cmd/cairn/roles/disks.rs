@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, Result, ensure};
 use bytes::Bytes;
-use cairn_fragments::{DiskIdentity, FragmentStore, OnFence, OpenError, StoreOptions, StoreRecovered};
+use cairn_fragments::{DiskIdentity, FragmentStore, OnFence, OpenStoreError, StoreOptions, StoreRecovered};
 use cairn_metadata::MetadataClient;
 use cairn_runtime::disk::{Disk, is_full};
 use cairn_runtime::production::{KvBudget, KvProfile, RocksKv};
@@ -15,10 +15,9 @@ use cairn_types::{ClusterId, DiskId, NodeId, ShardId};
 
 use super::directory_use::ExaminedDirectory;
 use super::examine::{in_directory, make_space};
-use super::register;
 use crate::config::DiskLimits;
-use crate::founding::CLUSTER_KEY_FILE;
-use crate::{credentials, directories, release};
+use crate::directories::CLUSTER_KEY_FILE;
+use crate::{credentials, directories, register, release};
 
 pub(crate) struct MountOptions {
     pub(crate) context: Context,
@@ -114,7 +113,7 @@ async fn open_store(
 ) -> Result<FragmentStore> {
     let (id, index) = (settings.disk, directories::engine(directory, directories::INDEX));
     let opened = match open_with_index(options, &index, settings.clone(), Arc::clone(&disk)).await? {
-        Err(OpenError::Index(error)) if !is_full(&error) => {
+        Err(OpenStoreError::Index(error)) if !is_full(&error) => {
             tracing::warn!(disk = %id, %error, "the index of the disk is damaged: it is rebuilt from the segments");
             in_directory(&index, |index| Ok(RocksKv::destroy(index)?)).await?;
             open_with_index(options, &index, settings, disk).await?
@@ -143,7 +142,7 @@ async fn open_with_index(
     index: &Path,
     settings: StoreOptions,
     disk: Arc<dyn Disk>,
-) -> Result<Result<(FragmentStore, StoreRecovered), OpenError>> {
+) -> Result<Result<(FragmentStore, StoreRecovered), OpenStoreError>> {
     let (context, budget) = (&options.context, options.budget.clone());
     let index = in_directory(index, move |index| Ok(RocksKv::open(index, KvProfile::Index, &budget)?)).await?;
     Ok(FragmentStore::open(disk, Arc::new(index), context.entropy.clone(), &context.tasks, settings).await)

@@ -31,18 +31,20 @@ use super::open_member::MemberOpener;
 use super::registered_node::register_node;
 use super::s3_edge::{Edge, Listeners, fragment_services, start_edge};
 use super::upgrade::{self, Participant};
-use super::{member_changes, metadata_nodes, register, weak_secrets};
-use crate::admin::AdminListener;
+use super::{member_changes, metadata_nodes, weak_secrets};
+use crate::admin_listener::AdminListener;
+use crate::cluster_key::{ClusterKeySource, check_cluster_key, known_cluster_key};
 use crate::config::{MemberSettings, MemoryBudget, RootPairUse, ServerConfig};
 use crate::credentials::{self, ROOT_PAIR_FILE, RootPair};
-use crate::founding::{self, CLUSTER_KEY_FILE, ClusterKeySource, Founding, check_cluster_key, known_cluster_key};
-use crate::root_key;
+use crate::directories::CLUSTER_KEY_FILE;
+use crate::founding::{self, Founding};
+use crate::{register, root_key};
 
 /// How long to wait for the members to elect a leader.
 const START_WAIT_MAX: Duration = Duration::from_secs(15);
 
 /// Starts all components. If the directories are empty, creates the cluster first.
-pub(crate) async fn start(process: Process, config: ServerConfig) -> Result<Stop> {
+pub(crate) async fn start_server(process: Process, config: ServerConfig) -> Result<Stop> {
     let context = process.context.clone();
     // All checks that can refuse the start come before the first write to a directory.
     let listeners = Listeners::bind(&process, &config.common, &config.s3).await?;
@@ -202,7 +204,7 @@ fn find_or_generate_root_pair(config: &ServerConfig, context: &Context) -> Resul
 }
 
 /// Opens the metadata of a stopped server for an admin command, and returns a client.
-pub(crate) async fn open_offline(
+pub(crate) async fn open_metadata(
     context: &Context,
     data: &[PathBuf],
     nodes: &RunningMembers,

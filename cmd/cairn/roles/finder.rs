@@ -14,19 +14,18 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use cairn_catalog::query::Members;
-use cairn_catalog::rows::NodeState;
 use cairn_metadata::{Directory, MetadataClient, MetadataNode, NodeStatus};
 use cairn_rpc::{Peer, Transport};
 use cairn_runtime::select::select;
 use cairn_runtime::{Context, OnExit};
 use cairn_tls::{Refusals, Serial};
-use cairn_types::{Address, ClusterId, NodeId};
+use cairn_types::{Address, ClusterId, NodeId, NodeState};
 use parking_lot::Mutex;
 
 use super::given_up::{GivenUp, GivenUpMembers};
-use super::register;
 use super::survey::{ANSWER_WAIT_MAX, Survey, refusals_of};
 use super::trust::Trust;
+use crate::register;
 
 /// Pauses before the nodes are asked again: the first while the root shard is silent, the second after it has answered.
 const SEARCH_PAUSE: Duration = Duration::from_millis(200);

@@ -1,6 +1,8 @@
 //! Runs a role as a process: starts logs and metrics, starts the role, waits for a signal, and stops the role.
 
 use std::future::Future;
+use std::io::ErrorKind;
+use std::os::fd::AsFd;
 use std::path::Path;
 use std::pin::Pin;
 use std::time::Duration;
@@ -12,12 +14,12 @@ use cairn_runtime::select::{Either, select};
 use cairn_runtime::{Context, OnExit};
 use cairn_tls::{Credentials, Role};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use tokio::net::unix::pipe::Receiver;
 
 use super::members::RunningMembers;
 use super::systemd::Systemd;
 use super::trust::Trust;
-use crate::admin::Readiness;
-use crate::cluster::supervisor_ended;
+use crate::admin_listener::Readiness;
 use crate::config::{self, Common};
 use crate::telemetry;
 
@@ -55,7 +57,11 @@ pub(crate) type Stop = Pin<Box<dyn Future<Output = ()> + Send>>;
 pub(crate) struct AlreadyLogged;
 
 /// Runs a role until a signal stops it. If the role fails, the reason is the last line of the log.
-pub(crate) fn run(role: config::Role, common: &Common, start: impl AsyncFnOnce(Process) -> Result<Stop>) -> Result<()> {
+pub(crate) fn run_process(
+    role: config::Role,
+    common: &Common,
+    start: impl AsyncFnOnce(Process) -> Result<Stop>,
+) -> Result<()> {
     telemetry::start(&common.log_level, common.log_json)?;
     for warning in config::warnings() {
         tracing::warn!("{warning}");
@@ -71,7 +77,7 @@ pub(crate) fn run(role: config::Role, common: &Common, start: impl AsyncFnOnce(P
 }
 
 /// Runs a command that talks to the cluster as a client.
-pub(crate) fn client<T>(work: impl AsyncFnOnce(Context) -> Result<T>) -> Result<T> {
+pub(crate) fn run_client<T>(work: impl AsyncFnOnce(Context) -> Result<T>) -> Result<T> {
     let runtime = ProductionRuntime::new(1).context("cannot start the client")?;
     let result = runtime.block_on(async { work(runtime.context()).await });
     runtime.shutdown(Duration::from_secs(1));
@@ -85,8 +91,10 @@ async fn run_until_stopped(
     start: impl AsyncFnOnce(Process) -> Result<Stop>,
 ) -> Result<()> {
     // The metrics start first, because components register their counters when they open disks.
-    telemetry::metrics::start(&context.clock, role)?;
-    telemetry::traces::start(&context, role, common)?;
+    telemetry::metrics::start(&context.clock, role.name())?;
+    if let Some(settings) = common.traces.clone() {
+        telemetry::traces::start(&context, settings, role.name(), common.admin_listen.port())?;
+    }
     let readiness = Readiness::default();
     let metadata = RunningMembers::default();
     let systemd = Systemd::from_environment().context("cannot use NOTIFY_SOCKET")?;
@@ -134,6 +142,19 @@ async fn told_to_stop() -> Result<()> {
             Ok(())
         }
     }
+}
+
+/// Environment variable that tells a child process to stop when its standard input is closed. The input is a pipe from
+/// the supervisor, so it closes when the supervisor exits.
+pub(crate) const SUPERVISED: &str = "CAIRN_SUPERVISED";
+
+/// Waits until the supervisor of this process (`cairn cluster up`) has ended. Waits forever if there is no supervisor.
+async fn supervisor_ended() {
+    let input = std::io::stdin().as_fd().try_clone_to_owned();
+    let pipe = input.ok().filter(|_| std::env::var_os(SUPERVISED).is_some()).map(Receiver::from_owned_fd);
+    let Some(Ok(pipe)) = pipe else { return std::future::pending().await };
+    let is_waiting = |read: std::io::Result<usize>| read.is_err_and(|error| error.kind() == ErrorKind::WouldBlock);
+    while is_waiting(pipe.try_read(&mut [0])) && pipe.readable().await.is_ok() {}
 }
 
 /// The default of `fs.nr_open`, which is Linux's upper limit on file descriptors per process.

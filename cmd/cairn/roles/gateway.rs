@@ -7,24 +7,24 @@ use std::time::Duration;
 use anyhow::{Context as _, Result};
 use bytes::Bytes;
 use cairn_catalog::query::Roster;
-use cairn_catalog::rows::{MapKind, NodeProfile, NodeState};
+use cairn_catalog::rows::{MapKind, NodeProfile};
 use cairn_gateway::ClusterKey;
 use cairn_gateway::admin::AdminPort;
 use cairn_metadata::{Directory, MetadataClient, identity_of};
 use cairn_runtime::Context;
 use cairn_tls::Role;
-use cairn_types::{Address, ClusterId, Digest128, NodeId};
+use cairn_types::{Address, ClusterId, Digest128, NodeId, NodeState};
 
 use super::frame::{Process, Stop};
 use super::restore_watch::Registration;
 use super::s3_edge::{Edge, Listeners, fragment_services, start_edge};
 use super::trust::Trust;
 use super::upgrade::{self, Participant};
-use super::{finder, metadata_nodes, register};
-use crate::admin::AdminListener;
+use super::{finder, metadata_nodes};
+use crate::admin_listener::AdminListener;
+use crate::cluster_key::check_cluster_key;
 use crate::config::{DataPathSettings, GatewayConfig};
-use crate::founding::check_cluster_key;
-use crate::release;
+use crate::{register, release};
 
 /// How long to wait for the cluster to be initialised and reachable.
 const CLUSTER_WAIT_MAX: Duration = Duration::from_secs(600);

@@ -30,8 +30,7 @@ use tokio::sync::Notify;
 use super::directory_use::{Content, DirectoryUse, ExaminedDirectory, Origin, directory_uses, report};
 use super::disks::{MountOptions, open_disk, prepare_directory};
 use super::examine::{examine_one, in_directory, join_in_order, join_until, make_space_on_all};
-use super::register;
-use crate::directories;
+use crate::{directories, register};
 
 /// Pause between two checks of a directory. The status must show an unmounted disk within 10 s.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);

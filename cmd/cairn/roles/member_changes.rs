@@ -14,19 +14,19 @@ use std::sync::Arc;
 
 use anyhow::Result;
 use bytes::Bytes;
-use cairn_catalog::command::{CommandBody, SetNodeState};
-use cairn_catalog::query::{MemberNode, Members as Registered};
-use cairn_catalog::rows::{DiskRow, DiskState, NodeState};
+use cairn_catalog::command::SetNodeState;
+use cairn_catalog::query::{self, MemberNode};
+use cairn_catalog::rows::{DiskRow, DiskState};
 use cairn_metadata::limits::{MEMBER_SILENCE_MAX, MEMBERS_CHECK_INTERVAL, VOTERS_MAX};
 use cairn_metadata::{MemberError, Route, remove_member_keeping};
 use cairn_placement::ShardMap;
 use cairn_runtime::select::select;
 use cairn_runtime::{Context, Instant};
-use cairn_types::{NodeId, UnixMillis};
+use cairn_types::{NodeId, NodeState, UnixMillis};
 
 use super::local_disks::LocalDisks;
 use super::members::{CHECK_INTERVAL, Members, is_working, member_count};
-use super::register;
+use crate::register;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Condition {
@@ -120,7 +120,7 @@ impl Rounds {
         Ok(())
     }
 
-    fn condition(&mut self, member: &MemberNode, registered: &Registered, map: &ShardMap) -> Condition {
+    fn condition(&mut self, member: &MemberNode, registered: &query::Members, map: &ShardMap) -> Condition {
         let disk = disk_of(&member.row.claim, registered);
         let has_disk_state = |state| disk.is_some_and(|disk| disk.state == state);
         let is_given_up = self.members.given_up.lock().contains(&member.node) || member.row.state == NodeState::Removed;
@@ -164,7 +164,7 @@ impl Rounds {
             Err(MemberError::Unfinished { .. }) => return Ok(()),
             left => left?,
         }
-        let removed = CommandBody::SetNodeState(SetNodeState { node, state: NodeState::Removed });
+        let removed = SetNodeState { node, state: NodeState::Removed };
         self.members.client.submit(Route::ROOT, removed, self.deadline()).await?;
         tracing::info!("removed metadata member {}", node.0);
         Ok(())
@@ -177,7 +177,7 @@ impl Rounds {
 
 /// Returns the disk that a directory or a member is on, given its claim (the random bytes that identify it). This works
 /// for both, because a member's claim begins with the claim of its directory.
-fn disk_of<'a>(claim: &Bytes, registered: &'a Registered) -> Option<&'a DiskRow> {
+fn disk_of<'a>(claim: &Bytes, registered: &'a query::Members) -> Option<&'a DiskRow> {
     registered.disks.iter().map(|disk| &disk.row).find(|row| claim.starts_with(&row.claim))
 }
 

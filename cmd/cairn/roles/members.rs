@@ -27,9 +27,8 @@ use parking_lot::Mutex;
 use super::directory_use::{ExaminedDirectory, absolute};
 use super::examine::{in_directory, is_being_read, join_until, make_space_on_all};
 use super::open_member::{MemberOpener, OpenMember, identity_in, set_aside};
-use super::register;
-use crate::directories;
 use crate::founding::FounderNode;
+use crate::{directories, register};
 
 /// Pause between two checks of the directories, and the longest wait for one check.
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -173,7 +172,7 @@ impl Members {
             // The member uses the claim (the identifying random bytes) of its directory. So if the first start is
             // repeated, it registers the same node again.
             let claim = directories::claim(&path, &members.opener.context.entropy)?;
-            founders.push(FounderNode { node, profile: profile(&path), claim });
+            founders.push(FounderNode { node, profile: member_profile(&path), claim });
         }
         Ok((members, founders))
     }
@@ -349,7 +348,7 @@ impl Members {
         // alone, the new member could get the id of an earlier member in this directory.
         let claim = [&directory_claim[..], &context.entropy.bytes::<8>()].concat().into();
         let deadline = context.clock.now() + ADD_WAIT_MAX;
-        let node = register::node(&self.client, self.cluster, claim, profile(&path), deadline).await?;
+        let node = register::node(&self.client, self.cluster, claim, member_profile(&path), deadline).await?;
         self.opener.directory.put(node, member.service());
         let added = add_member(&self.client, node, deadline).await;
         if member.identity().is_none() {
@@ -374,6 +373,6 @@ fn without_member(path: &Path) -> Result<Found> {
     Ok(if space.f_bavail * space.f_frsize < LOG_RESERVE_BYTES { Found::FullDisk } else { Found::FreeDisk { claim } })
 }
 
-pub(crate) fn profile(path: &Path) -> NodeProfile {
+pub(crate) fn member_profile(path: &Path) -> NodeProfile {
     register::profile(&format!("metadata in {}", path.display()), String::new(), &["metadata"], "")
 }

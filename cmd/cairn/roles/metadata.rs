@@ -8,26 +8,26 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-use cairn_catalog::rows::{NodeProfile, NodeState};
+use cairn_catalog::rows::NodeProfile;
 use cairn_metadata::{MetadataClient, MetadataHandler, MetadataNode, NodeIdentity, SERVICE_NAME};
 use cairn_repair::{Healer, HealerSettings};
 use cairn_rpc::{Router, serve_grpc};
 use cairn_runtime::select::{Either, select};
 use cairn_runtime::{Context, OnExit, Tasks};
 use cairn_tls::Role;
-use cairn_types::NodeId;
+use cairn_types::{NodeId, NodeState};
 use parking_lot::Mutex;
 
 use super::examine::in_directory;
+use super::finder;
 use super::frame::{Process, Stop};
 use super::open_member::{MemberOpener, OpenMember, set_aside};
 use super::status::{ClusterStatus, ShardsInNeed, metadata_obstacle};
 use super::trust::Trust;
 use super::upgrade::{self, Participant};
-use super::{finder, register};
-use crate::admin::{AdminListener, Readiness};
+use crate::admin_listener::{AdminListener, Readiness};
 use crate::config::MetadataConfig;
-use crate::{directories, release};
+use crate::{directories, register, release};
 
 /// Pause between two checks of the node's row in the root shard, and the longest wait for one answer.
 const CHECK_INTERVAL: Duration = Duration::from_secs(3);

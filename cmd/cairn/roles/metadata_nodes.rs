@@ -6,17 +6,18 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
 use bytes::Bytes;
-use cairn_catalog::rows::{NodeProfile, NodeState};
+use cairn_catalog::rows::NodeProfile;
 use cairn_metadata::{MetadataClient, RemoteMetadata, add_member, remove_member};
 use cairn_rpc::{CallError, Peer};
 use cairn_runtime::{Context, Instant};
 use cairn_tls::ExpectedName;
-use cairn_types::{Address, ClusterId, NodeId};
+use cairn_types::{Address, ClusterId, NodeId, NodeState};
 use serde::Deserialize;
 
 use super::trust::Trust;
-use super::{register, upgrade};
-use crate::admin::Job;
+use super::upgrade;
+use crate::admin_listener::Job;
+use crate::register;
 
 /// How long to wait for the answer of a new node.
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(5);
@@ -54,7 +55,7 @@ fn adding(context: Context, client: MetadataClient, trust: Trust) -> Job {
         let (context, client, trust) = (context.clone(), client.clone(), trust.clone());
         Box::pin(async move {
             let Addition { address } = serde_json::from_slice(&body).context("the request is not valid")?;
-            let node = add(&context, &client, &trust, &address).await?;
+            let node = add_metadata_node(&context, &client, &trust, &address).await?;
             Ok(serde_json::json!({ "node": node.0 }))
         })
     })
@@ -78,7 +79,12 @@ fn removing(context: Context, client: MetadataClient) -> Job {
 }
 
 /// Adds the metadata node at `address` to the cluster, and returns its id. May be repeated.
-pub(crate) async fn add(context: &Context, client: &MetadataClient, trust: &Trust, address: &str) -> Result<NodeId> {
+pub(crate) async fn add_metadata_node(
+    context: &Context,
+    client: &MetadataClient,
+    trust: &Trust,
+    address: &str,
+) -> Result<NodeId> {
     let parsed: Address = address.parse()?;
     let transport = trust.metadata_transport();
     let deadline = context.clock.now() + ANSWER_WAIT_MAX;

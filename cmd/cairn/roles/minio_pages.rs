@@ -4,11 +4,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result};
 use async_trait::async_trait;
 use bytes::Bytes;
-use cairn_catalog::query::{Answer, BucketUsage, ListAccounts, ListBuckets, Members, Query};
-use cairn_catalog::rows::Nothing;
+use cairn_catalog::query::{BucketUsage, GetMembers, ListAccounts, ListBuckets, Members};
 use cairn_gateway::admin::AdminAnswer;
 use cairn_gateway::{MinioPage, MinioPages};
 use cairn_metadata::{MetadataClient, Route};
@@ -19,7 +18,7 @@ use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
 use super::status::ClusterStatus;
-use crate::admin::{DiskLine, HealthCheck, NodeLine, Readiness, StatusSource};
+use crate::admin_listener::{DiskLine, HealthCheck, NodeLine, Readiness, StatusSource};
 
 /// Longest time for the queries of `mc admin info`. Counting takes one query for each bucket.
 const INFO_WAIT_MAX: Duration = Duration::from_secs(10);
@@ -79,11 +78,7 @@ impl ProcessPages {
         let source = self.status.lock().await;
         let status = source.status().await;
         let deadline = self.clock.now() + INFO_WAIT_MAX;
-        let Answer::Members(members) =
-            self.client.query(Route::ROOT, Query::Members(Nothing::default()), deadline).await?
-        else {
-            bail!("the nodes cannot be listed");
-        };
+        let members = self.client.query(Route::ROOT, GetMembers, deadline).await?;
         let (_, map) = self.client.cluster_map(deadline).await?.context("the cluster has no disks yet")?;
         // The metadata members inside `cairn server` have no address, and are not processes of their own.
         let processes = status.nodes.iter().filter(|node| !node.address.is_empty());
@@ -130,10 +125,7 @@ impl ProcessPages {
             while let Some(after) = next {
                 let list =
                     ListBuckets { namespace: namespace.clone(), after, max: PAGE_ENTRIES, ..ListBuckets::default() };
-                let Answer::Buckets(page) = self.client.query(Route::ROOT, Query::ListBuckets(list), deadline).await?
-                else {
-                    bail!("the buckets cannot be listed");
-                };
+                let page = self.client.query(Route::ROOT, list, deadline).await?;
                 for entry in page.entries {
                     self.add_bucket(entry.bucket, &mut totals, deadline).await?;
                 }
@@ -146,10 +138,8 @@ impl ProcessPages {
     async fn namespaces(&self, deadline: Instant) -> Result<BTreeSet<String>> {
         let (mut namespaces, mut next) = (BTreeSet::new(), Some(String::new()));
         while let Some(after) = next {
-            let list = Query::ListAccounts(ListAccounts { after, max: PAGE_ENTRIES, ..ListAccounts::default() });
-            let Answer::Accounts(page) = self.client.query(Route::ROOT, list, deadline).await? else {
-                bail!("the accounts cannot be listed");
-            };
+            let list = ListAccounts { after, max: PAGE_ENTRIES, ..ListAccounts::default() };
+            let page = self.client.query(Route::ROOT, list, deadline).await?;
             next = page.entries.last().filter(|_| page.more).map(|account| account.row.name.clone());
             namespaces.extend(page.entries.into_iter().map(|account| account.row.namespace));
         }
@@ -160,10 +150,8 @@ impl ProcessPages {
         totals.buckets += 1;
         let shards: Vec<_> = self.client.shard_map(deadline).await?.shards_of(bucket).map(|shard| shard.id).collect();
         for shard in shards {
-            let query = Query::BucketUsage(BucketUsage { bucket });
-            let Answer::Share(found) = self.client.query(Route::Shard(shard), query, deadline).await? else {
-                bail!("shard {shard} does not count its objects");
-            };
+            let query = BucketUsage { bucket };
+            let found = self.client.query(Route::Shard(shard), query, deadline).await?;
             let usage = found.share.unwrap_or_default().usage;
             totals.objects += usage.objects;
             totals.versions += usage.versions;

@@ -1,6 +1,6 @@
 //! The roles of the binary. Each role has a `start` function that builds its components; `frame` runs and stops them.
 
-mod backup_jobs;
+pub(crate) mod backup_jobs;
 mod catch_up;
 mod directory_use;
 mod disk_orders;
@@ -19,7 +19,6 @@ mod metadata;
 mod metadata_nodes;
 mod minio_pages;
 mod open_member;
-pub(crate) mod register;
 mod registered_node;
 mod replicator;
 mod restore_watch;
@@ -41,12 +40,12 @@ use cairn_runtime::entropy::EntropySource;
 
 use crate::config::{GatewayConfig, MetadataConfig, ReplicatorConfig, Resolved, Role, ServerConfig, StorageConfig};
 
-pub(crate) use embedded::{open_offline as open_metadata, start as start_server};
+pub(crate) use embedded::{open_metadata, start_server};
 pub(crate) use examine::examine;
 pub(crate) use finder::find;
-pub(crate) use frame::{AlreadyLogged, client as run_client, run as run_process};
-pub(crate) use members::{RunningMembers, profile as member_profile};
-pub(crate) use metadata_nodes::add as add_metadata_node;
+pub(crate) use frame::{AlreadyLogged, SUPERVISED, run_client, run_process};
+pub(crate) use members::{RunningMembers, member_profile};
+pub(crate) use metadata_nodes::add_metadata_node;
 pub(crate) use survey::Survey;
 pub(crate) use trust::Trust;
 
@@ -55,23 +54,23 @@ pub(crate) fn run(role: Role, resolved: &Resolved) -> Result<()> {
     match role {
         Role::Server => {
             let config = ServerConfig::from_resolved(resolved)?;
-            frame::run(role, &config.common.clone(), async |process| embedded::start(process, config).await)
+            run_process(role, &config.common.clone(), async |process| start_server(process, config).await)
         }
         Role::Metadata => {
             let config = MetadataConfig::from_resolved(resolved)?;
-            frame::run(role, &config.common.clone(), async |process| metadata::start(process, config).await)
+            run_process(role, &config.common.clone(), async |process| metadata::start(process, config).await)
         }
         Role::Storage => {
             let config = StorageConfig::from_resolved(resolved)?;
-            frame::run(role, &config.common.clone(), async |process| storage::start(process, config).await)
+            run_process(role, &config.common.clone(), async |process| storage::start(process, config).await)
         }
         Role::Gateway => {
             let config = GatewayConfig::from_resolved(resolved)?;
-            frame::run(role, &config.common.clone(), async |process| gateway::start(process, config).await)
+            run_process(role, &config.common.clone(), async |process| gateway::start(process, config).await)
         }
         Role::Replicator => {
             let config = ReplicatorConfig::from_resolved(resolved)?;
-            frame::run(role, &config.common.clone(), async |process| replicator::start(process, config).await)
+            run_process(role, &config.common.clone(), async |process| replicator::start(process, config).await)
         }
     }
 }

@@ -8,7 +8,7 @@ use cairn_runtime::{Context, Instant};
 use cairn_types::{ClusterId, NodeId};
 
 use super::directory_use::{ExaminedDirectory, known_node, node_claim};
-use super::register;
+use crate::register;
 
 pub(super) struct RegisteredNode {
     pub(super) node: NodeId,

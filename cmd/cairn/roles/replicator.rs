@@ -4,24 +4,19 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use anyhow::Result;
 use cairn_gateway::{Components, Gateway, GatewaySettings};
 use cairn_metadata::SessionOwner;
-use cairn_runtime::{Context, OnExit};
 use cairn_tls::Role;
 
 use super::frame::{Process, Stop};
 use super::gateway::{Joined, Joining};
-use super::s3_edge::{close_session, fragment_services, open_data_path};
+use super::s3_edge::{close_session, fragment_services, open_data_path, start_replicator};
 use super::status::ClusterStatus;
-use crate::admin::AdminListener;
+use crate::admin_listener::AdminListener;
 use crate::config::ReplicatorConfig;
 use crate::release;
-
-/// How long a stopping replicator may take to hand its work to the others.
-const LEAVE_WAIT_MAX: Duration = Duration::from_secs(3);
 
 pub(crate) async fn start(mut process: Process, config: ReplicatorConfig) -> Result<Stop> {
     let context = process.context.clone();
@@ -43,7 +38,7 @@ pub(crate) async fn start(mut process: Process, config: ReplicatorConfig) -> Res
     let session = objects.session().clone();
     let settings = GatewaySettings::new(&region)?.with_encrypt_all(config.data_path.encrypt_all);
     let gateway = Gateway::new(Components { context: context.clone(), cluster, objects, cluster_key }, settings);
-    let stop_replicator = run_in(&context, &gateway);
+    let stop_replicator = start_replicator(&context, &gateway);
 
     process.readiness.set_node(node);
     process.readiness.depend_on(client.clone());
@@ -54,12 +49,4 @@ pub(crate) async fn start(mut process: Process, config: ReplicatorConfig) -> Res
         stop_replicator.await;
         close_session(&context, &session).await;
     }))
-}
-
-/// Starts a replicator that uses the parts of `gateway`. Returns the future that stops the replicator.
-pub(super) fn run_in(context: &Context, gateway: &Gateway) -> Stop {
-    let (tasks, gateway) = (context.tasks.child(), gateway.clone());
-    let own = tasks.clone();
-    tasks.spawn("replicator", OnExit::Report, async move { gateway.run_replicator(&own).await });
-    Box::pin(async move { tasks.shutdown(LEAVE_WAIT_MAX).await })
 }

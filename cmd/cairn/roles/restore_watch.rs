@@ -14,7 +14,7 @@ use cairn_runtime::{Context, Instant, OnExit};
 use cairn_storage::StorageNode;
 use cairn_types::NodeId;
 
-use super::register;
+use crate::register;
 
 /// Pause between two checks, and the longest wait for one.
 const CHECK_INTERVAL: Duration = Duration::from_secs(3);

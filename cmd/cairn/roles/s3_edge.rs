@@ -27,13 +27,15 @@ use super::disk_orders::OrderSender;
 use super::frame::{Process, Stop};
 use super::local_disks::LocalDisks;
 use super::minio_pages::ProcessPages;
-use super::replicator;
 use super::status::ClusterStatus;
 use super::weak_secrets::addresses_behind;
-use crate::admin::{AdminListener, Job};
+use crate::admin_listener::{AdminListener, Job};
 use crate::backup_file::BackupEncoder;
 use crate::config::{Common, DataPathSettings, S3Settings};
 use crate::telemetry::access_log::BufferedLog;
+
+/// How long a stopping replicator may take to hand its work to the others.
+const REPLICATOR_LEAVE_WAIT_MAX: Duration = Duration::from_secs(3);
 
 /// How long to wait for the registration of a session.
 const SESSION_WAIT_MAX: Duration = Duration::from_secs(30);
@@ -173,7 +175,7 @@ pub(super) async fn start_edge(
         started: context.clock.now(),
     });
     // In a cluster of many processes, the replicator is a role of its own.
-    let stop_replicator = edge.local.is_some().then(|| replicator::run_in(&context, &gateway));
+    let stop_replicator = edge.local.is_some().then(|| start_replicator(&context, &gateway));
     let orders = OrderSender {
         status: Arc::clone(&status),
         context: context.clone(),
@@ -195,7 +197,7 @@ pub(super) async fn start_edge(
     };
     admin.start(&context, listeners.admin);
     if let Some(buckets) = &edge.settings.default_buckets {
-        Box::pin(buckets.make(&context, &gateway, &edge.settings)).await?;
+        Box::pin(buckets.make(&context, &gateway, &edge.settings.certificates)).await?;
     }
     let serving = gateway.clone();
     let served = context.tasks.spawn("s3 listener", OnExit::Ignore, async move { serving.serve(listeners.s3).await });
@@ -294,4 +296,12 @@ fn page(collected: &CollectionReport) -> serde_json::Value {
         "disks_down": collected.disks_down.len(),
         "failures": collected.failures,
     })
+}
+
+/// Starts a replicator that uses the parts of `gateway`. Returns the future that stops the replicator.
+pub(super) fn start_replicator(context: &Context, gateway: &Gateway) -> Stop {
+    let (tasks, gateway) = (context.tasks.child(), gateway.clone());
+    let own = tasks.clone();
+    tasks.spawn("replicator", OnExit::Report, async move { gateway.run_replicator(&own).await });
+    Box::pin(async move { tasks.shutdown(REPLICATOR_LEAVE_WAIT_MAX).await })
 }

@@ -10,8 +10,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use cairn_catalog::query::{Answer, ListDegraded, ListGarbage, Members, OpenSessions, Query};
-use cairn_catalog::rows::{self, Nothing};
+use cairn_catalog::query::{GetCluster, GetMembers, GetOpenSessions, ListDegraded, ListGarbage, Members, OpenSessions};
+use cairn_catalog::rows;
 use cairn_metadata::{MetadataClient, MetadataError, NodeStatus, Redundancy, Route};
 use cairn_rpc::{HttpTransport, Peer, Transport};
 use cairn_runtime::{Context, Instant};
@@ -19,10 +19,11 @@ use cairn_storage::{DiskStatus, FragmentService, RemoteStorage};
 use cairn_types::{DiskId, NodeId, ShardId};
 
 use self::lines::Responses;
+use super::frame::Process;
+use crate::admin_listener::{ClusterVerdict, HealPage, StatusPage, StatusSource};
+
 pub(super) use self::needed_voter::ShardsInNeed;
 pub(super) use self::verdict::metadata_obstacle;
-use super::frame::Process;
-use crate::admin::{ClusterVerdict, HealPage, StatusPage, StatusSource};
 
 const PAGE_WAIT_MAX: Duration = Duration::from_secs(4);
 /// Longest time that the status page waits for the healer's count of endangered blobs. After the root shard has elected
@@ -73,25 +74,16 @@ impl ClusterStatus {
     }
 
     async fn registered(&self, deadline: Instant) -> Members {
-        match self.client.query(Route::ROOT, Query::Members(Nothing::default()), deadline).await {
-            Ok(Answer::Members(members)) => members,
-            _ => Members::default(),
-        }
+        self.client.query(Route::ROOT, GetMembers, deadline).await.unwrap_or_default()
     }
 
     async fn cluster(&self, deadline: Instant) -> Option<rows::ClusterRow> {
-        match self.client.query(Route::ROOT, Query::Cluster(Nothing::default()), deadline).await {
-            Ok(Answer::Cluster(state)) => state.cluster,
-            _ => None,
-        }
+        self.client.query(Route::ROOT, GetCluster, deadline).await.ok()?.cluster
     }
 
     /// Returns the registered sessions. Every gateway has one while it runs.
     async fn sessions(&self, deadline: Instant) -> OpenSessions {
-        match self.client.query(Route::ROOT, Query::OpenSessions(Nothing::default()), deadline).await {
-            Ok(Answer::OpenSessions(open)) => open,
-            _ => OpenSessions::default(),
-        }
+        self.client.query(Route::ROOT, GetOpenSessions, deadline).await.unwrap_or_default()
     }
 
     async fn storage(&self, members: &Members, deadline: Instant) -> BTreeMap<NodeId, Vec<DiskStatus>> {
@@ -133,8 +125,7 @@ impl ClusterStatus {
         for shard in shards {
             let mut query = ListDegraded { max: 1_000, ..ListDegraded::default() };
             loop {
-                let asked = Query::ListDegraded(query.clone());
-                let Ok(Answer::Degraded(page)) = self.client.query(Route::Shard(*shard), asked, deadline).await else {
+                let Ok(page) = self.client.query(Route::Shard(*shard), query.clone(), deadline).await else {
                     return None;
                 };
                 runs += page.entries.len() as u64;
@@ -152,8 +143,7 @@ impl ClusterStatus {
         for shard in shards {
             let mut query = ListGarbage { max: 1_000, ..ListGarbage::default() };
             loop {
-                let asked = Query::ListGarbage(query.clone());
-                let Ok(Answer::Garbage(page)) = self.client.query(Route::Shard(*shard), asked, deadline).await else {
+                let Ok(page) = self.client.query(Route::Shard(*shard), query.clone(), deadline).await else {
                     return None;
                 };
                 rows += page.entries.len() as u64;

@@ -26,10 +26,10 @@ use super::registered_node::{RegisteredNode, register_node};
 use super::restore_watch::Registration;
 use super::status::ClusterStatus;
 use super::upgrade::{self, Participant};
-use super::{finder, given_up, register};
-use crate::admin::AdminListener;
+use super::{finder, given_up};
+use crate::admin_listener::AdminListener;
 use crate::config::{Part, StorageConfig};
-use crate::release;
+use crate::{register, release};
 
 /// How long to wait for the cluster to be initialised and reachable.
 const CLUSTER_WAIT_MAX: Duration = Duration::from_secs(600);

@@ -9,7 +9,7 @@ use std::time::Duration;
 use cairn_runtime::select::select;
 use cairn_runtime::{Context, OnExit};
 
-use crate::admin::{HealthCheck, Readiness};
+use crate::admin_listener::{HealthCheck, Readiness};
 
 /// Longest time between two reports. It keeps the line in `systemctl status` fresh.
 const REPORT_INTERVAL_MAX: Duration = Duration::from_secs(2);

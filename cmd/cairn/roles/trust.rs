@@ -17,9 +17,8 @@ use cairn_tls::{Credentials, Identity, Refusals, Role};
 use cairn_types::NodeId;
 
 use super::examine::in_directory;
-use super::register;
 use super::rights::METHOD_RIGHTS;
-use crate::directories;
+use crate::{directories, register};
 
 /// Time between two reads of the roster, and the longest wait for one. A revocation must take effect within 5 seconds,
 /// even if one read fails.

@@ -9,9 +9,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use cairn_catalog::command::CommandBody;
+use cairn_catalog::command::StandIn;
 use cairn_catalog::format::STAND_IN_FORMAT;
-use cairn_catalog::rows::{FormatRow, Nothing, ReleaseInfo};
+use cairn_catalog::rows::{FormatRow, ReleaseInfo};
 use cairn_metadata::{MetadataClient, MetadataNode, Route};
 use cairn_runtime::select::select;
 use cairn_runtime::{Context, Instant, OnExit};
@@ -20,8 +20,7 @@ use futures::future::join_all;
 
 use super::examine::in_directory;
 use super::local_disks::LocalDisks;
-use super::register;
-use crate::{directories, release};
+use crate::{directories, register, release};
 
 /// Pause between two reads of the format during an upgrade. `cairn cluster upgrade finish` waits this long.
 const UPGRADE_PAUSE: Duration = Duration::from_secs(1);
@@ -116,7 +115,7 @@ impl Watcher {
             );
         }
         if root.format == STAND_IN_FORMAT && matches!(self.participant, Participant::Gateway) {
-            self.client.submit(Route::ROOT, CommandBody::StandIn(Nothing::default()), self.deadline()).await?;
+            self.client.submit(Route::ROOT, StandIn, self.deadline()).await?;
             tracing::info!("the command of the stand-in release was applied");
         }
         Ok(())

@@ -21,7 +21,6 @@ use tokio::sync::mpsc;
 use tokio_rustls::TlsConnector;
 
 use super::otlp;
-use crate::config::{Common, Role};
 
 /// Maximum number of spans that wait to be sent. A full queue takes about 4 MiB.
 const QUEUED_SPANS_MAX: usize = 8_192;
@@ -65,16 +64,16 @@ impl TraceEndpoint {
     }
 }
 
-/// Turns tracing on if the configuration names an endpoint.
-pub(crate) fn start(context: &Context, role: Role, common: &Common) -> Result<()> {
-    let Some(TraceSettings { endpoint, ratio, ca_file }) = common.traces.clone() else { return Ok(()) };
+/// Turns tracing on. The name of the role and the number of the admin port identify this process in its spans.
+pub(crate) fn start(context: &Context, settings: TraceSettings, role: &str, admin_port: u16) -> Result<()> {
+    let TraceSettings { endpoint, ratio, ca_file } = settings;
     let tls = endpoint.tls_name.as_ref().map(|_| cairn_tls::https_client_config(&ca_file));
     let tls = tls.transpose().context("trace-ca-file")?.map(TlsConnector::from);
     let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
     let process = [
-        ("service.name", format!("cairn-{}", role.name())),
+        ("service.name", format!("cairn-{role}")),
         ("service.version", env!("CARGO_PKG_VERSION").to_owned()),
-        ("service.instance.id", format!("{}:{}", host.trim(), common.admin_listen.port())),
+        ("service.instance.id", format!("{}:{admin_port}", host.trim())),
     ];
     let (sender, ended) = mpsc::channel(QUEUED_SPANS_MAX);
     trace::enable(context, ratio, sender);

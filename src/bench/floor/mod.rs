@@ -12,26 +12,30 @@ use serde::Serialize;
 
 pub(crate) use cores::aes_gcm;
 
+/// How long each peak rate of the machine's CPU and disk is measured. These rates (the "floor") are printed below the
+/// table.
+pub(crate) const FLOOR_TIME: Duration = Duration::from_secs(2);
+
 /// The peak rates of the machine. CPU rates are for one core. 1 GB is 10^9 bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize)]
-pub struct Floor {
+pub(crate) struct Floor {
     /// MD5 of one stream.
-    pub md5_gb_per_second: f64,
-    pub sha256_gb_per_second: f64,
+    pub(crate) md5_gb_per_second: f64,
+    pub(crate) sha256_gb_per_second: f64,
     /// Reed–Solomon in geometry 4+2 with cells of 64 KiB, counted in source bytes.
-    pub reed_solomon_gb_per_second: f64,
+    pub(crate) reed_solomon_gb_per_second: f64,
     /// Sequential writes of 1 MiB into space that was written before, with one sync at the end.
-    pub write_gb_per_second: f64,
+    pub(crate) write_gb_per_second: f64,
     /// Writes of 4 KiB by one writer, each followed by a sync.
-    pub synced_writes_per_second_1: f64,
+    pub(crate) synced_writes_per_second_1: f64,
     /// Writes of 4 KiB by 16 writers together. Each writer has its own file and syncs after every write.
-    pub synced_writes_per_second_16: f64,
+    pub(crate) synced_writes_per_second_16: f64,
     /// Whether the file system supports direct I/O. If not, the writes went through the page cache.
-    pub is_direct: bool,
+    pub(crate) is_direct: bool,
 }
 
 /// Runs the six measurements, each for about `time`. Removes the temporary files from `directory` afterwards.
-pub fn measure_floor(directory: &Path, time: Duration) -> Result<Floor> {
+pub(crate) fn measure_floor(directory: &Path, time: Duration) -> Result<Floor> {
     let files = tempfile::tempdir_in(directory)?;
     let disk = disk::Disk::probe(files.path())?;
     Ok(Floor {
@@ -47,7 +51,7 @@ pub fn measure_floor(directory: &Path, time: Duration) -> Result<Floor> {
 
 impl Floor {
     /// Returns the rates as text.
-    pub fn render(&self) -> String {
+    pub(crate) fn render(&self) -> String {
         let how = if self.is_direct { "direct" } else { "buffered: no direct I/O here" };
         format!(
             "machine floor, per core: MD5 {:.2} GB/s, SHA-256 {:.2} GB/s, Reed-Solomon 4+2 {:.1} GB/s\n\

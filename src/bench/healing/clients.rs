@@ -10,13 +10,11 @@ use cairn_types::{KIB, MIB};
 
 use crate::drive::{checked, make_bucket};
 use crate::keys::KeySet;
-use crate::load::{Load, Stop, Workload};
-use crate::outcome::Outcome;
-use crate::pace::Pace;
-use crate::payload::{Payload, PayloadMode};
-use crate::policy::BucketPolicy;
+use crate::load::{Load, Pace, PolicyChoice, Stop, Workload};
+use crate::outcome::LoadOutcome;
+use crate::payload::{LoadPayload, PayloadSigning};
 use crate::size::ByteSize;
-use crate::target::Target;
+use crate::target::BenchTarget;
 
 /// Number of objects that the clients read.
 const OBJECTS_READ: u64 = 500;
@@ -31,15 +29,15 @@ pub(super) struct Clients {
 
 /// The results of [`Clients`].
 pub(super) struct Served {
-    pub(super) get: Outcome,
-    pub(super) put: Outcome,
+    pub(super) get: LoadOutcome,
+    pub(super) put: LoadOutcome,
 }
 
 impl Clients {
     /// Stores `objects` objects of 4 MiB as fast as possible. Also stores the small objects that the clients will read.
     /// The request rate that the large PUTs reach becomes the rate of each of the two loads, so a slower machine gets a
     /// lighter load.
-    pub(super) fn fill(target: &Target, objects: u64) -> Result<Self> {
+    pub(super) fn fill(target: &BenchTarget, objects: u64) -> Result<Self> {
         let large = puts("large", ByteSize(4 * MIB), objects);
         make_bucket(&large, target)?;
         let pace = Pace::Open { per_second: checked(&large, target)?.operations_per_second() };
@@ -51,7 +49,7 @@ impl Clients {
     }
 
     /// Runs the clients until `work` returns.
-    pub(super) fn during<T>(&self, target: &Target, work: impl FnOnce() -> Result<T>) -> Result<(T, Served)> {
+    pub(super) fn during<T>(&self, target: &BenchTarget, work: impl FnOnce() -> Result<T>) -> Result<(T, Served)> {
         let is_over = &AtomicBool::new(false);
         thread::scope(|scope| {
             let threads = [&self.get, &self.put].map(|load| scope.spawn(move || repeat(load, target, is_over)));
@@ -64,8 +62,8 @@ impl Clients {
     }
 }
 
-fn repeat(load: &Load, target: &Target, is_over: &AtomicBool) -> Result<Outcome> {
-    let mut total = Outcome::new(&load.name);
+fn repeat(load: &Load, target: &BenchTarget, is_over: &AtomicBool) -> Result<LoadOutcome> {
+    let mut total = LoadOutcome::new(&load.name);
     while !is_over.load(Ordering::Relaxed) {
         let mut slice = checked(load, target)?;
         slice.elapsed += total.elapsed;
@@ -79,11 +77,11 @@ fn puts(name: &str, size: ByteSize, objects: u64) -> Load {
         name: name.to_owned(),
         workload: Workload::Put,
         keys: Arc::new(KeySet::new(name)),
-        payload: Payload::new(size, PayloadMode::Unsigned),
+        payload: LoadPayload::new(size, PayloadSigning::Unsigned),
         connections: 8,
         threads: 1,
         pace: Pace::Closed,
         stop: Stop::Operations(objects),
-        policy: BucketPolicy::None,
+        policy: PolicyChoice::None,
     }
 }

@@ -4,7 +4,7 @@ use cairn_types::MIB;
 
 use super::clients::Served;
 use super::course::{Course, Disk};
-use crate::outcome::Outcome;
+use crate::outcome::LoadOutcome;
 
 /// Bytes that are read and written for one rebuilt byte in 4 + 2: four read, one written, one read back.
 const DEVICE_BYTES_PER_REBUILT_BYTE: f64 = 6.0;
@@ -67,7 +67,7 @@ fn speed(course: &Course, free_bytes_per_second: f64) -> String {
     format!("{percent:.0} % of the free bandwidth ({:.0} MiB/s for {:.0} s)", rate / MIB as f64, course.seconds())
 }
 
-fn latency(before: &Outcome, during: &Outcome) -> String {
+fn latency(before: &LoadOutcome, during: &LoadOutcome) -> String {
     let (old, new, rate) = (before.millis_at(0.99), during.millis_at(0.99), during.operations_per_second());
     format!("{:.1} times ({old:.1} to {new:.1} ms at {rate:.0}/s)", new / old)
 }

@@ -16,8 +16,7 @@ use self::clients::Clients;
 use self::course::{Course, wait_for_page, watch_healthy};
 use self::figures::Figures;
 use crate::arguments::HealingArguments;
-use crate::command::FLOOR_TIME;
-use crate::floor::measure_floor;
+use crate::floor::{FLOOR_TIME, measure_floor};
 use crate::server_process::ServerProcess;
 
 /// Runs `cairn bench healing` and prints its table.

@@ -4,10 +4,9 @@ use std::time::Duration;
 
 use cairn_types::MIB;
 
-use super::DIFFERENCES;
-use crate::histogram::Latencies;
-use crate::outcome::Outcome;
-use crate::pace::Pace;
+use crate::limits::DIFFERENCES;
+use crate::load::Pace;
+use crate::outcome::{Latencies, LoadOutcome};
 
 /// Stands for the goal of a figure that has none.
 const NO_GOAL: &str = "–";
@@ -49,7 +48,7 @@ impl Feed {
 }
 
 pub(super) struct Backlog {
-    pub(super) written: Outcome,
+    pub(super) written: LoadOutcome,
     /// Time from the end of the pause to the first arrival.
     pub(super) first_after: Duration,
     /// Time from the end of the pause to the last arrival.
@@ -60,7 +59,7 @@ pub(super) struct Backlog {
 
 impl Backlog {
     pub(super) fn render(&self, name: &str) -> String {
-        let Outcome { operations, bytes, .. } = self.written;
+        let LoadOutcome { operations, bytes, .. } = self.written;
         let (first, seconds) = (self.first_after.as_secs_f64(), self.last_after.as_secs_f64());
         let (rate, mib) = (operations as f64 / seconds, bytes as f64 / MIB as f64 / seconds);
         let (source, destination) = (self.source.millis_per_object(), self.destination.millis_per_object());
@@ -76,7 +75,7 @@ impl Backlog {
 }
 
 pub(super) struct Lag {
-    pub(super) written: Outcome,
+    pub(super) written: LoadOutcome,
     pub(super) pace: Pace,
     pub(super) lags: Latencies,
 }

@@ -17,9 +17,6 @@ use self::rows::{BacklogPlan, Bench};
 use crate::arguments::ReplicationArguments;
 use crate::size::ByteSize;
 
-/// Number of replicas that are deleted before `verify` runs.
-pub(crate) const DIFFERENCES: u64 = 10;
-
 /// The backlogs. In 10 s, each makes the two servers write between 0.5 and 0.9 GB.
 const BACKLOGS: [BacklogPlan; 3] = [
     BacklogPlan { size: ByteSize(4 * KIB), share: 800.0 },
@@ -28,7 +25,7 @@ const BACKLOGS: [BacklogPlan; 3] = [
 ];
 
 #[derive(Clone, Copy)]
-enum Row {
+enum TableRow {
     Feed,
     Backlog(BacklogPlan),
     LagIdle,
@@ -36,7 +33,7 @@ enum Row {
     Verify,
 }
 
-impl Row {
+impl TableRow {
     /// Returns the rows whose name contains one of the texts, or all rows if there is no text. The feed comes first,
     /// because it compares the two servers, and they are alike only while they are new.
     fn selected(texts: &[String]) -> Result<Vec<Self>> {
@@ -64,7 +61,7 @@ impl Row {
 
 /// Runs `cairn bench replication` and prints its table. If a row fails, still prints the rows before it.
 pub(crate) fn run(arguments: &ReplicationArguments) -> Result<()> {
-    let (rows, start) = (Row::selected(&arguments.only)?, Instant::now());
+    let (rows, start) = (TableRow::selected(&arguments.only)?, Instant::now());
     fs::create_dir_all(&arguments.dir).with_context(|| format!("could not create {}", arguments.dir.display()))?;
     let directory = tempfile::Builder::new().prefix("replication-").tempdir_in(&arguments.dir)?;
     let binary = arguments.binary.clone().map_or_else(std::env::current_exe, Ok)?;
@@ -76,11 +73,11 @@ pub(crate) fn run(arguments: &ReplicationArguments) -> Result<()> {
         let name = row.name();
         eprintln!("{name} …");
         let lines = match row {
-            Row::Feed => bench.feed().map(|feed| feed.render(&name)),
-            Row::Backlog(plan) => bench.backlog(plan).map(|backlog| backlog.render(&name)),
-            Row::LagIdle => bench.lag_idle().map(|lag| lag.render(&name, "p99 under 1 s")),
-            Row::LagUnderLoad => bench.lag_under_load(BACKLOGS[0]).map(|lag| lag.render(&name, "p99 under 5 s")),
-            Row::Verify => bench.verify(arguments.versions).map(|verified| verified.render(&name)),
+            TableRow::Feed => bench.feed().map(|feed| feed.render(&name)),
+            TableRow::Backlog(plan) => bench.backlog(plan).map(|backlog| backlog.render(&name)),
+            TableRow::LagIdle => bench.lag_idle().map(|lag| lag.render(&name, "p99 under 1 s")),
+            TableRow::LagUnderLoad => bench.lag_under_load(BACKLOGS[0]).map(|lag| lag.render(&name, "p99 under 5 s")),
+            TableRow::Verify => bench.verify(arguments.versions).map(|verified| verified.render(&name)),
         };
         lines.map(|lines| table.push_str(&lines)).with_context(|| format!("could not measure the row {name:?}"))
     });
@@ -93,13 +90,13 @@ pub(crate) fn run(arguments: &ReplicationArguments) -> Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use super::Row;
+    use super::TableRow;
 
     #[test]
     fn rows_are_selected_by_parts_of_their_names() {
         let names = |texts: &[&str]| {
             let texts: Vec<_> = texts.iter().map(ToString::to_string).collect();
-            Row::selected(&texts).map(|rows| rows.into_iter().map(Row::name).collect::<Vec<_>>())
+            TableRow::selected(&texts).map(|rows| rows.into_iter().map(TableRow::name).collect::<Vec<_>>())
         };
         assert_eq!(names(&["lag", "64"]).unwrap(), ["backlog 64 MiB", "lag idle", "lag under load"]);
         assert_eq!(names(&[]).unwrap().len(), 7);

@@ -10,12 +10,12 @@ use cairn_s3::header::parse_iso_date;
 use cairn_types::{UnixMillis, VersionId};
 use serde::Deserialize;
 
-use crate::connection::Answer;
+use crate::connection::HttpAnswer;
 use crate::drive::{make_bucket, run_request};
 use crate::limits::DELIVERY_TIMEOUT;
 use crate::load::Load;
 use crate::server_process::ServerProcess;
-use crate::target::Target;
+use crate::target::BenchTarget;
 
 const DISKS: usize = 6;
 /// The name by which the source knows the destination.
@@ -50,7 +50,7 @@ impl Regions {
 
     /// Creates a bucket with the name of the load, and replicates it.
     pub(super) fn replicate(&self, load: &Load) -> Result<Route<'_>> {
-        let target = |server: &ServerProcess| Target { bucket: load.name.clone(), ..server.target() };
+        let target = |server: &ServerProcess| BenchTarget { bucket: load.name.clone(), ..server.target() };
         let route =
             Route { server: &self.source, source: target(&self.source), destination: target(&self.destination) };
         make_bucket(load, &route.source)?;
@@ -74,8 +74,8 @@ impl Regions {
 pub(super) struct Route<'a> {
     /// The source's server.
     server: &'a ServerProcess,
-    pub(super) source: Target,
-    pub(super) destination: Target,
+    pub(super) source: BenchTarget,
+    pub(super) destination: BenchTarget,
 }
 
 /// One route in the output of `cairn admin replication status --json`.
@@ -168,7 +168,7 @@ impl Route<'_> {
 
 impl Arrival {
     /// Takes the time of the write from the version id, because `Last-Modified` has only whole seconds.
-    fn of(answer: &Answer) -> Result<Self> {
+    fn of(answer: &HttpAnswer) -> Result<Self> {
         let VersionId::Ordered(order) = VersionId::parse(answer.header("x-amz-version-id")?)? else {
             bail!("the replica is a null version");
         };

@@ -8,20 +8,19 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use anyhow::{Context, Result, ensure};
 use cairn_types::{KIB, UnixMillis};
 
-use super::DIFFERENCES;
 use super::figures::{Backlog, Cpu, Feed, Lag, Verified};
 use super::regions::{Compared, Regions};
 use crate::drive::{checked, make_bucket, run_request};
-use crate::histogram::Latencies;
 use crate::keys::{KeySet, PREFIXES};
-use crate::load::{Load, Stop, Workload};
-use crate::pace::Pace;
-use crate::payload::PayloadMode;
+use crate::limits::DIFFERENCES;
+use crate::load::{Load, Pace, Stop, Workload};
+use crate::outcome::Latencies;
+use crate::payload::PayloadSigning;
 use crate::server_process::ServerProcess;
 use crate::server_use::ServerProbe;
 use crate::size::ByteSize;
 use crate::table::{Plan, row};
-use crate::target::Target;
+use crate::target::BenchTarget;
 
 const SMALL: ByteSize = ByteSize(4 * KIB);
 /// Rounds for each of the two buckets of the row "feed".
@@ -60,7 +59,7 @@ impl<'a> Bench<'a> {
         let [with, without] = ["feed", "none"].map(|name| Load { stop, ..self.puts(name, SMALL) });
         let route = self.regions.replicate(&with)?;
         route.pause()?;
-        let plain = Target { bucket: without.name.clone(), ..self.regions.destination.target() };
+        let plain = BenchTarget { bucket: without.name.clone(), ..self.regions.destination.target() };
         make_bucket(&without, &plain)?;
         run_request(&without, &plain, async |worker| worker.enable_versioning().await)?;
 
@@ -160,7 +159,7 @@ impl<'a> Bench<'a> {
 
     /// Returns PUTs as in the standard table. `name` must be valid as the name of a bucket.
     fn puts(&self, name: &str, size: ByteSize) -> Load {
-        let plan = Plan { time: self.time, list_keys: 0, payload: PayloadMode::Chunked };
+        let plan = Plan { time: self.time, list_keys: 0, payload: PayloadSigning::Chunked };
         row(&plan, name, Workload::Put, size, KeySet::new(name))
     }
 }
@@ -173,7 +172,7 @@ fn stop(time: Duration, share: f64) -> Stop {
 struct Side<'a> {
     server: &'a ServerProcess,
     load: &'a Load,
-    target: &'a Target,
+    target: &'a BenchTarget,
 }
 
 impl Side<'_> {

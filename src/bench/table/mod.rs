@@ -6,17 +6,16 @@ mod render;
 use std::sync::Arc;
 use std::time::Duration;
 
+use anyhow::{Result, bail};
 use cairn_types::{KIB, MIB};
 
 use crate::keys::KeySet;
-use crate::load::{Load, Stop, Workload};
-use crate::outcome::Outcome;
-use crate::pace::Pace;
-use crate::payload::{Payload, PayloadMode};
-use crate::policy::BucketPolicy;
+use crate::load::{Load, Pace, PolicyChoice, Stop, Workload};
+use crate::outcome::LoadOutcome;
+use crate::payload::{LoadPayload, PayloadSigning};
 use crate::size::ByteSize;
 
-pub use render::render;
+pub(crate) use render::render;
 pub(crate) use render::render_memory;
 
 /// Number of connections for most rows: enough to keep two cores busy.
@@ -27,16 +26,16 @@ const CONNECTIONS_LARGE: usize = 4;
 const LARGE_BYTES: u64 = 8 * MIB;
 
 #[derive(Debug, Clone)]
-pub struct Row {
-    pub outcome: Outcome,
+pub(crate) struct TableRow {
+    pub(crate) outcome: LoadOutcome,
     /// Whether rates count keys instead of requests (DeleteObjects).
-    pub counts_items: bool,
+    pub(crate) counts_items: bool,
     /// Whether the row stores objects. The ratio of written to stored bytes is meaningful only for such rows.
-    pub stores: bool,
+    pub(crate) stores: bool,
 }
 
-impl Row {
-    pub(crate) fn new(load: &Load, outcome: Outcome) -> Self {
+impl TableRow {
+    pub(crate) fn new(load: &Load, outcome: LoadOutcome) -> Self {
         let counts_items = load.workload == Workload::DeleteObjects;
         Self { outcome, counts_items, stores: load.workload == Workload::Put }
     }
@@ -52,10 +51,10 @@ impl Row {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Plan {
     /// Duration of each row.
-    pub time: Duration,
+    pub(crate) time: Duration,
     /// Number of keys to list.
-    pub list_keys: u64,
-    pub payload: PayloadMode,
+    pub(crate) list_keys: u64,
+    pub(crate) payload: PayloadSigning,
 }
 
 /// Returns the loads of the table in their order. Keys are deleted only after the rows that read them.
@@ -82,7 +81,7 @@ fn policy_rows(plan: &Plan) -> [Load; 3] {
     let put = row(plan, "PUT 1 KiB", Workload::Put, ByteSize(KIB), KeySet::new("decided"));
     let head = Load { name: "HEAD 1 KiB".to_owned(), workload: Workload::Head, ..put.clone() };
     let with_policy =
-        Load { name: "HEAD 1 KiB, policy of 20 KiB".to_owned(), policy: BucketPolicy::Largest, ..head.clone() };
+        Load { name: "HEAD 1 KiB, policy of 20 KiB".to_owned(), policy: PolicyChoice::Largest, ..head.clone() };
     [put, head, with_policy]
 }
 
@@ -103,13 +102,32 @@ pub(crate) fn row(plan: &Plan, name: &str, workload: Workload, size: ByteSize, k
         name: name.to_owned(),
         workload,
         keys: Arc::new(keys),
-        payload: Payload::new(size, plan.payload),
+        payload: LoadPayload::new(size, plan.payload),
         connections: if size.0 >= LARGE_BYTES { CONNECTIONS_LARGE } else { CONNECTIONS },
         threads: 1,
         pace: Pace::Closed,
         stop: Stop::After(plan.time),
-        policy: BucketPolicy::None,
+        policy: PolicyChoice::None,
     }
+}
+
+pub(crate) fn fail_on_errors(rows: &[TableRow]) -> Result<()> {
+    let failed = |outcome: &LoadOutcome| outcome.errors + outcome.missed;
+    let faults: Vec<String> = rows
+        .iter()
+        .filter(|row| failed(&row.outcome) > 0)
+        .map(|row| {
+            let LoadOutcome { name, errors, missed, first_error, .. } = &row.outcome;
+            format!(
+                "{name}: {errors} operations failed, {missed} never started; first error: {}",
+                first_error.as_deref().unwrap_or("none")
+            )
+        })
+        .collect();
+    if !faults.is_empty() {
+        bail!("{}", faults.join("\n"));
+    }
+    Ok(())
 }
 
 #[cfg(test)]
@@ -118,7 +136,7 @@ mod tests {
 
     #[test]
     fn every_row_that_reads_or_deletes_follows_the_one_that_makes_its_keys() {
-        let plan = Plan { time: Duration::from_secs(1), list_keys: 10, payload: PayloadMode::Unsigned };
+        let plan = Plan { time: Duration::from_secs(1), list_keys: 10, payload: PayloadSigning::Unsigned };
         let rows = canonical_rows(&plan);
         for (place, load) in rows.iter().enumerate() {
             if matches!(load.workload, Workload::Put | Workload::Mixed) {
@@ -137,7 +155,7 @@ mod tests {
 
     #[test]
     fn the_table_has_the_documented_rows() {
-        let plan = Plan { time: Duration::from_secs(1), list_keys: 10, payload: PayloadMode::Unsigned };
+        let plan = Plan { time: Duration::from_secs(1), list_keys: 10, payload: PayloadSigning::Unsigned };
         let names: Vec<String> = canonical_rows(&plan).into_iter().map(|load| load.name).collect();
         assert_eq!(
             names,

@@ -2,7 +2,7 @@
 
 use cairn_types::{GIB, MIB};
 
-use super::Row;
+use super::TableRow;
 
 const COLUMNS: [&str; 13] = [
     "row",
@@ -23,7 +23,7 @@ const COLUMNS: [&str; 13] = [
 const NONE: &str = "–";
 
 /// Returns the table as text.
-pub fn render(rows: &[Row]) -> String {
+pub(crate) fn render(rows: &[TableRow]) -> String {
     let header = COLUMNS.map(str::to_owned);
     let lines: Vec<[String; COLUMNS.len()]> = std::iter::once(header).chain(rows.iter().map(cells)).collect();
     let width = |column: usize| lines.iter().map(|line| line[column].chars().count()).max().unwrap_or(0);
@@ -39,7 +39,7 @@ pub fn render(rows: &[Row]) -> String {
 }
 
 /// Returns the line about the server's memory, which is printed below the table.
-pub(crate) fn render_memory(idle_bytes: Option<u64>, rows: &[Row]) -> String {
+pub(crate) fn render_memory(idle_bytes: Option<u64>, rows: &[TableRow]) -> String {
     let peak = rows.iter().filter_map(|row| row.outcome.server?.peak_bytes).max();
     let mib = |bytes: Option<u64>| bytes.map_or_else(|| NONE.to_owned(), |bytes| format!("{} MiB", bytes / MIB));
     format!("memory of the server: idle {}, peak {}\n", mib(idle_bytes), mib(peak))
@@ -53,7 +53,7 @@ fn joined(line: &[String; COLUMNS.len()], widths: &[usize; COLUMNS.len()]) -> St
     format!("| {} |\n", padded.collect::<Vec<_>>().join(" | "))
 }
 
-fn cells(row: &Row) -> [String; COLUMNS.len()] {
+fn cells(row: &TableRow) -> [String; COLUMNS.len()] {
     let outcome = &row.outcome;
     let used = outcome.server.unwrap_or_default();
     let count = row.count() as f64;
@@ -92,11 +92,11 @@ mod tests {
 
     use super::*;
     use crate::operation::OperationCounts;
-    use crate::outcome::Outcome;
+    use crate::outcome::LoadOutcome;
     use crate::server_use::ServerUse;
 
-    fn row() -> Row {
-        let mut outcome = Outcome::new("PUT 1 MiB");
+    fn row() -> TableRow {
+        let mut outcome = LoadOutcome::new("PUT 1 MiB");
         for _ in 0..100 {
             outcome.count(Ok(OperationCounts { items: 1, bytes: MIB }), Duration::from_millis(1));
         }
@@ -111,7 +111,7 @@ mod tests {
             resident_bytes: Some(80 * MIB),
             peak_bytes: Some(90 * MIB),
         });
-        Row { outcome, counts_items: false, stores: true }
+        TableRow { outcome, counts_items: false, stores: true }
     }
 
     #[test]

@@ -12,15 +12,17 @@ use super::entry::{rest_of, rows};
 use crate::apply::{Halt, further_pages, live_session, refuse};
 use crate::keys::{ObjectRowKey, ShardContext, Table, object_range, run_key, run_page_key};
 use crate::limits::{BLOBS_PER_CHECK_MAX, ENTRIES_PER_QUERY_MAX, LISTED_BLOBS_MAX, ROWS_PER_QUERY_MAX};
-use crate::query::{
-    Answer, BlobCheck, BlobState, CheckBlobs, CheckedBlobs, ListRuns, ListedRun, RunBlobs, RunPage, RunsPage,
-};
+use crate::query::{BlobCheck, BlobState, CheckBlobs, CheckedBlobs, ListRuns, ListedRun, RunBlobs, RunPage, RunsPage};
 use crate::reply::Refusal;
 use crate::rows::{BlobPlace, FragmentSet, Holder, RunPageRow, RunRow, run_of_replaced};
 use crate::state::{CatalogRead, ReadError, contradiction, read_row, required_row};
 
 /// Returns a run and one page of its blobs.
-pub(super) fn run_blobs<S: CatalogRead>(state: &S, shard: &ShardContext, query: &RunBlobs) -> Result<Answer, Halt> {
+pub(super) fn run_blobs<S: CatalogRead>(
+    state: &S,
+    shard: &ShardContext,
+    query: &RunBlobs,
+) -> Result<Box<RunPage>, Halt> {
     let label = &query.label;
     if !shard.range.contains(label.bucket, label.key.as_bytes()) {
         return refuse(Refusal::WrongShard);
@@ -38,11 +40,11 @@ pub(super) fn run_blobs<S: CatalogRead>(state: &S, shard: &ShardContext, query: 
         blobs = required_row::<RunPageRow>(state, &key)?.blobs;
     }
     let more = (query.page as usize) < pages;
-    Ok(Answer::RunPage(Box::new(RunPage { run, blobs, more, ..RunPage::default() })))
+    Ok(Box::new(RunPage { run, blobs, more, ..RunPage::default() }))
 }
 
 /// Returns for each blob whether its fragments can be deleted, and which of its fragments are recorded as missing.
-pub(super) fn check<S: CatalogRead>(state: &S, shard: &ShardContext, query: &CheckBlobs) -> Result<Answer, Halt> {
+pub(super) fn check<S: CatalogRead>(state: &S, shard: &ShardContext, query: &CheckBlobs) -> Result<CheckedBlobs, Halt> {
     if query.blobs.len() > BLOBS_PER_CHECK_MAX {
         return refuse(Refusal::OutOfBounds);
     }
@@ -52,7 +54,7 @@ pub(super) fn check<S: CatalogRead>(state: &S, shard: &ShardContext, query: &Che
         checked.states.push(state);
         checked.missing.push(missing);
     }
-    Ok(Answer::Checked(checked))
+    Ok(checked)
 }
 
 /// Returns the state of a blob and, if it is referenced, its missing fragments.
@@ -101,7 +103,7 @@ fn find<S: CatalogRead>(state: &S, check: &BlobCheck, run: &RunRow) -> Result<Op
 }
 
 /// Lists the runs that belong to a version or part. Skips garbage runs.
-pub(super) fn list_runs<S: CatalogRead>(state: &S, shard: &ShardContext, query: &ListRuns) -> Result<Answer, Halt> {
+pub(super) fn list_runs<S: CatalogRead>(state: &S, shard: &ShardContext, query: &ListRuns) -> Result<RunsPage, Halt> {
     let range = rest_of(object_range(Table::Run, &shard.range), &query.after);
     let max = (query.max as usize).clamp(1, ENTRIES_PER_QUERY_MAX);
     let mut page = RunsPage::default();
@@ -119,7 +121,7 @@ pub(super) fn list_runs<S: CatalogRead>(state: &S, shard: &ShardContext, query: 
         }
         last = key;
     }
-    Ok(Answer::Runs(page))
+    Ok(page)
 }
 
 fn label_of(key: &Bytes) -> Result<Label, ReadError> {

@@ -23,7 +23,7 @@ pub(super) fn stretches<S: CatalogRead>(
     let home = version.body.home(&scope.key);
     let mut gather = Gather { state, bucket: scope.bucket, own: &scope.key, home, from, stretches: Vec::new() };
     match &version.body {
-        BodyPlace::Absent(_) => {}
+        BodyPlace::Absent => {}
         BodyPlace::Inline(place) => {
             let key = inline_key(scope.bucket, &scope.key, version.order);
             gather.inline(&key, place.length, &Part::default())?;
@@ -32,7 +32,7 @@ pub(super) fn stretches<S: CatalogRead>(
             let mut offset = 0;
             for place in &places.runs {
                 let part = Part { offset, ..Part::default() };
-                gather.run((place.run, home), place.length, &part)?;
+                gather.run(place.run, home, place.length, &part)?;
                 offset += place.length;
             }
         }
@@ -44,7 +44,7 @@ pub(super) fn stretches<S: CatalogRead>(
 /// Returns the offset of the first requested byte; `None` if no bytes are requested.
 fn first_byte(body: &BodyPlace, range: &BodyRange, length: u64) -> Option<u64> {
     match range {
-        BodyRange::Nothing(_) => None,
+        BodyRange::Nothing => None,
         BodyRange::From(offset) => Some(*offset),
         BodyRange::Tail(bytes) => Some(length - length.min(*bytes)),
         BodyRange::FromPart(ordinal) => match body.parts() {
@@ -103,7 +103,7 @@ impl<S: CatalogRead> Gather<'_, S> {
                     let key = part_inline_key(self.bucket, self.home, place.upload, part.number);
                     self.inline(&key, part.length, &about)?;
                 }
-                Some(run) => self.run(run, part.length, &about)?,
+                Some((run, label)) => self.run(run, label, part.length, &about)?,
             }
         }
         Ok(())
@@ -127,7 +127,7 @@ impl<S: CatalogRead> Gather<'_, S> {
 
     /// Adds one stretch for each page of the run's blob list. Page 0 is in the run's own row, and each further page has
     /// a row of its own. `label` is the object key under which these rows are stored.
-    fn run(&mut self, (run, label): (RunId, &ObjectKey), length: u64, part: &Part) -> Result<(), ReadError> {
+    fn run(&mut self, run: RunId, label: &ObjectKey, length: u64, part: &Part) -> Result<(), ReadError> {
         if !self.wants(part.offset + length) {
             return Ok(());
         }

@@ -11,8 +11,7 @@ use crate::keys::{
 };
 use crate::limits::{BUCKETS_FORGOTTEN_MAX, ENTRIES_PER_QUERY_MAX};
 use crate::query::{
-    Answer, BucketFound, BucketPage, DeletedBucket, DeletedBuckets, FindBucket, ListBuckets, ListDeletedBuckets,
-    ListedBucket,
+    BucketFound, BucketPage, DeletedBucket, DeletedBuckets, FindBucket, ListBuckets, ListDeletedBuckets, ListedBucket,
 };
 use crate::reply::Refusal;
 use crate::rows::{BucketDocumentRow, BucketNameRow, BucketRow, DeletedBucketRow};
@@ -20,7 +19,7 @@ use crate::state::{CatalogRead, ReadError, read_row, required_row};
 
 /// Returns a bucket with the documents of its sub-resources, such as its policy. Looks the bucket up by its id, or by
 /// its name if the id in the query is 0.
-pub(super) fn find<S: CatalogRead>(state: &S, query: &FindBucket) -> Result<Answer, Halt> {
+pub(super) fn find<S: CatalogRead>(state: &S, query: &FindBucket) -> Result<Box<BucketFound>, Halt> {
     let bucket = match (query.bucket, BucketName::parse(&query.name)) {
         (BucketId(0), Err(_)) => return refuse(Refusal::NoSuchBucket),
         (BucketId(0), Ok(name)) => {
@@ -43,11 +42,11 @@ pub(super) fn find<S: CatalogRead>(state: &S, query: &FindBucket) -> Result<Answ
             Ok((trailing_text(&key, skip)?, row.document))
         })
         .collect::<Result<_, ReadError>>()?;
-    Ok(Answer::Bucket(Box::new(BucketFound { bucket, row, documents, ..BucketFound::default() })))
+    Ok(Box::new(BucketFound { bucket, row, documents, ..BucketFound::default() }))
 }
 
 /// Lists the buckets of a namespace in name order, optionally filtered by owner.
-pub(super) fn list<S: CatalogRead>(state: &S, query: &ListBuckets) -> Result<Answer, Halt> {
+pub(super) fn list<S: CatalogRead>(state: &S, query: &ListBuckets) -> Result<BucketPage, Halt> {
     let all = match &query.owner {
         Some(owner) => owned_buckets_prefix(owner, &query.namespace),
         None => names_prefix(&query.namespace),
@@ -56,7 +55,7 @@ pub(super) fn list<S: CatalogRead>(state: &S, query: &ListBuckets) -> Result<Ans
     let after = just_after(&[&all, query.after.as_bytes()].concat());
     let start = if query.after.is_empty() { range.start } else { range.start.max(after) };
     if start >= range.end {
-        return Ok(Answer::Buckets(BucketPage::default()));
+        return Ok(BucketPage::default());
     }
     let max = (query.max as usize).min(ENTRIES_PER_QUERY_MAX);
     let (names, more) = page::<BucketNameRow, _>(state, &(start..range.end), max)?;
@@ -67,7 +66,7 @@ pub(super) fn list<S: CatalogRead>(state: &S, query: &ListBuckets) -> Result<Ans
     };
     let entries = names.into_iter().map(listed).collect::<Result<_, ReadError>>()?;
     let next = last.filter(|_| more);
-    Ok(Answer::Buckets(BucketPage { entries, next, ..BucketPage::default() }))
+    Ok(BucketPage { entries, next, ..BucketPage::default() })
 }
 
 /// Returns the prefix of the row keys of all bucket names in a namespace.
@@ -80,7 +79,7 @@ fn names_prefix(namespace: &str) -> Vec<u8> {
 
 /// Lists buckets whose deletion has begun. Returns at most as many as one
 /// [`ForgetBuckets`](crate::command::ForgetBuckets) command can list.
-pub(super) fn deleted<S: CatalogRead>(state: &S, query: ListDeletedBuckets) -> Result<Answer, Halt> {
+pub(super) fn deleted<S: CatalogRead>(state: &S, query: ListDeletedBuckets) -> Result<DeletedBuckets, Halt> {
     let all = prefix_range(root_prefix(Table::DeletedBucket));
     let range = just_after(&deleted_bucket_key(query.after))..all.end;
     let (found, more) = page::<DeletedBucketRow, _>(state, &range, BUCKETS_FORGOTTEN_MAX)?;
@@ -88,5 +87,5 @@ pub(super) fn deleted<S: CatalogRead>(state: &S, query: ListDeletedBuckets) -> R
         Ok(DeletedBucket { bucket: BucketId(trailing_id(&key)?), deleted: row.deleted })
     };
     let entries = found.into_iter().map(entry).collect::<Result<_, ReadError>>()?;
-    Ok(Answer::DeletedBuckets(DeletedBuckets { entries, more, ..DeletedBuckets::default() }))
+    Ok(DeletedBuckets { entries, more, ..DeletedBuckets::default() })
 }

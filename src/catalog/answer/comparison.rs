@@ -11,16 +11,20 @@ use crate::apply::{Halt, refuse};
 use crate::keys::{ObjectRowKey, ShardContext, Table, inline_key, removal_key, version_key};
 use crate::limits::{ENTRIES_PER_QUERY_MAX, EXPORT_BYTES_MAX, ROWS_PER_QUERY_MAX};
 use crate::query::{
-    Answer, ArrivingUploadPage, CursorRange, DigestPage, DigestVersions, ExportPage, ExportVersions, Exported,
-    ExportedVersion, FingerprintPage, ListFingerprints, ListedArrivingUpload, ListedFingerprint, ListedRemoval,
-    RangeDigest, RemovalPage, VersionCursor,
+    ArrivingUploadPage, CursorRange, DigestPage, DigestVersions, ExportPage, ExportVersions, Exported, ExportedVersion,
+    FingerprintPage, ListFingerprints, ListedArrivingUpload, ListedFingerprint, ListedRemoval, RangeDigest,
+    RemovalPage, VersionCursor,
 };
 use crate::reply::Refusal;
 use crate::rows::{BodyPlace, Row, VersionName, VersionRow, VersionState};
 use crate::state::{CatalogRead, ReadError, Rows, contradiction, decode_row};
 
 /// Returns the present state of the first versions in the query.
-pub(super) fn export<S: CatalogRead>(state: &S, shard: &ShardContext, query: &ExportVersions) -> Result<Answer, Halt> {
+pub(super) fn export<S: CatalogRead>(
+    state: &S,
+    shard: &ShardContext,
+    query: &ExportVersions,
+) -> Result<ExportPage, Halt> {
     let bucket = query.scope.bucket;
     let is_here = |name: &VersionName| shard.range.contains(bucket, name.key.as_bytes());
     if query.versions.len() > ENTRIES_PER_QUERY_MAX {
@@ -38,11 +42,15 @@ pub(super) fn export<S: CatalogRead>(state: &S, shard: &ShardContext, query: &Ex
             break;
         }
     }
-    Ok(Answer::Exported(ExportPage { entries, ..ExportPage::default() }))
+    Ok(ExportPage { entries, ..ExportPage::default() })
 }
 
 /// Returns the digests of the first ranges in the query.
-pub(super) fn digests<S: CatalogRead>(state: &S, shard: &ShardContext, query: &DigestVersions) -> Result<Answer, Halt> {
+pub(super) fn digests<S: CatalogRead>(
+    state: &S,
+    shard: &ShardContext,
+    query: &DigestVersions,
+) -> Result<DigestPage, Halt> {
     let is_ascending = std::iter::once(&query.from).chain(&query.ends).is_sorted_by(|before, after| before < after);
     let Some(until) = query.ends.last().filter(|_| is_ascending && query.ends.len() <= ENTRIES_PER_QUERY_MAX) else {
         return refuse(Refusal::OutOfBounds);
@@ -78,14 +86,14 @@ pub(super) fn digests<S: CatalogRead>(state: &S, shard: &ShardContext, query: &D
         close(&mut open, end.clone());
     }
     close(&mut open, reached);
-    Ok(Answer::Digests(DigestPage { ranges, ..DigestPage::default() }))
+    Ok(DigestPage { ranges, ..DigestPage::default() })
 }
 
 pub(super) fn fingerprints<S: CatalogRead>(
     state: &S,
     shard: &ShardContext,
     query: &ListFingerprints,
-) -> Result<Answer, Halt> {
+) -> Result<FingerprintPage, Halt> {
     let mut scan = Scan::begin(state, shard, Table::Version, &query.range)?;
     let entries = scan.page(|name, version: VersionRow| {
         query.filter.admits(&name.key, &version).then(|| ListedFingerprint {
@@ -98,24 +106,28 @@ pub(super) fn fingerprints<S: CatalogRead>(
             ..ListedFingerprint::default()
         })
     })?;
-    Ok(Answer::Fingerprints(FingerprintPage { entries, next: scan.reached()?, ..FingerprintPage::default() }))
+    Ok(FingerprintPage { entries, next: scan.reached()?, ..FingerprintPage::default() })
 }
 
-pub(super) fn removals<S: CatalogRead>(state: &S, shard: &ShardContext, range: &CursorRange) -> Result<Answer, Halt> {
+pub(super) fn removals<S: CatalogRead>(
+    state: &S,
+    shard: &ShardContext,
+    range: &CursorRange,
+) -> Result<RemovalPage, Halt> {
     let mut scan = Scan::begin(state, shard, Table::Removal, range)?;
     scan.bytes_left = EXPORT_BYTES_MAX;
     let entries = scan.page(|name, row| Some(ListedRemoval { name, row, ..ListedRemoval::default() }))?;
-    Ok(Answer::Removals(RemovalPage { entries, next: scan.reached()?, ..RemovalPage::default() }))
+    Ok(RemovalPage { entries, next: scan.reached()?, ..RemovalPage::default() })
 }
 
 pub(super) fn arriving_uploads<S: CatalogRead>(
     state: &S,
     shard: &ShardContext,
     range: &CursorRange,
-) -> Result<Answer, Halt> {
+) -> Result<ArrivingUploadPage, Halt> {
     let mut scan = Scan::begin(state, shard, Table::ArrivingUpload, range)?;
     let entries = scan.page(|name, row| Some(ListedArrivingUpload { name, row, ..Default::default() }))?;
-    Ok(Answer::ArrivingUploads(ArrivingUploadPage { entries, next: scan.reached()?, ..Default::default() }))
+    Ok(ArrivingUploadPage { entries, next: scan.reached()?, ..Default::default() })
 }
 
 /// Returns the term that a version adds to the digest of its range.

@@ -14,19 +14,19 @@ use crate::keys::{
 };
 use crate::limits::{ENTRIES_PER_QUERY_MAX, LAG_ROWS_MAX, LANES, READERS_PER_ANSWER_MAX, ROWS_PER_QUERY_MAX};
 use crate::query::{
-    Answer, BucketNews, Delivery, DeliveryState, FeedPage, FollowFeed, FollowedChange, Lag, ListNews, ListReaders,
+    BucketNews, Delivery, DeliveryState, FeedPage, FollowFeed, FollowedChange, Lag, ListNews, ListReaders,
     ListSetAside, ListUntidyShares, ListedReader, ListedShare, NewsPage, ReaderPage, SetAsidePage, SharePage,
 };
 use crate::reply::Refusal;
 use crate::rows::{
-    FeedMark, FeedPosition, FeedRow, FeedState, Gap, Nothing, ReaderId, ReaderRow, SetAsideRow, ShareRow, ShareState,
+    FeedMark, FeedPosition, FeedRow, FeedState, Gap, ReaderId, ReaderRow, SetAsideRow, ShareRow, ShareState,
     VersionRow, lane_of,
 };
 use crate::state::{CatalogRead, ReadError, contradiction, decode_row, read_row, required_row};
 
 /// Returns the changes of some lanes after a position. Refuses a position that was trimmed away, or that a recovery has
 /// lost: going on from there would skip changes.
-pub(super) fn follow<S: CatalogRead>(state: &S, shard: &ShardContext, query: &FollowFeed) -> Result<Answer, Halt> {
+pub(super) fn follow<S: CatalogRead>(state: &S, shard: &ShardContext, query: &FollowFeed) -> Result<FeedPage, Halt> {
     let share = open_share(state, shard, query.bucket)?;
     let Some(feed) = share.feed.filter(FeedState::is_on) else { return refuse(Refusal::NoSuchReader) };
     let after = query.after;
@@ -54,14 +54,14 @@ pub(super) fn follow<S: CatalogRead>(state: &S, shard: &ShardContext, query: &Fo
             }
         }
     }
-    Ok(Answer::Feed(FeedPage { more: page.reached != feed.head, head: feed.head, totals: feed.totals, ..page }))
+    Ok(FeedPage { more: page.reached != feed.head, head: feed.head, totals: feed.totals, ..page })
 }
 
 /// Returns the buckets whose readers have work to do.
-pub(super) fn news<S: CatalogRead>(state: &S, shard: &ShardContext, query: ListNews) -> Result<Answer, Halt> {
+pub(super) fn news<S: CatalogRead>(state: &S, shard: &ShardContext, query: ListNews) -> Result<NewsPage, Halt> {
     let after = query.after.map(|bucket| news_key(shard.shard, bucket)).unwrap_or_default();
     let range = rest_of(table_range(Table::News, shard), &after);
-    let (found, more) = page::<Nothing, _>(state, &range, ENTRIES_PER_QUERY_MAX)?;
+    let (found, more) = page::<(), _>(state, &range, ENTRIES_PER_QUERY_MAX)?;
     let mut buckets = Vec::with_capacity(found.len());
     for (key, _) in found {
         let bucket = BucketId(trailing_id(&key)?);
@@ -75,11 +75,15 @@ pub(super) fn news<S: CatalogRead>(state: &S, shard: &ShardContext, query: ListN
         });
     }
     let next = buckets.last().map(|news| news.bucket).filter(|_| more);
-    Ok(Answer::News(NewsPage { buckets, next, ..NewsPage::default() }))
+    Ok(NewsPage { buckets, next, ..NewsPage::default() })
 }
 
 /// Returns the readers of one bucket or of all buckets, with their lag.
-pub(super) fn readers<S: CatalogRead>(state: &S, shard: &ShardContext, query: &ListReaders) -> Result<Answer, Halt> {
+pub(super) fn readers<S: CatalogRead>(
+    state: &S,
+    shard: &ShardContext,
+    query: &ListReaders,
+) -> Result<ReaderPage, Halt> {
     let range = match query.bucket {
         Some(bucket) => prefix_range(readers_prefix(shard.shard, bucket)),
         None => table_range(Table::Reader, shard),
@@ -101,7 +105,7 @@ pub(super) fn readers<S: CatalogRead>(state: &S, shard: &ShardContext, query: &L
             ..ListedReader::default()
         });
     }
-    Ok(Answer::Readers(ReaderPage { readers, next, ..ReaderPage::default() }))
+    Ok(ReaderPage { readers, next, ..ReaderPage::default() })
 }
 
 /// Computes a reader's lag by subtracting the totals at its cursors from the totals at the head.
@@ -133,7 +137,11 @@ fn lag(
 }
 
 /// Returns the set-aside rows of a reader.
-pub(super) fn set_aside<S: CatalogRead>(state: &S, shard: &ShardContext, query: &ListSetAside) -> Result<Answer, Halt> {
+pub(super) fn set_aside<S: CatalogRead>(
+    state: &S,
+    shard: &ShardContext,
+    query: &ListSetAside,
+) -> Result<SetAsidePage, Halt> {
     if !shard.range.overlaps(query.bucket) {
         return refuse(Refusal::WrongShard);
     }
@@ -158,7 +166,7 @@ pub(super) fn set_aside<S: CatalogRead>(state: &S, shard: &ShardContext, query: 
         }
         last = key;
     }
-    Ok(Answer::SetAside(page))
+    Ok(page)
 }
 
 /// Returns the shares that have removal rows or arriving uploads.
@@ -166,7 +174,7 @@ pub(super) fn untidy_shares<S: CatalogRead>(
     state: &S,
     shard: &ShardContext,
     query: ListUntidyShares,
-) -> Result<Answer, Halt> {
+) -> Result<SharePage, Halt> {
     let after = query.after.map(|bucket| share_key(shard.shard, bucket)).unwrap_or_default();
     let range = rest_of(table_range(Table::Share, shard), &after);
     let (found, more) = page::<ShareRow, _>(state, &range, ENTRIES_PER_QUERY_MAX)?;
@@ -178,7 +186,7 @@ pub(super) fn untidy_shares<S: CatalogRead>(
             page.shares.push(ListedShare { bucket, row, ..ListedShare::default() });
         }
     }
-    Ok(Answer::Shares(page))
+    Ok(page)
 }
 
 /// Returns how far each reader of the bucket has got with a version. While the readers keep up, `share` has the answer,

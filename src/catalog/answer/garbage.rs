@@ -8,15 +8,14 @@ use crate::apply::Halt;
 use crate::keys::{ShardContext, Table, garbage_key, label_of_degraded, prefix_range, run_key, shard_prefix};
 use crate::limits::{COUNTS_PER_ANSWER_MAX, ENTRIES_PER_QUERY_MAX};
 use crate::query::{
-    Answer, DegradedEntry, DegradedPage, GarbageEntry, GarbagePage, GroupCounts, GroupCountsPage, ListDegraded,
-    ListGarbage,
+    DegradedEntry, DegradedPage, GarbageEntry, GarbagePage, GroupCounts, GroupCountsPage, ListDegraded, ListGarbage,
 };
 use crate::rows::{DegradedRow, GarbageId, GarbageRow, GroupCountsRow, RunRow};
 use crate::state::{CatalogRead, ReadError, contradiction, required_row};
 
 /// Lists garbage rows. The entry for a run includes the blobs in the run's own row, but not those in its overflow
 /// pages.
-pub(super) fn list<S: CatalogRead>(state: &S, shard: &ShardContext, query: &ListGarbage) -> Result<Answer, Halt> {
+pub(super) fn list<S: CatalogRead>(state: &S, shard: &ShardContext, query: &ListGarbage) -> Result<GarbagePage, Halt> {
     let all = prefix_range(shard_prefix(Table::Garbage, shard.shard));
     let end = match query.before {
         LogIndex(0) => all.end,
@@ -24,12 +23,12 @@ pub(super) fn list<S: CatalogRead>(state: &S, shard: &ShardContext, query: &List
     };
     let start = just_after(&garbage_key(shard.shard, query.after));
     if start >= end {
-        return Ok(Answer::Garbage(GarbagePage::default()));
+        return Ok(GarbagePage::default());
     }
     let max = (query.max as usize).min(ENTRIES_PER_QUERY_MAX);
     let (rows, more) = page(state, &(start..end), max)?;
     let entries = rows.into_iter().map(|(key, row)| entry(state, &key, row)).collect::<Result<_, _>>()?;
-    Ok(Answer::Garbage(GarbagePage { entries, more, ..GarbagePage::default() }))
+    Ok(GarbagePage { entries, more, ..GarbagePage::default() })
 }
 
 fn entry<S: CatalogRead>(state: &S, key: &Bytes, row: GarbageRow) -> Result<GarbageEntry, ReadError> {
@@ -55,7 +54,7 @@ pub(super) fn group_counts<S: CatalogRead>(
     state: &S,
     shard: &ShardContext,
     query: &GroupCounts,
-) -> Result<Answer, Halt> {
+) -> Result<GroupCountsPage, Halt> {
     let range = rest_of(prefix_range(shard_prefix(Table::GroupCounts, shard.shard)), &query.after);
     let max = (query.max as usize).clamp(1, COUNTS_PER_ANSWER_MAX);
     let mut page = GroupCountsPage::default();
@@ -69,11 +68,15 @@ pub(super) fn group_counts<S: CatalogRead>(
         page.counts.extend(row.counts);
         last = key;
     }
-    Ok(Answer::GroupCounts(page))
+    Ok(page)
 }
 
 /// Lists the runs with blobs that have missing fragments.
-pub(super) fn degraded<S: CatalogRead>(state: &S, shard: &ShardContext, query: &ListDegraded) -> Result<Answer, Halt> {
+pub(super) fn degraded<S: CatalogRead>(
+    state: &S,
+    shard: &ShardContext,
+    query: &ListDegraded,
+) -> Result<DegradedPage, Halt> {
     let range = rest_of(prefix_range(shard_prefix(Table::Degraded, shard.shard)), &query.after);
     let max = (query.max as usize).clamp(1, ENTRIES_PER_QUERY_MAX);
     let (rows, more) = page::<DegradedRow, _>(state, &range, max)?;
@@ -85,5 +88,5 @@ pub(super) fn degraded<S: CatalogRead>(state: &S, shard: &ShardContext, query: &
         Ok(DegradedEntry { label, blobs: row.blobs, ..DegradedEntry::default() })
     };
     let entries = rows.into_iter().map(labelled).collect::<Result<_, ReadError>>()?;
-    Ok(Answer::Degraded(DegradedPage { entries, next, ..DegradedPage::default() }))
+    Ok(DegradedPage { entries, next, ..DegradedPage::default() })
 }

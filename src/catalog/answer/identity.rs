@@ -10,16 +10,16 @@ use crate::keys::{
 };
 use crate::limits::ENTRIES_PER_QUERY_MAX;
 use crate::query::{
-    AccessKeyFound, AccessKeyPage, AccountPage, Answer, FindAccessKey, FindAccount, FindIdentityDocument, FindUser,
+    AccessKeyFound, AccessKeyPage, AccountPage, FindAccessKey, FindAccount, FindIdentityDocument, FindUser,
     IdentityDocumentPage, ListAccessKeys, ListAccounts, ListIdentityDocuments, NamedAccount, NamedUser, UserPage,
 };
 use crate::reply::Refusal;
-use crate::rows::{AccessKeyRow, AccountAliasRow, AliasKind, IdentityDocumentRow, Nothing, POLICY_KIND, Row, UserRow};
+use crate::rows::{AccessKeyRow, AccountAliasRow, AliasKind, IdentityDocumentRow, POLICY_KIND, Row, UserRow};
 use crate::state::{CatalogRead, ReadError, read_row, required_row};
 
 /// Returns an access key with its account, its user and the user's policies. If the account or user does not exist, the
 /// key counts as missing.
-pub(super) fn access_key<S: CatalogRead>(state: &S, query: &FindAccessKey) -> Result<Answer, Halt> {
+pub(super) fn access_key<S: CatalogRead>(state: &S, query: &FindAccessKey) -> Result<Box<AccessKeyFound>, Halt> {
     let key: AccessKeyRow = find(state, &access_key_key(&query.id))?;
     let account = find(state, &account_key(&key.account))?;
     let user: Option<UserRow> = match key.user.is_empty() {
@@ -28,7 +28,7 @@ pub(super) fn access_key<S: CatalogRead>(state: &S, query: &FindAccessKey) -> Re
     };
     let names = user.iter().flat_map(|user| &user.policies);
     let policies = names.map(|name| policy(state, &key.account, name)).collect::<Result<_, ReadError>>()?;
-    Ok(Answer::AccessKey(Box::new(AccessKeyFound { key, account, user, policies, ..AccessKeyFound::default() })))
+    Ok(Box::new(AccessKeyFound { key, account, user, policies, ..AccessKeyFound::default() }))
 }
 
 /// Returns a policy that is attached to a user. If the policy is missing, returns an empty document. The callers reject
@@ -40,7 +40,7 @@ fn policy<S: CatalogRead>(state: &S, account: &CanonicalId, name: &str) -> Resul
 }
 
 /// Looks up an account by its canonical id or by an alias: name, e-mail address, 12-digit id or namespace.
-pub(super) fn account<S: CatalogRead>(state: &S, query: &FindAccount) -> Result<Answer, Halt> {
+pub(super) fn account<S: CatalogRead>(state: &S, query: &FindAccount) -> Result<Box<NamedAccount>, Halt> {
     let id = match query.id.digits.is_empty() {
         false => query.id.clone(),
         true => {
@@ -52,55 +52,61 @@ pub(super) fn account<S: CatalogRead>(state: &S, query: &FindAccount) -> Result<
         }
     };
     let row = find(state, &account_key(&id))?;
-    Ok(Answer::Account(Box::new(NamedAccount { id, row, ..NamedAccount::default() })))
+    Ok(Box::new(NamedAccount { id, row, ..NamedAccount::default() }))
 }
 
 /// Lists accounts by name.
-pub(super) fn accounts<S: CatalogRead>(state: &S, query: &ListAccounts) -> Result<Answer, Halt> {
+pub(super) fn accounts<S: CatalogRead>(state: &S, query: &ListAccounts) -> Result<AccountPage, Halt> {
     let prefix = account_alias_key(AliasKind::Name, "");
-    let (names, more) = named::<S, AccountAliasRow>(state, &prefix, (&query.after, query.max))?;
+    let (names, more) = named::<S, AccountAliasRow>(state, &prefix, &query.after, query.max)?;
     let of_name = |(_, alias): (String, AccountAliasRow)| {
         let row = required_row(state, &account_key(&alias.account))?;
         Ok(NamedAccount { id: alias.account, row, ..NamedAccount::default() })
     };
     let entries = names.into_iter().map(of_name).collect::<Result<_, ReadError>>()?;
-    Ok(Answer::Accounts(AccountPage { entries, more, ..AccountPage::default() }))
+    Ok(AccountPage { entries, more, ..AccountPage::default() })
 }
 
 /// Lists a user's permanent (non-expiring) access keys.
-pub(super) fn access_keys<S: CatalogRead>(state: &S, query: &ListAccessKeys) -> Result<Answer, Halt> {
+pub(super) fn access_keys<S: CatalogRead>(state: &S, query: &ListAccessKeys) -> Result<AccessKeyPage, Halt> {
     let prefix = user_key_key(&query.account, &query.user, "");
-    let (ids, more) = named::<S, Nothing>(state, &prefix, (&query.after, query.max))?;
-    let of_id = |(id, _): (String, Nothing)| {
+    let (ids, more) = named::<S, ()>(state, &prefix, &query.after, query.max)?;
+    let of_id = |(id, ()): (String, ())| {
         let row = required_row(state, &access_key_key(&id))?;
         Ok((id, row))
     };
     let entries = ids.into_iter().map(of_id).collect::<Result<_, ReadError>>()?;
-    Ok(Answer::AccessKeys(AccessKeyPage { entries, more, ..AccessKeyPage::default() }))
+    Ok(AccessKeyPage { entries, more, ..AccessKeyPage::default() })
 }
 
-pub(super) fn user<S: CatalogRead>(state: &S, query: &FindUser) -> Result<Answer, Halt> {
-    Ok(Answer::User(Box::new(find(state, &user_key(&query.account, &query.name))?)))
+pub(super) fn user<S: CatalogRead>(state: &S, query: &FindUser) -> Result<Box<UserRow>, Halt> {
+    Ok(Box::new(find(state, &user_key(&query.account, &query.name))?))
 }
 
 /// Lists the users of an account.
-pub(super) fn users<S: CatalogRead>(state: &S, query: &ListIdentityDocuments) -> Result<Answer, Halt> {
-    let (found, more) = named(state, &user_key(&query.account, ""), (&query.after, query.max))?;
+pub(super) fn users<S: CatalogRead>(state: &S, query: &ListIdentityDocuments) -> Result<UserPage, Halt> {
+    let (found, more) = named(state, &user_key(&query.account, ""), &query.after, query.max)?;
     let entries = found.into_iter().map(|(name, row)| NamedUser { name, row, ..NamedUser::default() }).collect();
-    Ok(Answer::Users(UserPage { entries, more, ..UserPage::default() }))
+    Ok(UserPage { entries, more, ..UserPage::default() })
 }
 
 /// Returns an identity document.
-pub(super) fn document<S: CatalogRead>(state: &S, query: &FindIdentityDocument) -> Result<Answer, Halt> {
+pub(super) fn document<S: CatalogRead>(
+    state: &S,
+    query: &FindIdentityDocument,
+) -> Result<Box<IdentityDocumentRow>, Halt> {
     let key = identity_document_key(&query.account, &query.kind, &query.name);
-    Ok(Answer::IdentityDocument(Box::new(find(state, &key)?)))
+    Ok(Box::new(find(state, &key)?))
 }
 
 /// Lists the identity documents of one kind.
-pub(super) fn documents<S: CatalogRead>(state: &S, query: &ListIdentityDocuments) -> Result<Answer, Halt> {
+pub(super) fn documents<S: CatalogRead>(
+    state: &S,
+    query: &ListIdentityDocuments,
+) -> Result<IdentityDocumentPage, Halt> {
     let prefix = identity_document_key(&query.account, &query.kind, "");
-    let (entries, more) = named(state, &prefix, (&query.after, query.max))?;
-    Ok(Answer::IdentityDocuments(IdentityDocumentPage { entries, more, ..IdentityDocumentPage::default() }))
+    let (entries, more) = named(state, &prefix, &query.after, query.max)?;
+    Ok(IdentityDocumentPage { entries, more, ..IdentityDocumentPage::default() })
 }
 
 fn find<S: CatalogRead, R: Row>(state: &S, key: &Bytes) -> Result<R, Halt> {
@@ -114,7 +120,7 @@ fn find<S: CatalogRead, R: Row>(state: &S, key: &Bytes) -> Result<R, Halt> {
 type Named<R> = (Vec<(String, R)>, bool);
 
 /// Reads a page of the rows whose row key is `prefix` followed by a name. The page begins after the name `after`.
-fn named<S: CatalogRead, R: Row>(state: &S, prefix: &Bytes, (after, max): (&str, u32)) -> Result<Named<R>, ReadError> {
+fn named<S: CatalogRead, R: Row>(state: &S, prefix: &Bytes, after: &str, max: u32) -> Result<Named<R>, ReadError> {
     let range = prefix_range(prefix.to_vec());
     let after = just_after(&[prefix, after.as_bytes()].concat());
     let (found, more) = page(state, &(after..range.end), (max as usize).min(ENTRIES_PER_QUERY_MAX))?;

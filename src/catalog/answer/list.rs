@@ -11,7 +11,7 @@ use crate::keys::{
 };
 use crate::limits::{ENTRIES_PER_QUERY_MAX, ROWS_PER_QUERY_MAX};
 use crate::query::{
-    Answer, ListPosition, ListedObject, ListedUpload, ListedVersion, ObjectPage, PagedList, UploadPage, UploadPosition,
+    ListPosition, ListedObject, ListedUpload, ListedVersion, ObjectPage, PagedList, UploadPage, UploadPosition,
     VersionPage, VersionPosition,
 };
 use crate::reply::Refusal;
@@ -19,9 +19,9 @@ use crate::rows::{HeadRow, UploadRow, VersionRow};
 use crate::state::{CatalogRead, ReadError, contradiction, decode_row};
 
 /// Lists keys whose latest version is not a delete marker. Reads one row per listed key. Deleted keys cost no reads.
-pub(super) fn objects<S: CatalogRead>(state: &S, shard: &ShardContext, list: &PagedList) -> Result<Answer, Halt> {
+pub(super) fn objects<S: CatalogRead>(state: &S, shard: &ShardContext, list: &PagedList) -> Result<ObjectPage, Halt> {
     enter_bucket(state, shard, list.scope)?;
-    let page = read_page(state, shard, list, (Table::Head, None), |row, raw, value| {
+    let page = read_page(state, shard, list, Table::Head, None, |row, raw, value| {
         let head: HeadRow = decode_row(raw, value)?;
         let entry = ListedObject {
             key: object_key(row, raw)?,
@@ -32,11 +32,11 @@ pub(super) fn objects<S: CatalogRead>(state: &S, shard: &ShardContext, list: &Pa
         Ok((ListPosition::AfterKey(Bytes::copy_from_slice(row.key)), Some(entry)))
     })?;
     let Page { entries, prefixes, covered_to, ended, shard_end } = page;
-    Ok(Answer::Objects(ObjectPage { entries, prefixes, covered_to, ended, shard_end, ..ObjectPage::default() }))
+    Ok(ObjectPage { entries, prefixes, covered_to, ended, shard_end, ..ObjectPage::default() })
 }
 
 /// Lists versions and delete markers, ordered by key; for each key the newest comes first.
-pub(super) fn versions<S: CatalogRead>(state: &S, shard: &ShardContext, list: &PagedList) -> Result<Answer, Halt> {
+pub(super) fn versions<S: CatalogRead>(state: &S, shard: &ShardContext, list: &PagedList) -> Result<VersionPage, Halt> {
     enter_bucket(state, shard, list.scope)?;
     let (list, start) = resolve_version_position(state, list)?;
     // The first row of a key is its latest version, unless the page begins in the middle of that key's versions.
@@ -49,7 +49,7 @@ pub(super) fn versions<S: CatalogRead>(state: &S, shard: &ShardContext, list: &P
     };
     let latest_within = latest_of(state, &list, &within)?;
     let mut key_before = within.clone();
-    let page = read_page(state, shard, &list, (Table::Version, start), |row, raw, value| {
+    let page = read_page(state, shard, &list, Table::Version, start, |row, raw, value| {
         let version: VersionRow = decode_row(raw, value)?;
         let latest = *row.key != *key_before || (*row.key == *within && latest_within == Some(version.order));
         key_before = Bytes::copy_from_slice(row.key);
@@ -58,11 +58,11 @@ pub(super) fn versions<S: CatalogRead>(state: &S, shard: &ShardContext, list: &P
         Ok((ListPosition::AfterVersion(position), Some(entry)))
     })?;
     let Page { entries, prefixes, covered_to, ended, shard_end } = page;
-    Ok(Answer::Versions(VersionPage { entries, prefixes, covered_to, ended, shard_end, ..VersionPage::default() }))
+    Ok(VersionPage { entries, prefixes, covered_to, ended, shard_end, ..VersionPage::default() })
 }
 
 /// Lists open uploads, ordered by key and then by start time (an upload id begins with a timestamp).
-pub(super) fn uploads<S: CatalogRead>(state: &S, shard: &ShardContext, list: &PagedList) -> Result<Answer, Halt> {
+pub(super) fn uploads<S: CatalogRead>(state: &S, shard: &ShardContext, list: &PagedList) -> Result<UploadPage, Halt> {
     let share = enter_bucket(state, shard, list.scope)?;
     let start = match &list.after {
         ListPosition::AfterUpload(position) => {
@@ -71,7 +71,7 @@ pub(super) fn uploads<S: CatalogRead>(state: &S, shard: &ShardContext, list: &Pa
         }
         _ => None,
     };
-    let page = read_page(state, shard, list, (Table::Upload, start), |row, raw, value| {
+    let page = read_page(state, shard, list, Table::Upload, start, |row, raw, value| {
         let found: UploadRow = decode_row(raw, value)?;
         let upload = row.upload().ok_or_else(|| contradiction(raw, "the key is not that of an upload"))?;
         let position = UploadPosition { key: Bytes::copy_from_slice(row.key), upload, ..Default::default() };
@@ -88,7 +88,7 @@ pub(super) fn uploads<S: CatalogRead>(state: &S, shard: &ShardContext, list: &Pa
         Ok((ListPosition::AfterUpload(position), entry))
     })?;
     let Page { entries, prefixes, covered_to, ended, shard_end } = page;
-    Ok(Answer::Uploads(UploadPage { entries, prefixes, covered_to, ended, shard_end, ..UploadPage::default() }))
+    Ok(UploadPage { entries, prefixes, covered_to, ended, shard_end, ..UploadPage::default() })
 }
 
 /// Returns the `VersionOrder` of a key's latest version. `key` comes from a client, so it may be invalid.
@@ -157,7 +157,8 @@ fn read_page<E, S: CatalogRead>(
     state: &S,
     shard: &ShardContext,
     list: &PagedList,
-    (table, start): (Table, Option<Bytes>),
+    table: Table,
+    start: Option<Bytes>,
     mut take: impl FnMut(&ObjectRowKey<'_>, &Bytes, Bytes) -> Result<(ListPosition, Option<E>), ReadError>,
 ) -> Result<Page<E>, Halt> {
     let first_key = list.first_key();
@@ -170,7 +171,7 @@ fn read_page<E, S: CatalogRead>(
     // No object key contains a NUL, so a prefix with a NUL must match nothing. Make the range empty, because such a
     // prefix could match the NUL that follows the object key in a row key.
     let end = if list.prefix.contains(&0) { from.clone() } else { end };
-    let mut walk = Walk::new(state, (from, end), list.prefix.len(), list.delimiter.clone());
+    let mut walk = Walk::new(state, from..end, list.prefix.len(), list.delimiter.clone());
     let max = (list.max as usize).min(ENTRIES_PER_QUERY_MAX);
     let mut page =
         Page { entries: Vec::new(), prefixes: Vec::new(), covered_to: list.after.clone(), ended: false, shard_end };

@@ -1,46 +1,119 @@
-//! Answers lookups of one version.
+//! Answers lookups of one version, or of one part of an upload.
+
+use cairn_types::VersionOrder;
+use cairn_types::s3::ChecksumAlgorithm;
 
 use super::entry::enter_key;
 use super::{body, feed};
-use crate::apply::{Halt, find_by_id, find_head, refuse};
-use crate::keys::{ShardContext, version_key};
-use crate::query::{Answer, LookupVersion, VersionFound, VersionTarget};
-use crate::reply::Refusal;
-use crate::rows::{HeadRow, VersionRow};
+use crate::apply::{Halt, find_by_id, find_by_upload, find_head, open_upload, refuse};
+use crate::command::KeyScope;
+use crate::keys::{ShardContext, part_key, version_key};
+use crate::query::{LookupTarget, LookupVersion, PartFound, PartTarget, VersionFound};
+use crate::reply::{Refusal, WrongPart};
+use crate::rows::{BodyFacts, BodyPlace, HeadRow, PartRow, ShareRow, UploadPlace, VersionKind, VersionRow};
 use crate::state::{CatalogRead, read_row, required_row};
-use cairn_types::VersionOrder;
 
 /// Returns a version, and where the requested bytes of its body are stored.
-pub(super) fn lookup<S: CatalogRead>(state: &S, shard: &ShardContext, query: &LookupVersion) -> Result<Answer, Halt> {
+pub(super) fn lookup<S: CatalogRead>(
+    state: &S,
+    shard: &ShardContext,
+    query: &LookupVersion,
+) -> Result<Box<VersionFound>, Halt> {
     let share = enter_key(state, shard, &query.scope)?;
-    let (version, latest) = find(state, query)?;
-    let (stretches, stored_length) = body::stretches(state, &query.scope, &version, &query.body)?;
-    let deliveries = feed::deliveries(state, shard, &query.scope, &share, &version)?;
-    let found = VersionFound { version, latest, stretches, stored_length, deliveries, ..VersionFound::default() };
-    Ok(Answer::Version(Box::new(found)))
+    let mut found = find(state, &share, query)?;
+    (found.stretches, found.stored_length) = body::stretches(state, &query.scope, &found.version, &query.body)?;
+    if found.part.is_none() {
+        found.deliveries = feed::deliveries(state, shard, &query.scope, &share, &found.version)?;
+    }
+    Ok(Box::new(found))
 }
 
 /// Returns the version, and whether it is the key's latest.
-fn find<S: CatalogRead>(state: &S, query: &LookupVersion) -> Result<(VersionRow, bool), Halt> {
+fn find<S: CatalogRead>(state: &S, share: &ShareRow, query: &LookupVersion) -> Result<VersionFound, Halt> {
     let key = |order| version_key(query.scope.bucket, &query.scope.key, order);
     let head = || find_head(state, query.scope.bucket, &query.scope.key);
-    let is_latest = |head: Option<HeadRow>, order: VersionOrder| head.is_some_and(|head| head.latest == order);
-    match &query.target {
-        VersionTarget::Latest(_) => match head()? {
-            Some(head) => Ok((required_row(state, &key(head.latest))?, true)),
-            None => refuse(Refusal::NoSuchKey),
+    let (version, latest) = match &query.target {
+        LookupTarget::Latest => match head()? {
+            Some(head) => (required_row(state, &key(head.latest))?, true),
+            None => return refuse(Refusal::NoSuchKey),
         },
-        VersionTarget::Null(_) => match head()? {
-            Some(HeadRow { null: Some(order), latest, .. }) => Ok((required_row(state, &key(order))?, latest == order)),
-            Some(_) | None => refuse(Refusal::NoSuchVersion),
+        LookupTarget::Null => match head()? {
+            Some(HeadRow { null: Some(order), latest, .. }) => (required_row(state, &key(order))?, latest == order),
+            Some(_) | None => return refuse(Refusal::NoSuchVersion),
         },
-        VersionTarget::Ordered(id) => match find_by_id(state, &query.scope, *id)? {
-            Some(version @ VersionRow { order, .. }) => Ok((version, is_latest(head()?, order))),
-            None => refuse(Refusal::NoSuchVersion),
+        LookupTarget::Ordered(id) => match find_by_id(state, &query.scope, *id)? {
+            Some(version @ VersionRow { order, .. }) => (version, is_latest(head()?, order)),
+            None => return refuse(Refusal::NoSuchVersion),
         },
-        VersionTarget::Exact(order) => match read_row(state, &key(*order))? {
-            Some(version) => Ok((version, is_latest(head()?, *order))),
-            None => refuse(Refusal::NoSuchVersion),
+        LookupTarget::Exact(order) => match read_row(state, &key(*order))? {
+            Some(version) => (version, is_latest(head()?, *order)),
+            None => return refuse(Refusal::NoSuchVersion),
         },
+        LookupTarget::Part(target) => return find_part(state, share, &query.scope, target),
+    };
+    Ok(VersionFound { version, latest, ..VersionFound::default() })
+}
+
+fn is_latest(head: Option<HeadRow>, order: VersionOrder) -> bool {
+    head.is_some_and(|head| head.latest == order)
+}
+
+/// Returns the version of an upload, with one part as its whole body.
+fn find_part<S: CatalogRead>(
+    state: &S,
+    share: &ShareRow,
+    scope: &KeyScope,
+    target: &PartTarget,
+) -> Result<VersionFound, Halt> {
+    let UploadVersion { mut version, is_open, algorithm } = version_of_upload(state, share, scope, target)?;
+    // The row of a part that CompleteMultipartUpload left out stays until it is collected.
+    let may_exist = is_open || version.body.parts().is_some_and(|parts| parts.contains(target.number));
+    let key = part_key(scope.bucket, &scope.key, target.upload, target.number);
+    let row: Option<PartRow> = if may_exist { read_row(state, &key)? } else { None };
+    let attempt = row.as_ref().map(|row| row.attempt);
+    if target.attempt.is_some() && target.attempt != attempt {
+        return refuse(Refusal::PartChanged(WrongPart { number: target.number, size: None }));
     }
+    version.facts = row.as_ref().map(|row| facts_of_part(row, algorithm)).unwrap_or_default();
+    version.body = row.as_ref().map_or(BodyPlace::Absent, |row| body_of_part(row, target));
+    let latest = !is_open && is_latest(find_head(state, scope.bucket, &scope.key)?, version.order);
+    let exact = PartTarget { attempt, ..target.clone() };
+    let part = Some(Box::new(PartFound { is_open, row, exact, ..PartFound::default() }));
+    Ok(VersionFound { version, latest, part, ..VersionFound::default() })
+}
+
+/// The version that an upload has created or will create.
+struct UploadVersion {
+    version: VersionRow,
+    is_open: bool,
+    /// The algorithm of the version's checksum.
+    algorithm: Option<ChecksumAlgorithm>,
+}
+
+fn version_of_upload<S: CatalogRead>(
+    state: &S,
+    share: &ShareRow,
+    scope: &KeyScope,
+    target: &PartTarget,
+) -> Result<UploadVersion, Halt> {
+    if let Some(upload) = open_upload(state, share, scope, target.upload)? {
+        let version = VersionRow { kind: VersionKind::Object, meta: upload.meta, ..VersionRow::default() };
+        return Ok(UploadVersion { version, is_open: true, algorithm: upload.checksum.map(|form| form.algorithm) });
+    }
+    let Some(version) = find_by_upload(state, scope, target.upload)? else { return refuse(Refusal::NoSuchUpload) };
+    let algorithm = version.facts.checksums.first().map(|checksum| checksum.algorithm);
+    Ok(UploadVersion { version, is_open: false, algorithm })
+}
+
+/// Returns the size and the ETag of a part, and its checksum in `algorithm`. The value of an encrypted checksum is only
+/// in the part's row.
+fn facts_of_part(row: &PartRow, algorithm: Option<ChecksumAlgorithm>) -> BodyFacts {
+    let checksums = row.checksums.iter().filter(|checksum| Some(checksum.algorithm) == algorithm).cloned().collect();
+    BodyFacts { size: row.size, etag: row.etag.clone(), checksums, ..BodyFacts::default() }
+}
+
+fn body_of_part(row: &PartRow, target: &PartTarget) -> BodyPlace {
+    let mut place = UploadPlace { upload: target.upload, ..UploadPlace::default() };
+    place.parts.push(target.number, row.length);
+    BodyPlace::Upload(place)
 }

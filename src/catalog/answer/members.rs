@@ -6,44 +6,42 @@ use cairn_types::{DiskId, NodeId, SessionId};
 use super::entry::{rows, trailing_id};
 use crate::apply::Halt;
 use crate::keys::{ShardContext, Table, cluster_key, horizon_key, map_key, prefix_range, root_prefix};
-use crate::query::{
-    Answer, ClusterState, MapsFound, MemberDisk, MemberNode, Members, OpenSessions, RegisteredSession, Roster,
-};
+use crate::query::{ClusterState, MapsFound, MemberDisk, MemberNode, Members, OpenSessions, RegisteredSession, Roster};
 use crate::rows::{ClusterRow, HorizonRow, MapKind, Row};
 use crate::state::{CatalogRead, ReadError, read_row};
 
-pub(super) fn cluster<S: CatalogRead>(state: &S) -> Result<Answer, Halt> {
+pub(super) fn cluster<S: CatalogRead>(state: &S) -> Result<Box<ClusterState>, Halt> {
     let cluster = read_row(state, &cluster_key())?;
-    Ok(Answer::Cluster(Box::new(ClusterState { cluster, ..ClusterState::default() })))
+    Ok(Box::new(ClusterState { cluster, ..ClusterState::default() }))
 }
 
-pub(super) fn maps<S: CatalogRead>(state: &S) -> Result<Answer, Halt> {
+pub(super) fn maps<S: CatalogRead>(state: &S) -> Result<MapsFound, Halt> {
     let groups = read_row(state, &map_key(MapKind::Groups))?;
     let shards = read_row(state, &map_key(MapKind::Shards))?;
-    Ok(Answer::Maps(MapsFound { groups, shards, ..MapsFound::default() }))
+    Ok(MapsFound { groups, shards, ..MapsFound::default() })
 }
 
-pub(super) fn members<S: CatalogRead>(state: &S) -> Result<Answer, Halt> {
+pub(super) fn members<S: CatalogRead>(state: &S) -> Result<Members, Halt> {
     let nodes = all(state, Table::Node, |id, row| MemberNode { node: NodeId(id), row, ..MemberNode::default() })?;
     let disks = all(state, Table::Disk, |id, row| MemberDisk { disk: DiskId(id), row, ..MemberDisk::default() })?;
-    Ok(Answer::Members(Members { nodes, disks, ..Members::default() }))
+    Ok(Members { nodes, disks, ..Members::default() })
 }
 
-pub(super) fn roster<S: CatalogRead>(state: &S) -> Result<Answer, Halt> {
+pub(super) fn roster<S: CatalogRead>(state: &S) -> Result<Roster, Halt> {
     let nodes = all(state, Table::Node, |id, row| MemberNode { node: NodeId(id), row, ..MemberNode::default() })?;
     let revoked = read_row::<ClusterRow>(state, &cluster_key())?.unwrap_or_default().revoked.into_keys().collect();
-    Ok(Answer::Roster(Roster { nodes, revoked, ..Roster::default() }))
+    Ok(Roster { nodes, revoked, ..Roster::default() })
 }
 
 /// Lists the registered sessions.
-pub(super) fn sessions<S: CatalogRead>(state: &S, shard: &ShardContext) -> Result<Answer, Halt> {
+pub(super) fn sessions<S: CatalogRead>(state: &S, shard: &ShardContext) -> Result<OpenSessions, Halt> {
     let horizon = read_row::<HorizonRow>(state, &horizon_key(shard.shard))?.unwrap_or_default().horizon;
     let sessions = all(state, Table::Lease, |id, row| RegisteredSession {
         session: SessionId(id),
         row,
         ..RegisteredSession::default()
     })?;
-    Ok(Answer::OpenSessions(OpenSessions { horizon, sessions, ..OpenSessions::default() }))
+    Ok(OpenSessions { horizon, sessions, ..OpenSessions::default() })
 }
 
 /// Reads all rows of a table whose row keys end with an id.

@@ -8,32 +8,35 @@ use crate::apply::{Halt, open_upload, refuse};
 use crate::command::KeyScope;
 use crate::keys::{ObjectRowKey, ShardContext, part_key, parts_prefix, prefix_range};
 use crate::limits::ENTRIES_PER_QUERY_MAX;
-use crate::query::{Answer, GetUpload, ListParts, PartPage, PartRows, PartWithNumber};
+use crate::query::{GetUpload, ListParts, PartPage, PartRows, PartWithNumber};
 use crate::reply::Refusal;
 use crate::rows::UploadRow;
 use crate::state::{CatalogRead, ReadError, contradiction};
 
-pub(super) fn get_upload<S: CatalogRead>(state: &S, shard: &ShardContext, query: &GetUpload) -> Result<Answer, Halt> {
+pub(super) fn get_upload<S: CatalogRead>(
+    state: &S,
+    shard: &ShardContext,
+    query: &GetUpload,
+) -> Result<Box<UploadRow>, Halt> {
     let upload = find(state, shard, &query.scope, query.upload)?;
-    Ok(Answer::Upload(Box::new(upload)))
+    Ok(Box::new(upload))
 }
 
 /// Returns an open upload and a page of its parts.
-pub(super) fn list_parts<S: CatalogRead>(state: &S, shard: &ShardContext, query: &ListParts) -> Result<Answer, Halt> {
+pub(super) fn list_parts<S: CatalogRead>(state: &S, shard: &ShardContext, query: &ListParts) -> Result<PartPage, Halt> {
     let upload = find(state, shard, &query.scope, query.upload)?;
-    let page = parts(state, (query.scope.bucket, &query.scope.key, query.upload), (query.after, query.max))?;
-    Ok(Answer::UploadParts(PartPage { upload: Some(upload), ..page }))
+    let page = parts(state, query.scope.bucket, &query.scope.key, query.upload, query.after, query.max)?;
+    Ok(PartPage { upload: Some(upload), ..page })
 }
 
 /// Returns a page of the parts of an upload. Unlike `list_parts`, this also works after the upload was completed.
-pub(super) fn part_rows<S: CatalogRead>(state: &S, shard: &ShardContext, query: &PartRows) -> Result<Answer, Halt> {
+pub(super) fn part_rows<S: CatalogRead>(state: &S, shard: &ShardContext, query: &PartRows) -> Result<PartPage, Halt> {
     enter_key(state, shard, &query.scope)?;
     let home = query.home.as_ref().unwrap_or(&query.scope.key);
     if !shard.range.contains(query.scope.bucket, home.as_bytes()) {
         return refuse(Refusal::WrongShard);
     }
-    let place = (query.scope.bucket, home, query.upload);
-    Ok(Answer::Parts(parts(state, place, (query.after, query.max))?))
+    Ok(parts(state, query.scope.bucket, home, query.upload, query.after, query.max)?)
 }
 
 fn find<S: CatalogRead>(
@@ -51,8 +54,11 @@ fn find<S: CatalogRead>(
 
 fn parts<S: CatalogRead>(
     state: &S,
-    (bucket, key, upload): (BucketId, &ObjectKey, UploadId),
-    (after, max): (u16, u32),
+    bucket: BucketId,
+    key: &ObjectKey,
+    upload: UploadId,
+    after: u16,
+    max: u32,
 ) -> Result<PartPage, ReadError> {
     let Some(first) = after.checked_add(1) else { return Ok(PartPage::default()) };
     let end = prefix_range(parts_prefix(bucket, key, upload)).end;

@@ -4,23 +4,23 @@ use super::entry::{rest_of, rows, trailing_text};
 use crate::apply::Halt;
 use crate::keys::{prefix_range, region_document_key, replicators_key};
 use crate::limits::{ENTRIES_PER_QUERY_MAX, REGION_DOCUMENT_BYTES_MAX};
-use crate::query::{Answer, ListRegionDocuments, RegionDocument, RegionDocumentPage};
-use crate::rows::RegionDocumentRow;
+use crate::query::{ListRegionDocuments, RegionDocument, RegionDocumentPage};
+use crate::rows::{RegionDocumentRow, ReplicatorRoster};
 use crate::state::{CatalogRead, read_row};
 
-pub(super) fn replicators<S: CatalogRead>(state: &S) -> Result<Answer, Halt> {
-    Ok(Answer::Replicators(read_row(state, &replicators_key())?.unwrap_or_default()))
+pub(super) fn replicators<S: CatalogRead>(state: &S) -> Result<ReplicatorRoster, Halt> {
+    Ok(read_row(state, &replicators_key())?.unwrap_or_default())
 }
 
 /// Returns a page with the named document, or an empty page.
-pub(super) fn document<S: CatalogRead>(state: &S, name: &str) -> Result<Answer, Halt> {
+pub(super) fn document<S: CatalogRead>(state: &S, name: &str) -> Result<RegionDocumentPage, Halt> {
     let row = read_row(state, &region_document_key(name))?;
     let documents = row.map(|row| RegionDocument { name: name.to_owned(), row, ..RegionDocument::default() });
-    Ok(Answer::RegionDocument(RegionDocumentPage { documents: Vec::from_iter(documents), ..Default::default() }))
+    Ok(RegionDocumentPage { documents: Vec::from_iter(documents), ..Default::default() })
 }
 
 /// Returns the documents with a prefix. The page ends once its documents are as large as the largest possible one.
-pub(super) fn documents<S: CatalogRead>(state: &S, query: &ListRegionDocuments) -> Result<Answer, Halt> {
+pub(super) fn documents<S: CatalogRead>(state: &S, query: &ListRegionDocuments) -> Result<RegionDocumentPage, Halt> {
     let range = prefix_range(region_document_key(&query.prefix).to_vec());
     let range = rest_of(range, &region_document_key(&query.after));
     let name_start = region_document_key("").len();
@@ -35,5 +35,5 @@ pub(super) fn documents<S: CatalogRead>(state: &S, query: &ListRegionDocuments) 
         bytes += key.len() + row.document.len();
         page.documents.push(RegionDocument { name: trailing_text(&key, name_start)?, row, ..Default::default() });
     }
-    Ok(Answer::RegionDocuments(page))
+    Ok(page)
 }

@@ -2,20 +2,24 @@
 
 use crate::apply::Halt;
 use crate::keys::{ShardContext, horizon_key, session_key, share_key};
-use crate::query::{Answer, BucketUsage, SessionStanding, SessionState, ShareFound};
+use crate::query::{BucketUsage, SessionStanding, SessionState, ShareFound};
 use crate::rows::{HorizonRow, SessionRow};
 use crate::state::{CatalogRead, read_row};
 
 /// Returns the state of a session.
-pub(super) fn session<S: CatalogRead>(state: &S, shard: &ShardContext, query: &SessionState) -> Result<Answer, Halt> {
+pub(super) fn session<S: CatalogRead>(
+    state: &S,
+    shard: &ShardContext,
+    query: &SessionState,
+) -> Result<SessionStanding, Halt> {
     let horizon = read_row::<HorizonRow>(state, &horizon_key(shard.shard))?.unwrap_or_default().horizon;
     let row: Option<SessionRow> = read_row(state, &session_key(shard.shard, query.session))?;
     let fenced = row.is_none() && query.session < horizon;
-    Ok(Answer::Session(SessionStanding { horizon, row, fenced, ..SessionStanding::default() }))
+    Ok(SessionStanding { horizon, row, fenced, ..SessionStanding::default() })
 }
 
 /// Returns this shard's row for a bucket (the "share"), which has the usage counters.
-pub(super) fn usage<S: CatalogRead>(state: &S, shard: &ShardContext, query: &BucketUsage) -> Result<Answer, Halt> {
+pub(super) fn usage<S: CatalogRead>(state: &S, shard: &ShardContext, query: &BucketUsage) -> Result<ShareFound, Halt> {
     let share = read_row(state, &share_key(shard.shard, query.bucket))?;
-    Ok(Answer::Share(ShareFound { share, ..ShareFound::default() }))
+    Ok(ShareFound { share, ..ShareFound::default() })
 }

@@ -4,6 +4,8 @@
 //! C2: rows are returned in key order. A row is skipped only if its common prefix has already been returned. The walk
 //! seeks past such rows, so its cost depends on the size of the result, not on the size of the bucket.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 use cairn_types::BucketId;
 
@@ -33,15 +35,10 @@ pub(super) struct Walk<'a> {
 }
 
 impl<'a> Walk<'a> {
-    /// Starts a walk over the row keys `from..end`. All object keys in this range begin with the same prefix of
+    /// Starts a walk over the row keys in `keys`. All object keys in this range begin with the same prefix of
     /// `prefix_len` bytes.
-    pub(super) fn new<S: CatalogRead>(
-        state: &'a S,
-        (from, end): (Bytes, Bytes),
-        prefix_len: usize,
-        delimiter: Bytes,
-    ) -> Self {
-        Self { prefix_len, delimiter, rows: state.scan(&from[..]..&end[..]), passed: 0 }
+    pub(super) fn new<S: CatalogRead>(state: &'a S, keys: Range<Bytes>, prefix_len: usize, delimiter: Bytes) -> Self {
+        Self { prefix_len, delimiter, rows: state.scan(&keys.start[..]..&keys.end[..]), passed: 0 }
     }
 
     /// Returns the next row or common prefix.

@@ -12,12 +12,12 @@ use super::identity::{check_account, check_name, next_version};
 use crate::command::{DeleteAccessKey, PutAccessKey};
 use crate::keys::{access_key_key, prefix_range, user_key, user_key_key};
 use crate::limits::{ACCESS_KEYS_PER_USER_MAX, ACTIVE_KEYS_PER_USER_MAX};
-use crate::reply::{Refusal, Reply};
-use crate::rows::{AccessKeyRow, AccessKeyState, Nothing, UserRow};
+use crate::reply::Refusal;
+use crate::rows::{AccessKeyRow, AccessKeyState, UserRow};
 use crate::state::{CatalogRead, ReadError, contradiction};
 
 /// Creates or replaces an access key. Its account and user must exist.
-pub(super) fn put<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &PutAccessKey) -> Result<Reply, Halt> {
+pub(super) fn put<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &PutAccessKey) -> Result<u64, Halt> {
     check_name(&[&command.id])?;
     let row = &command.row;
     check_account(draft, &row.account)?;
@@ -41,10 +41,10 @@ pub(super) fn put<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &PutAccessK
         check_count(draft, command, before.is_none())?;
     }
     insert(draft, &command.id, &AccessKeyRow { version, ..row.clone() });
-    Ok(Reply::DocumentPut(version))
+    Ok(version)
 }
 
-pub(super) fn delete<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &DeleteAccessKey) -> Result<Reply, Halt> {
+pub(super) fn delete<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &DeleteAccessKey) -> Result<(), Halt> {
     let key = access_key_key(&command.id);
     let Some(row) = draft.get::<AccessKeyRow>(&key)? else {
         return refuse(Refusal::NoSuchEntity);
@@ -53,13 +53,13 @@ pub(super) fn delete<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &DeleteA
         draft.delete(user_key_key(&row.account, &row.user, &command.id));
     }
     draft.delete(key);
-    Ok(Reply::done())
+    Ok(())
 }
 
 /// Writes an access key. For a permanent key, also writes the index entry under its user.
 pub(super) fn insert<S: CatalogRead>(draft: &mut Draft<'_, S>, id: &str, row: &AccessKeyRow) {
     if row.expires.is_none() {
-        draft.put(user_key_key(&row.account, &row.user, id), &Nothing::default());
+        draft.put(user_key_key(&row.account, &row.user, id), &());
     }
     draft.put(access_key_key(id), row);
 }

@@ -15,12 +15,12 @@ use crate::command::{DeleteAccount, PutAccount};
 use crate::keys::{
     account_alias_key, account_key, cluster_key, identity_documents_prefix, owner_prefix, prefix_range, user_key,
 };
-use crate::reply::{Refusal, Reply};
+use crate::reply::Refusal;
 use crate::rows::{AccountAliasRow, AccountRow, AliasKind, ClusterRow};
 use crate::state::{CatalogRead, ReadError};
 
 /// Creates or replaces an account. An account that owns buckets cannot change its namespace.
-pub(super) fn put<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &PutAccount) -> Result<Reply, Halt> {
+pub(super) fn put<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &PutAccount) -> Result<u64, Halt> {
     check_name(&[&command.id.digits])?;
     if command.row.namespace.contains('\0') {
         return refuse(Refusal::OutOfBounds);
@@ -34,10 +34,10 @@ pub(super) fn put<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &PutAccount
     }
     claim_names(draft, &command.id, before.as_ref(), &command.row)?;
     draft.put(key, &AccountRow { version, ..command.row.clone() });
-    Ok(Reply::DocumentPut(version))
+    Ok(version)
 }
 
-pub(super) fn delete<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &DeleteAccount) -> Result<Reply, Halt> {
+pub(super) fn delete<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &DeleteAccount) -> Result<(), Halt> {
     let id = &command.id;
     check_name(&[&id.digits])?;
     let key = account_key(id);
@@ -54,7 +54,7 @@ pub(super) fn delete<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &DeleteA
         draft.delete(account_alias_key(kind, &name));
     }
     draft.delete(key);
-    Ok(Reply::done())
+    Ok(())
 }
 
 /// Writes the alias rows of an account and removes those of its former aliases. Refuses if another account has one of

@@ -17,13 +17,13 @@ use super::draft::Draft;
 use super::halt::{Halt, refuse};
 use super::key_edit::{KeyEdit, OldBody};
 use super::multipart::stored_length;
-use super::publish::published;
+use super::publish::version_name;
 use super::runs;
 use super::share::Share;
 use crate::command::{AppendObject, Body};
 use crate::keys::{inline_key, part_inline_key, part_key, run_key, upload_key, version_key};
 use crate::limits::{APPENDED_PART_FIRST, APPENDS_MAX, INLINE_BYTES_MAX};
-use crate::reply::{Refusal, Reply};
+use crate::reply::{Published, Refusal};
 use crate::rows::{
     AttemptId, BodyFacts, BodyPlace, FeedEvent, Holder, InlinePlace, PartBody, PartHolder, PartRow, UploadPlace,
     UploadRow, VersionKind, VersionRow, VersioningMode,
@@ -31,7 +31,10 @@ use crate::rows::{
 use crate::state::{CatalogRead, contradiction};
 
 /// Appends bytes to the latest version, or creates the object.
-pub(super) fn append_object<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &AppendObject) -> Result<Reply, Halt> {
+pub(super) fn append_object<S: CatalogRead>(
+    draft: &mut Draft<'_, S>,
+    command: &AppendObject,
+) -> Result<Published, Halt> {
     let scope = &command.scope;
     if command.versioning != VersioningMode::Off {
         return refuse(Refusal::VersionedBucket);
@@ -64,10 +67,10 @@ pub(super) fn append_object<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &
             ..VersionRow::default()
         },
     };
-    edit.publish(draft, &mut share, &mut version, (FeedEvent::Published, OldBody::Moved))?;
+    edit.publish(draft, &mut share, &mut version, FeedEvent::Published, OldBody::Moved)?;
     edit.store(draft, &mut share)?;
     share.store(draft);
-    Ok(published(&version))
+    Ok(version_name(&version))
 }
 
 /// Returns the version with the command's bytes as one more part.
@@ -82,7 +85,7 @@ fn with_appended_part<S: CatalogRead>(
     let mut place = in_parts(draft, command, &source)?;
     let number = APPENDED_PART_FIRST + source.appends as u16;
     let home = place.home.clone().unwrap_or_else(|| command.scope.key.clone());
-    let body = place_appended(draft, command, &home, (place.upload, number))?;
+    let body = place_appended(draft, command, &home, place.upload, number)?;
     let part = PartRow {
         length: stored_length(&command.body),
         encryption_salt: command.encryption_salt.clone(),
@@ -121,7 +124,8 @@ fn place_appended<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     command: &AppendObject,
     home: &ObjectKey,
-    (upload, number): (UploadId, u16),
+    upload: UploadId,
+    number: u16,
 ) -> Result<PartBody, Halt> {
     let scope = &command.scope;
     match &command.body {
@@ -182,7 +186,7 @@ fn first_part<S: CatalogRead>(
             runs::change_holder(draft, &row_key(place.run), &Holder::Version(source.order), holder)?;
             Ok(Some((PartBody::of_run(place.run, home, own), place.length)))
         }
-        BodyPlace::Absent(_) | BodyPlace::Inline(_) | BodyPlace::Upload(_) => Ok(None),
+        BodyPlace::Absent | BodyPlace::Inline(_) | BodyPlace::Upload(_) => Ok(None),
     }
 }
 

@@ -19,7 +19,7 @@ use super::{arriving_upload, removal, sender};
 use crate::command::{ArrivalTerms, Arrive, ArriveRemoval, ArrivingBody, SenderAccess};
 use crate::keys::{removal_key, reserved_id_key, version_key};
 use crate::limits::ARRIVING_METADATA_BYTES_MAX;
-use crate::reply::{Arrived, Refusal, Reply};
+use crate::reply::{Arrived, Refusal};
 use crate::rows::{
     BodyPlace, FeedEvent, FeedMark, ObjectLock, ObjectMeta, OriginalOwner, RemovalRow, Replica, ReservedIdRow, Stamps,
     VersionRow, VersionState,
@@ -27,7 +27,7 @@ use crate::rows::{
 use crate::state::CatalogRead;
 
 /// Creates a version, or merges its attributes if it exists.
-pub(super) fn arrive<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Arrive) -> Result<Reply, Halt> {
+pub(super) fn arrive<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Arrive) -> Result<Arrived, Halt> {
     let (terms, state) = (&command.terms, &command.state);
     let mut share = sender::enter(draft, terms)?;
     check_state(draft, state)?;
@@ -41,11 +41,14 @@ pub(super) fn arrive<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Arrive)
         arriving_upload::discard_unneeded(draft, &mut share, terms, state.order)?;
     }
     share.store(draft);
-    Ok(Reply::Arrived(outcome))
+    Ok(outcome)
 }
 
 /// Removes a version. Leaves a removal row even if the version is not here, because it may still be on its way.
-pub(super) fn arrive_removal<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ArriveRemoval) -> Result<Reply, Halt> {
+pub(super) fn arrive_removal<S: CatalogRead>(
+    draft: &mut Draft<'_, S>,
+    command: &ArriveRemoval,
+) -> Result<Arrived, Halt> {
     let (terms, order) = (&command.terms, command.order);
     let (scope, source) = (&terms.scope, &terms.sender.source);
     let mut share = sender::enter(draft, terms)?;
@@ -75,7 +78,7 @@ pub(super) fn arrive_removal<S: CatalogRead>(draft: &mut Draft<'_, S>, command: 
     removal::record(draft, &mut share, removal_key(scope.bucket, &scope.key, order), &row)?;
     arriving_upload::discard_unneeded(draft, &mut share, terms, order)?;
     share.store(draft);
-    Ok(Reply::Arrived(Arrived::Removed))
+    Ok(Arrived::Removed)
 }
 
 /// Refuses a state that no bucket can have written, or that lies in the future.
@@ -190,8 +193,8 @@ fn merge(version: &mut VersionRow, state: &VersionState, now: UnixMillis) -> Res
 fn create<S: CatalogRead>(draft: &mut Draft<'_, S>, share: &mut Share, command: &Arrive) -> Result<Arrived, Halt> {
     let (terms, scope, state) = (&command.terms, &command.terms.scope, &command.state);
     let body = match (&command.body, state.is_marker()) {
-        (ArrivingBody::ChangeOnly(_), _) | (ArrivingBody::Absent(_), false) => return Ok(Arrived::Missing),
-        (ArrivingBody::Absent(_), true) => BodyPlace::default(),
+        (ArrivingBody::ChangeOnly, _) | (ArrivingBody::Absent, false) => return Ok(Arrived::Missing),
+        (ArrivingBody::Absent, true) => BodyPlace::default(),
         (ArrivingBody::Whole(body), false) => place_body(draft, scope, body, state.order)?,
         (ArrivingBody::Upload(upload), false) => arriving_upload::finish(draft, share, command, *upload)?,
         (ArrivingBody::Whole(_) | ArrivingBody::Upload(_), true) => return refuse(Refusal::OutOfBounds),

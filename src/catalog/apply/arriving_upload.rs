@@ -19,33 +19,33 @@ use crate::command::{
 };
 use crate::keys::{ObjectRowKey, arriving_upload_key, parts_prefix, prefix_range};
 use crate::limits::{ARRIVING_PART_METADATA_BYTES_MAX, PART_ROW_NUMBER_MAX};
-use crate::reply::{Refusal, Reply, WrongPart};
+use crate::reply::{Refusal, WrongPart};
 use crate::rows::{
     ArrivingUploadRow, BodyPlace, BucketAddress, GarbageRow, PartIndex, PartRow, UploadGarbage, UploadPlace,
 };
 use crate::state::{CatalogRead, ReadError, contradiction, decode_row};
 
 /// Begins an upload, or returns the id of the upload that the version has already.
-pub(super) fn begin<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &BeginArrivingUpload) -> Result<Reply, Halt> {
+pub(super) fn begin<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &BeginArrivingUpload) -> Result<UploadId, Halt> {
     let terms = &command.terms;
     let mut share = sender::enter(draft, terms)?;
     sender::check_not_ahead(draft, command.order.time)?;
     let key = row_key(&terms.scope, command.order);
     match draft.get::<ArrivingUploadRow>(&key)? {
-        Some(row) if row.source == uploader(terms) => Ok(Reply::ArrivingUpload(row.upload)),
+        Some(row) if row.source == uploader(terms) => Ok(row.upload),
         Some(_) => refuse(Refusal::VersionConflict),
         None => {
             let (upload, source) = (command.upload, uploader(terms));
             draft.put(key, &ArrivingUploadRow { upload, source, begun: draft.now, ..ArrivingUploadRow::default() });
             share.row.arriving_uploads += 1;
             share.store(draft);
-            Ok(Reply::ArrivingUpload(upload))
+            Ok(upload)
         }
     }
 }
 
 /// Writes a part. An earlier part with the same number becomes garbage.
-pub(super) fn add_part<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ArrivePart) -> Result<Reply, Halt> {
+pub(super) fn add_part<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ArrivePart) -> Result<(), Halt> {
     let (terms, part) = (&command.terms, &command.part);
     let share = sender::enter(draft, terms)?;
     let is_valid = (1..=PART_ROW_NUMBER_MAX).contains(&part.number)
@@ -68,18 +68,18 @@ pub(super) fn add_part<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Arriv
     row.parts += u32::from(write_part(draft, &publish)?.replaced.is_none());
     draft.put(row_key(&terms.scope, command.order), &row);
     share.store(draft);
-    Ok(Reply::done())
+    Ok(())
 }
 
 /// Ends an upload without making a version. Succeeds if the upload has ended before.
-pub(super) fn abort<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &AbortArrivingUpload) -> Result<Reply, Halt> {
+pub(super) fn abort<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &AbortArrivingUpload) -> Result<(), Halt> {
     let mut share = Share::enter(draft, &command.scope)?;
     let row = draft.get::<ArrivingUploadRow>(&row_key(&command.scope, command.order))?;
     if let Some(row) = row.filter(|row| row.upload == command.upload) {
         discard(draft, &mut share, &command.scope, command.order, &row)?;
         share.store(draft);
     }
-    Ok(Reply::done())
+    Ok(())
 }
 
 /// Aborts the sender's upload of a version that is now here or removed.

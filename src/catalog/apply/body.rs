@@ -43,13 +43,15 @@ pub(super) fn place_body<S: CatalogRead>(
 pub(super) fn move_body<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     bucket: BucketId,
-    (from, source): (&ObjectKey, &VersionRow),
-    (to, order): (&ObjectKey, VersionOrder),
+    from: &ObjectKey,
+    source: &VersionRow,
+    to: &ObjectKey,
+    order: VersionOrder,
 ) -> Result<BodyPlace, ReadError> {
     let home = source.body.home(from);
     let named_home = (home != to).then(|| home.clone());
     Ok(match &source.body {
-        BodyPlace::Absent(_) => source.body.clone(),
+        BodyPlace::Absent => source.body.clone(),
         BodyPlace::Inline(_) => {
             let bytes = inline_bytes(draft, &inline_key(bucket, from, source.order))?;
             draft.put_bytes(inline_key(bucket, to, order), bytes);

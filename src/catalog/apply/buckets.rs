@@ -10,12 +10,12 @@ use crate::keys::{
     bucket_document_key, bucket_key, bucket_name_key, deleted_bucket_key, owned_bucket_key, prefix_range,
 };
 use crate::limits::DOCUMENT_BYTES_MAX;
-use crate::reply::{BucketChanged, Refusal, Reply};
+use crate::reply::{BucketChanged, Refusal};
 use crate::rows::{BucketDocumentRow, BucketNameRow, BucketRow, BucketState, DeletedBucketRow};
 use crate::state::CatalogRead;
 
 /// Creates a bucket. The data shards do not know about the bucket until its configuration is recorded there.
-pub(super) fn create<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &CreateBucket) -> Result<Reply, Halt> {
+pub(super) fn create<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &CreateBucket) -> Result<BucketChanged, Halt> {
     let documents = &command.documents;
     let bad_document = |(_, document): &(_, bytes::Bytes)| document.len() > DOCUMENT_BYTES_MAX;
     if command.namespace.contains('\0') || command.name.as_str().is_empty() || documents.iter().any(bad_document) {
@@ -59,8 +59,8 @@ pub(super) fn create<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &CreateB
 fn name_taken<S: CatalogRead>(draft: &Draft<'_, S>, command: &CreateBucket, bucket: BucketId) -> Result<Refusal, Halt> {
     let row: BucketRow = draft.required(&bucket_key(bucket))?;
     Ok(match row.state {
-        _ if row.owner != command.owner => Refusal::BucketExists(Default::default()),
-        BucketState::Deleting => Refusal::BucketBusy(Default::default()),
+        _ if row.owner != command.owner => Refusal::BucketExists,
+        BucketState::Deleting => Refusal::BucketBusy,
         BucketState::Active => Refusal::BucketOwnedByYou(BucketScope { bucket, config_version: row.config_version }),
     })
 }
@@ -69,7 +69,7 @@ fn name_taken<S: CatalogRead>(draft: &Draft<'_, S>, command: &CreateBucket, buck
 pub(super) fn set_document<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     command: &SetBucketDocument,
-) -> Result<Reply, Halt> {
+) -> Result<BucketChanged, Halt> {
     if command.document.as_ref().is_some_and(|document| document.len() > DOCUMENT_BYTES_MAX) {
         return refuse(Refusal::OutOfBounds);
     }
@@ -102,7 +102,10 @@ pub(super) fn set_document<S: CatalogRead>(
 }
 
 /// Begins the deletion of a bucket, or reopens it.
-pub(super) fn set_state<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SetBucketState) -> Result<Reply, Halt> {
+pub(super) fn set_state<S: CatalogRead>(
+    draft: &mut Draft<'_, S>,
+    command: &SetBucketState,
+) -> Result<BucketChanged, Halt> {
     let key = bucket_key(command.bucket);
     let Some(mut row) = draft.get::<BucketRow>(&key)? else {
         return refuse(Refusal::NoSuchBucket);
@@ -124,9 +127,9 @@ pub(super) fn set_state<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SetB
 pub(super) fn finish_delete<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     command: &FinishDeleteBucket,
-) -> Result<Reply, Halt> {
+) -> Result<(), Halt> {
     let key = bucket_key(command.bucket);
-    let Some(row) = draft.get::<BucketRow>(&key)? else { return Ok(Reply::done()) };
+    let Some(row) = draft.get::<BucketRow>(&key)? else { return Ok(()) };
     if row.state != BucketState::Deleting {
         return refuse(Refusal::BucketBusy);
     }
@@ -135,9 +138,9 @@ pub(super) fn finish_delete<S: CatalogRead>(
     draft.delete_range(prefix_range(bucket_document_key(command.bucket, "").to_vec()));
     draft.delete(key);
     draft.put(deleted_bucket_key(command.bucket), &DeletedBucketRow { deleted: Some(draft.index) });
-    Ok(Reply::done())
+    Ok(())
 }
 
-fn changed<S: CatalogRead>(draft: &Draft<'_, S>, bucket: BucketId, config_version: ConfigVersion) -> Reply {
-    Reply::BucketChanged(BucketChanged { bucket, config_version, at: draft.index, ..BucketChanged::default() })
+fn changed<S: CatalogRead>(draft: &Draft<'_, S>, bucket: BucketId, config_version: ConfigVersion) -> BucketChanged {
+    BucketChanged { bucket, config_version, at: draft.index, ..BucketChanged::default() }
 }

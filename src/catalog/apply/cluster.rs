@@ -10,14 +10,14 @@ use super::{access_key, account};
 use crate::command::{InitCluster, RevokeCertificate, SetMaps};
 use crate::keys::{account_key, cluster_key, map_key};
 use crate::limits::{DOCUMENT_BYTES_MAX, REVOKED_CERTIFICATES_MAX, SERIAL_BYTES_MAX};
-use crate::reply::{Refusal, Reply};
+use crate::reply::Refusal;
 use crate::rows::{AccessKeyRow, AccountRow, ClusterRow, MapRow};
 use crate::state::CatalogRead;
 
 /// Creates the cluster with its root account.
-pub(super) fn init<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &InitCluster) -> Result<Reply, Halt> {
+pub(super) fn init<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &InitCluster) -> Result<(), Halt> {
     if let Some(row) = draft.get::<ClusterRow>(&cluster_key())? {
-        return if row.cluster == command.cluster { Ok(Reply::done()) } else { refuse(Refusal::ClusterExists) };
+        return if row.cluster == command.cluster { Ok(()) } else { refuse(Refusal::ClusterExists) };
     }
     let row = ClusterRow {
         cluster: command.cluster,
@@ -36,11 +36,11 @@ pub(super) fn init<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &InitClust
     account::claim_names(draft, &command.root_account, None, &account)?;
     let access_key = AccessKeyRow { version: 1, ..command.access_key.clone() };
     access_key::insert(draft, &command.access_key_id, &access_key);
-    Ok(Reply::done())
+    Ok(())
 }
 
 /// Replaces the given maps atomically. Each stored map must have the expected epoch. P2: epochs only grow.
-pub(super) fn set_maps<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SetMaps) -> Result<Reply, Halt> {
+pub(super) fn set_maps<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SetMaps) -> Result<(), Halt> {
     let mut kinds = BTreeSet::new();
     for change in &command.maps {
         if !kinds.insert(change.kind) || change.document.len() > DOCUMENT_BYTES_MAX {
@@ -53,7 +53,7 @@ pub(super) fn set_maps<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SetMa
         }
         draft.put(key, &MapRow { epoch: epoch.next(), document: change.document.clone(), ..MapRow::default() });
     }
-    Ok(Reply::done())
+    Ok(())
 }
 
 /// Adds a certificate to the list of revoked ones. Expired certificates are removed from the list only when it is full.
@@ -61,7 +61,7 @@ pub(super) fn set_maps<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SetMa
 pub(super) fn revoke_certificate<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     command: &RevokeCertificate,
-) -> Result<Reply, Halt> {
+) -> Result<(), Halt> {
     let Some(mut row) = draft.get::<ClusterRow>(&cluster_key())? else { return refuse(Refusal::ForeignCluster) };
     row.revoked.entry(command.serial.clone()).or_insert(command.expires);
     if row.revoked.len() > REVOKED_CERTIFICATES_MAX {
@@ -71,16 +71,16 @@ pub(super) fn revoke_certificate<S: CatalogRead>(
         return refuse(Refusal::OutOfBounds);
     }
     draft.put(cluster_key(), &row);
-    Ok(Reply::done())
+    Ok(())
 }
 
 /// Ends the restore from a backup, so that fragments may be deleted again. Changes nothing in a cluster that was never
 /// restored.
-pub(super) fn finish_restore<S: CatalogRead>(draft: &mut Draft<'_, S>) -> Result<Reply, Halt> {
+pub(super) fn finish_restore<S: CatalogRead>(draft: &mut Draft<'_, S>) -> Result<(), Halt> {
     let Some(mut row) = draft.get::<ClusterRow>(&cluster_key())? else { return refuse(Refusal::ForeignCluster) };
     if let Some(restore) = &mut row.restore {
         restore.is_finished = true;
         draft.put(cluster_key(), &row);
     }
-    Ok(Reply::done())
+    Ok(())
 }

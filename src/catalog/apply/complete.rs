@@ -14,10 +14,10 @@ use super::key_edit::{KeyEdit, OldBody, order_of_id};
 use super::multipart::{end_upload, open_upload};
 use super::publish::version_name;
 use super::share::Share;
-use crate::command::{CompleteUpload, ListedPart};
+use crate::command::{CompleteUpload, KeyScope, ListedPart};
 use crate::keys::{ObjectRowKey, Table, object_prefix, parts_prefix, prefix_range};
 use crate::limits::{PART_BYTES_MIN, PART_NUMBER_MAX, REPEATED_COMPLETE_VERSIONS_MAX};
-use crate::reply::{Completed, Refusal, Reply, WrongPart};
+use crate::reply::{Completed, Refusal, WrongPart};
 use crate::rows::{BodyPlace, FeedEvent, PartIndex, PartRow, UploadPlace, VersionKind, VersionRow, VersioningMode};
 use crate::state::{CatalogRead, ReadError, contradiction, decode_row};
 
@@ -25,7 +25,7 @@ use crate::state::{CatalogRead, ReadError, contradiction, decode_row};
 pub(super) fn complete_upload<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     command: &CompleteUpload,
-) -> Result<Reply, Halt> {
+) -> Result<Completed, Halt> {
     let scope = &command.scope;
     let mut share = Share::enter(draft, scope)?;
     let mut edit = KeyEdit::read(draft, scope, command.versioning)?;
@@ -47,8 +47,8 @@ pub(super) fn complete_upload<S: CatalogRead>(
         ..VersionRow::default()
     };
     let numbers = command.parts.iter().map(|part| u64::from(part.number)).collect();
-    end_upload(draft, &mut share, scope, (command.upload, &upload), numbers)?;
-    edit.publish(draft, &mut share, &mut version, (FeedEvent::Published, OldBody::Discard))?;
+    end_upload(draft, &mut share, scope, command.upload, &upload, numbers)?;
+    edit.publish(draft, &mut share, &mut version, FeedEvent::Published, OldBody::Discard)?;
     edit.store(draft, &mut share)?;
     share.store(draft);
     Ok(completed(&version))
@@ -68,22 +68,33 @@ fn usable_id<S: CatalogRead>(
     Ok(holder.is_none().then_some(id))
 }
 
-/// Gives a repeated CompleteMultipartUpload the same reply as the first call. Searches the key's newest versions for
-/// the version that this upload created.
-fn repeated<S: CatalogRead>(draft: &Draft<'_, S>, command: &CompleteUpload) -> Result<Reply, Halt> {
-    let range = prefix_range(object_prefix(Table::Version, command.scope.bucket, &command.scope.key));
-    for row in draft.state.scan(&range.start[..]..&range.end[..]).take(REPEATED_COMPLETE_VERSIONS_MAX) {
-        let (key, value) = row?;
-        let version: VersionRow = decode_row(&key, value)?;
-        if version.upload == Some(command.upload) {
-            return Ok(completed(&version));
-        }
+/// Gives a repeated CompleteMultipartUpload the same reply as the first call.
+fn repeated<S: CatalogRead>(draft: &Draft<'_, S>, command: &CompleteUpload) -> Result<Completed, Halt> {
+    match find_by_upload(draft.state, &command.scope, command.upload)? {
+        Some(version) => Ok(completed(&version)),
+        None => refuse(Refusal::NoSuchUpload),
     }
-    refuse(Refusal::NoSuchUpload)
 }
 
-fn completed(version: &VersionRow) -> Reply {
-    Reply::Completed(Completed { version: version_name(version), facts: version.facts.clone(), ..Completed::default() })
+/// Searches the key's newest versions for the version that an upload has created.
+pub(crate) fn find_by_upload(
+    state: &impl CatalogRead,
+    scope: &KeyScope,
+    upload: UploadId,
+) -> Result<Option<VersionRow>, ReadError> {
+    let range = prefix_range(object_prefix(Table::Version, scope.bucket, &scope.key));
+    for row in state.scan(&range.start[..]..&range.end[..]).take(REPEATED_COMPLETE_VERSIONS_MAX) {
+        let (key, value) = row?;
+        let version: VersionRow = decode_row(&key, value)?;
+        if version.upload == Some(upload) {
+            return Ok(Some(version));
+        }
+    }
+    Ok(None)
+}
+
+fn completed(version: &VersionRow) -> Completed {
+    Completed { version: version_name(version), facts: version.facts.clone(), ..Completed::default() }
 }
 
 /// Builds the `PartIndex` for the listed parts. Refuses if a part is out of order, is too small, or was replaced after

@@ -1,7 +1,9 @@
 //! Checks the conditions of a request against the existing version.
 
+use cairn_types::s3::Precondition;
+
 use super::halt::{Halt, refuse};
-use crate::command::{DeleteConditions, ETagCondition, HttpConditions, Precondition};
+use crate::command::{DeleteConditions, ETagCondition, HttpConditions};
 use crate::reply::Refusal;
 use crate::rows::{HeadRow, VersionRow};
 
@@ -28,7 +30,7 @@ impl<'a> CurrentVersion<'a> {
 
     fn has(&self, asked: &ETagCondition) -> bool {
         match asked {
-            ETagCondition::Any(_) => true,
+            ETagCondition::Any => true,
             ETagCondition::Is(etag) => etag.text == self.etag,
         }
     }
@@ -37,12 +39,12 @@ impl<'a> CurrentVersion<'a> {
 /// Checks the precondition of a write. C4: if several conditional writes race to create a key, exactly one succeeds.
 pub(super) fn check_precondition(precondition: &Precondition, current: Option<CurrentVersion<'_>>) -> Result<(), Halt> {
     match (precondition, current) {
-        (Precondition::Unconditional(_), _)
-        | (Precondition::Absent(_) | Precondition::Differs(_), None)
-        | (Precondition::Exists(_), Some(_)) => Ok(()),
-        (Precondition::Absent(_), Some(_)) => refuse(Refusal::PreconditionFailed),
+        (Precondition::Unconditional, _)
+        | (Precondition::Absent | Precondition::Differs(_), None)
+        | (Precondition::Exists, Some(_)) => Ok(()),
+        (Precondition::Absent, Some(_)) => refuse(Refusal::PreconditionFailed),
         (Precondition::Differs(etag), Some(current)) if etag.text != current.etag => Ok(()),
-        (Precondition::Exists(_) | Precondition::Matches(_), None) => refuse(Refusal::NoSuchKey),
+        (Precondition::Exists | Precondition::Matches(_), None) => refuse(Refusal::NoSuchKey),
         (Precondition::Matches(etag), Some(current)) if etag.text == current.etag => Ok(()),
         (Precondition::Matches(_) | Precondition::Differs(_), Some(_)) => refuse(Refusal::PreconditionFailed),
     }

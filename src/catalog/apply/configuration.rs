@@ -20,24 +20,24 @@ use crate::keys::{
     share_key,
 };
 use crate::limits::BUCKETS_FORGOTTEN_MAX;
-use crate::reply::{Refusal, Reply};
+use crate::reply::Refusal;
 use crate::rows::{BucketGarbage, ForgottenBucketsRow, GarbageRow, ShareRow, ShareState};
 use crate::state::CatalogRead;
 
 /// Records a bucket's configuration version. Creates the share if the shard does not know the bucket.
-pub(super) fn record<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RecordConfiguration) -> Result<Reply, Halt> {
+pub(super) fn record<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RecordConfiguration) -> Result<(), Halt> {
     let scope = command.scope;
     let row = share_or_new(draft, scope.bucket, command.known_at)?;
     let mut row = check_share(Some(row), scope.bucket, scope.config_version)?;
     row.config_version = scope.config_version;
     draft.put(share_key(draft.shard.shard, scope.bucket), &row);
-    Ok(Reply::done())
+    Ok(())
 }
 
 /// Seals or unseals a share. Sealing is refused if the bucket still has versions or delete markers in this shard. Open
 /// uploads do not prevent it: they become garbage. A delayed command cannot undo a newer one: it has an older
 /// configuration version, and is refused.
-pub(super) fn seal<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SealBucket) -> Result<Reply, Halt> {
+pub(super) fn seal<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SealBucket) -> Result<(), Halt> {
     let scope = command.scope;
     let mut row = share_or_new(draft, scope.bucket, command.known_at)?;
     if scope.config_version < row.config_version {
@@ -58,17 +58,17 @@ pub(super) fn seal<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SealBucke
     }
     row.state = if command.sealed { ShareState::Sealed } else { ShareState::Open };
     draft.put(share_key(draft.shard.shard, scope.bucket), &row);
-    Ok(Reply::done())
+    Ok(())
 }
 
 /// Forgets deleted buckets. A data shard removes their seals; the root shard removes the `DeletedBucketRow` of each.
-pub(super) fn forget<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ForgetBuckets) -> Result<Reply, Halt> {
+pub(super) fn forget<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ForgetBuckets) -> Result<(), Halt> {
     if command.buckets.len() > BUCKETS_FORGOTTEN_MAX {
         return refuse(Refusal::OutOfBounds);
     }
     if draft.shard.is_root() {
         command.buckets.iter().for_each(|bucket| draft.delete(deleted_bucket_key(*bucket)));
-        return Ok(Reply::done());
+        return Ok(());
     }
     let shard = draft.shard.shard;
     for bucket in &command.buckets {
@@ -84,7 +84,7 @@ pub(super) fn forget<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ForgetB
     if command.deleted > forgotten(draft)? {
         draft.put(forgotten_key(shard), &ForgottenBucketsRow { deleted: command.deleted });
     }
-    Ok(Reply::done())
+    Ok(())
 }
 
 /// Deletes the feed of a deleted bucket with its readers, whether or not the destinations have got the changes.

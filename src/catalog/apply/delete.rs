@@ -9,26 +9,27 @@ use super::publish::version_name;
 use super::share::Share;
 use cairn_types::CanonicalId;
 use cairn_types::planted::Bug;
+use cairn_types::s3::VersionSelector;
 
-use crate::command::{DeleteObject, DeleteTarget, KeyScope};
+use crate::command::{DeleteObject, KeyScope};
 use crate::keys::version_key;
-use crate::reply::{Deleted, Reply};
+use crate::reply::Deleted;
 use crate::rows::{FeedEvent, ObjectMeta, VersionKind, VersionRow, VersioningMode};
 use crate::state::{CatalogRead, ReadError};
 
 /// Deletes a key or one version. Deleting something that does not exist succeeds and changes nothing.
-pub(super) fn delete_object<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &DeleteObject) -> Result<Reply, Halt> {
+pub(super) fn delete_object<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &DeleteObject) -> Result<Deleted, Halt> {
     let mut share = Share::enter(draft, &command.scope)?;
     let mut edit = KeyEdit::read(draft, &command.scope, command.versioning)?;
     let deleted = match &command.target {
-        DeleteTarget::Latest(_) => {
+        VersionSelector::Latest => {
             check_delete(&command.conditions, edit.current())?;
             match edit.needs_marker(command.versioning) {
                 false => remove_null(draft, command, &mut share, &mut edit)?,
                 true => mark(draft, command, &mut share, &mut edit)?,
             }
         }
-        DeleteTarget::Null(_) | DeleteTarget::Ordered(_) => {
+        VersionSelector::Null | VersionSelector::Ordered(_) => {
             let version = find(draft, command, &edit)?;
             check_delete(&command.conditions, version.as_ref().and_then(CurrentVersion::version))?;
             match version {
@@ -41,7 +42,7 @@ pub(super) fn delete_object<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &
         edit.store(draft, &mut share)?;
         share.store(draft);
     }
-    Ok(Reply::Deleted(deleted))
+    Ok(deleted)
 }
 
 /// Removes the null version, if there is one.
@@ -69,7 +70,7 @@ fn remove<S: CatalogRead>(
     if !Bug::LockIgnored.is_planted() {
         check_removable(version, draft.now, bypass)?;
     }
-    edit.remove(draft, share, (version, OldBody::Discard))?;
+    edit.remove(draft, share, version, OldBody::Discard)?;
     Ok(Deleted { version: Some(version_name(version)), marker: version.is_marker(), ..Deleted::default() })
 }
 
@@ -80,9 +81,9 @@ fn mark<S: CatalogRead>(
     share: &mut Share,
     edit: &mut KeyEdit,
 ) -> Result<Deleted, Halt> {
-    let mut marker = marker(draft, edit, (&command.scope, command.versioning), &command.owner);
+    let mut marker = marker(draft, edit, &command.scope, command.versioning, &command.owner);
     if !(Bug::MarkerLost.is_planted() && command.conditions.etag.is_some()) {
-        edit.publish(draft, share, &mut marker, (FeedEvent::Published, OldBody::Discard))?;
+        edit.publish(draft, share, &mut marker, FeedEvent::Published, OldBody::Discard)?;
     }
     Ok(Deleted { version: Some(version_name(&marker)), marker: true, written: true, ..Deleted::default() })
 }
@@ -91,7 +92,8 @@ fn mark<S: CatalogRead>(
 pub(super) fn marker<S: CatalogRead>(
     draft: &Draft<'_, S>,
     edit: &KeyEdit,
-    (scope, versioning): (&KeyScope, VersioningMode),
+    scope: &KeyScope,
+    versioning: VersioningMode,
     owner: &CanonicalId,
 ) -> VersionRow {
     VersionRow {
@@ -111,8 +113,8 @@ fn find<S: CatalogRead>(
     edit: &KeyEdit,
 ) -> Result<Option<VersionRow>, ReadError> {
     match &command.target {
-        DeleteTarget::Latest(_) | DeleteTarget::Null(_) => null_version(draft, command, edit),
-        DeleteTarget::Ordered(id) => find_by_id(draft.state, &command.scope, *id),
+        VersionSelector::Latest | VersionSelector::Null => null_version(draft, command, edit),
+        VersionSelector::Ordered(id) => find_by_id(draft.state, &command.scope, *id),
     }
 }
 

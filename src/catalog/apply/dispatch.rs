@@ -7,8 +7,8 @@ use super::{
     fence, format, garbage, identity, members, multipart, publish, range, readers, redundancy, region, registry,
     removal, rename, replace, stand_in, unroll, update,
 };
-use crate::command::CommandBody;
-use crate::reply::{Refusal, Reply};
+use crate::command::{CommandBody, TypedCommand};
+use crate::reply::{Refusal, Reply, ReplyValue};
 use crate::state::CatalogRead;
 
 /// Which kind of shard a command is meant for.
@@ -30,90 +30,102 @@ pub(super) fn run<S: CatalogRead>(draft: &mut Draft<'_, S>, body: &CommandBody) 
 
 fn run_data<S: CatalogRead>(draft: &mut Draft<'_, S>, body: &CommandBody) -> Result<Reply, Halt> {
     match body {
-        CommandBody::Noop(_) => Ok(Reply::done()),
-        CommandBody::RaiseFormat(to) => format::raise(draft, *to),
-        CommandBody::StandIn(_) => Ok(stand_in::write_row(draft)),
-        CommandBody::Fence(command) => fence::fence(draft, command),
-        CommandBody::RecordGeneration(command) => members::record_generation(draft, command),
-        CommandBody::ResolveBlobs(command) => fence::resolve_blobs(draft, command),
-        CommandBody::PublishVersion(command) => publish::publish_version(draft, command),
-        CommandBody::ReplaceMetadata(command) => publish::replace_metadata(draft, command),
-        CommandBody::DeleteObject(command) => delete::delete_object(draft, command),
-        CommandBody::UpdateVersion(command) => update::update_version(draft, command),
-        CommandBody::AppendObject(command) => append::append_object(draft, command),
-        CommandBody::RenameObject(command) => rename::rename_object(draft, command),
-        CommandBody::CreateUpload(command) => multipart::create_upload(draft, command),
-        CommandBody::PublishPart(command) => multipart::publish_part(draft, command),
-        CommandBody::CompleteUpload(command) => complete::complete_upload(draft, command),
-        CommandBody::AbortUpload(command) => multipart::abort_upload(draft, command),
-        CommandBody::Arrive(command) => arrival::arrive(draft, command),
-        CommandBody::ArriveRemoval(command) => arrival::arrive_removal(draft, command),
-        CommandBody::BeginArrivingUpload(command) => arriving_upload::begin(draft, command),
-        CommandBody::ArrivePart(command) => arriving_upload::add_part(draft, command),
-        CommandBody::AbortArrivingUpload(command) => arriving_upload::abort(draft, command),
-        CommandBody::ForgetRemoval(command) => removal::forget(draft, command),
-        CommandBody::RecordConfiguration(command) => configuration::record(draft, command),
-        CommandBody::SealBucket(command) => configuration::seal(draft, command),
-        CommandBody::ForgetBuckets(command) => configuration::forget(draft, command),
-        CommandBody::SetRange(range) => range::set(draft, range),
-        CommandBody::GarbageDone(command) => garbage::done(draft, command),
-        CommandBody::UnrollGarbage(command) => unroll::step(draft, command),
-        CommandBody::ClearDegraded(note) => redundancy::clear(draft, note),
-        CommandBody::MarkDegraded(note) => redundancy::mark(draft, note),
-        CommandBody::ReplaceBlob(command) => replace::replace_blob(draft, command),
-        CommandBody::SetRegionNumber(region) => range::set_region(draft, *region),
-        CommandBody::AddReader(command) => readers::add(draft, command),
-        CommandBody::RemoveReader(command) => readers::remove(draft, command),
-        CommandBody::OpenGap(command) => readers::open_gap(draft, command),
-        CommandBody::NoteComparison(command) => readers::note_comparison(draft, command),
-        CommandBody::AdvanceReader(command) => feed::advance(draft, command),
-        CommandBody::CutFeed(command) => feed::cut(draft, command),
+        CommandBody::Noop => Ok(Reply::Done),
+        CommandBody::RaiseFormat(to) => format::raise(draft, *to).map(|()| Reply::Done),
+        CommandBody::StandIn => {
+            stand_in::write_row(draft);
+            Ok(Reply::Done)
+        }
+        CommandBody::Fence(command) => handle(fence::fence, draft, command),
+        CommandBody::RecordGeneration(command) => handle(members::record_generation, draft, command),
+        CommandBody::ResolveBlobs(command) => handle(fence::resolve_blobs, draft, command),
+        CommandBody::PublishVersion(command) => handle(publish::publish_version, draft, command),
+        CommandBody::ReplaceMetadata(command) => handle(publish::replace_metadata, draft, command),
+        CommandBody::DeleteObject(command) => handle(delete::delete_object, draft, command),
+        CommandBody::UpdateVersion(command) => handle(update::update_version, draft, command),
+        CommandBody::AppendObject(command) => handle(append::append_object, draft, command),
+        CommandBody::RenameObject(command) => handle(rename::rename_object, draft, command),
+        CommandBody::CreateUpload(command) => handle(multipart::create_upload, draft, command),
+        CommandBody::PublishPart(command) => handle(multipart::publish_part, draft, command),
+        CommandBody::CompleteUpload(command) => handle(complete::complete_upload, draft, command),
+        CommandBody::AbortUpload(command) => handle(multipart::abort_upload, draft, command),
+        CommandBody::Arrive(command) => handle(arrival::arrive, draft, command),
+        CommandBody::ArriveRemoval(command) => handle(arrival::arrive_removal, draft, command),
+        CommandBody::BeginArrivingUpload(command) => handle(arriving_upload::begin, draft, command),
+        CommandBody::ArrivePart(command) => handle(arriving_upload::add_part, draft, command),
+        CommandBody::AbortArrivingUpload(command) => handle(arriving_upload::abort, draft, command),
+        CommandBody::ForgetRemoval(command) => handle(removal::forget, draft, command),
+        CommandBody::RecordConfiguration(command) => handle(configuration::record, draft, command),
+        CommandBody::SealBucket(command) => handle(configuration::seal, draft, command),
+        CommandBody::ForgetBuckets(command) => handle(configuration::forget, draft, command),
+        CommandBody::SetRange(range) => range::set(draft, range).map(|()| Reply::Done),
+        CommandBody::GarbageDone(command) => handle(garbage::done, draft, command),
+        CommandBody::UnrollGarbage(command) => handle(unroll::step, draft, command),
+        CommandBody::ClearDegraded(note) => redundancy::clear(draft, note).map(|()| Reply::Done),
+        CommandBody::MarkDegraded(note) => redundancy::mark(draft, note).map(|()| Reply::Done),
+        CommandBody::ReplaceBlob(command) => handle(replace::replace_blob, draft, command),
+        CommandBody::SetRegionNumber(region) => range::set_region(draft, *region).map(|()| Reply::Done),
+        CommandBody::AddReader(command) => handle(readers::add, draft, command),
+        CommandBody::RemoveReader(command) => handle(readers::remove, draft, command),
+        CommandBody::OpenGap(command) => handle(readers::open_gap, draft, command),
+        CommandBody::NoteComparison(command) => handle(readers::note_comparison, draft, command),
+        CommandBody::AdvanceReader(command) => handle(feed::advance, draft, command),
+        CommandBody::CutFeed(command) => handle(feed::cut, draft, command),
         _ => refuse(Refusal::WrongShard),
     }
 }
 
 fn run_root<S: CatalogRead>(draft: &mut Draft<'_, S>, body: &CommandBody) -> Result<Reply, Halt> {
     match body {
-        CommandBody::InitCluster(command) => cluster::init(draft, command),
-        CommandBody::RegisterNode(command) => members::register_node(draft, command),
-        CommandBody::SetNodeState(command) => members::set_node_state(draft, command),
-        CommandBody::RegisterDisk(command) => members::register_disk(draft, command),
-        CommandBody::SetDiskState(command) => members::set_disk_state(draft, command),
-        CommandBody::NoteDisks(command) => members::note_disks(draft, command),
-        CommandBody::HoldNode(command) => members::hold_node(draft, command),
-        CommandBody::RequireRelease(release) => format::require(draft, release),
-        CommandBody::RevokeCertificate(command) => cluster::revoke_certificate(draft, command),
-        CommandBody::FinishRestore(_) => cluster::finish_restore(draft),
-        CommandBody::SetMaps(command) => cluster::set_maps(draft, command),
-        CommandBody::OpenSession(command) => registry::open(draft, command),
-        CommandBody::RenewSession(command) => registry::renew(draft, command),
-        CommandBody::CloseSession(command) => registry::close(draft, command),
-        CommandBody::FenceSessions(command) => registry::fence(draft, command),
-        CommandBody::ReportReplicator(command) => region::report_replicator(draft, command),
-        CommandBody::PutRegionDocument(command) => region::put_document(draft, command),
-        CommandBody::CreateBucket(command) => buckets::create(draft, command),
-        CommandBody::SetBucketDocument(command) => buckets::set_document(draft, command),
-        CommandBody::SetBucketState(command) => buckets::set_state(draft, command),
-        CommandBody::FinishDeleteBucket(command) => buckets::finish_delete(draft, command),
-        CommandBody::PutAccount(command) => account::put(draft, command),
-        CommandBody::DeleteAccount(command) => account::delete(draft, command),
-        CommandBody::PutUser(command) => identity::put_user(draft, command),
-        CommandBody::DeleteUser(command) => identity::delete_user(draft, command),
-        CommandBody::PutAccessKey(command) => access_key::put(draft, command),
-        CommandBody::DeleteAccessKey(command) => access_key::delete(draft, command),
-        CommandBody::PutIdentityDocument(command) => identity::put_document(draft, command),
+        CommandBody::InitCluster(command) => handle(cluster::init, draft, command),
+        CommandBody::RegisterNode(command) => handle(members::register_node, draft, command),
+        CommandBody::SetNodeState(command) => handle(members::set_node_state, draft, command),
+        CommandBody::RegisterDisk(command) => handle(members::register_disk, draft, command),
+        CommandBody::SetDiskState(command) => handle(members::set_disk_state, draft, command),
+        CommandBody::NoteDisks(command) => handle(members::note_disks, draft, command),
+        CommandBody::HoldNode(command) => handle(members::hold_node, draft, command),
+        CommandBody::RequireRelease(release) => format::require(draft, release).map(|()| Reply::Done),
+        CommandBody::RevokeCertificate(command) => handle(cluster::revoke_certificate, draft, command),
+        CommandBody::FinishRestore => cluster::finish_restore(draft).map(|()| Reply::Done),
+        CommandBody::SetMaps(command) => handle(cluster::set_maps, draft, command),
+        CommandBody::OpenSession(command) => handle(registry::open, draft, command),
+        CommandBody::RenewSession(command) => handle(registry::renew, draft, command),
+        CommandBody::CloseSession(command) => handle(registry::close, draft, command),
+        CommandBody::FenceSessions(command) => handle(registry::fence, draft, command),
+        CommandBody::ReportReplicator(command) => handle(region::report_replicator, draft, command),
+        CommandBody::PutRegionDocument(command) => handle(region::put_document, draft, command),
+        CommandBody::CreateBucket(command) => handle(buckets::create, draft, command),
+        CommandBody::SetBucketDocument(command) => handle(buckets::set_document, draft, command),
+        CommandBody::SetBucketState(command) => handle(buckets::set_state, draft, command),
+        CommandBody::FinishDeleteBucket(command) => handle(buckets::finish_delete, draft, command),
+        CommandBody::PutAccount(command) => handle(account::put, draft, command),
+        CommandBody::DeleteAccount(command) => handle(account::delete, draft, command),
+        CommandBody::PutUser(command) => handle(identity::put_user, draft, command),
+        CommandBody::DeleteUser(command) => handle(identity::delete_user, draft, command),
+        CommandBody::PutAccessKey(command) => handle(access_key::put, draft, command),
+        CommandBody::DeleteAccessKey(command) => handle(access_key::delete, draft, command),
+        CommandBody::PutIdentityDocument(command) => handle(identity::put_document, draft, command),
         _ => refuse(Refusal::WrongShard),
     }
 }
 
+/// Calls `handler`. The signature makes sure that the handler returns the reply that [`TypedCommand`] promises.
+fn handle<'a, S: CatalogRead, C: TypedCommand>(
+    handler: fn(&mut Draft<'a, S>, &C) -> Result<C::Reply, Halt>,
+    draft: &mut Draft<'a, S>,
+    command: &C,
+) -> Result<Reply, Halt> {
+    handler(draft, command).map(ReplyValue::pack)
+}
+
 fn applied_by(body: &CommandBody) -> AppliedBy {
     match body {
-        CommandBody::Noop(_)
+        CommandBody::Noop
         | CommandBody::RecordGeneration(_)
         | CommandBody::ResolveBlobs(_)
         | CommandBody::RaiseFormat(_)
         | CommandBody::SetRegionNumber(_)
-        | CommandBody::StandIn(_)
+        | CommandBody::StandIn
         | CommandBody::ForgetBuckets(_) => AppliedBy::Any,
         CommandBody::Fence(_)
         | CommandBody::PublishVersion(_)
@@ -154,7 +166,7 @@ fn applied_by(body: &CommandBody) -> AppliedBy {
         | CommandBody::NoteDisks(_)
         | CommandBody::HoldNode(_)
         | CommandBody::RevokeCertificate(_)
-        | CommandBody::FinishRestore(_)
+        | CommandBody::FinishRestore
         | CommandBody::SetMaps(_)
         | CommandBody::RequireRelease(_)
         | CommandBody::OpenSession(_)

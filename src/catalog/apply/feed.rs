@@ -20,12 +20,12 @@ use crate::keys::{feed_key, set_aside_key};
 use crate::limits::{
     FAILURE_REASON_BYTES_MAX, FEED_ROW_DELETES_MAX, LANES, SET_ASIDE_PER_COMMAND_MAX, SET_ASIDE_PER_READER_MAX,
 };
-use crate::reply::{Refusal, Reply};
+use crate::reply::Refusal;
 use crate::rows::{Cursor, FeedPosition, FeedRow, FeedTotals, Gap, GapCause, ReaderRow, SetAsideReason, SetAsideRow};
 use crate::state::{CatalogRead, ReadError, required_row};
 
 /// Moves cursors, writes and removes set-aside rows, and trims the feed.
-pub(super) fn advance<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &AdvanceReader) -> Result<Reply, Halt> {
+pub(super) fn advance<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &AdvanceReader) -> Result<(), Halt> {
     let entries = command.set_aside.len() + command.cleared.len();
     if entries > SET_ASIDE_PER_COMMAND_MAX || command.cursors.len() > usize::from(LANES) {
         return refuse(Refusal::OutOfBounds);
@@ -63,17 +63,17 @@ pub(super) fn advance<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Advanc
     trim(draft, &mut share, slowest)?;
     reader.store(draft, &mut share);
     share.store(draft);
-    Ok(Reply::done())
+    Ok(())
 }
 
 /// Removes the oldest rows, whether or not the readers have passed them. A reader that loses a change gets a gap. The
 /// feed goes on recording.
-pub(super) fn cut<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &CutFeed) -> Result<Reply, Halt> {
+pub(super) fn cut<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &CutFeed) -> Result<(), Halt> {
     let mut share = Share::read(draft, command.bucket)?;
     let feed = share.feed_state();
     let sequence = command.through.min(feed.head.sequence);
     if sequence <= feed.trimmed.sequence {
-        return Ok(Reply::done());
+        return Ok(());
     }
     let row = feed_row(draft.state, draft.shard.shard, command.bucket, sequence)?;
     let through = FeedPosition { sequence, time: row.time };
@@ -93,7 +93,7 @@ pub(super) fn cut<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &CutFeed) -
     }
     trim(draft, &mut share, through)?;
     share.store(draft);
-    Ok(Reply::done())
+    Ok(())
 }
 
 /// Removes the feed's rows up to and including `through`.

@@ -10,7 +10,7 @@ use super::halt::{Halt, refuse};
 use crate::command::{Fence, ResolveBlobs};
 use crate::keys::{Table, horizon_key, prefix_range, replies_prefix, session_key, shard_prefix};
 use crate::limits::{FLOOR_EXCEPTIONS_MAX, SESSIONS_MAX};
-use crate::reply::{Refusal, Reply};
+use crate::reply::Refusal;
 use crate::rows::{HorizonRow, SessionRow};
 use crate::state::{CatalogRead, ReadError, contradiction, decode_row};
 
@@ -18,14 +18,14 @@ use crate::state::{CatalogRead, ReadError, contradiction, decode_row};
 ///
 /// A live session may not have sent a command to this shard yet. It gets a row now, because a session that is below the
 /// horizon and has no row counts as fenced.
-pub(super) fn fence<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Fence) -> Result<Reply, Halt> {
+pub(super) fn fence<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Fence) -> Result<(), Halt> {
     if command.live.len() > SESSIONS_MAX {
         return refuse(Refusal::OutOfBounds);
     }
     let key = horizon_key(draft.shard.shard);
     let before: HorizonRow = draft.get(&key)?.unwrap_or_default();
     if command.horizon <= before.horizon {
-        return Ok(Reply::done());
+        return Ok(());
     }
     let mut with_row = Vec::new();
     for (session, row) in sessions_below(draft, command.horizon)? {
@@ -42,7 +42,7 @@ pub(super) fn fence<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Fence) -
         }
     }
     draft.put(key, &HorizonRow { horizon: command.horizon });
-    Ok(Reply::done())
+    Ok(())
 }
 
 /// Removes a session's row and its stored replies.
@@ -79,7 +79,7 @@ fn session_of(key: &Bytes) -> Result<SessionId, ReadError> {
 /// Raises the session's blob floor. All blobs with a number below the floor are resolved, except those that are listed
 /// as exceptions. A blob stays unresolved only if it is unresolved according to both the stored row and the command.
 /// Therefore these commands may arrive in any order, and a resolved blob stays resolved.
-pub(super) fn resolve_blobs<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ResolveBlobs) -> Result<Reply, Halt> {
+pub(super) fn resolve_blobs<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ResolveBlobs) -> Result<(), Halt> {
     if command.exceptions.len() > FLOOR_EXCEPTIONS_MAX {
         return refuse(Refusal::OutOfBounds);
     }
@@ -95,5 +95,5 @@ pub(super) fn resolve_blobs<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &
         .collect();
     row.blob_exceptions = exceptions;
     row.blob_floor = floor;
-    Ok(Reply::done())
+    Ok(())
 }

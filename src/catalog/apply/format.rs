@@ -7,39 +7,39 @@
 //! does not cover metadata nodes, because they must already run before they can register. So the sender of
 //! `RaiseFormat` asks each metadata node for its release.
 
-use cairn_types::{FormatNumber, NodeId};
+use cairn_types::{FormatNumber, NodeId, NodeState};
 
 use super::draft::Draft;
 use super::halt::Halt;
 use super::members::find;
 use crate::format::format_of;
 use crate::keys::{Table, format_key, node_key, prefix_range, root_prefix};
-use crate::reply::{Refusal, Reply};
-use crate::rows::{FormatRow, LeaseRow, NodeRow, NodeState, ReleaseInfo};
+use crate::reply::Refusal;
+use crate::rows::{FormatRow, LeaseRow, NodeRow, ReleaseInfo};
 use crate::state::{CatalogRead, ReadError, decode_row};
 
 /// Raises the format number. The number never falls. If this member's release does not know the new format, returns an
 /// error that stops the process.
-pub(super) fn raise<S: CatalogRead>(draft: &mut Draft<'_, S>, to: FormatNumber) -> Result<Reply, Halt> {
+pub(super) fn raise<S: CatalogRead>(draft: &mut Draft<'_, S>, to: FormatNumber) -> Result<(), Halt> {
     draft.shard.release.check_knows(to)?;
     let row = format_of(draft.state, draft.shard.shard)?;
     if to > row.format {
         draft.put(format_key(draft.shard.shard), &FormatRow { format: to, ..row });
     }
-    Ok(Reply::done())
+    Ok(())
 }
 
 /// Records that every process must know the format of `release` from now on.
-pub(super) fn require<S: CatalogRead>(draft: &mut Draft<'_, S>, release: &ReleaseInfo) -> Result<Reply, Halt> {
+pub(super) fn require<S: CatalogRead>(draft: &mut Draft<'_, S>, release: &ReleaseInfo) -> Result<(), Halt> {
     let row = format_of(draft.state, draft.shard.shard)?;
     if row.required.as_ref().is_some_and(|required| required.format >= release.format) {
-        return Ok(Reply::done());
+        return Ok(());
     }
     if let Some(node) = find_older_node(draft, release.format)? {
         return Err(Refusal::ReleaseTooOld(node).into());
     }
     draft.put(format_key(draft.shard.shard), &FormatRow { required: Some(release.clone()), ..row });
-    Ok(Reply::done())
+    Ok(())
 }
 
 /// Refuses a process whose release is older than the required one.

@@ -7,13 +7,13 @@ use super::halt::{Halt, refuse};
 use crate::command::GarbageDone;
 use crate::keys::{garbage_key, run_key, run_page_key};
 use crate::limits::GARBAGE_DONE_MAX;
-use crate::reply::{Refusal, Reply};
+use crate::reply::Refusal;
 use crate::rows::{GarbageId, GarbageRow, Holder, RunRow};
 use crate::state::{CatalogRead, contradiction};
 
 /// Removes runs whose fragments have been deleted. Garbage rows of uploads and buckets are refused: they must first be
 /// split into one garbage row for each run ("unrolled").
-pub(super) fn done<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &GarbageDone) -> Result<Reply, Halt> {
+pub(super) fn done<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &GarbageDone) -> Result<(), Halt> {
     if command.rows.len() > GARBAGE_DONE_MAX {
         return refuse(Refusal::OutOfBounds);
     }
@@ -27,7 +27,7 @@ pub(super) fn done<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &GarbageDo
             Some(GarbageRow::Upload(_) | GarbageRow::Bucket(_)) => return refuse(Refusal::OutOfBounds),
         }
     }
-    Ok(Reply::done())
+    Ok(())
 }
 
 fn remove_run<S: CatalogRead>(draft: &mut Draft<'_, S>, id: GarbageId, label: &Label) -> Result<(), Halt> {

@@ -1,7 +1,6 @@
 //! The error type of the functions that handle commands and queries.
 
 use crate::reply::Refusal;
-use crate::rows::Nothing;
 use crate::state::ReadError;
 
 /// The reason why a handler stopped early. The handler's changes are dropped.
@@ -25,7 +24,7 @@ impl From<Refusal> for Halt {
     }
 }
 
-/// Returns `Err` with a refusal that has no data, as in `refuse(Refusal::NoSuchKey)`.
-pub(crate) fn refuse<T>(refusal: fn(Nothing) -> Refusal) -> Result<T, Halt> {
-    Err(Halt::Refused(refusal(Nothing::default())))
+/// Stops a handler with a refusal.
+pub(crate) fn refuse<T>(refusal: Refusal) -> Result<T, Halt> {
+    Err(Halt::Refused(refusal))
 }

@@ -8,22 +8,22 @@ use super::halt::{Halt, refuse};
 use crate::command::{DeleteUser, PutIdentityDocument, PutUser, VersionCheck};
 use crate::keys::{account_key, identity_document_key, user_key};
 use crate::limits::DOCUMENT_BYTES_MAX;
-use crate::reply::{Refusal, Reply};
+use crate::reply::Refusal;
 use crate::rows::{AccountRow, IdentityDocumentRow, UserRow};
 use crate::state::CatalogRead;
 
 /// Creates or replaces a user. Its account must exist.
-pub(super) fn put_user<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &PutUser) -> Result<Reply, Halt> {
+pub(super) fn put_user<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &PutUser) -> Result<u64, Halt> {
     check_name(&[&command.account.digits, &command.name])?;
     check_account(draft, &command.account)?;
     let key = user_key(&command.account, &command.name);
     let version = next_version(&command.check, draft.get::<UserRow>(&key)?.map(|row| row.version))?;
     draft.put(key, &UserRow { version, ..command.row.clone() });
-    Ok(Reply::DocumentPut(version))
+    Ok(version)
 }
 
 /// Removes a user that has no access keys.
-pub(super) fn delete_user<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &DeleteUser) -> Result<Reply, Halt> {
+pub(super) fn delete_user<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &DeleteUser) -> Result<(), Halt> {
     let key = user_key(&command.account, &command.name);
     if draft.get::<UserRow>(&key)?.is_none() {
         return refuse(Refusal::NoSuchEntity);
@@ -32,14 +32,14 @@ pub(super) fn delete_user<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &De
         return refuse(Refusal::EntityInUse);
     }
     draft.delete(key);
-    Ok(Reply::done())
+    Ok(())
 }
 
 /// Creates, replaces or removes an identity document.
 pub(super) fn put_document<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     command: &PutIdentityDocument,
-) -> Result<Reply, Halt> {
+) -> Result<Option<u64>, Halt> {
     check_name(&[&command.account.digits, &command.kind, &command.name])?;
     if command.document.as_ref().is_some_and(|document| document.len() > DOCUMENT_BYTES_MAX) {
         return refuse(Refusal::OutOfBounds);
@@ -52,13 +52,13 @@ pub(super) fn put_document<S: CatalogRead>(
             return refuse(Refusal::NoSuchEntity);
         }
         draft.delete(key);
-        return Ok(Reply::done());
+        return Ok(None);
     };
     check_account(draft, &command.account)?;
     let created = before.map_or(draft.now, |row| row.created);
     let row = IdentityDocumentRow { document: document.clone(), version, created, ..Default::default() };
     draft.put(key, &row);
-    Ok(Reply::DocumentPut(version))
+    Ok(Some(version))
 }
 
 /// Refuses empty names and names with a NUL byte, because row keys use NUL to separate names.
@@ -79,8 +79,8 @@ pub(super) fn check_account<S: CatalogRead>(draft: &Draft<'_, S>, account: &Cano
 /// there is no row. Returns the version number for the new row.
 pub(super) fn next_version(check: &VersionCheck, present: Option<u64>) -> Result<u64, Halt> {
     let holds = match check {
-        VersionCheck::Any(_) => true,
-        VersionCheck::Absent(_) => present.is_none(),
+        VersionCheck::Any => true,
+        VersionCheck::Absent => present.is_none(),
         VersionCheck::Is(version) => present == Some(*version),
     };
     let present = present.unwrap_or(0);

@@ -95,7 +95,8 @@ impl KeyEdit {
         draft: &mut Draft<'_, S>,
         share: &mut Share,
         version: &mut VersionRow,
-        (event, old_body): (FeedEvent, OldBody),
+        event: FeedEvent,
+        old_body: OldBody,
     ) -> Result<(), Halt> {
         let replaced = self.head.as_ref().and_then(|head| head.null).filter(|_| version.null);
         (version.replica, version.stamps, version.first_tags) = (None, None, None);
@@ -144,7 +145,8 @@ impl KeyEdit {
         &mut self,
         draft: &mut Draft<'_, S>,
         share: &mut Share,
-        (version, old_body): (&VersionRow, OldBody),
+        version: &VersionRow,
+        old_body: OldBody,
     ) -> Result<(), ReadError> {
         share.feed(draft, &self.key, version, FeedEvent::Removed);
         self.take_out(draft, share, version, old_body)?;
@@ -258,13 +260,13 @@ impl KeyEdit {
         old_body: OldBody,
     ) -> Result<(), ReadError> {
         match &version.body {
-            BodyPlace::Absent(_) => {}
+            BodyPlace::Absent => {}
             BodyPlace::Inline(_) => draft.delete(inline_key(self.bucket, &self.key, version.order)),
             BodyPlace::Runs(_) | BodyPlace::Upload(_) if old_body == OldBody::Moved => {}
             BodyPlace::Runs(places) => {
                 let holder = Holder::Version(version.order);
                 for place in &places.runs {
-                    runs::discard(draft, (self.bucket, version.body.home(&self.key)), place.run, &holder)?;
+                    runs::discard(draft, self.bucket, version.body.home(&self.key), place.run, &holder)?;
                 }
             }
             BodyPlace::Upload(place) => {

@@ -6,11 +6,12 @@
 //! shorten the retention. Expiry is checked against the time at which the leader proposed the command.
 
 use cairn_types::UnixMillis;
+use cairn_types::s3::{Retention, RetentionMode};
 
 use super::halt::{Halt, refuse};
 use crate::command::RetentionChange;
 use crate::reply::Refusal;
-use crate::rows::{ObjectLock, Retention, RetentionMode, VersionRow};
+use crate::rows::{ObjectLock, VersionRow};
 
 /// The kind of retention that the caller may ignore.
 #[derive(Clone, Copy, PartialEq, Eq)]

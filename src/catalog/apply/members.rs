@@ -6,7 +6,7 @@
 
 use bytes::Bytes;
 use cairn_types::planted::Bug;
-use cairn_types::{ClusterId, DiskId, NodeId};
+use cairn_types::{ClusterId, DiskId, NodeId, NodeState};
 
 use super::draft::Draft;
 use super::format::check_release;
@@ -14,11 +14,11 @@ use super::halt::{Halt, refuse};
 use crate::command::{HoldNode, NoteDisks, RecordGeneration, RegisterDisk, RegisterNode, SetDiskState, SetNodeState};
 use crate::keys::{Table, cluster_key, disk_key, generation_key, node_key, prefix_range, root_prefix};
 use crate::limits::DISKS_NOTED_MAX;
-use crate::reply::{Refusal, Reply};
-use crate::rows::{ClusterRow, DiskRow, DiskState, GenerationRow, NodeProfile, NodeRow, NodeState, Row};
+use crate::reply::Refusal;
+use crate::rows::{ClusterRow, DiskRow, DiskState, GenerationRow, NodeProfile, NodeRow, Row};
 use crate::state::{CatalogRead, ReadError, contradiction, decode_row};
 
-pub(super) fn register_node<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RegisterNode) -> Result<Reply, Halt> {
+pub(super) fn register_node<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RegisterNode) -> Result<NodeId, Halt> {
     let mut cluster = cluster_of(draft, command.cluster, &command.claim)?;
     let known = find(draft, Table::Node, |row: &NodeRow| row.claim == command.claim)?;
     let known = known.map(|(id, row)| (NodeId(id), row));
@@ -46,7 +46,7 @@ pub(super) fn register_node<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &
     row.profile = command.profile.clone();
     row.generation = row.generation.max(command.generation);
     draft.put(node_key(node), &row);
-    Ok(Reply::NodeRegistered(node))
+    Ok(node)
 }
 
 /// Returns whether a storage node or gateway with the same name and role exists. The cluster refuses a name only when
@@ -64,7 +64,7 @@ fn is_name_taken<S: CatalogRead>(draft: &Draft<'_, S>, new: &NodeProfile) -> Res
 }
 
 /// Registers a disk. A known disk keeps its state: a fenced disk stays fenced, even if it is moved to another node.
-pub(super) fn register_disk<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RegisterDisk) -> Result<Reply, Halt> {
+pub(super) fn register_disk<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RegisterDisk) -> Result<DiskId, Halt> {
     let mut cluster = cluster_of(draft, command.cluster, &command.claim)?;
     if draft.get::<NodeRow>(&node_key(command.node))?.is_none() {
         return refuse(Refusal::NoSuchMember);
@@ -92,10 +92,10 @@ pub(super) fn register_disk<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &
     row.directory = command.directory.clone();
     row.is_mount_point = command.is_mount_point;
     draft.put(disk_key(disk), &row);
-    Ok(Reply::DiskRegistered(disk))
+    Ok(disk)
 }
 
-pub(super) fn set_node_state<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SetNodeState) -> Result<Reply, Halt> {
+pub(super) fn set_node_state<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SetNodeState) -> Result<(), Halt> {
     let Some(mut row) = draft.get::<NodeRow>(&node_key(command.node))? else {
         return refuse(Refusal::NoSuchMember);
     };
@@ -104,10 +104,10 @@ pub(super) fn set_node_state<S: CatalogRead>(draft: &mut Draft<'_, S>, command: 
     }
     row.state = command.state;
     draft.put(node_key(command.node), &row);
-    Ok(Reply::done())
+    Ok(())
 }
 
-pub(super) fn set_disk_state<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SetDiskState) -> Result<Reply, Halt> {
+pub(super) fn set_disk_state<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SetDiskState) -> Result<(), Halt> {
     let Some(mut row) = draft.get::<DiskRow>(&disk_key(command.disk))? else {
         return refuse(Refusal::NoSuchMember);
     };
@@ -118,12 +118,12 @@ pub(super) fn set_disk_state<S: CatalogRead>(draft: &mut Draft<'_, S>, command: 
     row.state = command.state;
     row.reason = command.reason.clone();
     draft.put(disk_key(command.disk), &row);
-    Ok(Reply::done())
+    Ok(())
 }
 
 /// Records the time at which each disk went missing. The disk's state is unchanged: a missing disk is never removed
 /// automatically.
-pub(super) fn note_disks<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &NoteDisks) -> Result<Reply, Halt> {
+pub(super) fn note_disks<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &NoteDisks) -> Result<(), Halt> {
     if command.disks.len() > DISKS_NOTED_MAX {
         return refuse(Refusal::OutOfBounds);
     }
@@ -137,17 +137,17 @@ pub(super) fn note_disks<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Not
         }
         draft.put(disk_key(note.disk), &row);
     }
-    Ok(Reply::done())
+    Ok(())
 }
 
 /// Records when the planned maintenance of a node will end.
-pub(super) fn hold_node<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &HoldNode) -> Result<Reply, Halt> {
+pub(super) fn hold_node<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &HoldNode) -> Result<(), Halt> {
     let Some(mut row) = draft.get::<NodeRow>(&node_key(command.node))? else {
         return refuse(Refusal::NoSuchMember);
     };
     row.held_until = command.until;
     draft.put(node_key(command.node), &row);
-    Ok(Reply::done())
+    Ok(())
 }
 
 /// Records that a member started. Repeating the command for the same start changes nothing. Any other start must have a
@@ -156,11 +156,11 @@ pub(super) fn hold_node<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Hold
 pub(super) fn record_generation<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     command: &RecordGeneration,
-) -> Result<Reply, Halt> {
+) -> Result<(), Halt> {
     let key = generation_key(draft.shard.shard, command.node);
     if let Some(row) = draft.get::<GenerationRow>(&key)? {
         if row.generation == command.generation && row.start == command.start {
-            return Ok(Reply::done());
+            return Ok(());
         }
         if command.generation <= row.generation {
             return refuse(Refusal::GenerationSeen);
@@ -169,7 +169,7 @@ pub(super) fn record_generation<S: CatalogRead>(
     let row =
         GenerationRow { generation: command.generation, start: command.start.clone(), ..GenerationRow::default() };
     draft.put(key, &row);
-    Ok(Reply::done())
+    Ok(())
 }
 
 /// Returns whether the id that a node or disk reports matches its recorded id. A reported id of 0 means "no id yet" and

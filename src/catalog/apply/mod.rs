@@ -49,6 +49,7 @@ mod update;
 
 use cairn_types::LogIndex;
 
+pub(crate) use self::complete::find_by_upload;
 use self::draft::Draft;
 pub(crate) use self::feed::feed_row;
 pub(crate) use self::halt::{Halt, refuse};

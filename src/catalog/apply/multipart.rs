@@ -13,13 +13,13 @@ use super::share::Share;
 use crate::command::{AbortUpload, Body, CreateUpload, KeyScope, PublishPart};
 use crate::keys::{part_inline_key, part_key, upload_key};
 use crate::limits::{INLINE_BYTES_MAX, PART_NUMBER_MAX};
-use crate::reply::{PartPublished, Refusal, Reply};
+use crate::reply::{PartPublished, Refusal};
 use crate::rows::{
     AttemptId, GarbageRow, Holder, InlinePlace, NumberSet, PartBody, PartHolder, PartRow, ShareRow, UploadGarbage,
     UploadRow, UploadState,
 };
 use crate::state::{CatalogRead, ReadError, read_row};
-use cairn_types::{ObjectKey, RunId, UploadId, VersionOrder};
+use cairn_types::{UploadId, VersionOrder};
 
 /// Returns an open upload. An attempt to delete the bucket seals it. Uploads that began before the last seal count as
 /// aborted, even if the bucket was reopened.
@@ -39,7 +39,7 @@ pub(crate) fn is_open(share: &ShareRow, row: &UploadRow) -> bool {
 }
 
 /// Begins an upload.
-pub(super) fn create_upload<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &CreateUpload) -> Result<Reply, Halt> {
+pub(super) fn create_upload<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &CreateUpload) -> Result<(), Halt> {
     let scope = &command.scope;
     let mut share = Share::enter(draft, scope)?;
     let key = upload_key(scope.bucket, &scope.key, command.upload);
@@ -60,11 +60,14 @@ pub(super) fn create_upload<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &
     draft.put(key, &row);
     share.row.usage.uploads += 1;
     share.store(draft);
-    Ok(Reply::done())
+    Ok(())
 }
 
 /// Writes a part. An earlier part with the same number becomes garbage.
-pub(super) fn publish_part<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &PublishPart) -> Result<Reply, Halt> {
+pub(super) fn publish_part<S: CatalogRead>(
+    draft: &mut Draft<'_, S>,
+    command: &PublishPart,
+) -> Result<PartPublished, Halt> {
     let scope = &command.scope;
     let mut share = Share::enter(draft, scope)?;
     if !(1..=PART_NUMBER_MAX).contains(&command.number) {
@@ -80,7 +83,7 @@ pub(super) fn publish_part<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &P
     share.replace_part(size_before, part.size)?;
     draft.put(upload_key(scope.bucket, &scope.key, command.upload), &upload);
     share.store(draft);
-    Ok(Reply::PartPublished(PartPublished { attempt: part.attempt, modified: part.modified, ..Default::default() }))
+    Ok(PartPublished { attempt: part.attempt, modified: part.modified, ..Default::default() })
 }
 
 /// The row of a new part, and the row that it has replaced.
@@ -96,7 +99,13 @@ pub(super) fn write_part<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Pub
     let before: Option<PartRow> = draft.get(&key)?;
     let body = place_part(draft, command)?;
     if let Some(before) = &before {
-        discard_part_body(draft, scope, (command.upload, command.number), before, Some(&body))?;
+        discard_part_body(
+            draft,
+            scope,
+            PartHolder { upload: command.upload, number: command.number },
+            before,
+            Some(&body),
+        )?;
     }
     let part = PartRow {
         attempt: AttemptId { session: draft.session, number: draft.number },
@@ -116,15 +125,15 @@ pub(super) fn write_part<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Pub
 }
 
 /// Ends an upload without making a version.
-pub(super) fn abort_upload<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &AbortUpload) -> Result<Reply, Halt> {
+pub(super) fn abort_upload<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &AbortUpload) -> Result<(), Halt> {
     let scope = &command.scope;
     let mut share = Share::enter(draft, scope)?;
     let Some(upload) = open_upload(draft.state, &share.row, scope, command.upload)? else {
         return refuse(Refusal::NoSuchUpload);
     };
-    end_upload(draft, &mut share, scope, (command.upload, &upload), NumberSet::default())?;
+    end_upload(draft, &mut share, scope, command.upload, &upload, NumberSet::default())?;
     share.store(draft);
-    Ok(Reply::done())
+    Ok(())
 }
 
 /// Removes the row of an upload. `named` lists the parts to keep. If there are other parts, writes a single garbage row
@@ -133,7 +142,8 @@ pub(super) fn end_upload<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     share: &mut Share,
     scope: &KeyScope,
-    (upload, row): (UploadId, &UploadRow),
+    upload: UploadId,
+    row: &UploadRow,
     named: NumberSet,
 ) -> Result<(), ReadError> {
     draft.delete(upload_key(scope.bucket, &scope.key, upload));
@@ -150,28 +160,21 @@ pub(super) fn end_upload<S: CatalogRead>(
 pub(super) fn discard_part_body<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     scope: &KeyScope,
-    (upload, number): (UploadId, u16),
+    holder: PartHolder,
     part: &PartRow,
     replaced_by: Option<&PartBody>,
 ) -> Result<(), ReadError> {
     match &part.body {
         PartBody::Inline(_) if matches!(replaced_by, Some(PartBody::Inline(_))) => Ok(()),
         PartBody::Inline(_) => {
-            draft.delete(part_inline_key(scope.bucket, &scope.key, upload, number));
+            draft.delete(part_inline_key(scope.bucket, &scope.key, holder.upload, holder.number));
             Ok(())
         }
-        PartBody::Run(run) => discard_part_run(draft, scope, (upload, number), (*run, &scope.key)),
-        PartBody::RunElsewhere(place) => discard_part_run(draft, scope, (upload, number), (place.run, &place.key)),
+        PartBody::Run(run) => runs::discard(draft, scope.bucket, &scope.key, *run, &Holder::Part(holder)),
+        PartBody::RunElsewhere(place) => {
+            runs::discard(draft, scope.bucket, &place.key, place.run, &Holder::Part(holder))
+        }
     }
-}
-
-fn discard_part_run<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    scope: &KeyScope,
-    (upload, number): (UploadId, u16),
-    (run, label): (RunId, &ObjectKey),
-) -> Result<(), ReadError> {
-    runs::discard(draft, (scope.bucket, label), run, &Holder::Part(PartHolder { upload, number }))
 }
 
 /// Stores the bytes of a part.

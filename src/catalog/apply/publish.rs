@@ -14,7 +14,7 @@ use super::share::Share;
 use super::stand_in;
 use crate::command::{PublishVersion, ReplaceMetadata};
 use crate::keys::version_key;
-use crate::reply::{Published, Refusal, Reply};
+use crate::reply::{Published, Refusal};
 use crate::rows::{FeedEvent, VersionKind, VersionRow, VersioningMode};
 use crate::state::CatalogRead;
 
@@ -22,7 +22,7 @@ use crate::state::CatalogRead;
 pub(super) fn publish_version<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     command: &PublishVersion,
-) -> Result<Reply, Halt> {
+) -> Result<Published, Halt> {
     let mut share = Share::enter(draft, &command.scope)?;
     let mut edit = KeyEdit::read(draft, &command.scope, command.versioning)?;
     check_precondition(&command.precondition, edit.current())?;
@@ -38,10 +38,10 @@ pub(super) fn publish_version<S: CatalogRead>(
         ..VersionRow::default()
     };
     stand_in::add_field(draft, &mut version)?;
-    edit.publish(draft, &mut share, &mut version, (FeedEvent::Published, OldBody::Discard))?;
+    edit.publish(draft, &mut share, &mut version, FeedEvent::Published, OldBody::Discard)?;
     edit.store(draft, &mut share)?;
     share.store(draft);
-    Ok(published(&version))
+    Ok(version_name(&version))
 }
 
 /// Replaces the latest version with a version that has new metadata and the same body. The latest version must be the
@@ -49,7 +49,7 @@ pub(super) fn publish_version<S: CatalogRead>(
 pub(super) fn replace_metadata<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     command: &ReplaceMetadata,
-) -> Result<Reply, Halt> {
+) -> Result<Published, Halt> {
     let scope = &command.scope;
     let mut share = Share::enter(draft, scope)?;
     let mut edit = KeyEdit::read(draft, scope, command.versioning)?;
@@ -63,18 +63,13 @@ pub(super) fn replace_metadata<S: CatalogRead>(
     }
     let source: VersionRow = draft.required(&version_key(scope.bucket, &scope.key, command.source))?;
     let order = edit.next_order(draft);
-    let body = move_body(draft, scope.bucket, (&scope.key, &source), (&scope.key, order))?;
+    let body = move_body(draft, scope.bucket, &scope.key, &source, &scope.key, order)?;
     let mut version =
         VersionRow { order, meta: command.meta.clone(), body, config_version: scope.config_version, ..source };
-    edit.publish(draft, &mut share, &mut version, (FeedEvent::Changed, OldBody::Moved))?;
+    edit.publish(draft, &mut share, &mut version, FeedEvent::Changed, OldBody::Moved)?;
     edit.store(draft, &mut share)?;
     share.store(draft);
-    Ok(published(&version))
-}
-
-/// Returns the reply for a version that was written or changed.
-pub(super) fn published(version: &VersionRow) -> Reply {
-    Reply::Published(version_name(version))
+    Ok(version_name(&version))
 }
 
 /// Returns the fields that identify a version in a reply.

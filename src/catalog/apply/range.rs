@@ -7,18 +7,18 @@ use super::draft::Draft;
 use super::halt::{Halt, refuse};
 use crate::format::Release;
 use crate::keys::{ShardContext, cluster_key, shard_key};
-use crate::reply::{Refusal, Reply};
+use crate::reply::Refusal;
 use crate::rows::{ClusterRow, RangeRow, ShardRow};
 use crate::state::{CatalogRead, ReadError, contradiction, read_row};
 
 /// Gives a new shard its range. Refuses if the shard already has a different range.
-pub(super) fn set<S: CatalogRead>(draft: &mut Draft<'_, S>, range: &RangeRow) -> Result<Reply, Halt> {
+pub(super) fn set<S: CatalogRead>(draft: &mut Draft<'_, S>, range: &RangeRow) -> Result<(), Halt> {
     let row = shard_row(draft.state, draft.shard.shard)?;
     match &row.range {
-        Some(known) if known == range => Ok(Reply::done()),
+        Some(known) if known == range => Ok(()),
         None if range.key_range().is_some() => {
             draft.put(shard_key(draft.shard.shard), &ShardRow { range: Some(range.clone()), ..row });
-            Ok(Reply::done())
+            Ok(())
         }
         _ => refuse(Refusal::OutOfBounds),
     }
@@ -26,7 +26,7 @@ pub(super) fn set<S: CatalogRead>(draft: &mut Draft<'_, S>, range: &RangeRow) ->
 
 /// Sets the region number that new versions get. The root shard stores no versions, and keeps the number in the row of
 /// the cluster.
-pub(super) fn set_region<S: CatalogRead>(draft: &mut Draft<'_, S>, region: RegionNumber) -> Result<Reply, Halt> {
+pub(super) fn set_region<S: CatalogRead>(draft: &mut Draft<'_, S>, region: RegionNumber) -> Result<(), Halt> {
     if region == RegionNumber(0) {
         return refuse(Refusal::OutOfBounds);
     }
@@ -37,7 +37,7 @@ pub(super) fn set_region<S: CatalogRead>(draft: &mut Draft<'_, S>, region: Regio
         let row = shard_row(draft.state, draft.shard.shard)?;
         draft.put(shard_key(draft.shard.shard), &ShardRow { region, ..row });
     }
-    Ok(Reply::done())
+    Ok(())
 }
 
 /// Reads a shard's row about itself. A new shard has the default row.

@@ -17,7 +17,7 @@ use super::share::Share;
 use crate::command::{AddReader, ComparisonNote, Mended, NoteComparison, OpenGap, RemoveReader};
 use crate::keys::{ObjectRowKey, ShardContext, Table, object_range, reader_key};
 use crate::limits::{COMPARISON_RESUME_BYTES_MAX, LANES, READERS_PER_BUCKET_MAX, SET_ASIDE_PER_COMMAND_MAX};
-use crate::reply::{Refusal, Reply, Stepped};
+use crate::reply::{Refusal, Stepped};
 use crate::rows::{FeedTotals, Gap, ReaderId, ReaderRow, SetAsideRow};
 use crate::state::{CatalogRead, ReadError, decode_row};
 
@@ -101,7 +101,7 @@ impl ReaderEdit {
 }
 
 /// Adds a reader, or confirms one that exists.
-pub(super) fn add<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &AddReader) -> Result<Reply, Halt> {
+pub(super) fn add<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &AddReader) -> Result<(), Halt> {
     let row = share_or_new(draft, command.bucket, command.known_at)?;
     let mut share = Share::of(draft, command.bucket, row).if_open()?;
     // The sender has read this version from the root shard, so older requests are outdated.
@@ -122,7 +122,7 @@ pub(super) fn add<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &AddReader)
     }
     reader.store(draft, &mut share);
     share.store(draft);
-    Ok(Reply::done())
+    Ok(())
 }
 
 fn new_reader<S: CatalogRead>(
@@ -150,7 +150,7 @@ fn new_reader<S: CatalogRead>(
 }
 
 /// Removes a reader. If other readers have set-aside rows among this reader's, that takes several commands.
-pub(super) fn remove<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RemoveReader) -> Result<Reply, Halt> {
+pub(super) fn remove<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RemoveReader) -> Result<Stepped, Halt> {
     let mut share = Share::open(draft, command.bucket)?;
     let mut reader = ReaderEdit::read(draft, &share, command.reader)?;
     if command.unused_in <= reader.row.added_under {
@@ -177,7 +177,7 @@ pub(super) fn remove<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RemoveR
         }
     }
     share.store(draft);
-    Ok(Reply::Stepped(Stepped { more, ..Stepped::default() }))
+    Ok(Stepped { more, ..Stepped::default() })
 }
 
 /// Examines the next set-aside rows of the bucket, and deletes those of the reader. After the last row, the next call
@@ -203,21 +203,18 @@ fn delete_some_set_aside<S: CatalogRead>(
     Ok(())
 }
 
-pub(super) fn open_gap<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &OpenGap) -> Result<Reply, Halt> {
+pub(super) fn open_gap<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &OpenGap) -> Result<(), Halt> {
     let mut share = Share::open(draft, command.bucket)?;
     let mut reader = ReaderEdit::read(draft, &share, command.reader)?;
     let last = share.feed_state().head.sequence;
     reader.open_gap(draft, Gap { cause: command.cause, after_config: command.after_config, last, ..Gap::default() });
     reader.store(draft, &mut share);
     share.store(draft);
-    Ok(Reply::done())
+    Ok(())
 }
 
 /// Records the progress or the result of a comparison.
-pub(super) fn note_comparison<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    command: &NoteComparison,
-) -> Result<Reply, Halt> {
+pub(super) fn note_comparison<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &NoteComparison) -> Result<(), Halt> {
     let mut share = Share::open(draft, command.bucket)?;
     let mut reader = ReaderEdit::read(draft, &share, command.reader)?;
     let row = &mut reader.row;
@@ -244,7 +241,7 @@ pub(super) fn note_comparison<S: CatalogRead>(
     }
     reader.store(draft, &mut share);
     share.store(draft);
-    Ok(Reply::done())
+    Ok(())
 }
 
 /// Returns the row keys of a bucket's set-aside rows in a shard.

@@ -6,19 +6,19 @@ use super::blob_edit::BlobEdit;
 use super::draft::Draft;
 use super::halt::{Halt, refuse};
 use crate::command::FragmentNote;
-use crate::reply::{Refusal, Reply};
+use crate::reply::Refusal;
 use crate::rows::FragmentSet;
 use crate::state::CatalogRead;
 
 /// Records that a fragment is no longer missing.
-pub(super) fn clear<S: CatalogRead>(draft: &mut Draft<'_, S>, note: &FragmentNote) -> Result<Reply, Halt> {
+pub(super) fn clear<S: CatalogRead>(draft: &mut Draft<'_, S>, note: &FragmentNote) -> Result<(), Halt> {
     change(draft, note, |missing, index| {
         missing.remove(index);
     })
 }
 
 /// Records that a fragment is missing.
-pub(super) fn mark<S: CatalogRead>(draft: &mut Draft<'_, S>, note: &FragmentNote) -> Result<Reply, Halt> {
+pub(super) fn mark<S: CatalogRead>(draft: &mut Draft<'_, S>, note: &FragmentNote) -> Result<(), Halt> {
     change(draft, note, FragmentSet::insert)
 }
 
@@ -27,13 +27,13 @@ fn change<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     note: &FragmentNote,
     edit: impl Fn(&mut FragmentSet, FragmentIndex),
-) -> Result<Reply, Halt> {
-    let Some(found) = BlobEdit::find(draft, &note.label, note.blob)? else { return Ok(Reply::done()) };
+) -> Result<(), Halt> {
+    let Some(found) = BlobEdit::find(draft, &note.label, note.blob)? else { return Ok(()) };
     let mut place = found.place().clone();
     let Some(index) = place.geometry.index(note.index) else { return refuse(Refusal::OutOfBounds) };
     edit(&mut place.missing, index);
     if place.missing != found.place().missing {
         found.store(draft, &place)?;
     }
-    Ok(Reply::done())
+    Ok(())
 }

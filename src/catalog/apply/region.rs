@@ -10,7 +10,7 @@ use crate::keys::{region_document_key, replicators_key};
 use crate::limits::{
     REGION_DOCUMENT_BYTES_MAX, REGION_DOCUMENT_NAME_BYTES_MAX, REPLICATOR_SILENCE_MILLIS, REPLICATORS_MAX,
 };
-use crate::reply::{Refusal, Reply};
+use crate::reply::Refusal;
 use crate::rows::{RegionDocumentRow, ReplicatorEntry, ReplicatorRoster};
 use crate::state::CatalogRead;
 
@@ -18,7 +18,7 @@ use crate::state::CatalogRead;
 pub(super) fn report_replicator<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     command: &ReportReplicator,
-) -> Result<Reply, Halt> {
+) -> Result<ReplicatorRoster, Halt> {
     let now = draft.now;
     let mut roster: ReplicatorRoster = draft.get(&replicators_key())?.unwrap_or_default();
     let ids = |roster: &ReplicatorRoster| roster.members.iter().map(|member| member.id).collect::<Vec<_>>();
@@ -38,14 +38,14 @@ pub(super) fn report_replicator<S: CatalogRead>(
         roster.epoch = (roster.epoch + 1).max(now.0);
     }
     draft.put(replicators_key(), &roster);
-    Ok(Reply::Replicators(roster))
+    Ok(roster)
 }
 
 /// Creates, replaces or removes a region document.
 pub(super) fn put_document<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     command: &PutRegionDocument,
-) -> Result<Reply, Halt> {
+) -> Result<Option<u64>, Halt> {
     check_name(&[&command.name])?;
     let bytes = command.document.as_ref().map_or(0, |document| document.len());
     if command.name.len() > REGION_DOCUMENT_NAME_BYTES_MAX || bytes > REGION_DOCUMENT_BYTES_MAX {
@@ -55,9 +55,9 @@ pub(super) fn put_document<S: CatalogRead>(
     next_version(&command.check, draft.get::<RegionDocumentRow>(&key)?.map(|row| row.version))?;
     let Some(document) = command.document.clone() else {
         draft.delete(key);
-        return Ok(Reply::done());
+        return Ok(None);
     };
     let version = draft.index.0;
     draft.put(key, &RegionDocumentRow { document, version, modified: draft.now, ..RegionDocumentRow::default() });
-    Ok(Reply::DocumentPut(version))
+    Ok(Some(version))
 }

@@ -14,11 +14,11 @@ use super::halt::{Halt, refuse};
 use crate::command::{CloseSession, FenceSessions, OpenSession, RenewSession};
 use crate::keys::{Table, horizon_key, lease_key, prefix_range, root_prefix, session_key};
 use crate::limits::SESSIONS_MAX;
-use crate::reply::{Refusal, Reply};
+use crate::reply::Refusal;
 use crate::rows::{HorizonRow, LeaseRow, SessionRow};
 use crate::state::CatalogRead;
 
-pub(super) fn open<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &OpenSession) -> Result<Reply, Halt> {
+pub(super) fn open<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &OpenSession) -> Result<SessionId, Halt> {
     check_release(draft, command.node, &command.release)?;
     let range = prefix_range(root_prefix(Table::Lease));
     let mut open = 0;
@@ -40,11 +40,11 @@ pub(super) fn open<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &OpenSessi
     };
     draft.put(lease_key(session), &row);
     draft.put(session_key(draft.shard.shard, session), &SessionRow::default());
-    Ok(Reply::SessionOpened(session))
+    Ok(session)
 }
 
 /// Renews the lease of a session.
-pub(super) fn renew<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RenewSession) -> Result<Reply, Halt> {
+pub(super) fn renew<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RenewSession) -> Result<(), Halt> {
     let key = lease_key(command.session);
     let Some(mut row) = draft.get::<LeaseRow>(&key)? else {
         return refuse(Refusal::NoSuchSession);
@@ -52,14 +52,14 @@ pub(super) fn renew<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RenewSes
     row.renewed = row.renewed.max(draft.now);
     row.oldest_reads = command.oldest_reads.clone();
     draft.put(key, &row);
-    Ok(Reply::done())
+    Ok(())
 }
 
-pub(super) fn close<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &CloseSession) -> Result<Reply, Halt> {
+pub(super) fn close<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &CloseSession) -> Result<(), Halt> {
     end(draft, std::iter::once(command.session.0))
 }
 
-pub(super) fn fence<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &FenceSessions) -> Result<Reply, Halt> {
+pub(super) fn fence<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &FenceSessions) -> Result<(), Halt> {
     if command.sessions.len() > SESSIONS_MAX {
         return refuse(Refusal::OutOfBounds);
     }
@@ -67,7 +67,7 @@ pub(super) fn fence<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &FenceSes
 }
 
 /// Ends sessions. Sessions that are not registered are ignored.
-fn end<S: CatalogRead>(draft: &mut Draft<'_, S>, sessions: impl Iterator<Item = u64>) -> Result<Reply, Halt> {
+fn end<S: CatalogRead>(draft: &mut Draft<'_, S>, sessions: impl Iterator<Item = u64>) -> Result<(), Halt> {
     let mut ended = false;
     for session in sessions.map(SessionId) {
         if draft.get::<LeaseRow>(&lease_key(session))?.is_some() {
@@ -81,5 +81,5 @@ fn end<S: CatalogRead>(draft: &mut Draft<'_, S>, sessions: impl Iterator<Item = 
         let horizon = SessionId(draft.index.0);
         draft.put(horizon_key(draft.shard.shard), &HorizonRow { horizon });
     }
-    Ok(Reply::done())
+    Ok(())
 }

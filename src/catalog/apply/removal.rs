@@ -13,7 +13,7 @@ use super::share::Share;
 use crate::command::ForgetRemoval;
 use crate::keys::{Table, object_range, removal_key};
 use crate::limits::REMOVAL_KEPT_MS;
-use crate::reply::{Reply, Stepped};
+use crate::reply::Stepped;
 use crate::rows::{BucketGarbage, GarbageRow, RemovalRow, ShareRow, VersionRow};
 use crate::state::{CatalogRead, ReadError, contradiction};
 
@@ -50,10 +50,10 @@ pub(super) fn record<S: CatalogRead>(
 
 /// Marks a removal row as unneeded, or deletes the row if it was marked long enough ago. The reply says whether the
 /// row is still there.
-pub(super) fn forget<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ForgetRemoval) -> Result<Reply, Halt> {
+pub(super) fn forget<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ForgetRemoval) -> Result<Stepped, Halt> {
     let mut share = Share::enter(draft, &command.scope)?;
     let key = removal_key(command.scope.bucket, &command.scope.key, command.order);
-    let Some(row) = draft.get::<RemovalRow>(&key)? else { return Ok(Reply::Stepped(Stepped::default())) };
+    let Some(row) = draft.get::<RemovalRow>(&key)? else { return Ok(Stepped::default()) };
     let is_old = |since: UnixMillis| draft.now.0 >= since.0.saturating_add(REMOVAL_KEPT_MS);
     let is_due = !command.cancel && row.unneeded_since.is_some_and(is_old);
     if command.cancel {
@@ -66,7 +66,7 @@ pub(super) fn forget<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ForgetR
     } else if row.unneeded_since.is_none() {
         draft.put(key, &RemovalRow { unneeded_since: Some(draft.now), ..row });
     }
-    Ok(Reply::Stepped(Stepped { more: !is_due, ..Stepped::default() }))
+    Ok(Stepped { more: !is_due, ..Stepped::default() })
 }
 
 /// Frees the removal rows and the arriving uploads of a deleted bucket.

@@ -15,15 +15,18 @@ use super::draft::Draft;
 use super::halt::{Halt, refuse};
 use super::key_edit::{KeyEdit, OldBody};
 use super::lock::{Bypass, check_removable};
-use super::publish::published;
+use super::publish::version_name;
 use super::share::Share;
 use crate::command::{KeyScope, RenameObject};
-use crate::reply::{Refusal, Reply};
+use crate::reply::{Published, Refusal};
 use crate::rows::{FeedEvent, VersionRow, VersioningMode};
 use crate::state::CatalogRead;
 
 /// Moves the latest version of a key to another key.
-pub(super) fn rename_object<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RenameObject) -> Result<Reply, Halt> {
+pub(super) fn rename_object<S: CatalogRead>(
+    draft: &mut Draft<'_, S>,
+    command: &RenameObject,
+) -> Result<Published, Halt> {
     let scope = &command.scope;
     let mut share = Share::enter(draft, scope)?;
     let from = source_scope(draft, command)?;
@@ -42,7 +45,7 @@ pub(super) fn rename_object<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &
     let mut version = VersionRow {
         order,
         null: command.versioning != VersioningMode::Enabled,
-        body: move_body(draft, scope.bucket, (&from.key, &before), (&scope.key, order))?,
+        body: move_body(draft, scope.bucket, &from.key, &before, &scope.key, order)?,
         // Clear the link to the multipart upload. That upload belongs to the old key, so a repeated
         // CompleteMultipartUpload must not find this version.
         upload: None,
@@ -51,17 +54,17 @@ pub(super) fn rename_object<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &
         ..before.clone()
     };
     if !Bug::SecondHolder.is_planted() {
-        source.remove(draft, &mut share, (&before, OldBody::Moved))?;
+        source.remove(draft, &mut share, &before, OldBody::Moved)?;
     }
     if source.needs_marker(command.versioning) {
-        let mut marker = marker(draft, &source, (&from, command.versioning), &command.owner);
-        source.publish(draft, &mut share, &mut marker, (FeedEvent::Published, OldBody::Discard))?;
+        let mut marker = marker(draft, &source, &from, command.versioning, &command.owner);
+        source.publish(draft, &mut share, &mut marker, FeedEvent::Published, OldBody::Discard)?;
     }
-    target.publish(draft, &mut share, &mut version, (FeedEvent::Published, OldBody::Discard))?;
+    target.publish(draft, &mut share, &mut version, FeedEvent::Published, OldBody::Discard)?;
     source.store(draft, &mut share)?;
     target.store(draft, &mut share)?;
     share.store(draft);
-    Ok(published(&version))
+    Ok(version_name(&version))
 }
 
 /// Returns the `KeyScope` of the old key. Refuses if the old key is empty, equal to the new key, or in another shard.

@@ -15,12 +15,12 @@ use super::halt::{Halt, refuse};
 use super::runs::check_blob;
 use crate::command::ReplaceBlob;
 use crate::keys::run_key;
-use crate::reply::{Refusal, Reply};
+use crate::reply::Refusal;
 use crate::rows::{BlobPlace, GarbageRow, Holder, RunRow, run_of_replaced};
 use crate::state::{CatalogRead, ReadError};
 
 /// Replaces a blob, if a version or part still uses it.
-pub(super) fn replace_blob<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ReplaceBlob) -> Result<Reply, Halt> {
+pub(super) fn replace_blob<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ReplaceBlob) -> Result<(), Halt> {
     let ReplaceBlob { label, old, new, .. } = command;
     let Some(found) = BlobEdit::find(draft, label, *old)? else { return Err(Refusal::BlobNotUsed(*old).into()) };
     check_blob(draft, new)?;
@@ -32,7 +32,7 @@ pub(super) fn replace_blob<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &R
     }
     discard_blob(draft, label, found.place());
     found.store(draft, new)?;
-    Ok(Reply::done())
+    Ok(())
 }
 
 /// Returns whether the id `blob` is already in use under the label's object key. The id is in use if the label's run

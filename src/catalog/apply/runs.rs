@@ -142,7 +142,8 @@ pub(crate) fn further_pages<'a, S: CatalogRead>(
 /// Puts a run on the garbage table, and subtracts its blobs from the placement group counts.
 pub(super) fn discard<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
-    (bucket, key): (BucketId, &ObjectKey),
+    bucket: BucketId,
+    key: &ObjectKey,
     run: RunId,
     holder: &Holder,
 ) -> Result<(), ReadError> {

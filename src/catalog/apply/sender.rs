@@ -10,7 +10,7 @@ use cairn_types::planted::Bug;
 use super::draft::Draft;
 use super::halt::{Halt, refuse};
 use super::share::Share;
-use crate::command::{ArrivalTerms, Sender, SenderAccess};
+use crate::command::{ArrivalSender, ArrivalTerms, SenderAccess};
 use crate::keys::sender_epoch_key;
 use crate::limits::{ARRIVAL_AGE_MAX_MS, ARRIVAL_AHEAD_MAX_MS, SOURCE_NAME_BYTES_MAX};
 use crate::reply::Refusal;
@@ -56,7 +56,7 @@ pub(super) fn check_access(terms: &ArrivalTerms, version: &VersionRow) -> Result
     if is_allowed { Ok(()) } else { refuse(Refusal::VersionConflict) }
 }
 
-fn raise_epoch<S: CatalogRead>(draft: &mut Draft<'_, S>, sender: &Sender) -> Result<(), Halt> {
+fn raise_epoch<S: CatalogRead>(draft: &mut Draft<'_, S>, sender: &ArrivalSender) -> Result<(), Halt> {
     let key = sender_epoch_key(draft.shard.shard, sender.source.cluster);
     let row: SenderEpochRow = draft.get(&key)?.unwrap_or_default();
     if sender.epoch < row.epoch && !Bug::OldReplicatorAccepted.is_planted() {

@@ -16,7 +16,7 @@ use crate::command::{Command, CommandBody};
 use crate::keys::{ShardContext, horizon_key, reply_key, session_key};
 use crate::limits::REPLIES_PER_SESSION_MAX;
 use crate::reply::{Refusal, Reply};
-use crate::rows::{HorizonRow, Nothing, SessionRow};
+use crate::rows::{HorizonRow, SessionRow};
 use crate::state::{CatalogRead, ReadError, read_row, required_row};
 
 /// Whether a command runs.
@@ -32,8 +32,7 @@ pub(super) enum Admission {
 /// A command of a session is refused if the session is fenced or has declared the request finished. A retry gets the
 /// stored reply. A new request runs, unless the shard already keeps too many replies for the session.
 pub(super) fn admit(state: &impl CatalogRead, shard: &ShardContext, command: &Command) -> Result<Admission, ReadError> {
-    let refused =
-        |refusal: fn(Nothing) -> Refusal| Ok(Admission::Answer(Box::new(Reply::Refused(refusal(Nothing::default())))));
+    let refused = |refusal| Ok(Admission::Answer(Box::new(Reply::Refused(refusal))));
     let rule = session_rule(&command.body);
     if command.session == SessionId(0) {
         return match rule {
@@ -114,7 +113,7 @@ enum SessionRule {
 fn session_rule(body: &CommandBody) -> SessionRule {
     match body {
         CommandBody::Fence(_) | CommandBody::CloseSession(_) | CommandBody::FenceSessions(_) => SessionRule::Forbidden,
-        CommandBody::Noop(_)
+        CommandBody::Noop
         | CommandBody::RecordGeneration(_)
         | CommandBody::SealBucket(_)
         | CommandBody::SetRange(_)
@@ -140,10 +139,10 @@ fn session_rule(body: &CommandBody) -> SessionRule {
         | CommandBody::HoldNode(_)
         | CommandBody::SetMaps(_)
         | CommandBody::RevokeCertificate(_)
-        | CommandBody::FinishRestore(_)
+        | CommandBody::FinishRestore
         | CommandBody::RequireRelease(_)
         | CommandBody::RaiseFormat(_)
-        | CommandBody::StandIn(_)
+        | CommandBody::StandIn
         | CommandBody::OpenSession(_)
         | CommandBody::RenewSession(_)
         | CommandBody::SetBucketState(_)

@@ -14,7 +14,7 @@ use crate::command::{BucketScope, KeyScope};
 use crate::keys::{feed_key, news_key, share_key};
 use crate::reply::{Refusal, SealedBy};
 use crate::rows::{
-    BucketAddress, FeedEvent, FeedMark, FeedPosition, FeedRow, FeedState, Nothing, ReaderId, Requester, Row, ShareRow,
+    BucketAddress, FeedEvent, FeedMark, FeedPosition, FeedRow, FeedState, ReaderId, Requester, Row, ShareRow,
     ShareState, VersionRow, lane_of,
 };
 use crate::state::{CatalogRead, ReadError, contradiction};
@@ -75,7 +75,7 @@ impl Share {
     /// Writes the share, and adds the bucket to the table `News` or removes it from there.
     pub(super) fn store<S: CatalogRead>(self, draft: &mut Draft<'_, S>) {
         match (self.had_news, has_news(&self.row)) {
-            (false, true) => draft.put(news_key(draft.shard.shard, self.bucket), &Nothing::default()),
+            (false, true) => draft.put(news_key(draft.shard.shard, self.bucket), &()),
             (true, false) => draft.delete(news_key(draft.shard.shard, self.bucket)),
             (true, true) | (false, false) => {}
         }
@@ -233,7 +233,7 @@ pub(crate) fn check_share(
     decided_under: ConfigVersion,
 ) -> Result<ShareRow, Refusal> {
     let Some(row) = row else {
-        return Err(Refusal::UnknownBucket(Default::default()));
+        return Err(Refusal::UnknownBucket);
     };
     if row.state == ShareState::Sealed {
         let scope = BucketScope { bucket, config_version: row.config_version };

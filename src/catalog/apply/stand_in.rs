@@ -10,8 +10,7 @@ use cairn_types::record::{Reader, Record, Writer};
 use super::draft::Draft;
 use crate::format::{Release, STAND_IN_FORMAT};
 use crate::keys::{Table, shard_prefix};
-use crate::reply::Reply;
-use crate::rows::{Nothing, VersionRow};
+use crate::rows::VersionRow;
 use crate::state::{CatalogRead, ReadError};
 
 /// Tag of the new field. `VersionRow` does not declare it, so it is an unknown field for all other code.
@@ -29,9 +28,8 @@ pub(super) fn add_field<S: CatalogRead>(draft: &Draft<'_, S>, version: &mut Vers
 }
 
 /// Applies the new command, which writes the new row.
-pub(super) fn write_row<S: CatalogRead>(draft: &mut Draft<'_, S>) -> Reply {
-    draft.put(shard_prefix(Table::StandIn, draft.shard.shard).into(), &Nothing::default());
-    Reply::done()
+pub(super) fn write_row<S: CatalogRead>(draft: &mut Draft<'_, S>) {
+    draft.put(shard_prefix(Table::StandIn, draft.shard.shard).into(), &());
 }
 
 fn writes_early(release: Release) -> bool {

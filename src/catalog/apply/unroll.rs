@@ -11,21 +11,21 @@ use super::multipart::discard_part_body;
 use crate::command::{KeyScope, UnrollGarbage};
 use crate::keys::{KeyRange, ObjectRowKey, Table, garbage_key, object_range, part_key, parts_prefix, prefix_range};
 use crate::limits::{UNROLL_STEP, UNROLL_STEP_BLOBS};
-use crate::reply::{Reply, Stepped};
+use crate::reply::Stepped;
 use crate::rows::{
-    ArrivingUploadRow, BucketGarbage, GarbageId, GarbageRow, NumberSet, PartRow, UploadGarbage, UploadRow,
+    ArrivingUploadRow, BucketGarbage, GarbageId, GarbageRow, NumberSet, PartHolder, PartRow, UploadGarbage, UploadRow,
 };
 use crate::state::{CatalogRead, ReadError, contradiction, decode_row};
 use cairn_types::{ObjectKey, UploadId};
 
 /// Processes some parts or uploads of a garbage row. The last step removes the row.
-pub(super) fn step<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &UnrollGarbage) -> Result<Reply, Halt> {
+pub(super) fn step<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &UnrollGarbage) -> Result<Stepped, Halt> {
     let more = match draft.get(&garbage_key(draft.shard.shard, command.row))? {
         Some(GarbageRow::Upload(row)) => unroll_upload(draft, command.row, row)?,
         Some(GarbageRow::Bucket(row)) => unroll_bucket(draft, command.row, row)?,
         Some(GarbageRow::Run(_)) | None => false,
     };
-    Ok(Reply::Stepped(Stepped { more, ..Stepped::default() }))
+    Ok(Stepped { more, ..Stepped::default() })
 }
 
 /// Removes the next batch of unused parts, and puts their runs on the garbage table. The parts in `row.named` belong to
@@ -47,7 +47,7 @@ fn unroll_upload<S: CatalogRead>(
         taken += 1;
         if !row.named.contains(u64::from(number)) {
             let part: PartRow = decode_row(&key, value)?;
-            discard_part_body(draft, &scope, (row.upload, number), &part, None)?;
+            discard_part_body(draft, &scope, PartHolder { upload: row.upload, number }, &part, None)?;
             draft.delete(key);
         }
         if draft.blobs_uncounted >= UNROLL_STEP_BLOBS {

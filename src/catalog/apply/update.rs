@@ -7,23 +7,27 @@
 //! bucket against the value that it replaced.
 
 use cairn_types::VersionOrder;
+use cairn_types::s3::VersionSelector;
 
 use super::conditions::{CurrentVersion, check_precondition};
 use super::draft::Draft;
 use super::halt::{Halt, refuse};
 use super::key_edit::{find_by_id, find_head};
 use super::lock::set_retention;
-use super::publish::published;
+use super::publish::version_name;
 use super::share::Share;
-use crate::command::{UpdateTarget, UpdateVersion, VersionChange};
+use crate::command::{UpdateVersion, VersionChange};
 use crate::keys::version_key;
 use crate::limits::VERSION_CHANGES_MAX;
-use crate::reply::{Refusal, Reply};
+use crate::reply::{Published, Refusal};
 use crate::rows::{Encryption, FeedEvent, ObjectLock, VersionRow};
 use crate::state::CatalogRead;
 
 /// Changes a version in place.
-pub(super) fn update_version<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &UpdateVersion) -> Result<Reply, Halt> {
+pub(super) fn update_version<S: CatalogRead>(
+    draft: &mut Draft<'_, S>,
+    command: &UpdateVersion,
+) -> Result<Published, Halt> {
     let scope = &command.scope;
     let mut share = Share::enter(draft, scope)?;
     if command.changes.len() > VERSION_CHANGES_MAX {
@@ -46,7 +50,7 @@ pub(super) fn update_version<S: CatalogRead>(draft: &mut Draft<'_, S>, command: 
     version.feed = share.feed(draft, &scope.key, &version, FeedEvent::Changed);
     draft.put(version_key(scope.bucket, &scope.key, version.order), &version);
     share.store(draft);
-    Ok(published(&version))
+    Ok(version_name(&version))
 }
 
 fn find<S: CatalogRead>(draft: &Draft<'_, S>, command: &UpdateVersion) -> Result<VersionRow, Halt> {
@@ -54,15 +58,15 @@ fn find<S: CatalogRead>(draft: &Draft<'_, S>, command: &UpdateVersion) -> Result
     let key = |order| version_key(scope.bucket, &scope.key, order);
     let head = || find_head(draft.state, scope.bucket, &scope.key);
     match &command.target {
-        UpdateTarget::Latest(_) => match head()? {
+        VersionSelector::Latest => match head()? {
             Some(head) => Ok(draft.required(&key(head.latest))?),
             None => refuse(Refusal::NoSuchKey),
         },
-        UpdateTarget::Null(_) => match head()?.and_then(|head| head.null) {
+        VersionSelector::Null => match head()?.and_then(|head| head.null) {
             Some(order) => Ok(draft.required(&key(order))?),
             None => refuse(Refusal::NoSuchVersion),
         },
-        UpdateTarget::Ordered(id) => match find_by_id(draft.state, scope, *id)? {
+        VersionSelector::Ordered(id) => match find_by_id(draft.state, scope, *id)? {
             Some(version) => Ok(version),
             None => refuse(Refusal::NoSuchVersion),
         },

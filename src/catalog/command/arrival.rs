@@ -2,18 +2,16 @@
 
 use bytes::Bytes;
 use cairn_types::record::{record, record_choice, record_enum};
+use cairn_types::s3::StorageClass;
 use cairn_types::{CanonicalId, UnixMillis, UploadId, VersionOrder};
 
-use super::publish::Body;
-use super::scope::KeyScope;
-use crate::rows::{
-    BodyFacts, BucketAddress, Encryption, Nothing, PartRow, RemovalRow, StorageClass, VersionState, VersioningMode,
-};
+use super::object::{Body, KeyScope};
+use crate::rows::{BodyFacts, BucketAddress, Encryption, PartRow, RemovalRow, VersionState, VersioningMode};
 
 record! {
     /// The bucket from which something arrives.
     #[derive(Eq)]
-    pub struct Sender {
+    pub struct ArrivalSender {
         1 => pub source: BucketAddress,
         /// Epoch of the source cluster's replicators. A shard that has seen a higher epoch refuses the command.
         2 => pub epoch: u64,
@@ -43,7 +41,7 @@ record! {
         2 => pub versioning: VersioningMode,
         /// Whether the bucket has object lock. Without it, a locked version is refused.
         3 => pub object_lock: bool,
-        4 => pub sender: Sender,
+        4 => pub sender: ArrivalSender,
         5 => pub access: SenderAccess,
     }
 }
@@ -64,9 +62,9 @@ record_choice! {
     /// The stored bytes of an arriving version. They are used only if the version is not here yet.
     pub enum ArrivingBody {
         /// No bytes. This creates a delete marker, but no other kind of version.
-        1 => Absent(Nothing),
+        1 => Absent,
         /// No bytes, and not even a delete marker is created.
-        2 => ChangeOnly(Nothing),
+        2 => ChangeOnly,
         /// All bytes of a version without parts.
         3 => Whole(Body),
         /// The parts of this arriving upload. If the state has no parts, the upload's parts are just consecutive pieces

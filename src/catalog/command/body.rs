@@ -3,12 +3,10 @@
 use cairn_types::record::record_choice;
 use cairn_types::{FormatNumber, RegionNumber};
 
-use super::append::AppendObject;
 use super::arrival::{AbortArrivingUpload, Arrive, ArrivePart, ArriveRemoval, BeginArrivingUpload, ForgetRemoval};
 use super::bucket::{
     CreateBucket, FinishDeleteBucket, ForgetBuckets, RecordConfiguration, SealBucket, SetBucketDocument, SetBucketState,
 };
-use super::delete::DeleteObject;
 use super::feed::{AddReader, AdvanceReader, CutFeed, NoteComparison, OpenGap, RemoveReader};
 use super::garbage::{FragmentNote, GarbageDone, ReplaceBlob, UnrollGarbage};
 use super::identity::{
@@ -19,13 +17,10 @@ use super::members::{
     SetMaps, SetNodeState,
 };
 use super::multipart::{AbortUpload, CompleteUpload, CreateUpload, PublishPart};
-use super::publish::{PublishVersion, ReplaceMetadata};
+use super::object::{AppendObject, DeleteObject, PublishVersion, RenameObject, ReplaceMetadata, UpdateVersion};
 use super::region::{PutRegionDocument, ReportReplicator};
-use super::registry::{CloseSession, FenceSessions, OpenSession, RenewSession};
-use super::rename::RenameObject;
-use super::session::{Fence, ResolveBlobs};
-use super::update::UpdateVersion;
-use crate::rows::{Nothing, RangeRow, ReleaseInfo};
+use super::session::{CloseSession, Fence, FenceSessions, OpenSession, RenewSession, ResolveBlobs};
+use crate::rows::{RangeRow, ReleaseInfo};
 
 record_choice! {
     /// What a command does. Commands 1–19 go to any shard, 20–59 to data shards, 60 and up to the root shard. There are
@@ -33,7 +28,7 @@ record_choice! {
     /// meant for another kind of shard.
     pub enum CommandBody {
         /// Does nothing. The reply shows whether the session is fenced.
-        1 => Noop(Nothing),
+        1 => Noop,
         2 => Fence(Fence),
         /// Records that a member of the shard has started.
         3 => RecordGeneration(RecordGeneration),
@@ -44,7 +39,7 @@ record_choice! {
         /// Sets the region number that new versions get.
         6 => SetRegionNumber(RegionNumber),
         /// Only upgrade tests send this command. It belongs to the "stand-in", a build that acts as the next release.
-        19 => StandIn(Nothing),
+        19 => StandIn,
         20 => PublishVersion(Box<PublishVersion>),
         /// Replaces the metadata of an object and keeps its body.
         21 => ReplaceMetadata(Box<ReplaceMetadata>),
@@ -115,7 +110,7 @@ record_choice! {
         67 => HoldNode(HoldNode),
         68 => RevokeCertificate(RevokeCertificate),
         /// Allows fragments to be deleted again after a restore from a backup.
-        69 => FinishRestore(Nothing),
+        69 => FinishRestore,
         70 => OpenSession(OpenSession),
         71 => RenewSession(RenewSession),
         /// Ends a session whose owner is done.

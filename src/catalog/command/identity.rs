@@ -4,15 +4,15 @@ use bytes::Bytes;
 use cairn_types::CanonicalId;
 use cairn_types::record::{record, record_choice};
 
-use crate::rows::{AccessKeyRow, AccountRow, Nothing, UserRow};
+use crate::rows::{AccessKeyRow, AccountRow, UserRow};
 
 record_choice! {
     /// Condition on the row that is replaced.
     pub enum VersionCheck {
         /// No condition.
-        1 => Any(Nothing),
+        1 => Any,
         /// There must be no such row.
-        2 => Absent(Nothing),
+        2 => Absent,
         /// The row must have this version.
         3 => Is(u64),
     }

@@ -2,9 +2,9 @@
 
 use bytes::Bytes;
 use cairn_types::record::record;
-use cairn_types::{CanonicalId, ClusterId, DiskId, Epoch, Generation, NodeId, RegionNumber, UnixMillis};
+use cairn_types::{CanonicalId, ClusterId, DiskId, Epoch, Generation, NodeId, NodeState, RegionNumber, UnixMillis};
 
-use crate::rows::{AccessKeyRow, AccountRow, DiskState, MapKind, NodeProfile, NodeState};
+use crate::rows::{AccessKeyRow, AccountRow, DiskState, MapKind, NodeProfile};
 
 record! {
     /// For the root shard: creates the cluster with its first account and access key. Refused if another cluster

@@ -5,38 +5,31 @@
 //! and fields are never reused. A leader proposes a command only if the shard's format number is at least that of the
 //! command ([`CommandBody::format`]).
 
-mod append;
 mod arrival;
 mod body;
 mod bucket;
-mod delete;
 mod feed;
 mod garbage;
 mod identity;
 mod members;
 mod multipart;
-mod publish;
+mod object;
 mod region;
-mod registry;
-mod rename;
-mod scope;
 mod session;
-mod update;
+mod typed;
 
 use cairn_types::record::record;
 use cairn_types::{RequestNumber, SessionId, UnixMillis};
 
-pub use append::AppendObject;
 pub use arrival::{
-    AbortArrivingUpload, ArrivalTerms, Arrive, ArrivePart, ArriveRemoval, ArrivingBody, BeginArrivingUpload,
-    ForgetRemoval, PartState, Replacements, Sender, SenderAccess,
+    AbortArrivingUpload, ArrivalSender, ArrivalTerms, Arrive, ArrivePart, ArriveRemoval, ArrivingBody,
+    BeginArrivingUpload, ForgetRemoval, PartState, Replacements, SenderAccess,
 };
 pub use body::CommandBody;
 pub use bucket::{
     BucketScope, CreateBucket, FinishDeleteBucket, ForgetBuckets, RecordConfiguration, SealBucket, SetBucketDocument,
     SetBucketState,
 };
-pub use delete::{DeleteConditions, DeleteObject, DeleteTarget, ETagCondition};
 pub use feed::{
     AddReader, AdvanceReader, ClearedChange, ComparisonNote, CursorMove, CutFeed, Mended, NoteComparison, OpenGap,
     RemoveReader, SetAsideChange,
@@ -50,13 +43,16 @@ pub use members::{
     RevokeCertificate, SetDiskState, SetMaps, SetNodeState,
 };
 pub use multipart::{AbortUpload, CompleteUpload, CreateUpload, ListedPart, PublishPart};
-pub use publish::{Body, Precondition, PublishVersion, ReplaceMetadata};
+pub use object::{
+    AclChange, AppendObject, Body, DeleteConditions, DeleteObject, ETagCondition, HttpConditions, KeyScope,
+    PublishVersion, RenameObject, ReplaceMetadata, RetentionChange, TagsChange, UpdateVersion, VersionChange,
+};
 pub use region::{PutRegionDocument, ReportReplicator};
-pub use registry::{CloseSession, FenceSessions, OpenSession, RenewSession};
-pub use rename::{HttpConditions, RenameObject};
-pub use scope::KeyScope;
-pub use session::{Fence, ResolveBlobs};
-pub use update::{AclChange, RetentionChange, TagSet, UpdateTarget, UpdateVersion, VersionChange};
+pub use session::{CloseSession, Fence, FenceSessions, OpenSession, RenewSession, ResolveBlobs};
+pub use typed::{
+    ClearDegraded, FinishRestore, MarkDegraded, Noop, RaiseFormat, RequireRelease, SetRange, SetRegionNumber, StandIn,
+    TypedCommand,
+};
 
 record! {
     /// A command and its sender.

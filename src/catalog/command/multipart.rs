@@ -2,10 +2,10 @@
 
 use bytes::Bytes;
 use cairn_types::record::record;
+use cairn_types::s3::Precondition;
 use cairn_types::{CanonicalId, UploadId};
 
-use super::publish::{Body, Precondition};
-use super::scope::KeyScope;
+use super::object::{Body, KeyScope};
 use crate::rows::{AttemptId, BodyFacts, ChecksumForm, ObjectMeta, VersioningMode};
 
 record! {

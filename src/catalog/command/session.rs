@@ -1,9 +1,56 @@
-//! Commands that fence sessions and resolve their blobs.
+//! Commands on sessions. The root shard keeps the registry of sessions; data shards fence sessions and resolve their
+//! blobs.
+
+use std::collections::BTreeMap;
 
 use cairn_types::record::record;
-use cairn_types::{BlobSequence, SessionId};
+use cairn_types::{BlobSequence, LogIndex, NodeId, SessionId, ShardId};
 
-use crate::rows::NumberSet;
+use crate::rows::{NumberSet, ReleaseInfo};
+
+record! {
+    /// Opens a session. Its id is the log index of this command. A retry opens a second session; the unused first
+    /// session then expires.
+    #[derive(Eq)]
+    pub struct OpenSession {
+        /// Node that opens the session.
+        1 => pub node: NodeId,
+        /// Human-readable purpose of the session.
+        2 => pub purpose: String,
+        /// Release of the process that opens the session.
+        3 => pub release: ReleaseInfo,
+    }
+}
+
+record! {
+    /// Renews the lease of a session, and reports the session's oldest unfinished read in each shard.
+    #[derive(Eq)]
+    pub struct RenewSession {
+        1 => pub session: SessionId,
+        /// For each shard, the log index at which the session's oldest unfinished read began. Data that became garbage
+        /// after this index is kept.
+        2 => pub oldest_reads: BTreeMap<ShardId, LogIndex>,
+    }
+}
+
+record! {
+    /// Ends a session that its owner no longer needs. The session is fenced without waiting for its lease to run out.
+    #[derive(Copy, Eq)]
+    pub struct CloseSession without unknown {
+        1 => pub session: SessionId,
+    }
+}
+
+record! {
+    /// Ends sessions whose leases ran out, and sets the root shard's `HorizonRow` to the log index of this command.
+    ///
+    /// The root shard's leader decides which sessions to end. A new leader first restarts the timer of every lease. An
+    /// ended session can still write to a data shard until that shard has applied a [`Fence`](super::Fence).
+    #[derive(Eq)]
+    pub struct FenceSessions {
+        1 => pub sessions: NumberSet,
+    }
+}
 
 record! {
     /// Declares that the sender's session will add no more blobs with numbers below `floor`, apart from the listed

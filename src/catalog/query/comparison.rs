@@ -6,9 +6,7 @@ use cairn_types::{Digest128, ObjectKey, VersionId, VersionOrder};
 
 use crate::command::BucketScope;
 use crate::keys::order_suffix;
-use crate::rows::{
-    ArrivingUploadRow, BucketAddress, Nothing, RemovalRow, Selection, VersionName, VersionRow, VersionState,
-};
+use crate::rows::{ArrivingUploadRow, BucketAddress, RemovalRow, Selection, VersionName, VersionRow, VersionState};
 
 record! {
     /// A place between two versions of a bucket. It means the same in every bucket and cluster. Versions are sorted by
@@ -90,7 +88,7 @@ record_choice! {
     /// The present state of one version.
     pub enum Exported {
         /// The bucket has neither the version nor a removal row.
-        1 => Absent(Nothing),
+        1 => Absent,
         2 => Version(Box<ExportedVersion>),
         3 => Removed(Box<RemovalRow>),
     }

@@ -10,10 +10,11 @@
 
 use bytes::Bytes;
 use cairn_types::record::{record, record_choice};
+use cairn_types::s3::StorageClass;
 use cairn_types::{BucketId, CanonicalId, ObjectKey, UnixMillis, UploadId, VersionOrder};
 
 use crate::command::BucketScope;
-use crate::rows::{BodyFacts, ChecksumForm, HeadSummary, Nothing, StorageClass, VersionKind};
+use crate::rows::{BodyFacts, ChecksumForm, HeadSummary, VersionKind};
 
 record! {
     /// A position in a listing of versions.
@@ -40,7 +41,7 @@ record_choice! {
     /// keys.
     pub enum ListPosition {
         /// Before the first key.
-        1 => Start(Nothing),
+        1 => Start,
         /// After this key, with all its versions and uploads.
         2 => AfterKey(Bytes),
         /// After all keys with this prefix.
@@ -186,7 +187,7 @@ impl PagedList {
     /// key.
     pub fn first_key(&self) -> Bytes {
         let after = match &self.after {
-            ListPosition::Start(_) => Bytes::new(),
+            ListPosition::Start => Bytes::new(),
             ListPosition::FromKey(key) => until_nul(key),
             ListPosition::AfterKey(key) => after_key(key),
             ListPosition::AfterPrefix(prefix) => {

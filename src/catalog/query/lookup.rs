@@ -2,21 +2,45 @@
 
 use bytes::Bytes;
 use cairn_types::record::{record, record_choice};
-use cairn_types::{ObjectKey, RunId, VersionOrder};
+use cairn_types::{ObjectKey, RunId, UploadId, VersionId, VersionOrder};
 
 use super::feed::Delivery;
 use crate::command::KeyScope;
-use crate::rows::{BlobPlace, Nothing, VersionRow};
+use crate::rows::{AttemptId, BlobPlace, PartRow, VersionRow};
 
 record_choice! {
-    pub enum VersionTarget {
-        1 => Latest(Nothing),
-        2 => Null(Nothing),
+    /// The choices of a [`VersionSelector`](cairn_types::s3::VersionSelector), and two that only lookups have.
+    pub enum LookupTarget {
+        1 => Latest,
+        2 => Null,
         /// The version with this id. This variant never matches the null version.
         3 => Ordered(VersionOrder),
         /// The version with this `VersionOrder`, even if it is the null version. A reader uses this to fetch more of
         /// the same body.
         4 => Exact(VersionOrder),
+        /// One part of an open or completed upload. The answer shows the part as a version whose whole body is this
+        /// part. All other fields are those of the version that the upload has created or will create.
+        5 => Part(Box<PartTarget>),
+    }
+}
+
+record! {
+    /// Names one part of a multipart upload.
+    pub struct PartTarget {
+        1 => pub upload: UploadId,
+        2 => pub number: u16,
+        /// Set by a reader that fetches more of the same part. The shard refuses if the part was uploaded again.
+        3 => pub attempt: Option<AttemptId>,
+    }
+}
+
+impl From<Option<VersionId>> for LookupTarget {
+    fn from(id: Option<VersionId>) -> Self {
+        match id {
+            None => Self::Latest,
+            Some(VersionId::Null) => Self::Null,
+            Some(VersionId::Ordered(order)) => Self::Ordered(order),
+        }
     }
 }
 
@@ -24,7 +48,7 @@ record_choice! {
     /// Selects the bytes of the body that the lookup should locate.
     pub enum BodyRange {
         /// No bytes, as for a HEAD request.
-        1 => Nothing(Nothing),
+        1 => Nothing,
         /// Everything from this offset in the stored body to the end.
         2 => From(u64),
         /// The last n bytes of the stored body.
@@ -36,10 +60,11 @@ record_choice! {
 
 record! {
     /// Asks for a version and its body. For a long body, the answer has only the first stretches (contiguous byte
-    /// ranges). The caller continues with [`VersionTarget::Exact`] and [`BodyRange::From`].
+    /// ranges). The caller continues with [`LookupTarget::Exact`] and [`BodyRange::From`].
     pub struct LookupVersion {
         1 => pub scope: KeyScope,
-        2 => pub target: VersionTarget,
+        2 => pub target: LookupTarget,
+        /// The bytes of the body that the lookup must locate.
         3 => pub body: BodyRange,
     }
 }
@@ -82,5 +107,20 @@ record! {
         4 => pub stored_length: u64,
         /// How far each reader of the bucket's feed has got with the version.
         5 => pub deliveries: Vec<Delivery>,
+        /// Set only in the answer to [`LookupTarget::Part`].
+        6 => pub part: Option<Box<PartFound>>,
+    }
+}
+
+record! {
+    /// A part, and the state of its upload.
+    pub struct PartFound {
+        /// Whether the upload is still open. The version then has no order and no id yet.
+        1 => pub is_open: bool,
+        /// Absent if the upload has no such part; the version then has no body. This is not a refusal, because the
+        /// gateway needs the version to decide whether the client may learn that the part is missing.
+        2 => pub row: Option<PartRow>,
+        /// The target for fetching more of the same bytes. It names the attempt that was found.
+        3 => pub exact: PartTarget,
     }
 }

@@ -16,6 +16,7 @@ mod members;
 mod multipart;
 mod region;
 mod shard;
+mod typed;
 
 use cairn_types::record::record_choice;
 
@@ -43,15 +44,19 @@ pub use list::{
     ListObjects, ListPosition, ListUploads, ListVersions, ListedObject, ListedUpload, ListedVersion, ObjectPage,
     PagedList, UploadPage, UploadPosition, VersionPage, VersionPosition,
 };
-pub use lookup::{BodyRange, BodyStretch, LookupVersion, VersionFound, VersionTarget};
+pub use lookup::{BodyRange, BodyStretch, LookupTarget, LookupVersion, PartFound, PartTarget, VersionFound};
 pub use members::{ClusterState, MapsFound, MemberDisk, MemberNode, Members, OpenSessions, RegisteredSession, Roster};
 pub use multipart::{GetUpload, ListParts, PartPage, PartRows, PartWithNumber};
 pub use region::{ListRegionDocuments, RegionDocument, RegionDocumentPage};
 pub use shard::{BucketUsage, SessionStanding, SessionState, ShareFound};
+pub use typed::{
+    FindRegionDocument, GetCluster, GetFormat, GetMaps, GetMembers, GetOpenSessions, GetReplicators, GetRoster,
+    GetShard, ListAccountUsers, ListArrivingUploads, ListRemovals, TypedQuery,
+};
 
 use crate::command::BucketScope;
 use crate::reply::Refusal;
-use crate::rows::{FormatRow, IdentityDocumentRow, Nothing, ReplicatorRoster, ShardRow, UploadRow, UserRow};
+use crate::rows::{FormatRow, IdentityDocumentRow, ReplicatorRoster, ShardRow, UploadRow, UserRow};
 
 record_choice! {
     /// A query. Queries 1–39 go to data shards, 40 and up to the root shard. Every shard answers `Session`,
@@ -67,7 +72,7 @@ record_choice! {
         5 => GetUpload(GetUpload),
         6 => ListParts(ListParts),
         /// The shard's format number.
-        7 => Format(Nothing),
+        7 => Format,
         /// Object keys whose latest version is not a delete marker.
         10 => ListObjects(ListObjects),
         11 => ListVersions(ListVersions),
@@ -103,7 +108,7 @@ record_choice! {
         /// Buckets whose readers have work to do.
         30 => ListNews(ListNews),
         /// The shard's row about itself.
-        31 => Shard(Nothing),
+        31 => Shard,
         /// A bucket, by name or id.
         40 => FindBucket(FindBucket),
         /// The buckets of a namespace, optionally filtered by owner.
@@ -111,17 +116,17 @@ record_choice! {
         /// Buckets whose deletion has begun, and for which some data shards may still have a row.
         42 => DeletedBuckets(ListDeletedBuckets),
         /// The row of the cluster.
-        50 => Cluster(Nothing),
+        50 => Cluster,
         /// The map of placement groups and the map of shards.
-        51 => Maps(Nothing),
+        51 => Maps,
         /// All nodes and disks.
-        52 => Members(Nothing),
+        52 => Members,
         /// All registered sessions.
-        53 => OpenSessions(Nothing),
+        53 => OpenSessions,
         /// All nodes, and the revoked certificates.
-        54 => Roster(Nothing),
+        54 => Roster,
         /// The roster of replicators, as of the last report.
-        55 => Replicators(Nothing),
+        55 => Replicators,
         /// The region document with this name.
         56 => FindRegionDocument(String),
         57 => ListRegionDocuments(ListRegionDocuments),

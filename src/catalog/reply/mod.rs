@@ -7,7 +7,7 @@ use cairn_types::{BucketId, ConfigVersion, DiskId, LogIndex, NodeId, SessionId, 
 
 pub use refusal::{Refusal, SealedBy, WrongPart};
 
-use crate::rows::{AttemptId, BodyFacts, Nothing, ReplicatorRoster};
+use crate::rows::{AttemptId, BodyFacts, ReplicatorRoster};
 
 record! {
     /// Identifies a version.
@@ -99,7 +99,7 @@ record_enum! {
 record_choice! {
     pub enum Reply {
         /// The command is done and has no result.
-        1 => Done(Nothing),
+        1 => Done,
         /// The command was refused and changed nothing.
         2 => Refused(Refusal),
         /// A version was written or changed.
@@ -125,8 +125,77 @@ record_choice! {
     }
 }
 
-impl Reply {
-    pub fn done() -> Self {
-        Self::Done(Nothing::default())
+/// The content of a [`Reply`] that is no refusal. [`TypedCommand`](crate::command::TypedCommand) says which content
+/// belongs to which command.
+pub trait ReplyValue: Sized {
+    /// Returns the reply in the form in which a shard stores and sends it.
+    fn pack(self) -> Reply;
+
+    /// Returns `None` if `reply` belongs to another kind of command.
+    fn unpack(reply: Reply) -> Option<Self>;
+}
+
+macro_rules! reply_values {
+    ($($variant:ident($type:ty),)+) => {$(
+        impl ReplyValue for $type {
+            fn pack(self) -> Reply {
+                Reply::$variant(self)
+            }
+
+            fn unpack(reply: Reply) -> Option<Self> {
+                if let Reply::$variant(value) = reply { Some(value) } else { None }
+            }
+        }
+    )+};
+}
+
+reply_values! {
+    Published(Published),
+    Deleted(Deleted),
+    PartPublished(PartPublished),
+    Completed(Completed),
+    Stepped(Stepped),
+    Replicators(ReplicatorRoster),
+    SessionOpened(SessionId),
+    NodeRegistered(NodeId),
+    DiskRegistered(DiskId),
+    BucketChanged(BucketChanged),
+    DocumentPut(u64),
+    Arrived(Arrived),
+    ArrivingUpload(UploadId),
+}
+
+impl ReplyValue for () {
+    fn pack(self) -> Reply {
+        Reply::Done
+    }
+
+    fn unpack(reply: Reply) -> Option<Self> {
+        matches!(reply, Reply::Done).then_some(())
+    }
+}
+
+/// The new version of a document, or `None` if the command removed the document.
+impl ReplyValue for Option<u64> {
+    fn pack(self) -> Reply {
+        self.map_or(Reply::Done, Reply::DocumentPut)
+    }
+
+    fn unpack(reply: Reply) -> Option<Self> {
+        match reply {
+            Reply::DocumentPut(version) => Some(Some(version)),
+            Reply::Done => Some(None),
+            _ => None,
+        }
+    }
+}
+
+impl ReplyValue for Reply {
+    fn pack(self) -> Reply {
+        self
+    }
+
+    fn unpack(reply: Reply) -> Option<Self> {
+        Some(reply)
     }
 }

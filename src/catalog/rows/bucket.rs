@@ -1,10 +1,9 @@
-//! Buckets: rows of the root shard.
+//! Buckets: their rows in the root shard, and the address that names a bucket in any cluster.
 
 use bytes::Bytes;
 use cairn_types::record::{record, record_enum};
-use cairn_types::{BucketId, BucketName, CanonicalId, ConfigVersion, LogIndex, UnixMillis};
-
-use super::storage_class::StorageClass;
+use cairn_types::s3::{ObjectOwnership, StorageClass};
+use cairn_types::{BucketId, BucketName, CanonicalId, ClusterId, ConfigVersion, LogIndex, UnixMillis};
 
 record_enum! {
     pub enum BucketState {
@@ -29,17 +28,6 @@ record_enum! {
     }
 }
 
-record_enum! {
-    /// Says who owns the objects that other accounts write into the bucket.
-    pub enum Ownership {
-        1 => ObjectWriter,
-        /// The bucket's owner, if the writer asks for it with an ACL.
-        2 => BucketOwnerPreferred,
-        /// The bucket's owner. ACLs are off.
-        3 => BucketOwnerEnforced,
-    }
-}
-
 record! {
     /// Settings that writes to the bucket depend on.
     #[derive(Eq)]
@@ -47,7 +35,7 @@ record! {
         1 => pub versioning: VersioningMode,
         /// Whether objects can have a retention or a legal hold.
         2 => pub object_lock: bool,
-        3 => pub ownership: Ownership,
+        3 => pub ownership: ObjectOwnership,
         /// ACL, encoded by the policy layer; absent means private to the owner.
         4 => pub acl: Option<Bytes>,
         /// Storage class for objects whose request does not specify a class.
@@ -111,5 +99,17 @@ record! {
         /// index, and cannot tell those buckets from new ones. So the shard accepts an unknown bucket only if the
         /// command's `known_at` is at or above this index.
         1 => pub deleted: LogIndex,
+    }
+}
+
+record! {
+    /// A bucket of this cluster or of a linked region. Like an ARN, the address names the bucket and not its id. So it
+    /// still applies after the bucket was deleted and created again.
+    #[derive(Eq, PartialOrd, Ord, Hash)]
+    pub struct BucketAddress without unknown {
+        1 => pub cluster: ClusterId,
+        /// Namespace of the bucket name. Empty means the default namespace.
+        2 => pub namespace: String,
+        3 => pub name: String,
     }
 }

@@ -2,32 +2,7 @@
 
 use bytes::Bytes;
 use cairn_types::record::{record, record_enum};
-
-record_enum! {
-    pub enum ChecksumAlgorithm {
-        /// CRC-64/NVME. We compute it for every body that is sent without a checksum.
-        1 => Crc64Nvme,
-        2 => Crc32,
-        3 => Crc32c,
-        4 => Sha1,
-        5 => Sha256,
-        6 => Sha512,
-        /// MD5 sent as a checksum header. The ETag is stored separately.
-        7 => Md5,
-        8 => XxHash64,
-        9 => XxHash3,
-        10 => XxHash128,
-    }
-}
-
-record_enum! {
-    /// The bytes that a checksum of a multipart object covers.
-    pub enum ChecksumKind {
-        1 => FullObject,
-        /// The concatenated checksums of the parts.
-        2 => Composite,
-    }
-}
+use cairn_types::s3::{ChecksumAlgorithm, ChecksumType};
 
 record_enum! {
     /// Whether a client sent the checksum or we computed it.
@@ -43,7 +18,7 @@ record! {
     #[derive(Eq)]
     pub struct Checksum {
         1 => pub algorithm: ChecksumAlgorithm,
-        2 => pub kind: ChecksumKind,
+        2 => pub kind: ChecksumType,
         /// The raw bytes, big-endian. For an encrypted body, this field is empty in the row, and the value is stored in
         /// [`SecretChecksums`] instead.
         3 => pub value: Bytes,
@@ -67,6 +42,6 @@ record! {
     #[derive(Copy, Eq)]
     pub struct ChecksumForm without unknown {
         1 => pub algorithm: ChecksumAlgorithm,
-        2 => pub kind: ChecksumKind,
+        2 => pub kind: ChecksumType,
     }
 }

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use cairn_types::record::{record, record_enum};
-use cairn_types::{CanonicalId, ClusterId, DiskId, Epoch, Generation, NodeId, RegionNumber, UnixMillis};
+use cairn_types::{CanonicalId, ClusterId, DiskId, Epoch, Generation, NodeId, NodeState, RegionNumber, UnixMillis};
 
-use super::format::ReleaseInfo;
+use super::shard::ReleaseInfo;
 
 record! {
     #[derive(Eq)]
@@ -50,16 +50,6 @@ impl ClusterRow {
     /// deleted.
     pub fn unfinished_restore(&self) -> Option<&ClusterRestore> {
         self.restore.as_ref().filter(|restore| !restore.is_finished)
-    }
-}
-
-record_enum! {
-    pub enum NodeState {
-        1 => Active,
-        /// The node gets no new data, and is being emptied so that it can be removed.
-        2 => Draining,
-        /// The node is gone for good. Its id is never used again.
-        3 => Removed,
     }
 }
 

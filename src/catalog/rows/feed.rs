@@ -1,10 +1,10 @@
 //! The change feed of a bucket: the list of the bucket's changes in one shard.
 
 use cairn_types::record::{record, record_enum};
+use cairn_types::s3::ETag;
 use cairn_types::{ConfigVersion, Digest128, ObjectKey, UnixMillis, VersionOrder};
 
-use super::bucket_address::BucketAddress;
-use super::etag::ETag;
+use super::bucket::BucketAddress;
 use super::reader::ReaderId;
 use crate::limits::LANES;
 

@@ -1,11 +1,10 @@
 //! The head of an object key: a summary of its versions.
 
 use cairn_types::record::record;
+use cairn_types::s3::{ETag, StorageClass};
 use cairn_types::{CanonicalId, VersionOrder};
 
 use super::checksum::ChecksumForm;
-use super::etag::ETag;
-use super::storage_class::StorageClass;
 use super::version::{VersionKind, VersionRow};
 
 record! {
@@ -35,6 +34,7 @@ record! {
         2 => pub null: Option<VersionOrder>,
         /// Number of versions and delete markers.
         3 => pub versions: u64,
+        /// The properties of the latest version that listings show.
         4 => pub summary: HeadSummary,
     }
 }

@@ -6,6 +6,7 @@ use cairn_types::{AccountId, CanonicalId, UnixMillis};
 
 record_enum! {
     pub enum AccountState {
+        /// The account's access keys can sign requests.
         1 => Active,
         /// Requests signed with keys of the account or its users are refused.
         2 => Disabled,

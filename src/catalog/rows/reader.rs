@@ -6,9 +6,8 @@ use bytes::Bytes;
 use cairn_types::record::{Field, FieldError, Reader, Record, Writer, record, record_choice, record_enum};
 use cairn_types::{BucketId, ConfigVersion, Digest128, UnixMillis};
 
-use super::bucket_address::BucketAddress;
+use super::bucket::BucketAddress;
 use super::feed::{FeedEvent, FeedPosition};
-use super::nothing::Nothing;
 
 /// Names a reader among the readers of one bucket.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Debug)]
@@ -167,8 +166,8 @@ record_choice! {
     #[derive(Eq)]
     pub enum SetAsideReason {
         /// The change takes long, for example because its version is large.
-        1 => Slow(Nothing),
-        /// The destination refused the change. Holds S3's failure reason, such as `DstBucketNotFound`.
+        1 => Slow,
+        /// The destination refused the change. Holds S3's failure reason, a colon and an explanation.
         2 => Failed(String),
     }
 }

@@ -2,11 +2,11 @@
 
 use bytes::Bytes;
 use cairn_types::record::record;
+use cairn_types::s3::StorageClass;
 use cairn_types::{CanonicalId, ConfigVersion, UnixMillis, UploadId, VersionOrder};
 
-use super::bucket_address::BucketAddress;
-use super::lock::ObjectLock;
-use super::storage_class::StorageClass;
+use super::bucket::BucketAddress;
+use super::version::ObjectLock;
 
 record! {
     /// Says when each attribute of a version was last changed. When two regions change the same attribute, the change

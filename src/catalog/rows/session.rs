@@ -1,10 +1,34 @@
-//! Sessions, as each shard knows them.
+//! Sessions: their leases in the root shard, and their state in each shard.
+
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use cairn_types::record::record;
-use cairn_types::{BlobSequence, Generation, RequestNumber, SessionId};
+use cairn_types::{BlobSequence, Generation, LogIndex, NodeId, RequestNumber, SessionId, ShardId, UnixMillis};
 
 use super::number_set::NumberSet;
+use super::shard::ReleaseInfo;
+
+record! {
+    /// A registered session. The root shard's leader tracks the expiry of the lease in memory. This row lets the
+    /// session survive a change of leader.
+    #[derive(Eq)]
+    pub struct LeaseRow {
+        /// Node that opened the session.
+        1 => pub node: NodeId,
+        /// Human-readable purpose of the session.
+        2 => pub purpose: String,
+        3 => pub opened: UnixMillis,
+        /// When the lease was last renewed.
+        4 => pub renewed: UnixMillis,
+        /// For each shard, the log index at which the session's oldest unfinished read began. Data that became garbage
+        /// after this index is kept until the read ends.
+        5 => pub oldest_reads: BTreeMap<ShardId, LogIndex>,
+        /// Release of the process that opened the session. The release in the node's row is not enough: gateways that
+        /// share a name count as one node, but may run different releases.
+        6 => pub release: ReleaseInfo,
+    }
+}
 
 record! {
     /// A live session in a shard.

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use cairn_types::record::{record, record_enum};
+use cairn_types::s3::StorageClass;
 use cairn_types::{ConfigVersion, LogIndex};
 
 use super::feed::FeedState;
 use super::reader::ReaderId;
-use super::storage_class::StorageClass;
 
 record_enum! {
     /// Whether a share accepts commands.

@@ -7,9 +7,9 @@ use cairn_types::{
 
 use super::checksum::Checksum;
 use super::checksum::ChecksumForm;
-use super::etag::ETag;
 use super::version::{InlinePlace, ObjectMeta};
 use bytes::Bytes;
+use cairn_types::s3::ETag;
 
 record_enum! {
     /// State of an upload. Only open uploads have a row today. The other states are reserved for a

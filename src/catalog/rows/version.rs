@@ -2,17 +2,14 @@
 
 use bytes::Bytes;
 use cairn_types::record::{record, record_choice, record_enum};
+use cairn_types::s3::{ETag, Retention, StandardHeaders, StorageClass};
 use cairn_types::{CanonicalId, ConfigVersion, ObjectKey, RunId, UnixMillis, UploadId, VersionId, VersionOrder};
 
 use super::checksum::Checksum;
 use super::encryption::Encryption;
-use super::etag::ETag;
 use super::feed::FeedMark;
-use super::lock::ObjectLock;
-use super::nothing::Nothing;
 use super::part_index::PartIndex;
 use super::replica::{FirstTags, Replica, Stamps};
-use super::storage_class::StorageClass;
 
 record_enum! {
     pub enum VersionKind {
@@ -37,22 +34,6 @@ record! {
 }
 
 record! {
-    /// Headers that a GET returns exactly as the writer sent them.
-    #[derive(Eq)]
-    pub struct StandardHeaders {
-        1 => pub content_type: Option<Bytes>,
-        /// `Content-Encoding` without `aws-chunked`.
-        2 => pub content_encoding: Option<Bytes>,
-        3 => pub content_disposition: Option<Bytes>,
-        4 => pub content_language: Option<Bytes>,
-        5 => pub cache_control: Option<Bytes>,
-        6 => pub expires: Option<Bytes>,
-        /// `x-amz-website-redirect-location`.
-        7 => pub website_redirect: Option<Bytes>,
-    }
-}
-
-record! {
     /// Metadata of an object, set by PutObject or CreateMultipartUpload.
     pub struct ObjectMeta {
         1 => pub owner: CanonicalId,
@@ -68,6 +49,7 @@ record! {
         8 => pub tags: Vec<(String, String)>,
         /// ACL, encoded by the policy layer; absent means private to the owner.
         9 => pub acl: Option<Bytes>,
+        /// The temporary copy of an archived object.
         12 => pub restore: Option<RestoreState>,
     }
 }
@@ -138,7 +120,7 @@ record_choice! {
     /// Where the bytes of a version are.
     pub enum BodyPlace {
         /// A delete marker has no bytes.
-        1 => Absent(Nothing),
+        1 => Absent,
         /// In a row of the table `Inline`.
         2 => Inline(InlinePlace),
         /// In a run.
@@ -152,7 +134,7 @@ impl BodyPlace {
     /// Returns the stored length of the body in bytes.
     pub fn stored_length(&self) -> u64 {
         match self {
-            Self::Absent(_) => 0,
+            Self::Absent => 0,
             Self::Inline(place) => place.length,
             Self::Runs(places) => places.runs.iter().map(|run| run.length).sum(),
             Self::Upload(place) => place.parts.bytes(),
@@ -163,7 +145,7 @@ impl BodyPlace {
     pub fn parts(&self) -> Option<&PartIndex> {
         match self {
             Self::Upload(place) => (!place.pieces).then_some(&place.parts),
-            Self::Absent(_) | Self::Inline(_) | Self::Runs(_) => None,
+            Self::Absent | Self::Inline(_) | Self::Runs(_) => None,
         }
     }
 
@@ -171,7 +153,7 @@ impl BodyPlace {
     /// key. After a rename, it is an earlier key of the object.
     pub fn home<'a>(&'a self, own: &'a ObjectKey) -> &'a ObjectKey {
         let home = match self {
-            Self::Absent(_) | Self::Inline(_) => None,
+            Self::Absent | Self::Inline(_) => None,
             Self::Runs(places) => places.home.as_ref(),
             Self::Upload(place) => place.home.as_ref(),
         };
@@ -240,5 +222,15 @@ impl VersionRow {
 
     pub fn is_marker(&self) -> bool {
         self.kind == VersionKind::DeleteMarker
+    }
+}
+
+record! {
+    /// Protects a version from removal.
+    #[derive(Eq)]
+    pub struct ObjectLock {
+        1 => pub retention: Option<Retention>,
+        /// Whether the version is protected until the hold is lifted.
+        2 => pub legal_hold: bool,
     }
 }

@@ -6,13 +6,13 @@
 
 use cairn_types::planted::Bug;
 use cairn_types::record::{Field, Writer, record};
+use cairn_types::s3::{Retention, RetentionMode};
 use cairn_types::{Digest128, ObjectKey, VersionId, VersionOrder};
 
 use super::encryption::EncryptionMode;
-use super::lock::{ObjectLock, Retention, RetentionMode};
 use super::part_index::PartIndex;
 use super::replica::Stamps;
-use super::version::{BodyFacts, ObjectMeta, VersionKind, VersionRow};
+use super::version::{BodyFacts, ObjectLock, ObjectMeta, VersionKind, VersionRow};
 
 record! {
     /// Identifies a version within a bucket and within all its destinations.

@@ -133,7 +133,7 @@ impl World {
 
     fn drop_bucket(&mut self, pick: usize) -> Reply {
         if self.buckets.is_empty() {
-            return Reply::done();
+            return Reply::Done;
         }
         let bucket = self.buckets.remove(pick % self.buckets.len());
         let state = BucketState::Deleting;
@@ -194,7 +194,7 @@ impl World {
             }
         }
         expected.sort();
-        let found = recount::table::<Nothing>(&self.root, Table::UserKey).into_iter().map(|(raw, _)| raw);
+        let found = recount::table::<()>(&self.root, Table::UserKey).into_iter().map(|(raw, _)| raw);
         assert_eq!(found.collect::<Vec<_>>(), expected);
         assert!(active.values().all(|count| *count <= ACTIVE_KEYS_PER_USER_MAX));
     }
@@ -238,7 +238,7 @@ fn too_many_access_keys_of_a_user_are_refused() {
     for number in 0..ACCESS_KEYS_PER_USER_MAX {
         assert_eq!(root.send(1, 2 + number as u64, key(number)), Reply::DocumentPut(1));
     }
-    assert!(matches!(refusal(root.send(1, 90, key(99))), Refusal::TooManyKeys(_)));
+    assert!(matches!(refusal(root.send(1, 90, key(99))), Refusal::TooManyKeys));
     let list = ListAccessKeys { account: account_id(1), max: 100, ..ListAccessKeys::default() };
     let Answer::AccessKeys(page) = root.ask(Query::ListAccessKeys(list)) else { panic!("refused") };
     assert_eq!((page.entries.len(), page.more), (ACCESS_KEYS_PER_USER_MAX, false));

@@ -9,6 +9,7 @@ use cairn_catalog::query::*;
 use cairn_catalog::reply::{Arrived, Refusal, Reply};
 use cairn_catalog::rows::*;
 use cairn_types::planted::Bug;
+use cairn_types::s3::{RetentionMode, StorageClass};
 use cairn_types::{CanonicalId, LogIndex, UnixMillis, UploadId, VersionId};
 
 use crate::support::site::{BUCKET_SCOPE, Message, Site, acl, address, retention, tags};
@@ -16,9 +17,9 @@ use crate::support::{BUCKET, facts, inline, key, list, order_of, put, recount, r
 
 /// Asserts that a site refuses a command for the given reason, and keeps its versions.
 #[track_caller]
-fn assert_refused(site: &mut Site, command: Arrive, reason: fn(Nothing) -> Refusal) {
+fn assert_refused(site: &mut Site, command: Arrive, reason: Refusal) {
     let before = site.versions();
-    assert_eq!(refusal(site.arrive(command)), reason(Nothing::default()));
+    assert_eq!(refusal(site.arrive(command)), reason);
     assert_eq!(site.versions(), before);
 }
 
@@ -73,7 +74,7 @@ fn a_change_or_a_version_without_bytes_creates_nothing() {
     let (mut east, mut west) = (Site::new(1), Site::plain(2));
     let (object, marker) = (east.put("key", "body"), east.mark("key"));
     let no_bytes = Arrive { body: ArrivingBody::default(), ..west.arrival(&east.export(&object)) };
-    let change = Arrive { body: ArrivingBody::ChangeOnly(Nothing::default()), ..west.arrival(&east.export(&marker)) };
+    let change = Arrive { body: ArrivingBody::ChangeOnly, ..west.arrival(&east.export(&marker)) };
     assert_eq!([west.arrive(no_bytes), west.arrive(change)], [const { Reply::Arrived(Arrived::Missing) }; 2]);
     assert_eq!(west.versions(), []);
 }
@@ -104,9 +105,9 @@ fn a_sender_changes_only_its_replicas_unless_this_bucket_replicates_to_it() {
     assert_eq!(east.receive(&back), Arrived::Changed);
     east.change(&name, tags("newer"));
     let from_stranger = |east: &Site| Message { from: address(3), ..east.export(&name) };
-    assert!(matches!(refusal(west.try_receive(&from_stranger(&east))), Refusal::VersionConflict(_)));
+    assert!(matches!(refusal(west.try_receive(&from_stranger(&east))), Refusal::VersionConflict));
     east.remove(&name);
-    assert!(matches!(refusal(west.try_receive(&from_stranger(&east))), Refusal::VersionConflict(_)));
+    assert!(matches!(refusal(west.try_receive(&from_stranger(&east))), Refusal::VersionConflict));
 }
 
 #[test]
@@ -138,7 +139,7 @@ fn arrivals_from_the_future_wait_and_delayed_ones_are_refused() {
     assert_eq!(west.arrive(arrival.clone()), Reply::Arrived(Arrived::Created));
     east.shard.now += 1;
     east.change(&name, tags("new"));
-    assert!(matches!(refusal(west.try_receive(&east.export(&name))), Refusal::ArrivalTooEarly(_)));
+    assert!(matches!(refusal(west.try_receive(&east.export(&name))), Refusal::ArrivalTooEarly));
     west.shard.now += ARRIVAL_AGE_MAX_MS;
     assert_refused(&mut west, arrival, Refusal::ArrivalTooOld);
 }
@@ -180,7 +181,7 @@ fn compliance_retention_wins_against_a_later_change_that_did_not_know_it() {
     east.shard.now = 9_000;
     east.change(&name, retention(RetentionMode::Governance, 20_000));
     west.shard.now = 8_999;
-    assert!(matches!(refusal(west.try_receive(&east.export(&name))), Refusal::ArrivalTooEarly(_)));
+    assert!(matches!(refusal(west.try_receive(&east.export(&name))), Refusal::ArrivalTooEarly));
     west.shard.now = 9_000;
     assert_eq!(west.receive(&east.export(&name)), Arrived::Changed);
 }
@@ -193,7 +194,7 @@ fn a_removal_respects_the_destinations_lock_but_carries_a_lifted_hold() {
     west.change(&name, retention(RetentionMode::Governance, 2_000));
     east.change(&name, VersionChange::LegalHold(false));
     east.remove(&name);
-    assert!(matches!(refusal(west.try_receive(&east.export(&name))), Refusal::Locked(_)));
+    assert!(matches!(refusal(west.try_receive(&east.export(&name))), Refusal::Locked));
     west.shard.now = 2_000;
     assert_eq!(west.receive(&east.export(&name)), Arrived::Removed);
     assert_eq!(west.versions(), []);
@@ -423,7 +424,7 @@ impl Transfer {
 fn an_arriving_upload_is_hidden_resumes_and_needs_all_its_parts() {
     let mut transfer = Transfer::new();
     assert_eq!(transfer.begin(upload(1)), Reply::ArrivingUpload(upload(1)));
-    assert_eq!([3, 3].map(|number| transfer.add(upload(1), number)), [Reply::done(), Reply::done()]);
+    assert_eq!([3, 3].map(|number| transfer.add(upload(1), number)), [Reply::Done, Reply::Done]);
     let listing = ListUploads { list: list("", "", ListPosition::default(), 10), ..ListUploads::default() };
     assert!(
         matches!(transfer.site.shard.ask(Query::ListUploads(listing)), Answer::Uploads(page) if page.entries.is_empty())
@@ -431,7 +432,7 @@ fn an_arriving_upload_is_hidden_resumes_and_needs_all_its_parts() {
     assert_eq!(transfer.site.shard.usage().usage, Usage::default());
     assert!(matches!(refusal(transfer.finish(upload(1))), Refusal::InvalidPart(_)));
     assert_eq!(transfer.begin(upload(2)), Reply::ArrivingUpload(upload(1)));
-    assert!(matches!(refusal(transfer.add(upload(2), 10_001)), Refusal::NoSuchUpload(_)));
+    assert!(matches!(refusal(transfer.add(upload(2), 10_001)), Refusal::NoSuchUpload));
     transfer.add(upload(1), 10_001);
     assert_eq!(transfer.finish(upload(1)), Reply::Arrived(Arrived::Created));
     assert_eq!(transfer.finish(upload(1)), Reply::Arrived(Arrived::Unchanged));
@@ -448,7 +449,7 @@ fn the_parts_of_an_aborted_or_unneeded_upload_are_collected() {
     let ends = [CommandBody::AbortArrivingUpload(Box::new(abort)), CommandBody::ArriveRemoval(Box::new(removal))];
     for (number, end) in (1..).zip(ends) {
         transfer.begin(upload(number));
-        assert_eq!(Transfer::PARTS.map(|part| transfer.add(upload(number), part)), [Reply::done(), Reply::done()]);
+        assert_eq!(Transfer::PARTS.map(|part| transfer.add(upload(number), part)), [Reply::Done, Reply::Done]);
         transfer.site.send(end);
         assert_eq!((transfer.parts_left(), transfer.site.shard.usage().arriving_uploads), (0, 0));
     }
@@ -464,7 +465,7 @@ fn deleting_a_bucket_frees_its_removal_rows_and_arriving_uploads() {
     transfer.site.send(CommandBody::ArriveRemoval(Box::new(removal)));
     let seal = |sealed| CommandBody::SealBucket(SealBucket { scope: BUCKET_SCOPE, sealed, ..SealBucket::default() });
     // A deletion that is cancelled must keep both.
-    assert_eq!([true, false].map(|sealed| transfer.site.send(seal(sealed))), [Reply::done(), Reply::done()]);
+    assert_eq!([true, false].map(|sealed| transfer.site.send(seal(sealed))), [Reply::Done, Reply::Done]);
     recount::everything(&transfer.site.shard);
     assert_eq!((transfer.parts_left(), transfer.site.shard.usage().removals), (1, 1));
     transfer.site.send(seal(true));

@@ -2,12 +2,13 @@
 #![allow(clippy::wildcard_imports, reason = "commands, queries and rows are used throughout these tests")]
 
 use bytes::Bytes;
-use cairn_catalog::command::{Body, DeleteTarget};
+use cairn_catalog::command::Body;
 use cairn_catalog::keys::{KeyPosition, KeyRange};
 use cairn_catalog::limits::*;
 use cairn_catalog::query::*;
 use cairn_catalog::rows::*;
 use cairn_types::GroupId;
+use cairn_types::s3::VersionSelector;
 
 use crate::support::*;
 
@@ -47,7 +48,7 @@ fn names(pages: &[Vec<ListedRun>]) -> Vec<&str> {
 #[test]
 fn every_run_that_an_object_holds_is_listed_once() {
     let mut shard = with_objects(8);
-    shard.send(1, 90, delete("003", VersioningMode::Off, DeleteTarget::default()));
+    shard.send(1, 90, delete("003", VersioningMode::Off, VersionSelector::default()));
     let expected = ["000", "001", "002", "004", "005", "006", "007"];
     for max in [1, 3, 100] {
         assert_eq!(names(&listed(&shard, max)), expected);

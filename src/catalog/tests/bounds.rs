@@ -13,24 +13,24 @@ use cairn_types::{BlobSequence, ErrorKind, GroupId, HasKind, SessionId, UnixMill
 use crate::support::*;
 
 fn noop() -> CommandBody {
-    CommandBody::Noop(Nothing::default())
+    CommandBody::Noop
 }
 
 #[test]
 fn a_session_with_too_many_kept_replies_waits_until_its_floor_rises() {
     let mut shard = Shard::data();
     for number in 1..=REPLIES_PER_SESSION_MAX as u64 {
-        assert_eq!(shard.send(1, number, noop()), Reply::done());
+        assert_eq!(shard.send(1, number, noop()), Reply::Done);
     }
     let next = REPLIES_PER_SESSION_MAX as u64 + 1;
     let refused = refusal(shard.send(1, next, noop()));
-    assert!(matches!(refused, Refusal::TooManyReplies(_)));
+    assert!(matches!(refused, Refusal::TooManyReplies));
     assert_eq!(refused.kind(), ErrorKind::Busy);
     // A retry still gets its reply, and other sessions are unaffected.
-    assert_eq!(shard.send(1, 1, noop()), Reply::done());
-    assert_eq!(shard.send(2, 1, noop()), Reply::done());
-    assert_eq!(shard.send_with_floor(1, next, next, noop()), Reply::done());
-    assert!(matches!(refusal(shard.send(1, 1, noop())), Refusal::BelowRequestFloor(_)));
+    assert_eq!(shard.send(1, 1, noop()), Reply::Done);
+    assert_eq!(shard.send(2, 1, noop()), Reply::Done);
+    assert_eq!(shard.send_with_floor(1, next, next, noop()), Reply::Done);
+    assert!(matches!(refusal(shard.send(1, 1, noop())), Refusal::BelowRequestFloor));
 }
 
 #[test]
@@ -40,9 +40,9 @@ fn no_more_sessions_are_opened_than_a_fence_can_list() {
     for _ in 0..SESSIONS_MAX {
         assert!(matches!(root.internal(open()), Reply::SessionOpened(_)));
     }
-    assert!(matches!(refusal(root.internal(open())), Refusal::TooManySessions(_)));
+    assert!(matches!(refusal(root.internal(open())), Refusal::TooManySessions));
     let close = CommandBody::CloseSession(CloseSession { session: SessionId(5) });
-    assert_eq!(root.internal(close), Reply::done());
+    assert_eq!(root.internal(close), Reply::Done);
     assert!(matches!(root.internal(open()), Reply::SessionOpened(_)));
 }
 
@@ -54,11 +54,11 @@ fn fencing_every_session_deletes_all_their_rows() {
     }
     let horizon = SessionId(SESSIONS_MAX as u64 + 1);
     let fence = CommandBody::Fence(Fence { horizon, ..Fence::default() });
-    assert_eq!(shard.internal(fence), Reply::done());
+    assert_eq!(shard.internal(fence), Reply::Done);
     assert_eq!(shard.state.rows().count(), 1, "only the horizon is left");
     let live = (0..=SESSIONS_MAX as u64).collect();
     let fence = CommandBody::Fence(Fence { horizon: SessionId(9_999), live, ..Fence::default() });
-    assert!(matches!(refusal(shard.internal(fence)), Refusal::OutOfBounds(_)));
+    assert!(matches!(refusal(shard.internal(fence)), Refusal::OutOfBounds));
 }
 
 #[test]
@@ -66,7 +66,7 @@ fn bodies_and_runs_over_their_bounds_are_refused() {
     let mut shard = Shard::with_bucket();
     let refused = |shard: &mut Shard, number, body| {
         let reply = shard.send(1, number, publish(put("k", VersioningMode::Off, "e", body)));
-        assert!(matches!(refusal(reply), Refusal::OutOfBounds(_)));
+        assert!(matches!(refusal(reply), Refusal::OutOfBounds));
     };
     refused(&mut shard, 2, Body::Inline(Bytes::from(vec![0; INLINE_BYTES_MAX + 1])));
     refused(&mut shard, 3, Body::Run(run(1, 1, BLOBS_PER_RUN_MAX as u64 + 1, 1)));
@@ -80,14 +80,14 @@ fn bodies_and_runs_over_their_bounds_are_refused() {
     // A lookup of the last byte returns only the last page of the run's blobs. Repeated lookups, each starting where
     // the previous one ended, cover the whole body.
     let length = (BLOBS_PER_RUN_MAX as u64) * (4 << 20);
-    let Answer::Version(found) = shard.ask(lookup("k", VersionTarget::default(), BodyRange::Tail(1))) else {
+    let Answer::Version(found) = shard.ask(lookup("k", LookupTarget::default(), BodyRange::Tail(1))) else {
         panic!("refused")
     };
     let stretch = &found.stretches[0];
     assert_eq!((found.stretches.len(), stretch.offset + stretch.length), (1, length));
     let mut at = 0;
     while at < length {
-        let Answer::Version(found) = shard.ask(lookup("k", VersionTarget::default(), BodyRange::From(at))) else {
+        let Answer::Version(found) = shard.ask(lookup("k", LookupTarget::default(), BodyRange::From(at))) else {
             panic!("refused")
         };
         assert!(found.stretches.len() <= STRETCHES_PER_ANSWER_MAX);
@@ -127,7 +127,7 @@ fn an_empty_key_and_a_blob_named_twice_are_refused() {
     let mut shard = Shard::with_bucket();
     let mut command = put("k", VersioningMode::Off, "e", inline("x"));
     command.scope.key = cairn_types::ObjectKey::default();
-    assert!(matches!(refusal(shard.send(1, 2, publish(command))), Refusal::OutOfBounds(_)));
+    assert!(matches!(refusal(shard.send(1, 2, publish(command))), Refusal::OutOfBounds));
     let mut twice = run(1, 1, 2, 10);
     twice.blobs[1] = twice.blobs[0].clone();
     let reply = shard.send(1, 3, publish(put("k", VersioningMode::Off, "e", Body::Run(twice))));
@@ -139,16 +139,16 @@ fn too_many_exceptions_rows_or_blobs_in_one_message_are_refused() {
     let mut shard = Shard::with_bucket();
     let exceptions = (1..=FLOOR_EXCEPTIONS_MAX as u64 + 1).collect();
     let resolve = ResolveBlobs { floor: BlobSequence(99_999), exceptions, ..ResolveBlobs::default() };
-    assert!(matches!(refusal(shard.send(1, 2, CommandBody::ResolveBlobs(resolve))), Refusal::OutOfBounds(_)));
+    assert!(matches!(refusal(shard.send(1, 2, CommandBody::ResolveBlobs(resolve))), Refusal::OutOfBounds));
     let rows = vec![GarbageId::default(); GARBAGE_DONE_MAX + 1];
     let done = CommandBody::GarbageDone(GarbageDone { rows, ..GarbageDone::default() });
-    assert!(matches!(refusal(shard.internal(done)), Refusal::OutOfBounds(_)));
+    assert!(matches!(refusal(shard.internal(done)), Refusal::OutOfBounds));
     let blobs = vec![BlobCheck::default(); BLOBS_PER_CHECK_MAX + 1];
     let answer = shard.ask(Query::CheckBlobs(CheckBlobs { blobs, ..CheckBlobs::default() }));
-    assert!(matches!(answer, Answer::Refused(Refusal::OutOfBounds(_))));
+    assert!(matches!(answer, Answer::Refused(Refusal::OutOfBounds)));
     let disks = vec![DiskNote::default(); DISKS_NOTED_MAX + 1];
     let note = CommandBody::NoteDisks(NoteDisks { disks, ..NoteDisks::default() });
-    assert!(matches!(refusal(Shard::root().internal(note)), Refusal::OutOfBounds(_)));
+    assert!(matches!(refusal(Shard::root().internal(note)), Refusal::OutOfBounds));
 }
 
 #[test]
@@ -164,7 +164,7 @@ fn long_parts_unroll_one_by_one() {
         assert!(matches!(reply, Reply::PartPublished(_)), "{reply:?}");
     }
     let abort = AbortUpload { scope, upload, ..AbortUpload::default() };
-    assert_eq!(shard.send(1, 9, CommandBody::AbortUpload(abort)), Reply::done());
+    assert_eq!(shard.send(1, 9, CommandBody::AbortUpload(abort)), Reply::Done);
     let row = GarbageId { index: shard.index, ordinal: 0 };
     for left in [2, 1, 0] {
         let reply = shard.internal(CommandBody::UnrollGarbage(UnrollGarbage { row }));
@@ -221,7 +221,7 @@ fn parts_of_a_large_upload_unroll_in_steps() {
     let left = recount::table::<PartRow>(&shard, Table::Part);
     assert_eq!(left.len(), 100);
     let body = BodyRange::FromPart(99);
-    let Answer::Version(found) = shard.ask(lookup("k", VersionTarget::default(), body)) else { panic!("refused") };
+    let Answer::Version(found) = shard.ask(lookup("k", LookupTarget::default(), body)) else { panic!("refused") };
     assert_eq!((found.stretches[0].part, found.stretches.len()), (Some(200), 1));
 }
 
@@ -236,7 +236,7 @@ fn a_full_list_of_revoked_certificates_drops_only_expired_ones() {
     let (unknown, past, future) = (UnixMillis(0), UnixMillis(1), UnixMillis(u64::MAX));
     revoke(0, past);
     for serial in 1..=REVOKED_CERTIFICATES_MAX {
-        assert_eq!(revoke(serial, if serial == 1 { unknown } else { future }), Reply::done());
+        assert_eq!(revoke(serial, if serial == 1 { unknown } else { future }), Reply::Done);
     }
-    assert!(matches!(refusal(revoke(0, future)), Refusal::OutOfBounds(_)));
+    assert!(matches!(refusal(revoke(0, future)), Refusal::OutOfBounds));
 }

@@ -7,6 +7,7 @@ use cairn_catalog::query::*;
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::*;
 use cairn_catalog::state::Write;
+use cairn_types::s3::{Retention, RetentionMode, StorageClass};
 use cairn_types::{ConfigVersion, Digest128, UnixMillis, VersionOrder};
 
 use crate::support::site::{BUCKET_SCOPE, Site, address, tags};
@@ -208,6 +209,6 @@ fn ends_that_are_not_ascending_are_refused() {
     for ends in [vec![], vec![VersionCursor::start()], vec![VersionCursor::end(); 2]] {
         let query = DigestVersions { scope: BUCKET_SCOPE, ends, ..DigestVersions::default() };
         let answer = Site::plain(1).shard.ask(Query::DigestVersions(Box::new(query)));
-        assert!(matches!(answer, Answer::Refused(Refusal::OutOfBounds(_))), "{answer:?}");
+        assert!(matches!(answer, Answer::Refused(Refusal::OutOfBounds)), "{answer:?}");
     }
 }

@@ -6,6 +6,7 @@ use cairn_catalog::query::Exported;
 use cairn_catalog::reply::{Refusal, Reply};
 use cairn_catalog::rows::*;
 use cairn_types::planted::Bug;
+use cairn_types::s3::RetentionMode;
 use proptest::collection::vec;
 use proptest::prelude::{Strategy, any, prop_oneof, proptest};
 use proptest::sample::Index;
@@ -144,7 +145,7 @@ fn receive_early(site: &mut Site, message: &Message) {
     };
     let before = compliance(site);
     let reply = site.try_receive(message);
-    assert!(matches!(reply, Reply::Arrived(_) | Reply::Refused(Refusal::ArrivalTooEarly(_) | Refusal::Locked(_))));
+    assert!(matches!(reply, Reply::Arrived(_) | Reply::Refused(Refusal::ArrivalTooEarly | Refusal::Locked)));
     assert!(compliance(site) >= before, "an arrival has weakened a compliance retention");
 }
 

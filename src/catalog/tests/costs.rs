@@ -11,6 +11,7 @@ use cairn_catalog::query::*;
 use cairn_catalog::reply::{Refusal, Reply};
 use cairn_catalog::rows::*;
 use cairn_catalog::state::Write;
+use cairn_types::s3::VersionSelector;
 use cairn_types::{RegionNumber, RequestNumber, SessionId, UploadId, VersionOrder};
 
 use crate::support::*;
@@ -47,7 +48,7 @@ fn commands_of_the_hot_path_make_a_few_point_reads_and_never_scan() {
     let staged = |first| Body::Run(run(1, first, 3, 10));
     assert_eq!(command_cost(&mut shard, 4, publish(put("k", off, "e", staged(1)))), (6, 0));
     assert_eq!(command_cost(&mut shard, 5, publish(put("k", off, "e", staged(4)))), (7, 0));
-    assert_eq!(command_cost(&mut shard, 6, delete("k", off, DeleteTarget::default())), (6, 0));
+    assert_eq!(command_cost(&mut shard, 6, delete("k", off, VersionSelector::default())), (6, 0));
 }
 
 #[test]
@@ -55,7 +56,7 @@ fn commands_on_a_version_make_a_few_point_reads_and_never_scan() {
     let mut shard = Shard::with_bucket();
     let off = VersioningMode::Off;
     let published = shard.send(1, 2, publish(put("k", off, "e", Body::Run(run(1, 1, 1, 10)))));
-    let changes = vec![VersionChange::Tags(TagSet::default())];
+    let changes = vec![VersionChange::Tags(TagsChange::default())];
     let update = UpdateVersion { scope: scope("k"), changes, ..UpdateVersion::default() };
     // Reads the rows of the session, the share, the head and the version.
     assert_eq!(command_cost(&mut shard, 3, CommandBody::UpdateVersion(Box::new(update))), (4, 0));
@@ -66,7 +67,7 @@ fn commands_on_a_version_make_a_few_point_reads_and_never_scan() {
             AppendObject { scope, offset: size, source: Some(source), whole, part, body, ..Default::default() };
         CommandBody::AppendObject(Box::new(command))
     };
-    let latest = |shard: &Shard| match shard.ask(lookup("k", VersionTarget::default(), BodyRange::default())) {
+    let latest = |shard: &Shard| match shard.ask(lookup("k", LookupTarget::default(), BodyRange::default())) {
         Answer::Version(found) => found.version.order,
         other => panic!("{other:?}"),
     };
@@ -116,15 +117,15 @@ fn a_hundred_thousand_versions_of_one_key_cost_no_more_than_twenty() {
         let rolled = PagedList { delimiter: Bytes::from_static(b"b"), ..all };
         let old = ListVersions { list: rolled, ..ListVersions::default() };
         let passed = cost(&shard, &Query::ListVersions(old)).2;
-        let latest = cost(&shard, &lookup("b", VersionTarget::default(), BodyRange::default())).0;
-        let by_id = cost(&shard, &lookup("b", VersionTarget::Ordered(at(1)), BodyRange::default()));
+        let latest = cost(&shard, &lookup("b", LookupTarget::default(), BodyRange::default())).0;
+        let by_id = cost(&shard, &lookup("b", LookupTarget::Ordered(at(1)), BodyRange::default()));
         let write = command_cost(&mut shard, 2, publish(put("b", on, "e", inline("x"))));
-        let mark = command_cost(&mut shard, 3, delete("b", on, DeleteTarget::default()));
+        let mark = command_cost(&mut shard, 3, delete("b", on, VersionSelector::default()));
         // The latest version is a delete marker now. Removing it finds the next older version with one seek.
-        let seen = shard.ask(lookup("b", VersionTarget::default(), BodyRange::default()));
+        let seen = shard.ask(lookup("b", LookupTarget::default(), BodyRange::default()));
         let Answer::Version(found) = seen else { panic!("{seen:?}") };
-        let unmark = command_cost(&mut shard, 4, delete("b", on, DeleteTarget::Ordered(found.version.order)));
-        let oldest = command_cost(&mut shard, 5, delete("b", on, DeleteTarget::Ordered(at(1))));
+        let unmark = command_cost(&mut shard, 4, delete("b", on, VersionSelector::Ordered(found.version.order)));
+        let oldest = command_cost(&mut shard, 5, delete("b", on, VersionSelector::Ordered(at(1))));
         (current, passed, latest, by_id, (write, mark, unmark, oldest))
     };
     for marked in [false, true] {
@@ -171,10 +172,10 @@ fn every_append_up_to_the_limit_writes_the_same_number_of_rows() {
         assert_eq!(writes, second);
     }
     let (reply, _) = send(&mut shard, u64::from(APPENDS_MAX) + 1);
-    assert!(matches!(reply, Reply::Refused(Refusal::TooManyAppends(_))));
+    assert!(matches!(reply, Reply::Refused(Refusal::TooManyAppends)));
     // A lookup of any byte reads a bounded number of rows.
     let stored = u64::from(APPENDS_MAX) * 10 + u64::from(APPENDS_MAX) / 2;
-    let from = lookup("k", VersionTarget::default(), BodyRange::From(stored - 1));
+    let from = lookup("k", LookupTarget::default(), BodyRange::From(stored - 1));
     assert!(cost(&shard, &from).0 <= 3 + 2 * STRETCHES_PER_ANSWER_MAX);
     let Answer::Version(found) = shard.ask(from) else { panic!("refused") };
     assert_eq!(found.version.appends, APPENDS_MAX);
@@ -190,7 +191,7 @@ fn too_many_changes_of_a_version_are_refused() {
     let changes = vec![VersionChange::default(); VERSION_CHANGES_MAX + 1];
     let update = UpdateVersion { scope: scope("k"), changes, ..UpdateVersion::default() };
     let reply = shard.send(1, 3, CommandBody::UpdateVersion(Box::new(update)));
-    assert!(matches!(refusal(reply), Refusal::OutOfBounds(_)));
+    assert!(matches!(refusal(reply), Refusal::OutOfBounds));
 }
 
 #[test]
@@ -202,7 +203,7 @@ fn an_append_that_contradicts_itself_or_is_too_long_is_refused() {
         CommandBody::AppendObject(Box::new(command))
     };
     let refused = |shard: &mut Shard, number, body| {
-        assert!(matches!(refusal(shard.send(1, number, body)), Refusal::OutOfBounds(_)));
+        assert!(matches!(refusal(shard.send(1, number, body)), Refusal::OutOfBounds));
     };
     refused(&mut shard, 2, append(0, 4, 3, inline("abc")));
     refused(&mut shard, 3, append(0, u64::MAX, u64::MAX, Body::Inline(Bytes::from(vec![0; INLINE_BYTES_MAX + 1]))));

@@ -14,6 +14,7 @@ use cairn_catalog::reply::{Refusal, Reply};
 use cairn_catalog::rows::*;
 use cairn_catalog::state::{CatalogRead, Write};
 use cairn_types::planted::Bug;
+use cairn_types::s3::VersionSelector;
 use cairn_types::{BucketId, ConfigVersion, LogIndex, RequestNumber, SessionId, UnixMillis, VersionOrder};
 use proptest::prelude::{Strategy, any, prop_oneof, proptest};
 
@@ -49,7 +50,7 @@ struct Feed(Shard);
 impl Feed {
     fn with_readers(names: &[&str]) -> Self {
         let mut feed = Self(Shard::with_bucket());
-        names.iter().for_each(|name| assert_eq!(feed.add(adding(name)), Reply::done()));
+        names.iter().for_each(|name| assert_eq!(feed.add(adding(name)), Reply::Done));
         feed
     }
 
@@ -79,11 +80,11 @@ impl Feed {
 
     fn catch_up(&mut self, name: &str) {
         let cursors = all_lanes(self.state().head);
-        assert_eq!(self.advance(AdvanceReader { cursors, ..advancing(name) }), Reply::done());
+        assert_eq!(self.advance(AdvanceReader { cursors, ..advancing(name) }), Reply::Done);
     }
 
     fn cut(&mut self, through: u64) {
-        assert_eq!(self.send(CommandBody::CutFeed(CutFeed { bucket: BUCKET, through })), Reply::done());
+        assert_eq!(self.send(CommandBody::CutFeed(CutFeed { bucket: BUCKET, through })), Reply::Done);
     }
 
     fn note(&mut self, name: &str, gap: u64, note: ComparisonNote) -> Reply {
@@ -129,7 +130,7 @@ impl Feed {
     }
 
     fn latest(&self, text: &str) -> VersionFound {
-        match self.0.ask(lookup(text, VersionTarget::default(), BodyRange::default())) {
+        match self.0.ask(lookup(text, LookupTarget::default(), BodyRange::default())) {
             Answer::Version(found) => *found,
             other => panic!("{other:?}"),
         }
@@ -175,7 +176,7 @@ fn a_version_keeps_the_configuration_of_its_creation_and_passes_it_to_no_other()
     };
     assert_eq!((mark(&feed, "old"), mark(&feed, "new")), (None, Some((1, 1))));
     for text in ["old", "new"] {
-        let changes = vec![VersionChange::Tags(TagSet::default())];
+        let changes = vec![VersionChange::Tags(TagsChange::default())];
         feed.send(CommandBody::UpdateVersion(Box::new(UpdateVersion {
             scope: later(text),
             changes,
@@ -241,9 +242,9 @@ fn a_position_that_a_recovery_has_lost_is_refused() {
     let head = feed.state().head;
     let lost = [1, 2, 3].map(|sequence| FeedPosition { sequence, time: UnixMillis(7) });
     for position in lost {
-        assert!(matches!(feed.follow(position, vec![0], 1), Err(Refusal::UnknownFeedPosition(_))));
+        assert!(matches!(feed.follow(position, vec![0], 1), Err(Refusal::UnknownFeedPosition)));
         let moved = feed.advance(AdvanceReader { cursors: all_lanes(position), ..advancing("west") });
-        assert!(matches!(refusal(moved), Refusal::UnknownFeedPosition(_)));
+        assert!(matches!(refusal(moved), Refusal::UnknownFeedPosition));
     }
     assert_eq!((feed.reader("west").lag.changes, feed.state().head), (2, head));
 }
@@ -268,17 +269,17 @@ fn a_gap_is_closed_only_by_a_comparison_that_began_after_it_under_newer_rules() 
     let mended =
         |version| ComparisonNote::Mended(Mended { config_version: ConfigVersion(version), marks, equal: true });
     let first = feed.reader("west").row.gap_id();
-    assert!(matches!(refusal(feed.note("west", first, mended(1))), Refusal::GapChanged(_)));
+    assert!(matches!(refusal(feed.note("west", first, mended(1))), Refusal::GapChanged));
     feed.note("west", first, ComparisonNote::Reached("k".into()));
     assert_eq!(feed.reader("west").row.resume, Some("k".into()));
     feed.put("k");
     feed.cut(1);
     let row = feed.reader("west").row;
     assert_eq!((row.gap.map(|gap| gap.cause), &row.resume), (Some(GapCause::Backfill), &None));
-    assert!(matches!(refusal(feed.note("west", first, mended(2))), Refusal::GapChanged(_)));
+    assert!(matches!(refusal(feed.note("west", first, mended(2))), Refusal::GapChanged));
     feed.note("west", 0, ComparisonNote::ProvenEqual(UnixMillis(5)));
     assert!(feed.has_news() && feed.reader("west").row.proven_equal_at == UnixMillis(5));
-    assert_eq!(feed.note("west", row.gap_id(), mended(2)), Reply::done());
+    assert_eq!(feed.note("west", row.gap_id(), mended(2)), Reply::Done);
     let row = feed.reader("west").row;
     assert_eq!((row.gap, row.marks, row.compared_at.0, row.proven_equal_at.0), (None, marks, feed.0.now, feed.0.now));
     assert!(!feed.has_news());
@@ -376,7 +377,7 @@ fn a_deleted_bucket_leaves_nothing_although_its_destination_is_away() {
     let mut feed = Feed::with_readers(&["west"]);
     let order = feed.put("k");
     feed.advance(AdvanceReader { set_aside: vec![slow("k", order, 1)], ..advancing("west") });
-    feed.send(delete("k", VersioningMode::Enabled, DeleteTarget::Ordered(order)));
+    feed.send(delete("k", VersioningMode::Enabled, VersionSelector::Ordered(order)));
     let untidy = feed.0.ask(Query::ListUntidyShares(ListUntidyShares::default()));
     assert!(matches!(untidy, Answer::Shares(page) if page.shares.len() == 1));
     let scope = BucketScope { bucket: BUCKET, config_version: ConfigVersion(2) };
@@ -393,8 +394,8 @@ fn a_deleted_bucket_leaves_nothing_although_its_destination_is_away() {
 #[test]
 fn a_bucket_has_a_limited_number_of_readers() {
     let mut feed = Feed::with_readers(&[]);
-    (0..READERS_PER_BUCKET_MAX).for_each(|number| assert_eq!(feed.add(adding(&number.to_string())), Reply::done()));
-    assert!(matches!(refusal(feed.add(adding("more"))), Refusal::TooManyReaders(_)));
+    (0..READERS_PER_BUCKET_MAX).for_each(|number| assert_eq!(feed.add(adding(&number.to_string())), Reply::Done));
+    assert!(matches!(refusal(feed.add(adding("more"))), Refusal::TooManyReaders));
 }
 
 const NAMES: [&str; 3] = ["west", "north", "south"];
@@ -485,7 +486,7 @@ fn take_step(feed: &mut Feed, owed: &mut Owed, step: &Step) {
                 assert_eq!(changes.remove(&change.position.sequence), Some(change.row.time), "a change comes once");
             }
             let cursors = vec![CursorMove { lane, to: page.reached }];
-            assert_eq!(feed.advance(AdvanceReader { cursors, ..advancing(name) }), Reply::done());
+            assert_eq!(feed.advance(AdvanceReader { cursors, ..advancing(name) }), Reply::Done);
         }
         Step::CatchUp(reader) => {
             let Some(changes) = owed.get_mut(NAMES[reader]) else { return };

@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 use cairn_catalog::apply::apply;
 use cairn_catalog::command::{Command, CommandBody};
 use cairn_catalog::format::{CURRENT_FORMAT, Release, STAND_IN_FORMAT};
-use cairn_catalog::rows::{DigestRow, Nothing};
+use cairn_catalog::rows::DigestRow;
 use cairn_catalog::state::{ReadError, running_digest};
 use cairn_types::record::{Reader, Record};
 use cairn_types::{Digest128, FormatNumber, LogIndex};
@@ -29,7 +29,7 @@ fn internal(body: CommandBody) -> Command {
 }
 
 fn stand_in_command() -> Command {
-    internal(CommandBody::StandIn(Nothing::default()))
+    internal(CommandBody::StandIn)
 }
 
 /// Returns the lines of a new golden file, without digests. A line `root NAME` or `data NAME` begins an empty shard.

@@ -14,7 +14,12 @@ use cairn_catalog::command::BucketScope;
 use cairn_catalog::keys::*;
 use cairn_catalog::reply::*;
 use cairn_catalog::rows::*;
+use cairn_types::NodeState;
 use cairn_types::record::Record;
+use cairn_types::s3::{
+    ChecksumAlgorithm, ChecksumType, ETag, ETagKind, ObjectOwnership, Retention, RetentionMode, StandardHeaders,
+    StorageClass,
+};
 use cairn_types::*;
 
 use crate::support;
@@ -95,7 +100,7 @@ fn meta() -> ObjectMeta {
 fn facts() -> BodyFacts {
     let checksum = Checksum {
         algorithm: ChecksumAlgorithm::Sha256,
-        kind: ChecksumKind::Composite,
+        kind: ChecksumType::Composite,
         value: Bytes::from_static(&[7; 32]),
         origin: ChecksumOrigin::Computed,
         ..Checksum::default()
@@ -199,7 +204,7 @@ fn objects(golden: &mut Golden, bucket: BucketId, key: &ObjectKey, upload: Uploa
         created: LogIndex(6),
         initiator: canonical("c"),
         meta: meta(),
-        checksum: Some(ChecksumForm { algorithm: ChecksumAlgorithm::Crc32c, kind: ChecksumKind::FullObject }),
+        checksum: Some(ChecksumForm { algorithm: ChecksumAlgorithm::Crc32c, kind: ChecksumType::FullObject }),
         state: UploadState::Completing,
         parts: 2,
         part_bytes: 10,
@@ -363,7 +368,7 @@ fn root(golden: &mut Golden, bucket: BucketId) {
     let settings = BucketSettings {
         versioning: VersioningMode::Suspended,
         object_lock: true,
-        ownership: Ownership::BucketOwnerEnforced,
+        ownership: ObjectOwnership::BucketOwnerEnforced,
         acl: bytes("acl"),
         default_class: StorageClass::StandardIa,
         quota_bytes: Some(0),
@@ -443,7 +448,7 @@ fn identities(golden: &mut Golden) {
     };
     golden.row("access key", access_key_key("AKIA"), key.clone());
     golden.row("changed access key", access_key_key("AKIA"), AccessKeyRow { version: 2, ..key });
-    golden.row("access key of a user", user_key_key(&canonical("a"), "joe", "AKIA"), Nothing::default());
+    golden.row("access key of a user", user_key_key(&canonical("a"), "joe", "AKIA"), ());
     let document = IdentityDocumentRow {
         document: Bytes::from_static(b"doc"),
         version: 4,
@@ -564,7 +569,7 @@ fn feeds(golden: &mut Golden, bucket: BucketId, key: &ObjectKey) {
     golden.row("feed", feed_key(ShardId(3), bucket, 8), row);
     let feed = Some(FeedMark { written_under: ConfigVersion(5), sequence: 8, restored: false });
     golden.row("version in a feed", version_key(bucket, key, order(1)), VersionRow { feed, ..VersionRow::default() });
-    golden.row("news", news_key(ShardId(3), bucket), Nothing::default());
+    golden.row("news", news_key(ShardId(3), bucket), ());
     let members = vec![ReplicatorEntry { id: 2, seen: UnixMillis(3) }];
     golden.row("replicators", replicators_key(), ReplicatorRoster { epoch: 1, members, ..Default::default() });
     let row = RegionDocumentRow { document: "text".into(), version: 1, modified: UnixMillis(2), ..Default::default() };
@@ -609,7 +614,7 @@ fn formats(golden: &mut Golden) {
     let required = Some(ReleaseInfo::new("0.3.0", FormatNumber(3)));
     let row = FormatRow { format: FormatNumber(2), required, ..FormatRow::default() };
     golden.row("format", format_key(ShardId::ROOT), row);
-    golden.row("stand-in", shard_prefix(Table::StandIn, ShardId::ROOT).into(), Nothing::default());
+    golden.row("stand-in", shard_prefix(Table::StandIn, ShardId::ROOT).into(), ());
 }
 
 pub(crate) fn hex(bytes: &[u8]) -> String {

@@ -5,14 +5,13 @@ use cairn_catalog::answer::answer;
 use cairn_catalog::command::CommandBody;
 use cairn_catalog::keys::{KeyPosition, KeyRange, head_key, version_key};
 use cairn_catalog::query::{
-    Answer, BodyRange, ListObjects, ListPosition, ListVersions, ObjectPage, PagedList, Query, VersionPage,
-    VersionPosition, VersionTarget,
+    Answer, BodyRange, ListObjects, ListPosition, ListVersions, LookupTarget, ObjectPage, PagedList, Query,
+    VersionPage, VersionPosition,
 };
 use cairn_catalog::reply::{Refusal, Reply};
-use cairn_catalog::rows::{
-    BodyPlace, HeadRow, HeadSummary, InlinePlace, Nothing, Row, VersionKind, VersionRow, VersioningMode,
-};
+use cairn_catalog::rows::{BodyPlace, HeadRow, HeadSummary, InlinePlace, Row, VersionKind, VersionRow, VersioningMode};
 use cairn_catalog::state::{ReadError, Write};
+use cairn_types::s3::VersionSelector;
 use cairn_types::{RegionNumber, ShardId, VersionOrder};
 use proptest::prelude::{prop, prop_assert_eq, proptest};
 
@@ -94,12 +93,7 @@ fn a_listing_of_objects_reads_no_delete_markers_or_old_versions() {
         number += 2;
         let text = format!("gone{place:03}");
         shard.send(1, number, publish(put(&text, mode, "e", inline("x"))));
-        shard.send_with_floor(
-            1,
-            number + 1,
-            number + 1,
-            delete(&text, mode, cairn_catalog::command::DeleteTarget::default()),
-        );
+        shard.send_with_floor(1, number + 1, number + 1, delete(&text, mode, VersionSelector::default()));
     }
     shard.send(1, number + 2, publish(put("z", mode, "e", inline("x"))));
     let asked = list("", "", ListPosition::default(), 10);
@@ -181,7 +175,7 @@ fn a_listing_that_begins_in_another_shard_is_refused() {
         list: list("", "", ListPosition::default(), 1),
         ..ListObjects::default()
     }));
-    assert!(matches!(answer, Answer::Refused(Refusal::WrongShard(_))));
+    assert!(matches!(answer, Answer::Refused(Refusal::WrongShard)));
     let from = ListPosition::FromKey(Bytes::from_static(b"b"));
     assert_eq!(objects(&shard, list("", "", from, 1)).entries.len(), 1);
 }
@@ -230,25 +224,25 @@ fn a_version_listing_goes_on_after_the_null_version() {
 fn a_lookup_reads_few_rows() {
     let mut shard = Shard::with_bucket();
     shard.send(1, 2, publish(put("k", VersioningMode::Off, "e", inline("body"))));
-    let latest = || VersionTarget::Latest(Nothing::default());
+    let latest = || LookupTarget::Latest;
     // Reads the bucket's `ShareRow`, the key's `HeadRow` and the `VersionRow`. If the body is requested, also reads the
     // inline bytes.
-    assert_eq!(cost(&shard, &lookup("k", latest(), BodyRange::Nothing(Nothing::default()))), (3, 0, 0));
+    assert_eq!(cost(&shard, &lookup("k", latest(), BodyRange::Nothing)), (3, 0, 0));
     assert_eq!(cost(&shard, &lookup("k", latest(), BodyRange::From(0))), (4, 0, 0));
-    let unknown = VersionTarget::Ordered(VersionOrder::default());
+    let unknown = LookupTarget::Ordered(VersionOrder::default());
     let answer = shard.ask(lookup("k", unknown, BodyRange::From(0)));
-    assert!(matches!(answer, Answer::Refused(Refusal::NoSuchVersion(_))));
+    assert!(matches!(answer, Answer::Refused(Refusal::NoSuchVersion)));
 }
 
 #[test]
 fn a_row_that_is_not_in_memory_stops_a_command_and_a_query() {
     let shard = Shard::data();
-    let query = lookup("k", VersionTarget::default(), BodyRange::default());
+    let query = lookup("k", LookupTarget::default(), BodyRange::default());
     assert_eq!(answer(&Uncached, &shard.context, &query), Err(ReadError::NotCached));
     let command = cairn_catalog::command::Command {
         session: cairn_types::SessionId(1),
         number: cairn_types::RequestNumber(1),
-        body: CommandBody::Noop(Nothing::default()),
+        body: CommandBody::Noop,
         ..Default::default()
     };
     let applied = cairn_catalog::apply::apply(&Uncached, &shard.context, cairn_types::LogIndex(1), &command);
@@ -260,7 +254,7 @@ fn broken_and_contradicting_rows_stop_a_command_and_a_query() {
     let mut shard = Shard::with_bucket();
     let published = shard.send(1, 2, publish(put("k", VersioningMode::Off, "e", inline("body"))));
     let Reply::Published(version) = published else { panic!("{published:?}") };
-    let query = lookup("k", VersionTarget::default(), BodyRange::From(0));
+    let query = lookup("k", LookupTarget::default(), BodyRange::From(0));
     let raw = version_key(BUCKET, &key("k"), version.order);
     let good = shard.state.clone();
     shard.state.write(&[Write::Delete(raw.clone())]);

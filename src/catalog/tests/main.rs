@@ -15,6 +15,7 @@ mod golden_rows;
 mod listings;
 mod model;
 mod overlay;
+mod part_lookups;
 mod random {
     pub(crate) mod changes;
     pub(crate) mod checks;

@@ -38,7 +38,7 @@ fn large_documents_are_listed_in_pages_and_larger_ones_are_refused() {
     for (number, name) in (1..).zip(["a", "b/1", "b/2", "b/3", "c"]) {
         store(number, name, REGION_DOCUMENT_BYTES_MAX / 2);
     }
-    assert!(matches!(refusal(store(9, "b/4", REGION_DOCUMENT_BYTES_MAX + 1)), Refusal::OutOfBounds(_)));
+    assert!(matches!(refusal(store(9, "b/4", REGION_DOCUMENT_BYTES_MAX + 1)), Refusal::OutOfBounds));
     let page = |after: &str| {
         let list = ListRegionDocuments { prefix: "b/".into(), after: after.into() };
         let Answer::RegionDocuments(page) = root.ask(Query::ListRegionDocuments(list)) else { panic!("refused") };

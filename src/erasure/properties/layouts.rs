@@ -2,11 +2,9 @@
 
 use proptest::prelude::{prop_assert, prop_assert_eq, proptest};
 
-use super::cases;
-use super::geometry;
-use crate::layout::BlobLayout;
+use super::{cases, geometry};
+use crate::layout::{BlobLayout, StripeNumber};
 use crate::limits::{BLOB_BYTES_MAX, CELL_BYTES};
-use crate::stripe_number::StripeNumber;
 
 const CELL: u64 = CELL_BYTES as u64;
 const SHAPES: [(u8, u8); 8] = [(1, 0), (1, 1), (1, 2), (2, 2), (3, 2), (4, 2), (8, 4), (32, 0)];

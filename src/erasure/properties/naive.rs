@@ -3,8 +3,8 @@
 use cairn_types::{Digest128, Geometry};
 
 use crate::cell_digest::cell_digest;
+use crate::layout::StripeNumber;
 use crate::limits::CELL_BYTES;
-use crate::stripe_number::StripeNumber;
 
 /// Returns payload and digests of each fragment.
 pub(super) fn fragments(geometry: Geometry, body: &[u8]) -> Vec<(Vec<u8>, Vec<Digest128>)> {

@@ -6,10 +6,9 @@ use proptest::strategy::Strategy;
 
 use super::{blob, bytes, cases, dirty_buffers, encode, geometry, naive};
 use crate::blob_encoder::{BlobEncoder, EncodedBlob};
-use crate::layout::BlobLayout;
+use crate::layout::{BlobLayout, StripeNumber};
 use crate::limits::CELL_BYTES;
 use crate::reed_solomon::codec;
-use crate::stripe_number::StripeNumber;
 
 fn shapes() -> impl Strategy<Value = Geometry> {
     let shape = |data, parity| proptest::strategy::Just(geometry(data, parity));

@@ -5,10 +5,9 @@ use cairn_types::{ErrorKind, HasKind, PerFragment};
 use super::{blob, dirty_buffers, geometry};
 use crate::blob_encoder::{BlobEncoder, EncoderError};
 use crate::codec::ReconstructError;
-use crate::layout::BlobLayout;
+use crate::layout::{BlobLayout, StripeNumber};
 use crate::limits::{BLOB_BYTES_MAX, CELL_BYTES};
 use crate::reed_solomon::codec;
-use crate::stripe_number::StripeNumber;
 
 #[test]
 fn empty_and_overlong_blobs_have_no_layout() {

@@ -3,14 +3,13 @@
 
 use std::collections::BTreeMap;
 
-use cairn_journal::{FileId, Place, Position};
-use cairn_types::{BlobId, BlobSequence, DiskId, Epoch, Geometry, GroupId, SessionId};
+use cairn_journal::{FileId, Position, RecordPlace};
+use cairn_types::{BlobId, BlobSequence, DiskId, Epoch, FragmentId, FragmentIndex, Geometry, GroupId, SessionId};
 use proptest::prelude::{Just, ProptestConfig, Strategy, any, prop_assert, prop_assert_eq, proptest};
 
 use super::{Batch, Change, FragmentState};
-use crate::keys::FragmentKey;
 use crate::lead::{Lead, Tombstone};
-use crate::tables::Tables;
+use crate::rows::Tables;
 
 const RECORD_BYTES: u64 = 4_096;
 
@@ -33,12 +32,12 @@ fn ops() -> impl Strategy<Value = Vec<Op>> {
     proptest::collection::vec(op, 0..24)
 }
 
-fn key(blob: u64) -> FragmentKey {
-    FragmentKey { blob: BlobId::new(SessionId(1), BlobSequence(blob)), index: 0 }
+fn id(blob: u64) -> FragmentId {
+    FragmentId { blob: BlobId::new(SessionId(1), BlobSequence(blob)), index: FragmentIndex::default() }
 }
 
-fn place(file: u64, number: u64) -> Place {
-    Place {
+fn place(file: u64, number: u64) -> RecordPlace {
+    RecordPlace {
         position: Position { file: FileId(file), offset: number * RECORD_BYTES },
         flush_offset: number * RECORD_BYTES,
         head_len: 10,
@@ -73,7 +72,7 @@ impl History {
             }
             Op::Delete(blob) if self.live.remove(&blob).is_some() => {
                 self.sequence += 1;
-                let tombstone = Tombstone { sequence: self.sequence, blob: key(blob).blob, ..Tombstone::default() };
+                let tombstone = Tombstone { sequence: self.sequence, blob: id(blob).blob, ..Tombstone::default() };
                 let place = self.next_place();
                 self.push(Change::Tombstone(place, tombstone));
             }
@@ -90,7 +89,7 @@ impl History {
 
     fn sequence_of(&self, blob: u64) -> Option<u64> {
         let records = self.segments.values().flatten().filter_map(|change| match change {
-            Change::Fragment(_, lead) if lead.blob == key(blob).blob => Some(lead.sequence),
+            Change::Fragment(_, lead) if lead.blob == id(blob).blob => Some(lead.sequence),
             _ => None,
         });
         records.max()
@@ -100,7 +99,7 @@ impl History {
         let geometry = Geometry::new(1, 0).expect("valid");
         let lead = Lead {
             sequence,
-            blob: key(blob).blob,
+            blob: id(blob).blob,
             geometry,
             group: GroupId(1),
             epoch: Epoch(1),
@@ -111,7 +110,7 @@ impl History {
         self.push(Change::Fragment(place, lead));
     }
 
-    fn next_place(&self) -> Place {
+    fn next_place(&self) -> RecordPlace {
         let count = self.segments.get(&self.newest).map_or(0, Vec::len) as u64;
         place(self.newest, count + 1)
     }
@@ -125,7 +124,7 @@ impl History {
 #[derive(Default)]
 struct Rows {
     tables: Tables,
-    states: BTreeMap<FragmentKey, FragmentState>,
+    states: BTreeMap<FragmentId, FragmentState>,
 }
 
 impl Rows {
@@ -152,14 +151,14 @@ proptest! {
             }
         }
         let mut live = BTreeMap::new();
-        for (key, state) in &rows.states {
+        for (id, state) in &rows.states {
             if let Some(row) = &state.live {
-                live.insert(key.blob.sequence.0, row.sequence);
+                live.insert(id.blob.sequence.0, row.sequence);
             }
             // The row of a tombstone must name every segment with a record that the tombstone deletes.
             for (file, changes) in &history.segments {
                 let killed = changes.iter().any(|change| matches!(change, Change::Fragment(_, lead)
-                    if lead.blob == key.blob
+                    if lead.blob == id.blob
                         && state.dead.as_ref().is_some_and(|dead| lead.sequence < dead.sequence)));
                 prop_assert!(!killed || state.dead.as_ref().is_some_and(|dead| dead.older.contains(file)));
             }
@@ -177,13 +176,13 @@ fn a_tombstone_is_kept_while_another_segment_holds_the_deleted_record() {
     let history = History::of(&[Op::Put(1), Op::NextSegment, Op::Delete(1), Op::NextSegment, Op::Put(2)]);
     let mut rows = Rows::default();
     history.segments.values().for_each(|changes| rows.apply(changes));
-    let tombstone = rows.states[&key(1)].dead.clone().expect("deleted").place.place();
-    rows.apply(&[Change::DropTombstone(key(1), tombstone.position)]);
-    assert!(rows.states[&key(1)].dead.is_some(), "segment 1 holds the fragment");
+    let tombstone = rows.states[&id(1)].dead.clone().expect("deleted").place.place();
+    rows.apply(&[Change::DropTombstone(id(1), tombstone.position)]);
+    assert!(rows.states[&id(1)].dead.is_some(), "segment 1 holds the fragment");
     let live_bytes = rows.tables.segments[&FileId(2)].live_bytes;
     assert_eq!(live_bytes, tombstone.len());
-    rows.apply(&[Change::Freeing(FileId(1)), Change::SegmentGone(FileId(1), vec![key(1)])]);
-    assert!(rows.states[&key(1)].dead.is_none(), "no record is left to delete");
+    rows.apply(&[Change::Freeing(FileId(1)), Change::SegmentGone(FileId(1), vec![id(1)])]);
+    assert!(rows.states[&id(1)].dead.is_none(), "no record is left to delete");
     assert_eq!(rows.tables.segments[&FileId(2)].live_bytes, 0);
     assert!(!rows.tables.segments.contains_key(&FileId(1)));
     assert_eq!(rows.tables.sequence_max(), 3);

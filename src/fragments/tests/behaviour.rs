@@ -3,14 +3,16 @@
 use bytes::Bytes;
 use cairn_erasure::StripeNumber;
 use cairn_fragments::{
-    CompactError, Fragment, FragmentError, FragmentStore, GetError, OpenError, PutError, ScrubProgress, ScrubStep,
+    CompactError, Fragment, FragmentError, FragmentStore, GetError, OpenStoreError, PutError, ScrubProgress, ScrubStep,
     StoreOptions, SweptFloor, WriteError,
 };
 use cairn_journal::{Damage, FileId, OnFence, Position};
 use cairn_runtime::sim::{CrashPolicy, KvCrash, SimDisk, SimKv};
 use cairn_types::{Digest128, DiskId, Epoch, ErrorKind, Geometry, GroupId, HasKind, SessionId};
 
-use crate::support::{assert_reads, blob, clock, fragment, geometry, index, open, open_with, options, sim, try_open};
+use crate::support::{
+    assert_reads, blob, clock, fragment, fragment_id, geometry, open, open_with, options, sim, try_open,
+};
 
 fn devices() -> (SimDisk, SimKv) {
     (SimDisk::new("disk", 7), SimKv::new())
@@ -57,16 +59,16 @@ fn cells_come_with_the_digests_of_their_stripes() {
         store.put(stored.clone()).await.expect("stored");
         let whole = stored.payload.concat();
         for _ in 0..2 {
-            let cells = store.get_cells(stored.blob, index(), StripeNumber(1), 2).await.expect("reads");
+            let cells = store.get_cells(stored.id(), StripeNumber(1), 2).await.expect("reads");
             assert_eq!(cells.payload, whole[65_536..]);
             assert_eq!(cells.digests, stored.digests[1..]);
             assert_eq!((cells.geometry, cells.blob_bytes), (geometry(), 150_000));
         }
         for (first, stripes) in [(0, 4), (3, 1), (0, 0), (u32::MAX, 2)] {
-            let read = store.get_cells(stored.blob, index(), StripeNumber(first), stripes).await;
+            let read = store.get_cells(stored.id(), StripeNumber(first), stripes).await;
             assert!(matches!(read, Err(GetError::NoSuchStripe { stripes: 3 })), "{first} {stripes}");
         }
-        let read = store.get_cells(blob(1, 2), index(), StripeNumber(0), 1).await;
+        let read = store.get_cells(fragment_id(1, 2), StripeNumber(0), 1).await;
         assert_eq!(read.expect_err("not there").kind(), ErrorKind::NotFound);
     });
 }
@@ -174,22 +176,19 @@ fn listings_can_be_resumed_and_groups_with_the_same_blobs_have_equal_summaries()
             store.put(fragment(blob(1, sequence), 100 * sequence)).await.expect("stored");
         }
         let first = store.list(None, None, 2).await.expect("lists");
-        let rest = store.list(None, Some((first[1].blob, first[1].index)), 100).await.expect("lists");
-        let sequences: Vec<u64> = first.iter().chain(&rest).map(|found| found.blob.sequence.0).collect();
+        let rest = store.list(None, Some(first[1].id), 100).await.expect("lists");
+        let sequences: Vec<u64> = first.iter().chain(&rest).map(|found| found.id.blob.sequence.0).collect();
         assert_eq!(sequences, [1, 2, 3, 4, 5]);
         assert_eq!(
             (rest[0].bytes, rest[0].group, rest[0].label.clone()),
             (300, GroupId(2), fragment(blob(1, 3), 1).label)
         );
-        assert_eq!(
-            store.contains(&[(blob(1, 9), index()), (blob(1, 5), index())]).await.expect("looks"),
-            [false, true]
-        );
+        assert_eq!(store.contains(&[fragment_id(1, 9), fragment_id(1, 5)]).await.expect("looks"), [false, true]);
         let all: Vec<_> = first.into_iter().chain(rest).collect();
         for group in store.groups().into_iter().map(|(group, _)| group) {
             let in_group: Vec<_> = all.iter().filter(|found| found.group == group).cloned().collect();
             assert_eq!(store.list(Some(group), None, 100).await.expect("lists"), in_group);
-            let behind = Some((in_group[0].blob, in_group[0].index));
+            let behind = Some(in_group[0].id);
             assert_eq!(store.list(Some(group), behind, 100).await.expect("lists"), in_group[1..]);
         }
         // A group's digest depends only on the blobs that are present, not on the order of puts or on deleted blobs.
@@ -199,10 +198,10 @@ fn listings_can_be_resumed_and_groups_with_the_same_blobs_have_equal_summaries()
             other.put(fragment(blob(1, sequence), 100)).await.expect("stored");
         }
         assert_ne!(store.group(GroupId(2)), other.group(GroupId(2)));
-        other.delete(&[(blob(1, 7), index()), (blob(1, 99), index())]).await.expect("durable");
+        other.delete(&[fragment_id(1, 7), fragment_id(1, 99)]).await.expect("durable");
         assert_eq!(store.group(GroupId(2)), other.group(GroupId(2)));
         let left: Vec<_> = other.list(Some(GroupId(2)), None, 100).await.expect("lists");
-        assert!(left.iter().all(|found| found.blob.sequence.0 != 7), "deleted fragments are not listed");
+        assert!(left.iter().all(|found| found.id.blob.sequence.0 != 7), "deleted fragments are not listed");
         assert_eq!(store.groups().len(), 2);
     });
 }
@@ -225,7 +224,7 @@ fn a_full_disk_takes_no_puts_and_still_deletes_and_compacts() {
             }
         }
         assert!(stored.len() >= 6);
-        let dead: Vec<_> = stored[..4].iter().map(|sequence| (blob(1, *sequence), index())).collect();
+        let dead: Vec<_> = stored[..4].iter().map(|sequence| fragment_id(1, *sequence)).collect();
         store.delete(&dead).await.expect("a full disk deletes");
         while let Some(segment) = store.compaction_candidates().await.first().copied() {
             store.compact(segment, &clock()).await.expect("a full disk compacts");
@@ -250,7 +249,7 @@ fn after_a_failed_sync_nothing_is_acknowledged_until_the_disk_is_admitted() {
             assert!(!store.is_writable() && store.fenced().is_some());
             let refused = store.put(fragment(blob(1, 3), 1_000)).await;
             assert!(matches!(refused, Err(PutError::Write(WriteError::Fenced(_)))));
-            assert!(matches!(store.delete(&[(blob(1, 1), index())]).await, Err(WriteError::Fenced(_))));
+            assert!(matches!(store.delete(&[fragment_id(1, 1)]).await, Err(WriteError::Fenced(_))));
             assert_reads(&store, &fragment(blob(1, 1), 70_000)).await;
             drop(store);
             disk.unmount();
@@ -266,7 +265,7 @@ fn after_a_failed_sync_nothing_is_acknowledged_until_the_disk_is_admitted() {
         let (store, recovered) = open_with(&disk, &kv, lifted).await.expect("opens");
         assert!(!recovered.is_fenced && store.is_writable());
         store.put(fragment(blob(1, 3), 1_000)).await.expect("admitted");
-        assert_eq!(store.contains(&[(blob(1, 2), index())]).await.expect("looks"), [false]);
+        assert_eq!(store.contains(&[fragment_id(1, 2)]).await.expect("looks"), [false]);
     });
 }
 
@@ -299,12 +298,12 @@ fn an_index_without_space_refuses_new_work_and_catches_up_by_itself() {
         let steps = disk.steps();
         let refused = store.put(fragment(blob(1, 3), 1_000)).await;
         assert!(matches!(refused, Err(PutError::Write(WriteError::Full))), "{refused:?}");
-        assert!(matches!(store.delete(&[(blob(1, 1), index())]).await, Err(WriteError::Full)));
+        assert!(matches!(store.delete(&[fragment_id(1, 1)]).await, Err(WriteError::Full)));
         assert!(store.is_writable() && disk.steps() == steps, "nothing is written while the index has no space");
         assert_reads(&store, &fragment(blob(1, 1), 1_000)).await;
         kv.set_full(false);
         // The first request may still be refused, but it makes the index try again.
-        while let Err(error) = store.delete(&[(blob(1, 1), index())]).await {
+        while let Err(error) = store.delete(&[fragment_id(1, 1)]).await {
             assert!(matches!(error, WriteError::Full), "{error:?}");
             tokio::task::yield_now().await;
         }
@@ -335,7 +334,7 @@ fn a_disk_with_unreadable_sectors_opens_without_the_fragments_in_them() {
         disk.break_sector(&segment_name(3), 4_096 + 77_824).expect("the file is there");
         let (store, recovered) = try_open(&disk, &kv).await.expect("the rest is good");
         assert!(recovered.damage.contains(&Damage::FileHeader(FileId(1))), "{:?}", recovered.damage);
-        let names: Vec<_> = (1..=6).map(|sequence| (blob(1, sequence), index())).collect();
+        let names: Vec<_> = (1..=6).map(|sequence| fragment_id(1, sequence)).collect();
         assert_eq!(store.contains(&names).await.expect("looks"), [false, false, true, true, true, false]);
         store.put(fragment(blob(1, 6), 70_000)).await.expect("written anew");
         assert_reads(&store, &fragment(blob(1, 6), 70_000)).await;
@@ -352,9 +351,9 @@ fn compaction_moves_good_fragments_away_from_a_damaged_one() {
         }
         disk.flip_bit(&segment_name(1), 20_000, 2).expect("the file is there");
         assert!(
-            matches!(&scrub(&store).await[..], [ScrubStep::BadFragment { blob: found, .. }] if *found == blob(1, 1))
+            matches!(&scrub(&store).await[..], [ScrubStep::BadFragment { id: found, .. }] if found.blob == blob(1, 1))
         );
-        store.delete(&[(blob(1, 3), index()), (blob(1, 4), index()), (blob(1, 5), index())]).await.expect("durable");
+        store.delete(&[fragment_id(1, 3), fragment_id(1, 4), fragment_id(1, 5)]).await.expect("durable");
         assert_eq!(store.compaction_candidates().await, [FileId(1)]);
         let kept = store.compact(FileId(1), &clock()).await;
         assert!(matches!(&kept, Err(CompactError::Damaged(_))), "{kept:?}");
@@ -381,7 +380,7 @@ fn an_index_of_another_disk_is_rebuilt() {
         assert_eq!(recovered.replayed_records, 1);
         assert_reads(&store, &fragment(blob(1, 1), 1_000)).await;
         let small = StoreOptions { segment_bytes: 4_096, ..options() };
-        assert!(matches!(open_with(&disk, &kv, small).await, Err(OpenError::SegmentBytes(4_096))));
+        assert!(matches!(open_with(&disk, &kv, small).await, Err(OpenStoreError::SegmentBytes(4_096))));
     });
 }
 
@@ -413,29 +412,29 @@ fn scrub_names_a_rotten_fragment_and_compaction_keeps_it() {
             store.put(fragment(blob(1, sequence), 70_000)).await.expect("stored");
         }
         assert_eq!(scrub(&store).await, []);
-        store.delete(&[(blob(1, 1), index())]).await.expect("durable");
+        store.delete(&[fragment_id(1, 1)]).await.expect("durable");
         // The second record begins after the first 70,000 bytes. Damage a byte well inside its payload.
         disk.flip_bit(&segment_name(1), 130_000, 2).expect("the file is there");
         let bad = scrub(&store).await;
-        assert!(matches!(&bad[..], [ScrubStep::BadFragment { blob: found, label, .. }]
-            if *found == blob(1, 2) && *label == fragment(blob(1, 2), 1).label));
+        assert!(matches!(&bad[..], [ScrubStep::BadFragment { id: found, label, .. }]
+            if found.blob == blob(1, 2) && *label == fragment(blob(1, 2), 1).label));
         let kept = store.compact(FileId(1), &clock()).await;
         assert!(
             matches!(&kept, Err(CompactError::Damaged(damage)) if matches!(damage[..], [Damage::Payload(_)])),
             "{kept:?}"
         );
         assert!(store.segments()[0].is_damaged && store.compaction_candidates().await.is_empty());
-        let names = [(blob(1, 2), index()), (blob(1, 3), index()), (blob(1, 1), index())];
+        let names = [fragment_id(1, 2), fragment_id(1, 3), fragment_id(1, 1)];
         assert_eq!(store.verify(&names).await.expect("reads"), [false, true, false]);
         assert_eq!(
             store.contains(&names).await.expect("looks"),
             [false, true, false],
             "a damaged fragment counts as missing"
         );
-        let cells = store.get_cells(blob(1, 2), index(), StripeNumber(0), 2).await.expect("reads, unverified");
+        let cells = store.get_cells(fragment_id(1, 2), StripeNumber(0), 2).await.expect("reads, unverified");
         assert!(cells.payload != fragment(blob(1, 2), 70_000).payload.concat());
         // After the damaged fragment is deleted, the segment can be freed.
-        store.delete(&[(blob(1, 2), index())]).await.expect("durable");
+        store.delete(&[fragment_id(1, 2)]).await.expect("durable");
         let candidate = store.compaction_candidates().await.first().copied().expect("all of it is dead");
         store.compact(candidate, &clock()).await.expect("gone");
         assert!(!store.segments().iter().any(|segment| segment.segment == candidate));
@@ -443,7 +442,7 @@ fn scrub_names_a_rotten_fragment_and_compaction_keeps_it() {
         assert_reads(&store, &fragment(blob(1, 2), 70_000)).await;
         let store = restart(store, &disk, &kv).await;
         assert_reads(&store, &fragment(blob(1, 2), 70_000)).await;
-        assert_eq!(store.contains(&[(blob(1, 1), index())]).await.expect("looks"), [false]);
+        assert_eq!(store.contains(&[fragment_id(1, 1)]).await.expect("looks"), [false]);
     });
 }
 
@@ -454,7 +453,7 @@ fn rewriting_a_damaged_fragment_restores_it() {
         let store = open(&disk, &kv).await;
         let stored = fragment(blob(1, 1), 70_000);
         store.put(stored.clone()).await.expect("stored");
-        let names = [(stored.blob, index())];
+        let names = [stored.id()];
         assert_eq!(store.verify(&names).await.expect("reads"), [true]);
         disk.flip_bit(&segment_name(1), 60_000, 2).expect("the file is there");
         assert_eq!(store.contains(&names).await.expect("looks"), [true], "the damage is not discovered yet");
@@ -503,14 +502,14 @@ fn a_rotten_lead_is_reported_by_reads_scrub_and_rebuild() {
         store.put(fragment(blob(1, 1), 500)).await.expect("stored");
         store.put(fragment(blob(1, 2), 500)).await.expect("stored");
         disk.flip_bit(&segment_name(1), 4_096 + 64 + 60, 0).expect("the file is there");
-        let read = store.get_cells(blob(1, 1), index(), StripeNumber(0), 1).await;
+        let read = store.get_cells(fragment_id(1, 1), StripeNumber(0), 1).await;
         assert!(matches!(read, Err(GetError::Corrupt)));
         // Only the first fragment is reported. The second record is intact and can be read, even if both records were
         // written in the same flush.
         let bad = scrub(&store).await;
         assert!(
-            matches!(&bad[..], [ScrubStep::Damage(Damage::Record { .. }), ScrubStep::BadFragment { blob: found, .. }]
-                if *found == blob(1, 1)),
+            matches!(&bad[..], [ScrubStep::Damage(Damage::Record { .. }), ScrubStep::BadFragment { id: found, .. }]
+                if found.blob == blob(1, 1)),
             "{bad:?}"
         );
         drop(store);
@@ -537,10 +536,7 @@ fn the_index_is_rebuilt_when_a_segment_is_lost() {
         disk.unmount();
         let (store, recovered) = try_open(&disk, &kv).await.expect("opens");
         assert!(recovered.index_was_rebuilt);
-        assert_eq!(
-            store.contains(&[(blob(1, 1), index()), (blob(1, 5), index())]).await.expect("looks"),
-            [false, true]
-        );
+        assert_eq!(store.contains(&[fragment_id(1, 1), fragment_id(1, 5)]).await.expect("looks"), [false, true]);
     });
 }
 
@@ -566,7 +562,7 @@ fn reads_go_on_while_segments_are_compacted_and_their_space_is_used_again() {
         for sequence in 2..60 {
             let passing = fragment(blob(1, sequence), 66_000);
             store.put(passing.clone()).await.expect("stored");
-            store.delete(&[(passing.blob, index())]).await.expect("durable");
+            store.delete(&[passing.id()]).await.expect("durable");
             while let Some(segment) = store.compaction_candidates().await.first().copied() {
                 store.compact(segment, &clock()).await.expect("compacts");
                 compactions += 1;
@@ -593,7 +589,7 @@ fn reads_work_without_a_lead_cache() {
         for sequence in 1..4 {
             assert_reads(&store, &fragment(blob(1, sequence), 1_000)).await;
         }
-        let read = store.get_cells(blob(1, 1), index(), StripeNumber(0), 1);
+        let read = store.get_cells(fragment_id(1, 1), StripeNumber(0), 1);
         disk.fail_reads(2);
         assert_eq!(read.await.expect_err("the device fails").kind(), ErrorKind::Unavailable);
     });

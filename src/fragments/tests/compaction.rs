@@ -12,7 +12,7 @@ use cairn_runtime::watch;
 use cairn_runtime::{Context, OnExit, TaskHandle};
 
 use crate::support::hooked_kv::{HookedKv, Writes};
-use crate::support::{assert_reads, blob, clock, fragment, index, open, options, sim};
+use crate::support::{assert_reads, blob, clock, fragment, fragment_id, open, options, sim};
 
 async fn open_hooked(disk: &SimDisk, kv: &SimKv) -> (Arc<FragmentStore>, watch::Sender<Writes>) {
     let (sender, writes) = watch::channel(Writes::Happen);
@@ -117,7 +117,7 @@ fn compaction_moves_the_readable_records_of_a_segment_with_a_broken_sector() {
             .await;
         }
         // After the unreadable fragment is deleted, the segment can be freed.
-        store.delete(&[(blob(1, 1), index())]).await.expect("durable");
+        store.delete(&[fragment_id(1, 1)]).await.expect("durable");
         assert_eq!(store.compaction_candidates().await.first(), Some(&FileId(1)));
         store.compact(FileId(1), &clock()).await.expect("nothing in it counts");
         assert!(store.segments().iter().all(|segment| segment.segment != FileId(1)));

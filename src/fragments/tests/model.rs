@@ -9,9 +9,9 @@ use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::task::{Context as PollContext, Poll};
 
-use cairn_fragments::{CompactError, FragmentStore, GroupContent, SweptFloor, Usage};
+use cairn_fragments::{CompactError, FragmentStore, GroupContent, StoreUsage, SweptFloor};
 use cairn_runtime::sim::{CrashPolicy, KvCrash, Random, SimDisk, SimKv, SurvivingVersion};
-use cairn_types::{BlobId, GroupId, SessionId};
+use cairn_types::{BlobId, FragmentId, GroupId, SessionId};
 
 use crate::support::{assert_reads, blob, clock, fragment, index, open, sim, try_open};
 
@@ -126,7 +126,7 @@ async fn compact(store: &FragmentStore) -> bool {
 async fn delete(store: &FragmentStore, sequences: &[u64], model: &mut Model) -> bool {
     let known: Vec<u64> = sequences.iter().copied().filter(|s| model.blobs.contains_key(s)).collect();
     set(model, &known, Presence::Unknown);
-    let fragments: Vec<_> = known.iter().map(|sequence| (id(*sequence), index())).collect();
+    let fragments: Vec<_> = known.iter().map(|sequence| FragmentId::new(id(*sequence), index())).collect();
     let deleted = store.delete(&fragments).await.is_ok();
     if deleted {
         set(model, &known, Presence::Gone);
@@ -177,7 +177,7 @@ async fn put_all(store: &FragmentStore, puts: &[(u64, u64)], model: &mut Model) 
 #[derive(PartialEq, Debug)]
 struct StoreContent {
     fragments: Vec<cairn_fragments::ListedFragment>,
-    usage: Usage,
+    usage: StoreUsage,
     groups: Vec<(GroupId, GroupContent)>,
     floor: u64,
 }
@@ -195,7 +195,7 @@ async fn check(store: &FragmentStore, model: &Model) {
     let shown = show(store).await;
     let mut listed = Vec::new();
     for found in &shown.fragments {
-        let sequence = found.blob.sequence.0;
+        let sequence = found.id.blob.sequence.0;
         listed.push(sequence);
         let (bytes, presence) = model.blobs.get(&sequence).expect("only what was put is listed");
         assert_ne!(*presence, Presence::Gone, "blob {sequence} was deleted");
@@ -247,7 +247,7 @@ async fn check_after_compaction(store: &FragmentStore, before: &StoreContent) {
     assert_eq!(after.fragments.len(), before.fragments.len() + 1);
     assert_eq!(after.floor, before.floor);
     for found in &before.fragments {
-        assert_reads(store, &fragment(found.blob, found.bytes)).await;
+        assert_reads(store, &fragment(found.id.blob, found.bytes)).await;
     }
 }
 

@@ -9,7 +9,7 @@ use cairn_runtime::production::{KvBudget, KvProfile, ProductionRuntime, RealDisk
 use cairn_runtime::{Context, OnExit};
 use cairn_types::{ClusterId, DiskId, NodeId, SessionId};
 
-use crate::support::{assert_reads, blob, clock, fragment, index, options};
+use crate::support::{assert_reads, blob, clock, fragment, fragment_id, options};
 
 fn on_a_real_machine<F: Future<Output = ()>>(main: impl FnOnce(tempfile::TempDir) -> F) {
     let runtime = ProductionRuntime::new(2).expect("threads");
@@ -46,8 +46,7 @@ fn fragments_survive_restarts_and_compaction_on_a_real_disk() {
             for put in puts.collect::<Vec<_>>() {
                 put.await.expect("runs").expect("stored");
             }
-            let dead: Vec<_> =
-                (round * 40 + 1..=round * 40 + 30).map(|sequence| (blob(1, sequence), index())).collect();
+            let dead: Vec<_> = (round * 40 + 1..=round * 40 + 30).map(|sequence| fragment_id(1, sequence)).collect();
             store.delete(&dead).await.expect("durable");
             while let Some(segment) = store.compaction_candidates().await.first().copied() {
                 store.compact(segment, &clock()).await.expect("compacts");
@@ -120,7 +119,7 @@ fn a_damaged_index_is_rebuilt_at_the_next_start() {
                 FragmentStore::open(disk, Arc::new(kv), context.entropy.clone(), &context.tasks, options).await;
             match opened {
                 Ok((store, _)) => break store,
-                Err(error) => assert!(matches!(error, cairn_fragments::OpenError::Index(_)), "{error:?}"),
+                Err(error) => assert!(matches!(error, cairn_fragments::OpenStoreError::Index(_)), "{error:?}"),
             }
             refused += 1;
             assert!(refused < 2, "the first failure marks the index for a rebuild");

@@ -1,21 +1,18 @@
 //! Operations on accounts.
 
-use cairn_catalog::command::{self, CommandBody, PutAccount, VersionCheck};
-use cairn_catalog::query::{self, Answer, NamedAccount, Query};
+use cairn_catalog::command::{self, PutAccount, VersionCheck};
+use cairn_catalog::query::{self, NamedAccount};
 use cairn_catalog::rows::{AccountRow, AccountState, AliasKind};
 use cairn_types::{AccountId, CanonicalId};
 use serde::{Deserialize, Serialize};
 
 use super::LISTED_MAX;
 use super::administrator::Administrator;
-use super::api::Perform;
-use super::catalog::{UNEXPECTED, absent};
 use super::error::{AdminError, Entity};
-use super::key::add_key;
-use super::key_pair::ShownSecret;
+use super::key::{ShownSecret, add_key};
 use super::names::{AccountName, AccountReference, Email, NamespaceName};
-use super::operation::{Nothing, Operation, State};
-use crate::home::note_deletion;
+use super::operation::{AdminOperation, Done, EnabledState, Perform};
+use crate::failover::note_deletion;
 
 /// Maximum number of attempts to pick an unused 12-digit id at random. Even with a million accounts, only about one
 /// attempt in a million collides.
@@ -71,7 +68,7 @@ pub struct ShowAccount {
 #[serde(deny_unknown_fields)]
 pub struct SetAccountState {
     pub account: AccountReference,
-    pub state: State,
+    pub state: EnabledState,
 }
 
 /// Deletes an account together with its own access keys and policies. The account must have no users and no buckets.
@@ -88,36 +85,36 @@ pub struct AccountInfo {
     pub display_name: String,
     pub email: String,
     pub namespace: Option<String>,
-    pub state: State,
+    pub state: EnabledState,
     /// Whether the account may administer the cluster.
     pub administrator: bool,
     /// The time of creation, in ISO 8601.
     pub created: String,
 }
 
-impl Operation for CreateAccount {
+impl AdminOperation for CreateAccount {
     const PATH: &'static str = "account/create";
     type Answer = AccountCreated;
 }
 
-impl Operation for ListAccounts {
+impl AdminOperation for ListAccounts {
     const PATH: &'static str = "account/list";
     type Answer = AccountList;
 }
 
-impl Operation for ShowAccount {
+impl AdminOperation for ShowAccount {
     const PATH: &'static str = "account/show";
     type Answer = AccountInfo;
 }
 
-impl Operation for SetAccountState {
+impl AdminOperation for SetAccountState {
     const PATH: &'static str = "account/set-state";
     type Answer = AccountInfo;
 }
 
-impl Operation for DeleteAccount {
+impl AdminOperation for DeleteAccount {
     const PATH: &'static str = "account/delete";
-    type Answer = Nothing;
+    type Answer = Done;
 }
 
 impl AccountInfo {
@@ -130,8 +127,8 @@ impl AccountInfo {
             email: row.email,
             namespace: (!row.namespace.is_empty()).then_some(row.namespace),
             state: match row.state {
-                AccountState::Active => State::Active,
-                AccountState::Disabled => State::Disabled,
+                AccountState::Active => EnabledState::Active,
+                AccountState::Disabled => EnabledState::Disabled,
             },
             administrator: row.administrator,
             created: row.created.to_string(),
@@ -183,12 +180,8 @@ async fn put_new(
     for _ in 0..NUMBER_DRAWS_MAX {
         // Twelve digits that do not begin with 0, as in AWS.
         row.account = AccountId { number: 100_000_000_000 + by.gateway.context().entropy.below(900_000_000_000) };
-        let put = PutAccount { id: id.clone(), check: absent(), row: row.clone(), ..PutAccount::default() };
-        match by
-            .submit(CommandBody::PutAccount(put.into()))
-            .await
-            .map_err(|error| AdminError::of(error, entity.clone()))
-        {
+        let put = PutAccount { id: id.clone(), check: VersionCheck::Absent, row: row.clone(), ..PutAccount::default() };
+        match by.submit(put).await.map_err(|error| AdminError::of(error, entity.clone())) {
             Ok(_) => return Ok(row),
             Err(AdminError::Taken(AliasKind::Number)) => {}
             Err(error) => return Err(error),
@@ -204,12 +197,8 @@ impl Perform for ListAccounts {
 
     async fn perform(self, by: &Administrator) -> Result<AccountList, AdminError> {
         let list = query::ListAccounts { after: self.after, max: LISTED_MAX, ..query::ListAccounts::default() };
-        match by.ask(Query::ListAccounts(list)).await.map_err(AdminError::Catalog)? {
-            Answer::Accounts(page) => {
-                Ok(AccountList { accounts: page.entries.into_iter().map(AccountInfo::of).collect(), more: page.more })
-            }
-            _ => Err(AdminError::Catalog(UNEXPECTED)),
-        }
+        let page = by.ask(list).await.map_err(AdminError::Catalog)?;
+        Ok(AccountList { accounts: page.entries.into_iter().map(AccountInfo::of).collect(), more: page.more })
     }
 }
 
@@ -230,17 +219,17 @@ impl Perform for SetAccountState {
 
     async fn perform(self, by: &Administrator) -> Result<AccountInfo, AdminError> {
         let mut found = by.account_to_change(Some(&self.account)).await?;
-        if found.row.administrator && self.state == State::Disabled {
+        if found.row.administrator && self.state == EnabledState::Disabled {
             return Err(AdminError::Protected("the administrator's account cannot be disabled"));
         }
         let check = VersionCheck::Is(found.row.version);
         found.row.state = match self.state {
-            State::Active => AccountState::Active,
-            State::Disabled => AccountState::Disabled,
+            EnabledState::Active => AccountState::Active,
+            EnabledState::Disabled => AccountState::Disabled,
         };
         let put = PutAccount { id: found.id.clone(), check, row: found.row.clone(), ..PutAccount::default() };
         let entity = Entity::Account(self.account.to_string());
-        by.submit(CommandBody::PutAccount(put.into())).await.map_err(|error| AdminError::of(error, entity))?;
+        by.submit(put).await.map_err(|error| AdminError::of(error, entity))?;
         Ok(AccountInfo::of(found))
     }
 }
@@ -250,7 +239,7 @@ impl Perform for DeleteAccount {
         Entity::Account(self.account.to_string()).to_string()
     }
 
-    async fn perform(self, by: &Administrator) -> Result<Nothing, AdminError> {
+    async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let found = by.account_to_change(Some(&self.account)).await?;
         if found.row.administrator {
             return Err(AdminError::Protected("the administrator's account cannot be deleted"));
@@ -258,8 +247,8 @@ impl Perform for DeleteAccount {
         let entity = Entity::Account(self.account.to_string());
         note_deletion(&by.gateway, &found.id, found.row.account).await.map_err(AdminError::Catalog)?;
         let delete = command::DeleteAccount { id: found.id, ..command::DeleteAccount::default() };
-        let deleted = by.submit(CommandBody::DeleteAccount(delete)).await;
+        let deleted = by.submit(delete).await;
         deleted.map_err(|error| AdminError::of_removal(error, entity, "users or buckets: delete them first"))?;
-        Ok(Nothing {})
+        Ok(Done {})
     }
 }

@@ -11,6 +11,7 @@ use http::{HeaderValue, Method, Request, Response, StatusCode};
 use super::PATH_PREFIX;
 use super::account::{CreateAccount, DeleteAccount, ListAccounts, SetAccountState, ShowAccount};
 use super::administrator::Administrator;
+use super::authentication::{ShownCertificate, authenticate};
 use super::disk::{AddDisk, AdmitDisk, DrainDisk, RemoveDisk, ReplaceDisk};
 use super::disk_control::DiskControl;
 use super::error::AdminError;
@@ -21,7 +22,7 @@ use super::kms::{
     ShowKmsKey,
 };
 use super::node::{AdmitNode, DrainNode, HoldNode, RemoveNode};
-use super::operation::Operation;
+use super::operation::{AdminOperation, Perform};
 use super::policy::{AttachPolicy, CreatePolicy, DeletePolicy, DetachPolicy, ListPolicies, ShowPolicy};
 use super::region::{InviteRegion, JoinRegion, ListRegions, RemoveRegion, SetRegion};
 use super::replication::{
@@ -34,8 +35,8 @@ use crate::gateway::Gateway;
 /// The admin API of a gateway. Clones are cheap.
 #[derive(Clone)]
 pub struct AdminApi {
-    pub(super) gateway: Gateway,
-    pub(super) disks: Arc<dyn DiskControl>,
+    gateway: Gateway,
+    disks: Arc<dyn DiskControl>,
 }
 
 /// An answer with a JSON body. Has no `Debug`, because the body may hold a secret.
@@ -53,19 +54,6 @@ impl From<AdminAnswer> for Response<Bytes> {
     }
 }
 
-/// The server's side of an [`Operation`].
-pub(super) trait Perform: Operation {
-    /// Describes the operation's target for the log, such as "user 'ann'". Never returns a secret.
-    fn about(&self) -> String;
-
-    /// Returns the id of the access key that the operation created, for the log.
-    fn created_key(_: &Self::Answer) -> Option<&str> {
-        None
-    }
-
-    fn perform(self, by: &Administrator) -> impl Future<Output = Result<Self::Answer, AdminError>> + Send;
-}
-
 impl AdminApi {
     pub fn new(gateway: Gateway, disks: Arc<dyn DiskControl>) -> Self {
         Self { gateway, disks }
@@ -78,7 +66,7 @@ impl AdminApi {
     /// Returns the answer to send if the request is refused.
     pub async fn require_administrator(&self, request: Request<Bytes>) -> Result<(), AdminAnswer> {
         let (parts, body) = request.into_parts();
-        Administrator::prove(self, &parts, &body).await.map(drop).map_err(|error| failed(&self.refused(&parts, error)))
+        self.administrator(&parts, &body).await.map(drop).map_err(|error| failed(&self.refused(&parts, error)))
     }
 
     pub async fn answer(&self, request: Request<Bytes>) -> AdminAnswer {
@@ -104,7 +92,7 @@ impl AdminApi {
     {
         let (parts, body) = request.into_parts();
         let refuse = |error| failed(&self.refused(&parts, error));
-        let by = Administrator::prove(self, &parts, &body).await.map_err(refuse)?;
+        let by = self.administrator(&parts, &body).await.map_err(refuse)?;
         let operation = parts.uri.path().trim_start_matches(PATH_PREFIX);
         let (about, credential) = (String::from_utf8_lossy(&body).into_owned(), by.credential);
         tracing::info!(operation, about, credential, "administrative operation begins");
@@ -116,8 +104,13 @@ impl AdminApi {
         Ok(done)
     }
 
+    async fn administrator(&self, parts: &Parts, body: &[u8]) -> Result<Administrator, AdminError> {
+        let sender = authenticate(&self.gateway, parts, body).await?;
+        Ok(Administrator::new(self.gateway.clone(), Arc::clone(&self.disks), sender))
+    }
+
     async fn perform(&self, parts: &Parts, body: &[u8]) -> Result<Vec<u8>, AdminError> {
-        let by = Administrator::prove(self, parts, body).await.map_err(|error| self.refused(parts, error))?;
+        let by = self.administrator(parts, body).await.map_err(|error| self.refused(parts, error))?;
         let path = parts.uri.path();
         let unknown = || self.refused(parts, AdminError::NoSuchOperation(format!("{} {path}", parts.method)));
         let operation = path.strip_prefix(PATH_PREFIX).filter(|_| parts.method == Method::POST).ok_or_else(unknown)?;
@@ -193,6 +186,22 @@ impl AdminApi {
     }
 }
 
+/// Checks that a request came with an operator's certificate. Metadata and storage nodes accept no other proof, because
+/// checking a signature needs the cluster key, which they do not have.
+///
+/// # Errors
+/// Returns the answer to send if the request is refused.
+pub fn require_operator(request: &Request<Bytes>) -> Result<(), AdminAnswer> {
+    let reason = match request.extensions().get() {
+        Some(ShownCertificate::Operator { .. }) => return Ok(()),
+        Some(ShownCertificate::Refused { reason }) => reason,
+        None => {
+            "this process cannot check signatures: show an operator's certificate (--certificates), or ask a gateway"
+        }
+    };
+    Err(failed(&AdminError::Denied(reason.to_owned())))
+}
+
 pub(super) fn failed(error: &AdminError) -> AdminAnswer {
     AdminAnswer { status: error.status(), body: to_json(&error.failure()) }
 }
@@ -234,7 +243,6 @@ mod tests {
     use bytes::Bytes;
     use cairn_catalog::query::{Answer, MemberNode};
     use cairn_catalog::reply::Refusal;
-    use cairn_catalog::rows::Nothing;
     use cairn_metadata::MetadataError;
     use cairn_runtime::{Instant, sim};
     use cairn_types::DiskId;
@@ -244,7 +252,8 @@ mod tests {
     use tracing::span::{Attributes, Id, Record};
     use tracing::{Event, Metadata, Subscriber};
 
-    use super::{AdminApi, AttachPolicy, CreateKey, DeleteKmsKey, DeleteUser, Perform, SetKeyState};
+    use super::{AdminApi, AttachPolicy, CreateKey, DeleteKmsKey, DeleteUser, SetKeyState};
+    use crate::admin::operation::Perform;
     use crate::admin::{DiskControl, DiskOrder};
     use crate::fake_root::FakeRoot;
     use crate::limits::REFUSALS_LOGGED_MAX;
@@ -316,7 +325,7 @@ mod tests {
             &X-Amz-Credential=AK%2F20260101%2Fus-east-1%2Fx%0AERROR%20forged%2Faws4_request&X-Amz-Date=20260101T000000Z\
             &X-Amz-Expires=60&X-Amz-SignedHeaders=host&X-Amz-Signature=00";
         sim::run(1, |context| async move {
-            let root = FakeRoot::new(|_| Ok(Answer::Refused(Refusal::NoSuchEntity(Nothing::default()))));
+            let root = FakeRoot::new(|_| Ok(Answer::Refused(Refusal::NoSuchEntity)));
             let api = AdminApi::new(root.gateway(&context).await, Arc::new(NoDisks));
             let log = Log::default();
             let _guard = tracing::subscriber::set_default(log.clone());

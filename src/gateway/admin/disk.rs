@@ -4,18 +4,17 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use cairn_catalog::command::{CommandBody, SetDiskState};
+use cairn_catalog::command::SetDiskState;
 use cairn_catalog::query::{MemberDisk, MemberNode, Members};
-use cairn_catalog::rows::{DiskState, NodeState};
+use cairn_catalog::rows::DiskState;
 use cairn_metadata::{DiskHealth, Health};
-use cairn_types::DiskId;
+use cairn_types::{DiskId, NodeState};
 use serde::{Deserialize, Serialize};
 
 use super::administrator::Administrator;
-use super::api::Perform;
 use super::disk_control::{DiskAction, DiskOrder};
 use super::error::{AdminError, Entity};
-use super::operation::{Nothing, Operation};
+use super::operation::{AdminOperation, Done, Perform};
 use super::redundancy::Loss;
 
 /// Creates a new disk in an empty directory of a running node.
@@ -84,29 +83,29 @@ pub struct DiskReplaced {
     pub left_bytes: Option<u64>,
 }
 
-impl Operation for AddDisk {
+impl AdminOperation for AddDisk {
     const PATH: &'static str = "disk/add";
     type Answer = DiskAdded;
 }
 
-impl Operation for ReplaceDisk {
+impl AdminOperation for ReplaceDisk {
     const PATH: &'static str = "disk/replace";
     type Answer = DiskReplaced;
 }
 
-impl Operation for RemoveDisk {
+impl AdminOperation for RemoveDisk {
     const PATH: &'static str = "disk/remove";
-    type Answer = Nothing;
+    type Answer = Done;
 }
 
-impl Operation for DrainDisk {
+impl AdminOperation for DrainDisk {
     const PATH: &'static str = "disk/drain";
-    type Answer = Nothing;
+    type Answer = Done;
 }
 
-impl Operation for AdmitDisk {
+impl AdminOperation for AdmitDisk {
     const PATH: &'static str = "disk/admit";
-    type Answer = Nothing;
+    type Answer = Done;
 }
 
 impl Perform for AddDisk {
@@ -160,11 +159,11 @@ impl Perform for RemoveDisk {
         format!("{}, may lose {} blobs", entity(self.disk), self.lose)
     }
 
-    async fn perform(self, by: &Administrator) -> Result<Nothing, AdminError> {
+    async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let members = by.members().await?;
         let disk = find(&members, self.disk)?;
         if disk.row.state == DiskState::Removed {
-            return Ok(Nothing {});
+            return Ok(Done {});
         }
         let (_, line) = health_of(by, disk).await?;
         let is_there = line.missing_since.is_none() || line.hangs_briefly;
@@ -187,7 +186,7 @@ impl Perform for RemoveDisk {
             // A failure can be ignored: the node also closes the disk when the disk is unmounted.
             let _ = site.order(DiskAction::Close(self.disk)).await;
         }
-        Ok(Nothing {})
+        Ok(Done {})
     }
 }
 
@@ -196,7 +195,7 @@ impl Perform for DrainDisk {
         entity(self.disk).to_string()
     }
 
-    async fn perform(self, by: &Administrator) -> Result<Nothing, AdminError> {
+    async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let members = by.members().await?;
         let disk = find(&members, self.disk)?;
         match disk.row.state {
@@ -213,7 +212,7 @@ impl Perform for DrainDisk {
         if self.narrower {
             by.narrow_target().await.map_err(|error| error.after(format!("disk {} takes no new data", self.disk)))?;
         }
-        Ok(Nothing {})
+        Ok(Done {})
     }
 }
 
@@ -222,7 +221,7 @@ impl Perform for AdmitDisk {
         entity(self.disk).to_string()
     }
 
-    async fn perform(self, by: &Administrator) -> Result<Nothing, AdminError> {
+    async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let members = by.members().await?;
         let disk = find(&members, self.disk)?;
         let site = Site::of(by, &members, disk)?;
@@ -230,7 +229,7 @@ impl Perform for AdmitDisk {
         set_state(by, disk.disk, DiskState::Active, "admitted").await?;
         let admitted = site.order(DiskAction::Admit(self.disk)).await;
         admitted.map_err(|error| error.after(format!("disk {} is listed as active", self.disk)))?;
-        Ok(Nothing {})
+        Ok(Done {})
     }
 }
 
@@ -314,7 +313,7 @@ async fn health_of(by: &Administrator, disk: &MemberDisk) -> Result<(Health, Dis
 async fn set_state(by: &Administrator, disk: DiskId, state: DiskState, verb: &str) -> Result<(), AdminError> {
     let reason = format!("{verb} with {}", by.credential);
     let set = SetDiskState { disk, state, reason, ..SetDiskState::default() };
-    by.submit(CommandBody::SetDiskState(set)).await.map(drop).map_err(|error| AdminError::of(error, entity(disk.0)))
+    by.submit(set).await.map_err(|error| AdminError::of(error, entity(disk.0)))
 }
 
 fn entity(disk: u64) -> Entity {

@@ -163,10 +163,10 @@ impl AdminError {
     /// Converts the error of a query or command about `entity`.
     pub(super) fn of(error: MetadataError, entity: Entity) -> Self {
         match error {
-            MetadataError::Refused(Refusal::NoSuchEntity(_) | Refusal::NoSuchMember(_)) => Self::NotFound(entity),
+            MetadataError::Refused(Refusal::NoSuchEntity | Refusal::NoSuchMember) => Self::NotFound(entity),
             MetadataError::Refused(Refusal::VersionDiffers(_)) => Self::Changed(entity),
             MetadataError::Refused(Refusal::AliasTaken(kind)) => Self::Taken(kind),
-            MetadataError::Refused(Refusal::TooManyKeys(_)) => Self::TooManyKeys,
+            MetadataError::Refused(Refusal::TooManyKeys) => Self::TooManyKeys,
             other => Self::Catalog(other),
         }
     }
@@ -182,7 +182,7 @@ impl AdminError {
     /// As [`AdminError::of`], for a removal. `rest` completes the error message "… still has {rest}".
     pub(super) fn of_removal(error: MetadataError, entity: Entity, rest: &'static str) -> Self {
         match error {
-            MetadataError::Refused(Refusal::EntityInUse(_)) => Self::InUse { entity, rest },
+            MetadataError::Refused(Refusal::EntityInUse) => Self::InUse { entity, rest },
             other => Self::of(other, entity),
         }
     }

@@ -15,13 +15,12 @@ use serde::{Deserialize, Serialize};
 
 use super::LISTED_MAX;
 use super::administrator::Administrator;
-use super::api::Perform;
 use super::error::{AdminError, Entity};
 use super::names::AccountReference;
-use super::operation::Operation;
+use super::operation::{AdminOperation, Perform};
 use super::replication::coverage::{buckets_of, left_out, owner_problem, require_no_earlier_replicas};
 use super::replication::{agree_to_standby, verify_direction};
-use crate::home::{HomeError, Pair, Peer, Standing, StrandedPosition, standing};
+use crate::failover::{HomeError, PairedBucket, PeerRegion, Standing, StrandedPosition, standing};
 use crate::limits::{HANDOVER_LOOK_PAUSE, HANDOVER_OPEN_WAIT_MAX};
 
 /// Carries accounts of this region to a linked region. This region becomes their home.
@@ -151,32 +150,32 @@ pub struct StrandedLine {
     pub latest: bool,
 }
 
-impl Operation for CarryAccounts {
+impl AdminOperation for CarryAccounts {
     const PATH: &'static str = "region/carry";
     type Answer = HomeList;
 }
 
-impl Operation for ShowHomes {
+impl AdminOperation for ShowHomes {
     const PATH: &'static str = "region/homes";
     type Answer = HomeList;
 }
 
-impl Operation for HandOver {
+impl AdminOperation for HandOver {
     const PATH: &'static str = "region/handover";
     type Answer = HandedOver;
 }
 
-impl Operation for CancelHandover {
+impl AdminOperation for CancelHandover {
     const PATH: &'static str = "region/cancel-handover";
     type Answer = HomeList;
 }
 
-impl Operation for TakeOver {
+impl AdminOperation for TakeOver {
     const PATH: &'static str = "region/takeover";
     type Answer = TookOver;
 }
 
-impl Operation for ListStranded {
+impl AdminOperation for ListStranded {
     const PATH: &'static str = "region/stranded";
     type Answer = StrandedList;
 }
@@ -201,7 +200,7 @@ impl Administrator {
         region: &Region,
         accounts: &[AccountReference],
     ) -> Result<(), AdminError> {
-        let peer = Peer::new(&self.gateway, region.cluster);
+        let peer = PeerRegion::new(&self.gateway, region.cluster);
         for reference in accounts {
             let account = self.account(Some(reference)).await?;
             require_no_earlier_replicas(self, &account, region.cluster).await?;
@@ -240,7 +239,7 @@ impl Administrator {
         let regions = self.gateway.replication().regions.all_now().await?;
         let region = regions.iter().find(|region| region.name == name).cloned();
         let region = region.ok_or_else(|| AdminError::no_such_region(name, regions.iter().map(Arc::as_ref)))?;
-        Ok(Failover { by: self, peer: Peer::new(&self.gateway, region.cluster), region })
+        Ok(Failover { by: self, peer: PeerRegion::new(&self.gateway, region.cluster), region })
     }
 }
 
@@ -248,14 +247,14 @@ impl Administrator {
 struct Failover<'a> {
     by: &'a Administrator,
     region: Arc<Region>,
-    peer: Peer,
+    peer: PeerRegion,
 }
 
 /// The carried accounts and paired buckets that one region holds.
 struct Holdings {
     accounts: Vec<CanonicalId>,
     account_names: Vec<String>,
-    pairs: Vec<Pair>,
+    pairs: Vec<PairedBucket>,
 }
 
 impl Holdings {
@@ -268,7 +267,7 @@ impl Holdings {
     }
 }
 
-fn bucket_name(pair: &Pair) -> String {
+fn bucket_name(pair: &PairedBucket) -> String {
     address_name(&pair.bucket.address)
 }
 
@@ -449,7 +448,7 @@ impl Failover<'_> {
     }
 
     /// Waits until a frozen bucket has delivered all its changes.
-    async fn drain(&self, pair: &Pair, deadline: Instant) -> Result<(), AdminError> {
+    async fn drain(&self, pair: &PairedBucket, deadline: Instant) -> Result<(), AdminError> {
         loop {
             let status = self.drainable_status(pair).await?;
             let left = status.lag_versions.max(status.set_aside);
@@ -480,7 +479,7 @@ impl Failover<'_> {
     }
 
     /// Returns the status of a bucket's replication. Fails if the bucket cannot deliver its changes soon.
-    async fn drainable_status(&self, pair: &Pair) -> Result<RouteStatus, AdminError> {
+    async fn drainable_status(&self, pair: &PairedBucket) -> Result<RouteStatus, AdminError> {
         let (gateway, name) = (&self.by.gateway, bucket_name(pair));
         let Some(route) = pair.bucket.route_to(&pair.partner.bucket) else {
             return Err(AdminError::Refused(format!(

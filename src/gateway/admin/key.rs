@@ -1,19 +1,18 @@
 //! Operations on access keys.
 
-use cairn_catalog::command::{self, CommandBody, PutAccessKey, VersionCheck};
-use cairn_catalog::query::{AccessKeyFound, Answer, ListAccessKeys, Query};
+use cairn_catalog::command::{self, PutAccessKey, VersionCheck};
+use cairn_catalog::query::{AccessKeyFound, ListAccessKeys};
 use cairn_catalog::rows::{AccessKeyRow, AccessKeyState};
+use cairn_runtime::Entropy;
+use cairn_s3::auth::SecretKey;
 use cairn_types::CanonicalId;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::LISTED_MAX;
 use super::administrator::Administrator;
-use super::api::Perform;
-use super::catalog::UNEXPECTED;
 use super::error::{AdminError, Entity};
-use super::key_pair::{KeyPair, ShownSecret};
 use super::names::{AccountReference, UserName};
-use super::operation::{Nothing, Operation, State};
+use super::operation::{AdminOperation, Done, EnabledState, Perform};
 use crate::cluster_key::SecretOwner;
 
 /// Creates an access key for a user, or for the account itself.
@@ -55,7 +54,7 @@ pub struct KeyList {
 #[serde(deny_unknown_fields)]
 pub struct SetKeyState {
     pub access_key: String,
-    pub state: State,
+    pub state: EnabledState,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -69,29 +68,29 @@ pub struct KeyInfo {
     pub access_key: String,
     /// The user who owns the access key; `None` for a key of the account itself.
     pub user_name: Option<String>,
-    pub state: State,
+    pub state: EnabledState,
     /// The time of creation, in ISO 8601.
     pub created: String,
 }
 
-impl Operation for CreateKey {
+impl AdminOperation for CreateKey {
     const PATH: &'static str = "key/create";
     type Answer = KeyCreated;
 }
 
-impl Operation for ListKeys {
+impl AdminOperation for ListKeys {
     const PATH: &'static str = "key/list";
     type Answer = KeyList;
 }
 
-impl Operation for SetKeyState {
+impl AdminOperation for SetKeyState {
     const PATH: &'static str = "key/set-state";
     type Answer = KeyInfo;
 }
 
-impl Operation for DeleteKey {
+impl AdminOperation for DeleteKey {
     const PATH: &'static str = "key/delete";
-    type Answer = Nothing;
+    type Answer = Done;
 }
 
 impl KeyInfo {
@@ -100,8 +99,8 @@ impl KeyInfo {
             access_key,
             user_name: some_name(&row.user),
             state: match row.state {
-                AccessKeyState::Active => State::Active,
-                AccessKeyState::Inactive => State::Disabled,
+                AccessKeyState::Active => EnabledState::Active,
+                AccessKeyState::Inactive => EnabledState::Disabled,
             },
             created: row.created.to_string(),
         }
@@ -138,7 +137,7 @@ pub(super) async fn add_key(by: &Administrator, account: &CanonicalId, user: &st
     let put = PutAccessKey { id: pair.access_key.clone(), only_new: true, row, ..PutAccessKey::default() };
     // The key is being created, so a "not found" error must refer to its account or user.
     let entity = if user.is_empty() { Entity::Account(account.to_string()) } else { Entity::User(user.to_owned()) };
-    by.submit(CommandBody::PutAccessKey(put.into())).await.map_err(|error| AdminError::of(error, entity))?;
+    by.submit(put).await.map_err(|error| AdminError::of(error, entity))?;
     Ok(pair)
 }
 
@@ -184,10 +183,8 @@ async fn keys_of(
     user: String,
 ) -> Result<Vec<(String, AccessKeyRow)>, AdminError> {
     let list = ListAccessKeys { account, user, max: LISTED_MAX, ..ListAccessKeys::default() };
-    match by.ask(Query::ListAccessKeys(list)).await.map_err(AdminError::Catalog)? {
-        Answer::AccessKeys(page) => Ok(page.entries),
-        _ => Err(AdminError::Catalog(UNEXPECTED)),
-    }
+    let page = by.ask(list).await.map_err(AdminError::Catalog)?;
+    Ok(page.entries)
 }
 
 impl Perform for SetKeyState {
@@ -198,19 +195,19 @@ impl Perform for SetKeyState {
     async fn perform(self, by: &Administrator) -> Result<KeyInfo, AdminError> {
         let found = by.key(&self.access_key).await?;
         by.require_home(&found.key.account).await?;
-        if self.state == State::Disabled {
+        if self.state == EnabledState::Disabled {
             refuse_last_active_key(by, &self.access_key, &found).await?;
         }
         let mut row = found.key;
         let check = VersionCheck::Is(row.version);
         row.state = match self.state {
-            State::Active => AccessKeyState::Active,
-            State::Disabled => AccessKeyState::Inactive,
+            EnabledState::Active => AccessKeyState::Active,
+            EnabledState::Disabled => AccessKeyState::Inactive,
         };
         let id = self.access_key.clone();
         let put = PutAccessKey { id, row: row.clone(), check, ..PutAccessKey::default() };
         let entity = Entity::Key(self.access_key.clone());
-        by.submit(CommandBody::PutAccessKey(put.into())).await.map_err(|error| AdminError::of(error, entity))?;
+        by.submit(put).await.map_err(|error| AdminError::of(error, entity))?;
         Ok(KeyInfo::of(self.access_key, row))
     }
 }
@@ -220,14 +217,14 @@ impl Perform for DeleteKey {
         Entity::Key(self.access_key.clone()).to_string()
     }
 
-    async fn perform(self, by: &Administrator) -> Result<Nothing, AdminError> {
+    async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let found = by.key(&self.access_key).await?;
         by.require_home(&found.key.account).await?;
         refuse_last_active_key(by, &self.access_key, &found).await?;
         let entity = Entity::Key(self.access_key.clone());
         let delete = command::DeleteAccessKey { id: self.access_key, ..command::DeleteAccessKey::default() };
-        by.submit(CommandBody::DeleteAccessKey(delete)).await.map_err(|error| AdminError::of(error, entity))?;
-        Ok(Nothing {})
+        by.submit(delete).await.map_err(|error| AdminError::of(error, entity))?;
+        Ok(Done {})
     }
 }
 
@@ -243,5 +240,56 @@ async fn refuse_last_active_key(by: &Administrator, id: &str, found: &AccessKeyF
     match keys.iter().find(is_other) {
         Some(_) => Ok(()),
         None => Err(AdminError::Protected("it is the last active administrator key: make another one first")),
+    }
+}
+
+/// The prefix of every generated access key id.
+const ACCESS_KEY_PREFIX: &str = "CAIRN";
+
+/// An access key and its secret. Has no `Debug`, so that the secret is never logged.
+pub struct KeyPair {
+    /// The id of the access key: 20 upper-case letters and digits.
+    pub access_key: String,
+    /// The secret: 40 letters and digits.
+    pub secret: SecretKey,
+}
+
+/// The secret of a new key, on its way to the client. Has no `Debug`, so that it is never logged.
+pub struct ShownSecret(SecretKey);
+
+impl KeyPair {
+    /// Generates a random pair. Leaves out letters that look like digits, since people also copy secrets by hand.
+    pub fn generate(entropy: &Entropy) -> Self {
+        const CAPITALS: &[u8] = b"ABCDEFGHJKLMNPQRSTUVWXYZ23456789";
+        const LETTERS: &[u8] = b"ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz23456789";
+        let access_key = format!("{ACCESS_KEY_PREFIX}{}", draw(entropy, CAPITALS, 15));
+        Self { access_key, secret: SecretKey::new(draw(entropy, LETTERS, 40)) }
+    }
+}
+
+pub(super) fn draw(entropy: &Entropy, letters: &[u8], count: usize) -> String {
+    (0..count).map(|_| letters[entropy.below(letters.len() as u64) as usize] as char).collect()
+}
+
+impl ShownSecret {
+    pub fn new(secret: SecretKey) -> Self {
+        Self(secret)
+    }
+
+    /// Returns the secret as text, to be shown once.
+    pub fn expose(&self) -> &str {
+        self.0.expose()
+    }
+}
+
+impl Serialize for ShownSecret {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(self.expose())
+    }
+}
+
+impl<'de> Deserialize<'de> for ShownSecret {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        String::deserialize(deserializer).map(|text| Self(SecretKey::new(text)))
     }
 }

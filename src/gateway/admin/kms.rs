@@ -8,10 +8,9 @@ use serde::{Deserialize, Serialize};
 
 use super::LISTED_MAX;
 use super::administrator::Administrator;
-use super::api::Perform;
 use super::error::{AdminError, Entity};
 use super::names::{AccountReference, KmsKeyName};
-use super::operation::{Operation, State};
+use super::operation::{AdminOperation, EnabledState, Perform};
 use crate::kms::{FoundKey, KeyError, KeyId, KeyName};
 use crate::limits::KEY_DELETION_DAYS;
 
@@ -44,7 +43,7 @@ pub struct ShowKmsKey {
 pub struct SetKmsKeyState {
     pub account: Option<AccountReference>,
     pub name: KmsKeyName,
-    pub state: State,
+    pub state: EnabledState,
 }
 
 /// Adds a version with new key material to a KMS key. Data that was encrypted with older versions stays readable.
@@ -127,42 +126,42 @@ pub struct KmsKeyList {
     pub more: bool,
 }
 
-impl Operation for CreateKmsKey {
+impl AdminOperation for CreateKmsKey {
     const PATH: &'static str = "kms/create";
     type Answer = KmsKeyInfo;
 }
 
-impl Operation for ListKmsKeys {
+impl AdminOperation for ListKmsKeys {
     const PATH: &'static str = "kms/list";
     type Answer = KmsKeyList;
 }
 
-impl Operation for ShowKmsKey {
+impl AdminOperation for ShowKmsKey {
     const PATH: &'static str = "kms/show";
     type Answer = KmsKeyInfo;
 }
 
-impl Operation for SetKmsKeyState {
+impl AdminOperation for SetKmsKeyState {
     const PATH: &'static str = "kms/set-state";
     type Answer = KmsKeyInfo;
 }
 
-impl Operation for RotateKmsKey {
+impl AdminOperation for RotateKmsKey {
     const PATH: &'static str = "kms/rotate";
     type Answer = KmsKeyInfo;
 }
 
-impl Operation for ShareKmsKey {
+impl AdminOperation for ShareKmsKey {
     const PATH: &'static str = "kms/share";
     type Answer = KmsKeyInfo;
 }
 
-impl Operation for DeleteKmsKey {
+impl AdminOperation for DeleteKmsKey {
     const PATH: &'static str = "kms/delete";
     type Answer = KmsKeyInfo;
 }
 
-impl Operation for CancelKmsKeyDeletion {
+impl AdminOperation for CancelKmsKeyDeletion {
     const PATH: &'static str = "kms/cancel-deletion";
     type Answer = KmsKeyInfo;
 }
@@ -289,8 +288,8 @@ impl Perform for SetKmsKeyState {
     async fn perform(self, by: &Administrator) -> Result<KmsKeyInfo, AdminError> {
         let id = key_to_change(by, self.account.as_ref(), &self.name).await?;
         let state = match self.state {
-            State::Active => KmsKeyState::Enabled,
-            State::Disabled => KmsKeyState::Disabled,
+            EnabledState::Active => KmsKeyState::Enabled,
+            EnabledState::Disabled => KmsKeyState::Disabled,
         };
         by.keys().set_state(&id, state).await?;
         shown(by, &id).await

@@ -28,18 +28,16 @@ use std::time::Duration;
 mod account;
 mod administrator;
 mod api;
-mod catalog;
+mod authentication;
 mod disk;
 mod disk_control;
 mod error;
 mod failover;
 mod key;
-mod key_pair;
 mod kms;
 mod names;
 mod node;
 mod operation;
-mod operator;
 mod policy;
 mod port;
 mod redundancy;
@@ -50,7 +48,7 @@ mod user;
 pub use account::{
     AccountCreated, AccountInfo, AccountList, CreateAccount, DeleteAccount, ListAccounts, SetAccountState, ShowAccount,
 };
-pub use api::{AdminAnswer, AdminApi};
+pub use api::{AdminAnswer, AdminApi, require_operator};
 pub use disk::{AddDisk, AdmitDisk, DiskAdded, DiskReplaced, DrainDisk, RemoveDisk, ReplaceDisk};
 pub use disk_control::{DiskAction, DiskControl, DiskOrder};
 pub use error::AdminFailure;
@@ -58,18 +56,16 @@ pub use failover::{
     CancelHandover, CarryAccounts, HandOver, HandedOver, HomeLine, HomeList, ListStranded, ShowHomes, StrandedLine,
     StrandedList, TakeOver, TookOver, Undelivered,
 };
-pub use key::{CreateKey, DeleteKey, KeyCreated, KeyInfo, KeyList, ListKeys, SetKeyState};
-pub use key_pair::{KeyPair, ShownSecret};
+pub use key::{CreateKey, DeleteKey, KeyCreated, KeyInfo, KeyList, KeyPair, ListKeys, SetKeyState, ShownSecret};
 pub use kms::{
     CancelKmsKeyDeletion, CreateKmsKey, DeleteKmsKey, KmsKeyDeletion, KmsKeyInfo, KmsKeyList, KmsState, ListKmsKeys,
     RotateKmsKey, SetKmsKeyState, ShareKmsKey, ShowKmsKey,
 };
 pub use names::{
-    AccountName, AccountReference, Email, KmsKeyName, NameError, NamespaceName, PolicyName, UserName, UserPath,
+    AccountName, AccountReference, Email, InvalidName, KmsKeyName, NamespaceName, PolicyName, UserName, UserPath,
 };
 pub use node::{AdmitNode, DrainNode, HoldNode, RemoveNode};
-pub use operation::{Nothing, Operation, State};
-pub use operator::require_operator;
+pub use operation::{AdminOperation, Done, EnabledState};
 pub use policy::{
     AttachPolicy, CreatePolicy, DeletePolicy, DetachPolicy, ListPolicies, PolicyInfo, PolicyLine, PolicyList,
     ShowPolicy,
@@ -80,10 +76,10 @@ pub use region::{
     RemoveRegion, SetRegion,
 };
 pub use replication::{
-    AcceptReplication, ChangeReplication, Direction, EnableReplication, FailurePosition, ListDirections,
-    ListReplicationFailures, ListedDirection, Place, ReplicationEnabled, ReplicationFailure, ReplicationFailureList,
-    ReplicationMode, RouteAction, RouteChoice, RouteInfo, RouteList, RuleOptions, ShowReplication, VerifyIdentities,
-    VerifyReplication,
+    AcceptReplication, BucketReference, ChangeReplication, Direction, EnableReplication, FailurePosition,
+    ListDirections, ListReplicationFailures, ListedDirection, ReplicationEnabled, ReplicationFailure,
+    ReplicationFailureList, ReplicationMode, RouteAction, RouteChoice, RouteInfo, RouteList, RuleOptions,
+    ShowReplication, VerifyIdentities, VerifyReplication,
 };
 pub use user::{CreateUser, DeleteUser, ListUsers, ShowUser, UserInfo, UserList};
 

@@ -22,7 +22,7 @@ const PATH_MAX: usize = 512;
 /// The text is not a valid name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("'{text}' is not {wanted}")]
-pub struct NameError {
+pub struct InvalidName {
     text: String,
     wanted: &'static str,
 }
@@ -35,10 +35,10 @@ macro_rules! checked_name {
         pub struct $name(String);
 
         impl $name {
-            pub fn parse(text: &str) -> Result<Self, NameError> {
+            pub fn parse(text: &str) -> Result<Self, InvalidName> {
                 match $check(text) {
                     true => Ok(Self(text.to_owned())),
-                    false => Err(NameError { text: text.to_owned(), wanted: $wanted }),
+                    false => Err(InvalidName { text: text.to_owned(), wanted: $wanted }),
                 }
             }
 
@@ -48,9 +48,9 @@ macro_rules! checked_name {
         }
 
         impl TryFrom<String> for $name {
-            type Error = NameError;
+            type Error = InvalidName;
 
-            fn try_from(text: String) -> Result<Self, NameError> {
+            fn try_from(text: String) -> Result<Self, InvalidName> {
                 Self::parse(&text)
             }
         }

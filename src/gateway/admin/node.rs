@@ -3,18 +3,17 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use cairn_catalog::command::{CommandBody, HoldNode as HoldCommand, SetNodeState};
+use cairn_catalog::command::{self, SetNodeState};
 use cairn_catalog::query::MemberNode;
-use cairn_catalog::rows::{DiskState, NodeState};
+use cairn_catalog::rows::DiskState;
 use cairn_metadata::{DiskHealth, Health};
-use cairn_types::{DiskId, NodeId, UnixMillis};
+use cairn_types::{DiskId, NodeId, NodeState, UnixMillis};
 use serde::{Deserialize, Serialize};
 
 use super::administrator::Administrator;
-use super::api::Perform;
 use super::disk::{accept_loss, is_in_use};
 use super::error::{AdminError, Entity};
-use super::operation::{Nothing, Operation};
+use super::operation::{AdminOperation, Done, Perform};
 
 /// Maximum length of the maintenance window that `HoldNode` can announce.
 const HOLD_MAX: Duration = Duration::from_secs(7 * 24 * 3_600);
@@ -54,24 +53,24 @@ pub struct RemoveNode {
     pub lose: u64,
 }
 
-impl Operation for HoldNode {
+impl AdminOperation for HoldNode {
     const PATH: &'static str = "node/hold";
-    type Answer = Nothing;
+    type Answer = Done;
 }
 
-impl Operation for DrainNode {
+impl AdminOperation for DrainNode {
     const PATH: &'static str = "node/drain";
-    type Answer = Nothing;
+    type Answer = Done;
 }
 
-impl Operation for AdmitNode {
+impl AdminOperation for AdmitNode {
     const PATH: &'static str = "node/admit";
-    type Answer = Nothing;
+    type Answer = Done;
 }
 
-impl Operation for RemoveNode {
+impl AdminOperation for RemoveNode {
     const PATH: &'static str = "node/remove";
-    type Answer = Nothing;
+    type Answer = Done;
 }
 
 impl Perform for HoldNode {
@@ -79,7 +78,7 @@ impl Perform for HoldNode {
         format!("{} for {} s", entity(self.node), self.seconds)
     }
 
-    async fn perform(self, by: &Administrator) -> Result<Nothing, AdminError> {
+    async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         if self.seconds > HOLD_MAX.as_secs() {
             return Err(AdminError::Refused(format!(
                 "planned work lasts at most {} days: drain the node instead",
@@ -88,9 +87,9 @@ impl Perform for HoldNode {
         }
         let now = by.gateway.context().clock.wall();
         let until = if self.seconds == 0 { UnixMillis(0) } else { UnixMillis(now.0 + self.seconds * 1_000) };
-        let hold = HoldCommand { node: NodeId(self.node), until };
-        by.submit(CommandBody::HoldNode(hold)).await.map_err(|error| AdminError::of(error, entity(self.node)))?;
-        Ok(Nothing {})
+        let hold = command::HoldNode { node: NodeId(self.node), until };
+        by.submit(hold).await.map_err(|error| AdminError::of(error, entity(self.node)))?;
+        Ok(Done {})
     }
 }
 
@@ -99,7 +98,7 @@ impl Perform for DrainNode {
         entity(self.node).to_string()
     }
 
-    async fn perform(self, by: &Administrator) -> Result<Nothing, AdminError> {
+    async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let (health, member) = find(by, self.node).await?;
         match member.row.state {
             NodeState::Removed if !self.narrower => {
@@ -117,7 +116,7 @@ impl Perform for DrainNode {
         if self.narrower {
             by.narrow_target().await.map_err(|error| error.after(format!("node {} takes no new data", self.node)))?;
         }
-        Ok(Nothing {})
+        Ok(Done {})
     }
 }
 
@@ -126,10 +125,10 @@ impl Perform for AdmitNode {
         entity(self.node).to_string()
     }
 
-    async fn perform(self, by: &Administrator) -> Result<Nothing, AdminError> {
+    async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let (_, member) = find(by, self.node).await?;
         match member.row.state {
-            NodeState::Active => Ok(Nothing {}),
+            NodeState::Active => Ok(Done {}),
             NodeState::Draining => set_state(by, member.node, NodeState::Active).await,
             NodeState::Removed => Err(AdminError::Refused(format!(
                 "node {} was removed for good: empty its directories, and it becomes a new node",
@@ -144,10 +143,10 @@ impl Perform for RemoveNode {
         format!("{}, may lose {} blobs", entity(self.node), self.lose)
     }
 
-    async fn perform(self, by: &Administrator) -> Result<Nothing, AdminError> {
+    async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let (health, member) = find(by, self.node).await?;
         if member.row.state == NodeState::Removed {
-            return Ok(Nothing {});
+            return Ok(Done {});
         }
         let disks = disks_of(&health, member.node);
         if disks.iter().any(|disk| (disk.missing_since.is_none() || disk.hangs_briefly) && is_in_use(disk)) {
@@ -180,10 +179,10 @@ async fn find(by: &Administrator, node: u64) -> Result<(Health, MemberNode), Adm
     Ok((health, row.ok_or_else(|| AdminError::NotFound(entity(node)))?))
 }
 
-async fn set_state(by: &Administrator, node: NodeId, state: NodeState) -> Result<Nothing, AdminError> {
+async fn set_state(by: &Administrator, node: NodeId, state: NodeState) -> Result<Done, AdminError> {
     let set = SetNodeState { node, state };
-    by.submit(CommandBody::SetNodeState(set)).await.map_err(|error| AdminError::of(error, entity(node.0)))?;
-    Ok(Nothing {})
+    by.submit(set).await.map_err(|error| AdminError::of(error, entity(node.0)))?;
+    Ok(Done {})
 }
 
 fn entity(node: u64) -> Entity {

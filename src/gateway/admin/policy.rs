@@ -2,20 +2,18 @@
 //! attached to the account's users.
 
 use bytes::Bytes;
-use cairn_catalog::command::{CommandBody, PutIdentityDocument, PutUser, VersionCheck};
-use cairn_catalog::query::{Answer, FindIdentityDocument, ListIdentityDocuments, Query};
-use cairn_catalog::rows::{IdentityDocumentRow, Nothing as Anything, UserRow};
+use cairn_catalog::command::{PutIdentityDocument, PutUser, VersionCheck};
+use cairn_catalog::query::{FindIdentityDocument, ListAccountUsers, ListIdentityDocuments};
+use cairn_catalog::rows::{IdentityDocumentRow, UserRow};
 use cairn_policy::IdentityPolicy;
 use cairn_types::CanonicalId;
 use serde::{Deserialize, Serialize};
 
 use super::LISTED_MAX;
 use super::administrator::Administrator;
-use super::api::Perform;
-use super::catalog::{UNEXPECTED, absent};
 use super::error::{AdminError, Entity};
 use super::names::{AccountReference, PolicyName, UserName};
-use super::operation::{Nothing, Operation};
+use super::operation::{AdminOperation, Done, Perform};
 use crate::limits::POLICIES_PER_USER_MAX;
 
 /// The value of `kind` that marks an identity document in the catalog as a policy.
@@ -100,34 +98,34 @@ pub struct DetachPolicy {
     pub user: UserName,
 }
 
-impl Operation for CreatePolicy {
+impl AdminOperation for CreatePolicy {
     const PATH: &'static str = "policy/create";
     type Answer = PolicyLine;
 }
 
-impl Operation for ListPolicies {
+impl AdminOperation for ListPolicies {
     const PATH: &'static str = "policy/list";
     type Answer = PolicyList;
 }
 
-impl Operation for ShowPolicy {
+impl AdminOperation for ShowPolicy {
     const PATH: &'static str = "policy/show";
     type Answer = PolicyInfo;
 }
 
-impl Operation for DeletePolicy {
+impl AdminOperation for DeletePolicy {
     const PATH: &'static str = "policy/delete";
-    type Answer = Nothing;
+    type Answer = Done;
 }
 
-impl Operation for AttachPolicy {
+impl AdminOperation for AttachPolicy {
     const PATH: &'static str = "policy/attach";
-    type Answer = Nothing;
+    type Answer = Done;
 }
 
-impl Operation for DetachPolicy {
+impl AdminOperation for DetachPolicy {
     const PATH: &'static str = "policy/detach";
-    type Answer = Nothing;
+    type Answer = Done;
 }
 
 impl PolicyLine {
@@ -147,11 +145,8 @@ async fn find(by: &Administrator, account: CanonicalId, name: &PolicyName) -> Re
         name: name.to_string(),
         ..FindIdentityDocument::default()
     };
-    match by.ask(Query::FindIdentityDocument(find)).await {
-        Ok(Answer::IdentityDocument(row)) => Ok(*row),
-        Ok(_) => Err(AdminError::Catalog(UNEXPECTED)),
-        Err(error) => Err(AdminError::of(error, entity(name))),
-    }
+    let row = by.ask(find).await.map_err(|error| AdminError::of(error, entity(name)))?;
+    Ok(*row)
 }
 
 impl Perform for CreatePolicy {
@@ -166,11 +161,11 @@ impl Perform for CreatePolicy {
             account: account.clone(),
             kind: KIND.to_owned(),
             name: self.name.to_string(),
-            check: if self.replace { VersionCheck::Any(Anything::default()) } else { absent() },
+            check: if self.replace { VersionCheck::Any } else { VersionCheck::Absent },
             document: Some(Bytes::from(self.document)),
             ..PutIdentityDocument::default()
         };
-        let done = by.submit(CommandBody::PutIdentityDocument(put.into())).await;
+        let done = by.submit(put).await;
         done.map_err(|error| AdminError::of_new(error, entity(&self.name)))?;
         let row = find(by, account, &self.name).await?;
         Ok(PolicyLine::of(self.name.to_string(), &row))
@@ -191,13 +186,11 @@ impl Perform for ListPolicies {
             max: LISTED_MAX,
             ..ListIdentityDocuments::default()
         };
-        match by.ask(Query::ListIdentityDocuments(list)).await.map_err(AdminError::Catalog)? {
-            Answer::IdentityDocuments(page) => Ok(PolicyList {
-                policies: page.entries.into_iter().map(|(name, row)| PolicyLine::of(name, &row)).collect(),
-                more: page.more,
-            }),
-            _ => Err(AdminError::Catalog(UNEXPECTED)),
-        }
+        let page = by.ask(list).await.map_err(AdminError::Catalog)?;
+        Ok(PolicyList {
+            policies: page.entries.into_iter().map(|(name, row)| PolicyLine::of(name, &row)).collect(),
+            more: page.more,
+        })
     }
 }
 
@@ -223,7 +216,7 @@ impl Perform for DeletePolicy {
         entity(&self.name).of(self.account.as_ref())
     }
 
-    async fn perform(self, by: &Administrator) -> Result<Nothing, AdminError> {
+    async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let account = by.account_to_change(self.account.as_ref()).await?.id;
         let row = find(by, account.clone(), &self.name).await?;
         // An `AttachPolicy` can run between this check and the deletion. The user then refers to a missing policy,
@@ -239,9 +232,9 @@ impl Perform for DeletePolicy {
             document: None,
             ..PutIdentityDocument::default()
         };
-        let done = by.submit(CommandBody::PutIdentityDocument(put.into())).await;
+        let done = by.submit(put).await;
         done.map_err(|error| AdminError::of(error, entity(&self.name)))?;
-        Ok(Nothing {})
+        Ok(Done {})
     }
 }
 
@@ -255,9 +248,7 @@ async fn is_attached(by: &Administrator, account: &CanonicalId, name: &str) -> R
             max: LISTED_MAX,
             ..ListIdentityDocuments::default()
         };
-        let Answer::Users(page) = by.ask(Query::ListUsers(list)).await.map_err(AdminError::Catalog)? else {
-            return Err(AdminError::Catalog(UNEXPECTED));
-        };
+        let page = by.ask(ListAccountUsers(list)).await.map_err(AdminError::Catalog)?;
         if page.entries.iter().any(|user| has(&user.row, name)) {
             return Ok(true);
         }
@@ -277,12 +268,12 @@ impl Perform for AttachPolicy {
         format!("{}, {}", entity(&self.name), Entity::User(self.user.to_string()).of(self.account.as_ref()))
     }
 
-    async fn perform(self, by: &Administrator) -> Result<Nothing, AdminError> {
+    async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let account = by.account_to_change(self.account.as_ref()).await?.id;
         find(by, account.clone(), &self.name).await?;
         let mut row = by.user(&account, &self.user).await?;
         if has(&row, self.name.as_str()) {
-            return Ok(Nothing {});
+            return Ok(Done {});
         }
         if row.policies.len() >= POLICIES_PER_USER_MAX {
             return Err(AdminError::TooManyPolicies(POLICIES_PER_USER_MAX));
@@ -297,7 +288,7 @@ impl Perform for DetachPolicy {
         format!("{}, {}", entity(&self.name), Entity::User(self.user.to_string()).of(self.account.as_ref()))
     }
 
-    async fn perform(self, by: &Administrator) -> Result<Nothing, AdminError> {
+    async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let account = by.account_to_change(self.account.as_ref()).await?.id;
         let mut row = by.user(&account, &self.user).await?;
         if !has(&row, self.name.as_str()) {
@@ -314,10 +305,10 @@ async fn change_user(
     account: CanonicalId,
     name: &UserName,
     row: UserRow,
-) -> Result<Nothing, AdminError> {
+) -> Result<Done, AdminError> {
     let check = VersionCheck::Is(row.version);
     let put = PutUser { account, name: name.to_string(), check, row, ..PutUser::default() };
-    let done = by.submit(CommandBody::PutUser(put.into())).await;
+    let done = by.submit(put).await;
     done.map_err(|error| AdminError::of(error, Entity::User(name.to_string())))?;
-    Ok(Nothing {})
+    Ok(Done {})
 }

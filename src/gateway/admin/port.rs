@@ -25,13 +25,13 @@ use tokio::io::BufReader;
 use tokio::sync::Notify;
 
 use super::api::failed;
+use super::authentication::ShownCertificate;
 use super::error::AdminError;
-use super::operator::ShownCertificate;
 use super::{REQUEST_BYTES_MAX, REQUEST_WAIT_MAX};
 use crate::connections::{Connection, Connections};
 use crate::entrance::{begins_with_tls, refuse_plain_http, within_handshake_time};
 use crate::limits::{ACCEPT_PAUSE, ADMIN_CONNECTIONS_MAX, HEAD_BYTES_MAX, WRITE_WAIT_MAX};
-use crate::pipeline::RefusalLog;
+use crate::request::RefusalLog;
 
 pub struct AdminPort {
     clock: Clock,

@@ -3,17 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cairn_catalog::query::{Answer, MemberNode, Members, Query};
-use cairn_catalog::rows::{self, Nothing};
+use cairn_catalog::query::{GetMembers, MemberNode, Members};
+use cairn_catalog::rows::DiskState;
 use cairn_metadata::{DiskHealth, Health, MetadataError, Redundancy};
 use cairn_placement::{
-    ClusterMap, DiskLoad, DiskState, FailureDomain, NodeState, StuckPlace, StuckReason, evacuate, fitting_target,
+    ClusterMap, DiskLoad, FailureDomain, MappedDiskState, StuckPlace, StuckReason, evacuate, fitting_target,
 };
 use cairn_runtime::Instant;
-use cairn_types::{DiskId, ErrorKind, Geometry, GroupCount, HasKind, NodeId, ShardId, size_text};
+use cairn_types::{DiskId, ErrorKind, Geometry, GroupCount, HasKind, NodeId, NodeState, ShardId, size_text};
 
 use super::administrator::Administrator;
-use super::catalog::UNEXPECTED;
 use super::error::{AdminError, Entity};
 use crate::limits::CATALOG_WAIT_MAX;
 
@@ -104,7 +103,7 @@ impl Administrator {
     ) -> Result<(), AdminError> {
         let mut map = self.present_map().await?;
         for disk in map.disks.iter_mut().filter(|disk| leaving.iter().any(|line| line.disk == disk.id)) {
-            disk.state = DiskState::Draining;
+            disk.state = MappedDiskState::Draining;
         }
         let reason = match fitting_target(&map) {
             None => Some(format!("no disk would be left without {owner}: add one first")),
@@ -146,10 +145,7 @@ impl Administrator {
     }
 
     pub(super) async fn members(&self) -> Result<Members, AdminError> {
-        match self.ask(Query::Members(Nothing::default())).await.map_err(AdminError::Catalog)? {
-            Answer::Members(members) => Ok(members),
-            _ => Err(AdminError::Catalog(UNEXPECTED)),
-        }
+        self.ask(GetMembers).await.map_err(AdminError::Catalog)
     }
 
     fn deadline(&self) -> Instant {
@@ -166,10 +162,10 @@ impl Administrator {
             let node = members.nodes.iter().find(|node| node.node == member.row.node).map(|node| node.row.state);
             let Some(disk) = map.disks.iter_mut().find(|disk| disk.id == member.disk) else { continue };
             disk.state = match (member.row.state, node) {
-                (rows::DiskState::Removed, _) | (_, Some(rows::NodeState::Removed) | None) => DiskState::Gone,
-                (rows::DiskState::Draining, _) | (_, Some(rows::NodeState::Draining)) => DiskState::Draining,
-                (rows::DiskState::Fenced, _) => DiskState::Fenced,
-                (rows::DiskState::Active, Some(rows::NodeState::Active)) => DiskState::Active,
+                (DiskState::Removed, _) | (_, Some(NodeState::Removed) | None) => MappedDiskState::Gone,
+                (DiskState::Draining, _) | (_, Some(NodeState::Draining)) => MappedDiskState::Draining,
+                (DiskState::Fenced, _) => MappedDiskState::Fenced,
+                (DiskState::Active, Some(NodeState::Active)) => MappedDiskState::Active,
             };
         }
         Ok(map)
@@ -208,7 +204,7 @@ fn loss(
 
 /// Explains why a drain could only finish with a missing or fenced disk; `None` if the working disks are enough.
 fn needs_failed_disk(map: &ClusterMap, all: &[DiskHealth]) -> Option<String> {
-    let has_failed = |disk: &&DiskHealth| disk.missing_since.is_some() || disk.state == rows::DiskState::Fenced;
+    let has_failed = |disk: &&DiskHealth| disk.missing_since.is_some() || disk.state == DiskState::Fenced;
     let failed: Vec<&DiskHealth> = all.iter().filter(has_failed).collect();
     let first = failed.iter().find(|disk| map.takes_writes(disk.disk))?;
     let mut working = map.clone();
@@ -269,7 +265,7 @@ fn loads(all: &[DiskHealth]) -> BTreeMap<DiskId, DiskLoad> {
         used_bytes: disk.used_bytes,
         takes_writes: disk.takes_writes,
     };
-    let here = all.iter().filter(|disk| disk.missing_since.is_none() && disk.state != rows::DiskState::Removed);
+    let here = all.iter().filter(|disk| disk.missing_since.is_none() && disk.state != DiskState::Removed);
     here.map(|disk| (disk.disk, load(disk))).collect()
 }
 
@@ -279,7 +275,7 @@ fn missing_domains(map: &ClusterMap) -> Option<String> {
     let domains: BTreeSet<String> = map
         .disks
         .iter()
-        .filter(|disk| disk.state == DiskState::Active)
+        .filter(|disk| disk.state == MappedDiskState::Active)
         .filter_map(|disk| {
             let node = map.node(disk.node).filter(|node| node.state == NodeState::Active)?;
             Some(match domain {
@@ -301,24 +297,24 @@ fn missing_domains(map: &ClusterMap) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use cairn_placement::{Disk, Node, PlacementGroup, Target, growth};
+    use cairn_placement::{MappedDisk, MappedNode, PlacementGroup, PlacementTarget, growth};
     use cairn_types::{GIB, Geometry, UnixMillis};
 
     use super::{
-        ClusterMap, DiskHealth, DiskId, DiskState, Entity, FailureDomain, GroupCount, Loss, NodeId, loss,
-        missing_domains, missing_room, needs_failed_disk, rows,
+        ClusterMap, DiskHealth, DiskId, DiskState, Entity, FailureDomain, GroupCount, Loss, MappedDiskState, NodeId,
+        loss, missing_domains, missing_room, needs_failed_disk,
     };
 
     /// Returns a map with one disk in each node. Disk 4 is being drained.
     fn map(nodes: u64) -> ClusterMap {
         let mut map = ClusterMap::default();
         for number in 1..=nodes {
-            map.put_node(Node { id: NodeId(number), ..Node::default() });
-            map.put_disk(Disk { id: DiskId(number), node: NodeId(number), ..Disk::default() });
+            map.put_node(MappedNode { id: NodeId(number), ..MappedNode::default() });
+            map.put_disk(MappedDisk { id: DiskId(number), node: NodeId(number), ..MappedDisk::default() });
         }
-        map.disks[3].state = DiskState::Draining;
+        map.disks[3].state = MappedDiskState::Draining;
         let geometry = Geometry::new(4, 2).expect("a geometry");
-        map.target = Target { geometry, domain: FailureDomain::Node };
+        map.target = PlacementTarget { geometry, domain: FailureDomain::Node };
         map
     }
 
@@ -331,13 +327,13 @@ mod tests {
 
     /// Returns the refusal to drain disk 4. Each device has 110 GiB, and other programs take 10 of them.
     fn room_refusal(mut map: ClusterMap, used_gib: u64) -> Option<String> {
-        let state = std::mem::replace(&mut map.disks[3].state, DiskState::Active);
+        let state = std::mem::replace(&mut map.disks[3].state, MappedDiskState::Active);
         map.grow(growth(&map).expect("the map has disks"));
         map.disks[3].state = state;
         let full_width = map.groups.iter().filter(|group| group.geometry == map.target.geometry);
         let counts: Vec<_> =
             full_width.map(|group| GroupCount { group: group.id, blobs: 10, ..GroupCount::default() }).collect();
-        let line = |disk: &Disk| DiskHealth {
+        let line = |disk: &MappedDisk| DiskHealth {
             disk: disk.id,
             takes_writes: true,
             capacity_bytes: 110 * GIB,
@@ -362,7 +358,9 @@ mod tests {
     fn only_the_room_in_allowed_failure_domains_counts() {
         // Six nodes have two disks each. In 4 + 2, only the other disk of the same node can take the data.
         let mut map = map(6);
-        (1..=6).for_each(|node| map.put_disk(Disk { id: DiskId(6 + node), node: NodeId(node), ..Disk::default() }));
+        (1..=6).for_each(|node| {
+            map.put_disk(MappedDisk { id: DiskId(6 + node), node: NodeId(node), ..MappedDisk::default() })
+        });
         assert_eq!(room_refusal(map.clone(), 40), None);
         let refusal = room_refusal(map, 60).unwrap();
         assert!(refusal.starts_with("disk 4 holds 60.0 GiB, the others have room for 3"), "{refusal}");
@@ -385,7 +383,7 @@ mod tests {
     #[test]
     fn a_drain_does_not_count_on_a_fenced_disk() {
         let reason = |nodes, disk| {
-            let fenced = DiskHealth { disk: DiskId(disk), state: rows::DiskState::Fenced, ..DiskHealth::default() };
+            let fenced = DiskHealth { disk: DiskId(disk), state: DiskState::Fenced, ..DiskHealth::default() };
             needs_failed_disk(&map(nodes), &[fenced])
         };
         assert!(reason(7, 2).unwrap().contains("because disk 2 is fenced"));
@@ -405,7 +403,7 @@ mod tests {
         assert_eq!(lost(&map, 4, &[4, 5]), Loss::default());
         assert_eq!(lost(&map, 4, &[4, 5, 6]), Loss { blobs: 516, recoverable: 516 });
         assert_eq!(lost(&map, 7, &[4, 5, 6]), Loss::default(), "disk 7 has no fragment of these blobs");
-        map.disks[..3].iter_mut().for_each(|disk| disk.state = DiskState::Gone);
+        map.disks[..3].iter_mut().for_each(|disk| disk.state = MappedDiskState::Gone);
         assert_eq!(lost(&map, 4, &[]), Loss { blobs: 516, recoverable: 0 }, "`disk admit` could still save them");
     }
 }

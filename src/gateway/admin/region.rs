@@ -9,10 +9,9 @@ use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 
 use super::administrator::Administrator;
-use super::api::Perform;
 use super::error::{AdminError, Entity};
 use super::names::AccountReference;
-use super::operation::{Nothing, Operation};
+use super::operation::{AdminOperation, Done, Perform};
 use crate::gateway::Gateway;
 use crate::limits::{INVITATION_LIFETIME_MAX, LINK_ENDPOINTS_MAX, LINK_PROBE_MAX, REGION_NAME_BYTES_MAX};
 use crate::link::{self, CheckedContact, HELLO, JoinError, OwnContact, Token};
@@ -126,29 +125,29 @@ pub struct RemoveRegion {
     pub name: String,
 }
 
-impl Operation for InviteRegion {
+impl AdminOperation for InviteRegion {
     const PATH: &'static str = "region/invite";
     type Answer = RegionInvited;
 }
 
-impl Operation for JoinRegion {
+impl AdminOperation for JoinRegion {
     const PATH: &'static str = "region/join";
     type Answer = RegionJoined;
 }
 
-impl Operation for ListRegions {
+impl AdminOperation for ListRegions {
     const PATH: &'static str = "region/list";
     type Answer = RegionList;
 }
 
-impl Operation for SetRegion {
+impl AdminOperation for SetRegion {
     const PATH: &'static str = "region/set";
     type Answer = RegionInfo;
 }
 
-impl Operation for RemoveRegion {
+impl AdminOperation for RemoveRegion {
     const PATH: &'static str = "region/remove";
-    type Answer = Nothing;
+    type Answer = Done;
 }
 
 impl Perform for InviteRegion {
@@ -259,11 +258,11 @@ impl Perform for RemoveRegion {
         Entity::Region(self.name.clone()).to_string()
     }
 
-    async fn perform(self, by: &Administrator) -> Result<Nothing, AdminError> {
+    async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let remove = |links: &mut Links| {
             let index = position_of(links, &self.name)?;
             links.regions.remove(index);
-            Ok(Nothing {})
+            Ok(Done {})
         };
         by.gateway.replication().regions.change(by.gateway.objects().session(), remove).await
     }

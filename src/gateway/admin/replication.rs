@@ -13,7 +13,7 @@ mod verify;
 
 use std::fmt;
 
-use cairn_replication::compare::{Options, Progress};
+use cairn_replication::compare::{ComparisonOptions, Progress};
 use cairn_replication::status::RouteStatus;
 use serde::{Deserialize, Serialize};
 
@@ -21,18 +21,18 @@ pub(crate) use self::consent::agree_to_standby;
 pub(crate) use self::enable::{add_return_rule, may_pair};
 pub(crate) use self::peer::{PeerService, SERVICE};
 pub(crate) use self::verify::verify_direction;
-use super::operation::{Nothing, Operation};
+use super::operation::{AdminOperation, Done};
 
 /// A bucket, as the administrator of this cluster names it.
 #[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Debug)]
 #[serde(deny_unknown_fields)]
-pub struct Place {
+pub struct BucketReference {
     /// The name of a linked region; `None` for this cluster.
     pub region: Option<String>,
     pub bucket: String,
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for BucketReference {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.region {
             Some(region) => write!(f, "{} in {region}", self.bucket),
@@ -43,8 +43,8 @@ impl fmt::Display for Place {
 
 #[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Debug)]
 pub struct Direction {
-    pub source: Place,
-    pub destination: Place,
+    pub source: BucketReference,
+    pub destination: BucketReference,
 }
 
 /// Chooses routes of a bucket of this cluster. Without `region` and `other_bucket`, it chooses all of them.
@@ -91,8 +91,8 @@ pub struct EnableReplication {
 
 #[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Debug)]
 pub struct ReplicationEnabled {
-    pub source: Place,
-    pub destination: Place,
+    pub source: BucketReference,
+    pub destination: BucketReference,
     /// Whether the destination was created by this operation.
     pub created: bool,
     /// Whether the destination has a rule for the way back.
@@ -123,8 +123,8 @@ pub struct ShowReplication {
 
 #[derive(Serialize, Deserialize)]
 pub struct RouteInfo {
-    pub source: Place,
-    pub destination: Place,
+    pub source: BucketReference,
+    pub destination: BucketReference,
     #[serde(flatten)]
     pub status: RouteStatus,
 }
@@ -175,11 +175,13 @@ pub struct FailurePosition {
 
 #[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Debug)]
 pub struct ReplicationFailure {
-    pub destination: Place,
+    pub destination: BucketReference,
     pub key: String,
     pub version_id: String,
     /// S3's failure reason, such as `DstBucketNotFound`; or `slow` for a version that is still on its way.
     pub reason: String,
+    /// The reason in words, often with the remedy.
+    pub explanation: String,
     pub attempts: u32,
     /// When the change was made, in ISO 8601.
     pub since: String,
@@ -215,7 +217,7 @@ pub struct ListedDirection {
 #[serde(deny_unknown_fields)]
 pub struct VerifyReplication {
     pub direction: Direction,
-    pub options: Options,
+    pub options: ComparisonOptions,
     pub progress: Progress,
 }
 
@@ -228,42 +230,42 @@ pub struct VerifyIdentities {
     pub repair: bool,
 }
 
-impl Operation for EnableReplication {
+impl AdminOperation for EnableReplication {
     const PATH: &'static str = "replication/enable";
     type Answer = ReplicationEnabled;
 }
 
-impl Operation for AcceptReplication {
+impl AdminOperation for AcceptReplication {
     const PATH: &'static str = "replication/accept";
-    type Answer = Nothing;
+    type Answer = Done;
 }
 
-impl Operation for ShowReplication {
+impl AdminOperation for ShowReplication {
     const PATH: &'static str = "replication/status";
     type Answer = RouteList;
 }
 
-impl Operation for ChangeReplication {
+impl AdminOperation for ChangeReplication {
     const PATH: &'static str = "replication/change";
     type Answer = RouteList;
 }
 
-impl Operation for ListReplicationFailures {
+impl AdminOperation for ListReplicationFailures {
     const PATH: &'static str = "replication/failures";
     type Answer = ReplicationFailureList;
 }
 
-impl Operation for ListDirections {
+impl AdminOperation for ListDirections {
     const PATH: &'static str = "replication/directions";
     type Answer = Vec<ListedDirection>;
 }
 
-impl Operation for VerifyReplication {
+impl AdminOperation for VerifyReplication {
     const PATH: &'static str = "replication/verify";
     type Answer = Option<Progress>;
 }
 
-impl Operation for VerifyIdentities {
+impl AdminOperation for VerifyIdentities {
     const PATH: &'static str = "replication/verify-identities";
     type Answer = Vec<String>;
 }

@@ -1,19 +1,17 @@
 //! Operations on users.
 
-use cairn_catalog::command::{self, CommandBody, PutUser};
-use cairn_catalog::query::{Answer, ListIdentityDocuments, NamedAccount, Query};
+use cairn_catalog::command::{self, PutUser, VersionCheck};
+use cairn_catalog::query::{ListAccountUsers, ListIdentityDocuments, NamedAccount};
 use cairn_catalog::rows::UserRow;
 use cairn_policy::Principal;
 use serde::{Deserialize, Serialize};
 
 use super::LISTED_MAX;
 use super::administrator::Administrator;
-use super::api::Perform;
-use super::catalog::{UNEXPECTED, absent};
 use super::error::{AdminError, Entity};
-use super::key_pair::draw;
+use super::key::draw;
 use super::names::{AccountReference, UserName, UserPath};
-use super::operation::{Nothing, Operation};
+use super::operation::{AdminOperation, Done, Perform};
 
 /// The prefix of the unique ids of users, as in IAM.
 const ID_PREFIX: &str = "AIDA";
@@ -70,24 +68,24 @@ pub struct UserInfo {
     pub created: String,
 }
 
-impl Operation for CreateUser {
+impl AdminOperation for CreateUser {
     const PATH: &'static str = "user/create";
     type Answer = UserInfo;
 }
 
-impl Operation for ListUsers {
+impl AdminOperation for ListUsers {
     const PATH: &'static str = "user/list";
     type Answer = UserList;
 }
 
-impl Operation for ShowUser {
+impl AdminOperation for ShowUser {
     const PATH: &'static str = "user/show";
     type Answer = UserInfo;
 }
 
-impl Operation for DeleteUser {
+impl AdminOperation for DeleteUser {
     const PATH: &'static str = "user/delete";
-    type Answer = Nothing;
+    type Answer = Done;
 }
 
 impl UserInfo {
@@ -129,12 +127,12 @@ impl Perform for CreateUser {
         let put = PutUser {
             account: account.id.clone(),
             name: self.name.to_string(),
-            check: absent(),
+            check: VersionCheck::Absent,
             row: row.clone(),
             ..PutUser::default()
         };
         let entity = Entity::User(self.name.to_string());
-        by.submit(CommandBody::PutUser(put.into())).await.map_err(|error| AdminError::of_new(error, entity))?;
+        by.submit(put).await.map_err(|error| AdminError::of_new(error, entity))?;
         Ok(UserInfo::of(&account, self.name.to_string(), row))
     }
 }
@@ -152,13 +150,11 @@ impl Perform for ListUsers {
             max: LISTED_MAX,
             ..ListIdentityDocuments::default()
         };
-        match by.ask(Query::ListUsers(list)).await.map_err(AdminError::Catalog)? {
-            Answer::Users(page) => Ok(UserList {
-                users: page.entries.into_iter().map(|user| UserInfo::of(&account, user.name, user.row)).collect(),
-                more: page.more,
-            }),
-            _ => Err(AdminError::Catalog(UNEXPECTED)),
-        }
+        let page = by.ask(ListAccountUsers(list)).await.map_err(AdminError::Catalog)?;
+        Ok(UserList {
+            users: page.entries.into_iter().map(|user| UserInfo::of(&account, user.name, user.row)).collect(),
+            more: page.more,
+        })
     }
 }
 
@@ -179,12 +175,12 @@ impl Perform for DeleteUser {
         Entity::User(self.name.to_string()).of(self.account.as_ref())
     }
 
-    async fn perform(self, by: &Administrator) -> Result<Nothing, AdminError> {
+    async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let account = by.account_to_change(self.account.as_ref()).await?.id;
         let entity = Entity::User(self.name.to_string());
         let delete = command::DeleteUser { account, name: self.name.to_string(), ..command::DeleteUser::default() };
-        let deleted = by.submit(CommandBody::DeleteUser(delete)).await;
+        let deleted = by.submit(delete).await;
         deleted.map_err(|error| AdminError::of_removal(error, entity, "access keys: delete them first"))?;
-        Ok(Nothing {})
+        Ok(Done {})
     }
 }

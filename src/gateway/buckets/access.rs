@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cairn_catalog::rows::{BucketRow, Ownership as RowOwnership};
-use cairn_policy::{Acl, BucketAccess, BucketRef, KeptPolicy, Ownership, PublicAccessBlock};
-use cairn_s3::configuration::{Payer, PublicAccessBlock as BlockDocument, RequestPayment};
+use cairn_catalog::rows::BucketRow;
+use cairn_policy::{Acl, BucketAccess, BucketRef, KeptPolicy};
+use cairn_s3::configuration::{Payer, RequestPayment, parse_public_access_block};
 use cairn_s3::operation::BucketConfiguration;
 use cairn_types::record::Record;
 
@@ -38,7 +38,7 @@ impl Compiled {
         let names = BucketRef { namespace: &row.namespace, name: &row.name };
         let mut compiled =
             Self { access: BucketAccess::private(names, row.owner.clone()), payer: Payer::BucketOwner, fault: None };
-        compiled.access.ownership = ownership(row.settings.ownership);
+        compiled.access.ownership = row.settings.ownership;
         compiled.fault = compiled.read(row, documents).err();
         if let Some(fault) = &compiled.fault {
             tracing::error!(
@@ -59,8 +59,8 @@ impl Compiled {
         }
         if let Some(block) = document(BucketConfiguration::PublicAccessBlock) {
             let part = "public access block";
-            let block = BlockDocument::parse(block).map_err(|error| Unreadable::new(part, &error.message))?;
-            self.access.public_access_block = block_of(block);
+            let block = parse_public_access_block(block).map_err(|error| Unreadable::new(part, &error.message))?;
+            self.access.public_access_block = block;
         }
         if let Some(payment) = document(BucketConfiguration::RequestPayment) {
             let part = "request payment";
@@ -75,30 +75,14 @@ impl Compiled {
     }
 }
 
-pub(crate) fn ownership(row: RowOwnership) -> Ownership {
-    match row {
-        RowOwnership::ObjectWriter => Ownership::ObjectWriter,
-        RowOwnership::BucketOwnerPreferred => Ownership::BucketOwnerPreferred,
-        RowOwnership::BucketOwnerEnforced => Ownership::BucketOwnerEnforced,
-    }
-}
-
-fn block_of(document: BlockDocument) -> PublicAccessBlock {
-    PublicAccessBlock {
-        block_public_acls: document.block_public_acls,
-        ignore_public_acls: document.ignore_public_acls,
-        block_public_policy: document.block_public_policy,
-        restrict_public_buckets: document.restrict_public_buckets,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
     use cairn_catalog::rows::{BucketRow, BucketSettings};
-    use cairn_policy::{Acl, CannedAcl, Grant, Group, KeptPolicy, Permission};
-    use cairn_s3::configuration::{Payer, PublicAccessBlock, RequestPayment};
+    use cairn_policy::{Acl, KeptPolicy};
+    use cairn_s3::configuration::{Payer, RequestPayment, public_access_block_xml};
     use cairn_types::record::Record;
+    use cairn_types::s3::{CannedAcl, Grant, Group, Permission, PublicAccessBlock};
     use cairn_types::{BucketName, CanonicalId};
 
     use super::Compiled;
@@ -126,7 +110,7 @@ mod tests {
         let block = PublicAccessBlock { block_public_policy: true, ..PublicAccessBlock::default() };
         let documents = [
             document("policy", KeptPolicy { text: policy.to_owned(), users: Vec::new() }.encode()),
-            document("publicAccessBlock", block.to_xml()),
+            document("publicAccessBlock", public_access_block_xml(block)),
             document("requestPayment", RequestPayment { payer: Payer::Requester }.to_xml()),
         ];
         let compiled = Compiled::of(&BucketRow { settings, ..row() }, &documents);

@@ -4,18 +4,18 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use cairn_catalog::query::BucketFound;
-use cairn_catalog::rows::{BucketSettings, BucketState};
+use cairn_catalog::rows::{BucketSettings, BucketState, VersioningMode};
 use cairn_objects::BucketView;
 use cairn_policy::BucketAccess;
-use cairn_replication::homes::{WRITER_DOCUMENT, Writer};
-use cairn_replication::rules::{self, Route, Rules};
+use cairn_replication::homes::{WRITER_DOCUMENT, WriterDocument};
+use cairn_replication::rules::{self, ReplicationRoute, Rules};
 use cairn_s3::configuration::{Payer, VersioningConfiguration, VersioningExclusions};
 use cairn_s3::cors::CorsConfiguration;
 use cairn_s3::encryption::BucketEncryption;
 use cairn_s3::lock::{DefaultRetention, ObjectLockConfiguration};
 use cairn_s3::operation::BucketConfiguration;
 use cairn_types::record::Record;
-use cairn_types::{BucketId, ConfigVersion};
+use cairn_types::{BucketId, ConfigVersion, VersionId};
 
 use super::access::{Compiled, Unreadable};
 
@@ -36,7 +36,7 @@ pub(crate) struct Bucket {
     /// The default retention of new objects. If it cannot be read, all writes are refused.
     pub(crate) retention: Result<Option<DefaultRetention>, Unreadable>,
     /// Says which region takes client writes. If it cannot be read, all writes are refused.
-    pub(crate) writer: Result<Writer, Unreadable>,
+    pub(crate) writer: Result<WriterDocument, Unreadable>,
     /// The object keys that are excluded from versioning. If the stored list cannot be read, no key is excluded.
     exclusions: Option<Arc<VersioningExclusions>>,
     /// The stored configuration documents, each with the name of its sub-resource, such as `cors`.
@@ -46,7 +46,7 @@ pub(crate) struct Bucket {
     /// The CORS rules, parsed on first use.
     cors: OnceLock<Option<CorsConfiguration>>,
     /// The replication rules by destination, decoded on first use.
-    routes: OnceLock<Vec<Route>>,
+    routes: OnceLock<Vec<ReplicationRoute>>,
 }
 
 impl Bucket {
@@ -94,6 +94,23 @@ impl Bucket {
         }
     }
 
+    /// Returns the version id for an answer; `None` if the bucket never had versioning.
+    pub(crate) fn shown_id(&self, id: VersionId) -> Option<VersionId> {
+        match self.settings.versioning {
+            VersioningMode::Off => None,
+            VersioningMode::Enabled | VersioningMode::Suspended | VersioningMode::Excluded => Some(id),
+        }
+    }
+
+    /// Returns the version id for the answer to an upload. Returns `None` if versioning is off or suspended, or if the
+    /// bucket excludes the object's key from versioning.
+    pub(crate) fn new_id(&self, id: VersionId) -> Option<VersionId> {
+        match self.settings.versioning {
+            VersioningMode::Off | VersioningMode::Suspended | VersioningMode::Excluded => None,
+            VersioningMode::Enabled => Some(id).filter(|id| *id != VersionId::Null),
+        }
+    }
+
     /// Returns the CORS rules, if there are any.
     pub(crate) fn cors(&self) -> Option<&CorsConfiguration> {
         let read = || {
@@ -117,7 +134,7 @@ impl Bucket {
 
     /// Returns the enabled replication rules by destination. Rules that cannot be read count as absent, so that objects
     /// stay readable. They then show no replication status.
-    pub(crate) fn routes(&self) -> &[Route] {
+    pub(crate) fn routes(&self) -> &[ReplicationRoute] {
         self.routes.get_or_init(|| match Rules::of_documents(&self.documents) {
             Ok(rules) => rules.routes(),
             Err(error) => {
@@ -145,9 +162,9 @@ fn encryption_of(documents: &[(String, Bytes)]) -> Result<BucketEncryption, Unre
     }
 }
 
-fn writer_of(documents: &[(String, Bytes)]) -> Result<Writer, Unreadable> {
+fn writer_of(documents: &[(String, Bytes)]) -> Result<WriterDocument, Unreadable> {
     let document = document_of(documents, WRITER_DOCUMENT).cloned().unwrap_or_default();
-    Writer::decode(document).map_err(|error| Unreadable::new("writing region", &error))
+    WriterDocument::decode(document).map_err(|error| Unreadable::new("writing region", &error))
 }
 
 fn exclusions_of(documents: &[(String, Bytes)]) -> Option<Arc<VersioningExclusions>> {

@@ -4,16 +4,24 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use cairn_catalog::query::{Answer, BucketFound, FindBucket, Query};
+use cairn_catalog::query::{BucketFound, FindBucket};
 use cairn_catalog::reply::Refusal;
 use cairn_metadata::{MetadataClient, MetadataError, Route};
 use cairn_runtime::Instant;
-use cairn_types::ShardId;
+use cairn_s3::address::Namespace;
+use cairn_types::BucketName;
 use cairn_types::planted::Bug;
 use parking_lot::RwLock;
 
-use super::{Bucket, QualifiedName};
+use super::Bucket;
 use crate::limits::BUCKETS_KEPT_MAX;
+
+/// A bucket's name and the namespace in which it is unique.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) struct QualifiedName {
+    pub(crate) namespace: Namespace,
+    pub(crate) name: BucketName,
+}
 
 /// How current a bucket's configuration must be when a request begins.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -75,10 +83,9 @@ impl Buckets {
             name: name.name.as_str().to_owned(),
             ..FindBucket::default()
         };
-        match self.metadata.query(Route::ROOT, Query::FindBucket(query), deadline).await {
-            Ok(Answer::Bucket(found)) => Ok(Some(self.keep(name, *found, lookup))),
-            Ok(_) => Err(MetadataError::UnexpectedAnswer { shard: ShardId::ROOT }),
-            Err(MetadataError::Refused(Refusal::NoSuchBucket(_))) => {
+        match self.metadata.query(Route::ROOT, query, deadline).await {
+            Ok(found) => Ok(Some(self.keep(name, *found, lookup))),
+            Err(MetadataError::Refused(Refusal::NoSuchBucket)) => {
                 self.forget(name);
                 Ok(None)
             }

@@ -8,9 +8,7 @@
 mod access;
 mod bucket;
 mod directory;
-mod qualified_name;
 
-pub(crate) use access::{Unreadable, ownership};
+pub(crate) use access::Unreadable;
 pub(crate) use bucket::Bucket;
-pub(crate) use directory::{Buckets, Freshness, Moment};
-pub(crate) use qualified_name::QualifiedName;
+pub(crate) use directory::{Buckets, Freshness, Moment, QualifiedName};

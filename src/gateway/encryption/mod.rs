@@ -8,12 +8,10 @@
 //! Ciphers and formats (`cairn-encryption`), the encryption of the bytes (`cairn-objects`), the key service
 //! (`crate::kms`).
 
+mod checks;
 mod choice;
-mod customer;
-mod repeated;
 mod vault;
 
+pub(crate) use checks::{check_customer_key, check_part_key, check_repeated, refuse_insecure};
 pub(crate) use choice::{ChosenEncryption, KeyOwners, choose};
-pub(crate) use customer::{check_customer_key, check_part_key, refuse_insecure};
-pub(crate) use repeated::check_repeated;
 pub(crate) use vault::{NewEncryption, Vault, shown};

@@ -13,10 +13,10 @@ use cairn_types::{AccountId, ErrorKind, HasKind};
 use zeroize::Zeroizing;
 
 use super::ChosenEncryption;
-use super::customer::check_customer_key;
+use super::checks::check_customer_key;
 use crate::cluster_key::ClusterKey;
 use crate::kms::{KeyError, KeyId, KeyService, WrappedKey};
-use crate::pipeline::failed;
+use crate::request::failed;
 
 #[derive(Clone, Debug)]
 pub(crate) struct NewEncryption {

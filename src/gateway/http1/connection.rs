@@ -17,8 +17,8 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 
+use super::connection_state::ConnectionState;
 use super::gate::Gate;
-use super::link::Link;
 use super::response_body::BodyCut;
 use crate::limits::HEADERS_MAX;
 use crate::settings::ClientLimits;
@@ -30,15 +30,15 @@ pub(crate) async fn serve_connection<F, B>(
     limits: ClientLimits,
     stream: BoxStream,
     stopped: impl Future<Output = ()>,
-    handler: impl Fn(Arc<Link>, Request<Incoming>) -> F,
+    handler: impl Fn(Arc<ConnectionState>, Request<Incoming>) -> F,
 ) where
     F: Future<Output = Response<B>>,
     B: Body<Data = Bytes, Error = BodyCut> + 'static,
 {
-    let link = Arc::new(Link::default());
-    let gate = Gate::new(stream, Arc::clone(&link), clock, limits);
+    let shared = Arc::new(ConnectionState::default());
+    let gate = Gate::new(stream, Arc::clone(&shared), clock, limits);
     let service = service_fn(move |request| {
-        let answer = handler(Arc::clone(&link), request);
+        let answer = handler(Arc::clone(&shared), request);
         async move { Ok::<_, Infallible>(answer.await) }
     });
     // hyper's own timeout is off, because the gate enforces all timeouts. With `half_close`, a client that closes only

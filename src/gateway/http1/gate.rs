@@ -4,7 +4,7 @@
 //! # Invariants
 //! X1, X2: a head reaches hyper only if hyper can parse it, and if the lengths of head and body are unambiguous. hyper
 //! never sees a refused head or anything after it. Instead, hyper gets a harmless substitute request. The handler of
-//! that request finds the error in the [`Link`] and sends it to the client.
+//! that request finds the error in the [`ConnectionState`] and sends it to the client.
 //!
 //! Bodies are not copied: they are read directly into hyper's buffer.
 
@@ -16,8 +16,8 @@ use std::task::{Context as PollContext, Poll, ready};
 use cairn_runtime::Clock;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
+use super::connection_state::ConnectionState;
 use super::head_check::{BadHead, BodyLength, HeadCheck, check, too_slow};
-use super::link::Link;
 use super::stall_timer::StallTimer;
 use crate::limits::{BODY_PROGRESS_BYTES, HEAD_MAX, LINGER_BYTES_MAX, LINGER_MAX};
 use crate::settings::ClientLimits;
@@ -34,7 +34,7 @@ const PIECE_BYTES: usize = 4_096;
 /// arrives in pieces, the pieces are collected in `held` (`poll_slow`), and hyper sees the head once it is complete.
 pub(super) struct Gate<S> {
     stream: S,
-    link: Arc<Link>,
+    shared: Arc<ConnectionState>,
     limits: ClientLimits,
     phase: Phase,
     /// Number of heads that hyper got, including substitutes.
@@ -64,11 +64,11 @@ enum Phase {
 }
 
 impl<S> Gate<S> {
-    pub(super) fn new(stream: S, link: Arc<Link>, clock: Clock, limits: ClientLimits) -> Self {
+    pub(super) fn new(stream: S, shared: Arc<ConnectionState>, clock: Clock, limits: ClientLimits) -> Self {
         let stall_timer = || StallTimer::new(clock.clone());
         Self {
             stream,
-            link,
+            shared,
             limits,
             phase: Phase::Head,
             heads: 0,
@@ -119,7 +119,7 @@ impl<S> Gate<S> {
             BodyLength::Known(0) => Phase::Head,
             BodyLength::Known(length) => Phase::Body(length),
             BodyLength::Chunked => {
-                self.link.end_after(self.heads);
+                self.shared.end_after(self.heads);
                 Phase::Chunked
             }
         };
@@ -129,7 +129,7 @@ impl<S> Gate<S> {
         self.heads += 1;
         self.phase = Phase::Refused;
         self.held = Vec::new();
-        self.link.refuse(self.heads, bad.error);
+        self.shared.refuse(self.heads, bad.error);
         self.passed.extend_from_slice(if bad.is_head { SUBSTITUTE_HEAD } else { SUBSTITUTE_GET });
     }
 
@@ -140,7 +140,7 @@ impl<S> Gate<S> {
         let is_enough = match self.phase {
             // A head has a single timeout, which begins with its first byte.
             Phase::Head => is_first || self.held.is_empty(),
-            Phase::Chunked if self.link.outlasts_chunks() => true,
+            Phase::Chunked if self.shared.outlasts_chunks() => true,
             Phase::Body(_) | Phase::Chunked => self.since_progress >= BODY_PROGRESS_BYTES,
             Phase::Refused => true,
         };
@@ -157,7 +157,7 @@ impl<S> Gate<S> {
         let limit = match self.phase {
             Phase::Head if self.held.is_empty() => self.limits.idle_timeout,
             Phase::Head => HEAD_MAX,
-            Phase::Chunked if self.link.outlasts_chunks() => self.limits.idle_timeout,
+            Phase::Chunked if self.shared.outlasts_chunks() => self.limits.idle_timeout,
             Phase::Body(_) | Phase::Chunked => self.limits.upload_timeout,
             Phase::Refused => return Poll::Pending,
         };
@@ -174,7 +174,7 @@ impl<S> Gate<S> {
             // without an answer.
             Phase::Head | Phase::Refused => Poll::Ready(Ok(())),
             Phase::Body(_) | Phase::Chunked => {
-                self.link.linger();
+                self.shared.linger();
                 Poll::Ready(Err(io::ErrorKind::TimedOut.into()))
             }
         }
@@ -336,7 +336,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Gate<S> {
         // too.
         let closed = Pin::new(&mut self.stream).poll_shutdown(context);
         ready!(self.poll_written(context, closed))?;
-        if self.link.lingers() {
+        if self.shared.lingers() {
             ready!(self.poll_linger(context));
         }
         Poll::Ready(Ok(()))

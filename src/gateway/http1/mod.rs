@@ -10,14 +10,14 @@
 //! only as fast as it is processed.
 
 mod connection;
+mod connection_state;
 mod gate;
 mod head_check;
-mod link;
 mod request_body;
 mod response_body;
 mod stall_timer;
 
 pub(crate) use connection::serve_connection;
-pub(crate) use link::Link;
+pub(crate) use connection_state::ConnectionState;
 pub(crate) use request_body::RequestBody;
 pub(crate) use response_body::{BodyCut, EitherBody, Guarded, ResponseBody};

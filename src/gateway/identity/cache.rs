@@ -4,13 +4,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use cairn_catalog::query::{Answer, FindAccessKey, Query};
+use cairn_catalog::query::FindAccessKey;
 use cairn_catalog::reply::Refusal;
 use cairn_metadata::{MetadataClient, MetadataError, Route};
 use cairn_runtime::collections::FixedMap;
 use cairn_runtime::{Context, Instant, OnExit};
 use cairn_s3::{S3Error, S3ErrorCode};
-use cairn_types::{ErrorKind, HasKind, ShardId};
+use cairn_types::{ErrorKind, HasKind};
 use parking_lot::RwLock;
 
 use super::Identity;
@@ -102,11 +102,10 @@ impl Identities {
 
     async fn look_up(&self, id: &str, deadline: Instant) -> Result<Arc<Identity>, LookupError> {
         let asked = self.0.context.clock.now();
-        let query = Query::FindAccessKey(FindAccessKey { id: id.to_owned(), ..FindAccessKey::default() });
+        let query = FindAccessKey { id: id.to_owned(), ..FindAccessKey::default() };
         let found = match self.0.metadata.query(Route::ROOT, query, deadline).await {
-            Ok(Answer::AccessKey(found)) => *found,
-            Ok(_) => return Err(LookupError::Metadata(MetadataError::UnexpectedAnswer { shard: ShardId::ROOT })),
-            Err(MetadataError::Refused(Refusal::NoSuchEntity(_))) => {
+            Ok(found) => *found,
+            Err(MetadataError::Refused(Refusal::NoSuchEntity)) => {
                 self.0.kept.write().remove(id);
                 self.keep_unknown(id, asked);
                 return Err(LookupError::Unknown);

@@ -11,13 +11,13 @@ use cairn_s3::auth::SecretKey;
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::{ErrorKind, HasKind, UnixMillis};
 
-use crate::cluster_key::{ClusterKey, SecretOwner, UnwrapError};
+use crate::cluster_key::{ClusterKey, SecretOwner, UnreadableSecret};
 
 /// Why an existing access key cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum OpenError {
     #[error("decrypt the secret of an access key")]
-    Secret(#[from] UnwrapError),
+    Secret(#[from] UnreadableSecret),
     #[error("read an attached policy")]
     Policy(#[from] PolicyError),
     #[error("read the account's namespace")]

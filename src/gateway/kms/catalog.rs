@@ -2,23 +2,23 @@
 //! "material" is the 32 secret bytes that each version of the key has.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use cairn_catalog::command::{CommandBody, PutIdentityDocument, VersionCheck};
-use cairn_catalog::query::{Answer, FindAccount, FindIdentityDocument, ListIdentityDocuments, Query};
+use cairn_catalog::command::{PutIdentityDocument, VersionCheck};
+use cairn_catalog::query::{FindAccount, FindIdentityDocument, ListIdentityDocuments, TypedQuery};
 use cairn_catalog::reply::Refusal;
-use cairn_catalog::rows::{
-    AliasKind, IdentityDocumentRow, KMS_KEY_KIND, KmsKey, KmsKeyState, KmsKeyVersion, Nothing, Row,
-};
+use cairn_catalog::rows::{AliasKind, IdentityDocumentRow, KMS_KEY_KIND, KmsKey, KmsKeyState, KmsKeyVersion, Row};
 use cairn_encryption::{UnwrapError, WrappingKey};
 use cairn_metadata::{MetadataError, Route, WriterSession};
+use cairn_runtime::select::select;
 use cairn_runtime::{Context, Instant};
-use cairn_types::{AccountId, CanonicalId, ShardId, UnixMillis};
+use cairn_types::{AccountId, CanonicalId, UnixMillis};
 use tokio::sync::OnceCell;
 use zeroize::Zeroizing;
 
 use super::{KeyError, KeyId, KeySettings};
 use crate::cluster_key::ClusterKey;
-use crate::limits::{CATALOG_WAIT_MAX, KEY_SHARES_MAX, KEY_VERSIONS_MAX, KEYS_LISTED};
+use crate::limits::{CATALOG_WAIT_MAX, KEY_DELETION_PAUSE, KEY_SHARES_MAX, KEY_VERSIONS_MAX, KEYS_LISTED};
 
 /// The KMS keys of all accounts are stored under this account, so that one listing finds them all.
 pub(crate) const ROOT_ACCOUNT: &str = "root";
@@ -63,7 +63,7 @@ impl KeyCatalog {
         let check = match self.read(id).await {
             Ok(found) if self.is_due(&found.key) => VersionCheck::Is(found.version),
             Ok(_) => return Err(KeyError::Exists(id.to_string())),
-            Err(KeyError::NotFound(_)) => VersionCheck::Absent(Nothing::default()),
+            Err(KeyError::NotFound(_)) => VersionCheck::Absent,
             Err(error) => return Err(error),
         };
         self.put(id, check, Some(&key)).await.map_err(|error| match error {
@@ -85,7 +85,7 @@ impl KeyCatalog {
 
     /// Lists the keys of all accounts, starting after the document name `after`. Includes keys that are due for
     /// deletion.
-    pub(super) async fn list_all(&self, after: &str, max: u32) -> Result<KeyPage, KeyError> {
+    async fn list_all(&self, after: &str, max: u32) -> Result<KeyPage, KeyError> {
         let account = self.root().await?;
         let query = ListIdentityDocuments {
             account,
@@ -94,9 +94,7 @@ impl KeyCatalog {
             max,
             ..ListIdentityDocuments::default()
         };
-        let Answer::IdentityDocuments(page) = self.ask(Query::ListIdentityDocuments(query)).await? else {
-            return Err(unexpected());
-        };
+        let page = self.ask(query).await?;
         let found = |(name, row): (String, IdentityDocumentRow)| {
             let id = KeyId::of_document(&name).ok_or_else(|| KeyError::Row(name.clone()))?;
             found_key(id, row)
@@ -128,7 +126,7 @@ impl KeyCatalog {
         let (check, stored) = match self.read(id).await {
             Ok(found) if self.is_due(&found.key) => (VersionCheck::Is(found.version), KmsKey::default()),
             Ok(found) => (VersionCheck::Is(found.version), found.key),
-            Err(KeyError::NotFound(_)) => (VersionCheck::Absent(Nothing::default()), KmsKey::default()),
+            Err(KeyError::NotFound(_)) => (VersionCheck::Absent, KmsKey::default()),
             Err(error) => return Err(error),
         };
         let (mut wanted, mut versions) = (wanted.clone(), stored.versions);
@@ -199,15 +197,15 @@ impl KeyCatalog {
 
     /// Removes a key at once. Everything encrypted with the key is lost for good.
     pub(crate) async fn delete(&self, id: &KeyId) -> Result<(), KeyError> {
-        self.put(id, VersionCheck::Any(Nothing::default()), None).await.map_err(|error| named(error, id))
+        self.put(id, VersionCheck::Any, None).await.map_err(|error| named(error, id))
     }
 
     /// Removes a key that is due for deletion, unless it was changed after it was read. Returns whether this call
     /// removed the key.
-    pub(super) async fn delete_due(&self, found: &FoundKey) -> Result<bool, KeyError> {
+    async fn delete_due(&self, found: &FoundKey) -> Result<bool, KeyError> {
         match self.put(&found.id, VersionCheck::Is(found.version), None).await {
             // The deletion was cancelled at the last moment, or another gateway has removed the key.
-            Err(KeyError::Catalog(MetadataError::Refused(Refusal::VersionDiffers(_) | Refusal::NoSuchEntity(_)))) => {
+            Err(KeyError::Catalog(MetadataError::Refused(Refusal::VersionDiffers(_) | Refusal::NoSuchEntity))) => {
                 Ok(false)
             }
             result => result.map(|_| true),
@@ -216,7 +214,7 @@ impl KeyCatalog {
 
     /// Returns whether the scheduled deletion time of a key has passed. Such a key no longer exists for clients, even
     /// if its row is still stored.
-    pub(super) fn is_due(&self, key: &KmsKey) -> bool {
+    fn is_due(&self, key: &KmsKey) -> bool {
         key.delete_at.is_some_and(|at| at <= self.context.clock.wall())
     }
 
@@ -234,10 +232,8 @@ impl KeyCatalog {
             name: id.document_name(),
             ..FindIdentityDocument::default()
         };
-        match self.ask(Query::FindIdentityDocument(query)).await.map_err(|error| named(error, id))? {
-            Answer::IdentityDocument(row) => found_key(id.clone(), *row),
-            _ => Err(unexpected()),
-        }
+        let row = self.ask(query).await.map_err(|error| named(error, id))?;
+        found_key(id.clone(), *row)
     }
 
     /// Decrypts the material of one version of a key.
@@ -286,12 +282,11 @@ impl KeyCatalog {
             document: key.map(Row::to_value),
             ..PutIdentityDocument::default()
         };
-        let body = CommandBody::PutIdentityDocument(Box::new(command));
-        let put = self.session.submit(Route::ROOT, body, self.deadline()).await;
+        let put = self.session.submit(Route::ROOT, command, self.deadline()).await;
         put.map(|_| ()).map_err(KeyError::Catalog)
     }
 
-    async fn ask(&self, query: Query) -> Result<Answer, KeyError> {
+    async fn ask<Q: TypedQuery>(&self, query: Q) -> Result<Q::Answer, KeyError> {
         self.session.client().query(Route::ROOT, query, self.deadline()).await.map_err(KeyError::Catalog)
     }
 
@@ -301,10 +296,8 @@ impl KeyCatalog {
         let find = || async {
             let kind = AliasKind::Name;
             let query = FindAccount { kind, name: ROOT_ACCOUNT.to_owned(), ..FindAccount::default() };
-            match self.ask(Query::FindAccount(query)).await? {
-                Answer::Account(found) => Ok(found.id),
-                _ => Err(unexpected()),
-            }
+            let found = self.ask(query).await?;
+            Ok(found.id)
         };
         self.root.get_or_try_init(find).await.cloned()
     }
@@ -334,11 +327,40 @@ fn refuse_pending(id: &KeyId, key: &KmsKey) -> Result<(), KeyError> {
 /// Turns the catalog's refusal `NoSuchEntity` into `KeyError::NotFound` with the key's name.
 fn named(error: KeyError, id: &KeyId) -> KeyError {
     match error {
-        KeyError::Catalog(MetadataError::Refused(Refusal::NoSuchEntity(_))) => KeyError::NotFound(id.to_string()),
+        KeyError::Catalog(MetadataError::Refused(Refusal::NoSuchEntity)) => KeyError::NotFound(id.to_string()),
         other => other,
     }
 }
 
-fn unexpected() -> KeyError {
-    KeyError::Catalog(MetadataError::UnexpectedAnswer { shard: ShardId::ROOT })
+/// Periodically removes keys that are due for deletion, until the process stops. Several gateways may do so at once.
+pub(crate) async fn delete_due_keys(context: Context, catalog: Arc<KeyCatalog>) {
+    let rounds = async {
+        loop {
+            context.clock.sleep(KEY_DELETION_PAUSE).await;
+            if let Err(error) = delete_once(&catalog).await {
+                tracing::warn!(
+                    %error,
+                    "KMS keys that are due for deletion could not be removed; the next round tries again"
+                );
+            }
+        }
+    };
+    // `delete_once` can safely be cancelled at any point: a later call removes the remaining keys.
+    select(context.tasks.shutdown_requested(), rounds).await;
+}
+
+async fn delete_once(catalog: &KeyCatalog) -> Result<(), KeyError> {
+    let mut after = String::new();
+    loop {
+        let page = catalog.list_all(&after, KEYS_LISTED).await?;
+        for found in page.keys.iter().filter(|found| catalog.is_due(&found.key)) {
+            if catalog.delete_due(found).await? {
+                tracing::info!(key = %found.id, "a KMS key was deleted as scheduled");
+            }
+        }
+        match page.keys.last() {
+            Some(last) if page.more => after = last.id.document_name(),
+            _ => return Ok(()),
+        }
+    }
 }

@@ -12,16 +12,12 @@
 
 mod built_in;
 mod catalog;
-mod deletion;
-mod error;
 mod key_name;
 mod service;
 mod settings;
 
 pub(crate) use built_in::BuiltInKeys;
-pub(crate) use catalog::{FoundKey, KeyCatalog, ROOT_ACCOUNT};
-pub(crate) use deletion::delete_due_keys;
-pub(crate) use error::KeyError;
+pub(crate) use catalog::{FoundKey, KeyCatalog, ROOT_ACCOUNT, delete_due_keys};
 pub(crate) use key_name::{KeyId, KeyName};
-pub(crate) use service::{KeyService, WrappedKey};
+pub(crate) use service::{KeyError, KeyService, WrappedKey};
 pub(crate) use settings::KeySettings;

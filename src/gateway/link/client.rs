@@ -11,7 +11,7 @@ use cairn_runtime::Context;
 use cairn_types::ClusterId;
 use parking_lot::Mutex;
 
-use super::peer::{Caller, Peer};
+use super::peer::{CallingCluster, LinkPeer};
 use super::secrets::LinkSecrets;
 
 pub(crate) struct HttpLink {
@@ -25,7 +25,7 @@ pub(crate) struct HttpLink {
 struct KnownPeer {
     /// The stored region from which `peer` was made.
     region: Arc<Region>,
-    peer: Arc<Peer>,
+    peer: Arc<LinkPeer>,
 }
 
 impl HttpLink {
@@ -34,7 +34,7 @@ impl HttpLink {
     }
 
     /// Returns the connections to a region. If the region's endpoints, CAs or key have changed, drops the old ones.
-    async fn peer(&self, cluster: ClusterId) -> Result<Arc<Peer>, LinkError> {
+    async fn peer(&self, cluster: ClusterId) -> Result<Arc<LinkPeer>, LinkError> {
         let found = self.regions.find(cluster).await;
         let found = found.map_err(|error| LinkError::Local(format!("cannot read the linked regions: {error}")))?;
         let mut peers = self.peers.lock();
@@ -49,8 +49,8 @@ impl HttpLink {
             return Ok(Arc::clone(&known.peer));
         }
         let key = self.secrets.key_of(&region).map_err(|error| LinkError::Local(error.to_string()))?;
-        let caller = Caller { cluster: self.cluster, key: &key, invitation: None };
-        let peer = Peer::new(self.context.clone(), &caller, cluster, &region.contact).map_err(LinkError::Local)?;
+        let caller = CallingCluster { cluster: self.cluster, key: &key, invitation: None };
+        let peer = LinkPeer::new(self.context.clone(), &caller, cluster, &region.contact).map_err(LinkError::Local)?;
         peers.insert(cluster, KnownPeer { region, peer: Arc::clone(&peer) });
         Ok(peer)
     }

@@ -18,8 +18,8 @@ use cairn_types::{ClusterId, RegionNumber, ShardId, UnixMillis};
 
 use super::HELLO;
 use super::contact::{CheckedContact, is_region_name};
-use super::peer::{Caller, Peer};
-use super::secrets::{DamagedSecret, Secret};
+use super::peer::{CallingCluster, LinkPeer};
+use super::secrets::{DamagedSecret, LinkSecret};
 use super::token::Token;
 use super::wire::printable;
 use crate::gateway::Gateway;
@@ -83,7 +83,7 @@ pub(crate) async fn invite(
 ) -> Result<(Token, UnixMillis), JoinError> {
     let (replication, now) = (gateway.replication(), gateway.context().clock.wall());
     let contact = own_contact(gateway, own).await?;
-    let secret = Secret::draw(&gateway.context().entropy);
+    let secret = LinkSecret::draw(&gateway.context().entropy);
     let invitation = Invitation {
         secret_digest: secret.digest(),
         expires: UnixMillis(now.0 + lifetime.as_millis() as u64),
@@ -119,7 +119,7 @@ pub(crate) async fn join(gateway: &Gateway, token: &Token, name: &str, own: OwnC
     if token.cluster == replication.cluster {
         return refused("this cluster has made the token itself: run `region join` in the other region");
     }
-    let Some(invitation) = Secret::of_bytes(&token.secret) else { return refused("the token has no valid secret") };
+    let Some(invitation) = LinkSecret::of_bytes(&token.secret) else { return refused("the token has no valid secret") };
     let key = secrets.key_for(&invitation);
     let mut region = Region {
         name: name.to_owned(),
@@ -136,9 +136,9 @@ pub(crate) async fn join(gateway: &Gateway, token: &Token, name: &str, own: OwnC
 
     let contact = own_contact(gateway, own).await?;
     let call = JoinCall { s3_region: gateway.settings().region.clone(), contact, ..JoinCall::default() };
-    let caller = Caller { cluster: replication.cluster, key: &key, invitation: Some(&invitation) };
+    let caller = CallingCluster { cluster: replication.cluster, key: &key, invitation: Some(&invitation) };
     let peer =
-        Peer::new(gateway.context().clone(), &caller, token.cluster, &token.contact).map_err(JoinError::Refused)?;
+        LinkPeer::new(gateway.context().clone(), &caller, token.cluster, &token.contact).map_err(JoinError::Refused)?;
     let answer = match peer.call(JOIN, call.encode(), empty_body()).await {
         Ok((head, _)) => JoinAnswer::decode(head).ok().filter(|answer| is_region_name(&answer.s3_region)),
         Err(LinkError::KeyRefused) => return refused(INVITATION_IS_GONE),
@@ -176,8 +176,8 @@ pub(crate) async fn own_number(gateway: &Gateway) -> Result<RegionNumber, Metada
 /// A cluster that calls the service `join`, as the headers of its call describe it.
 pub(super) struct Joiner {
     pub(super) cluster: ClusterId,
-    pub(super) key: Secret,
-    pub(super) invitation: Secret,
+    pub(super) key: LinkSecret,
+    pub(super) invitation: LinkSecret,
 }
 
 /// Answers a call to the service `join`.
@@ -225,8 +225,8 @@ async fn store_joiner(gateway: &Gateway, joiner: &Joiner, head: Bytes) -> Result
 /// the key. That refusal proves that the call has arrived.
 async fn call_back(gateway: &Gateway, joiner: &Joiner, contact: &Contact) -> Result<(), JoinError> {
     let context = gateway.context();
-    let caller = Caller { cluster: gateway.replication().cluster, key: &joiner.key, invitation: None };
-    let peer = Peer::new(context.clone(), &caller, joiner.cluster, contact).map_err(JoinError::Refused)?;
+    let caller = CallingCluster { cluster: gateway.replication().cluster, key: &joiner.key, invitation: None };
+    let peer = LinkPeer::new(context.clone(), &caller, joiner.cluster, contact).map_err(JoinError::Refused)?;
     let called = context.clock.within(LINK_CALL_BACK_MAX, peer.call(HELLO, Bytes::new(), empty_body())).await;
     match called.unwrap_or(Err(LinkError::TimedOut)) {
         Ok(_) | Err(LinkError::KeyRefused) => Ok(()),
@@ -238,7 +238,7 @@ async fn call_back(gateway: &Gateway, joiner: &Joiner, contact: &Contact) -> Res
 }
 
 /// Removes the invitation with this secret, and returns its name.
-fn use_up(links: &mut Links, secret: &Secret, now: UnixMillis) -> Result<String, JoinError> {
+fn use_up(links: &mut Links, secret: &LinkSecret, now: UnixMillis) -> Result<String, JoinError> {
     let digest = secret.digest();
     match links.invitations.iter().position(|open| open.secret_digest == digest && now <= open.expires) {
         Some(index) => Ok(links.invitations.remove(index).name),

@@ -48,7 +48,7 @@ impl Gateway {
             HELLO => Arc::new(Hello),
             cairn_replication::site::SERVICE => self.replication().sites.service(),
             crate::admin::replication::SERVICE => Arc::new(crate::admin::replication::PeerService::new(self.clone())),
-            crate::home::SERVICE => Arc::new(crate::home::HomeService::new(self.clone())),
+            crate::failover::SERVICE => Arc::new(crate::failover::HomeService::new(self.clone())),
             #[cfg(test)]
             "echo" => Arc::new(tests::Echo(self.clone())),
             _ => return None,

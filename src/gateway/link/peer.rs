@@ -26,7 +26,7 @@ use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
 
 use super::contact::CheckedContact;
-use super::secrets::Secret;
+use super::secrets::LinkSecret;
 use super::wire::{self, FROM, HEAD_BYTES, INVITATION, PATH_PREFIX, TO, VERSIONS, Versions};
 use crate::http1::ResponseBody;
 use crate::limits::{
@@ -35,13 +35,13 @@ use crate::limits::{
 };
 
 /// The cluster that makes the calls, and its proofs.
-pub(super) struct Caller<'a> {
+pub(super) struct CallingCluster<'a> {
     pub(super) cluster: ClusterId,
-    pub(super) key: &'a Secret,
-    pub(super) invitation: Option<&'a Secret>,
+    pub(super) key: &'a LinkSecret,
+    pub(super) invitation: Option<&'a LinkSecret>,
 }
 
-pub(super) struct Peer {
+pub(super) struct LinkPeer {
     context: Context,
     contact: CheckedContact,
     /// The headers that all calls share.
@@ -62,18 +62,18 @@ struct Connection {
 
 /// A connection on which an answer is being read. When dropped, the connection goes back to the idle ones.
 struct Answering {
-    peer: Arc<Peer>,
+    peer: Arc<LinkPeer>,
     /// `None` after a failure.
     connection: Option<Connection>,
     body: LinkBody,
 }
 
-impl Peer {
+impl LinkPeer {
     /// # Errors
     /// Says why `contact` cannot be used.
     pub(super) fn new(
         context: Context,
-        caller: &Caller<'_>,
+        caller: &CallingCluster<'_>,
         cluster: ClusterId,
         contact: &Contact,
     ) -> Result<Arc<Self>, String> {
@@ -252,7 +252,7 @@ impl Answering {
 
 impl Drop for Answering {
     /// Keeps the connection even if the answer was not read to its end. In that case hyper closes the connection, and
-    /// [`Peer::take_idle`] skips it.
+    /// [`LinkPeer::take_idle`] skips it.
     fn drop(&mut self) {
         let Some(connection) = self.connection.take() else { return };
         let now = self.peer.context.clock.now();

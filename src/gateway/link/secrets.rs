@@ -17,9 +17,9 @@ const KEY_CONTEXT: &[u8] = b"link key";
 const CA_CONTEXT: &[u8] = b"link ca";
 
 /// A link key, or the secret of an invitation. Has no `Debug`, and is wiped when dropped.
-pub(super) struct Secret(Zeroizing<[u8; SECRET_BYTES]>);
+pub(super) struct LinkSecret(Zeroizing<[u8; SECRET_BYTES]>);
 
-impl Secret {
+impl LinkSecret {
     pub(super) fn draw(entropy: &Entropy) -> Self {
         Self(Zeroizing::new(entropy.bytes()))
     }
@@ -73,17 +73,17 @@ impl LinkSecrets {
     /// Returns the link key that this cluster proposes when it joins with an invitation. The key is derived instead of
     /// drawn, so a join that is repeated after a crash proposes the same key. Nobody else can derive it, even with the
     /// token.
-    pub(super) fn key_for(&self, invitation: &Secret) -> Secret {
-        Secret(self.wrapping.derive_secret(invitation.expose()))
+    pub(super) fn key_for(&self, invitation: &LinkSecret) -> LinkSecret {
+        LinkSecret(self.wrapping.derive_secret(invitation.expose()))
     }
 
-    pub(super) fn wrap_key(&self, region: ClusterId, key: &Secret) -> Bytes {
+    pub(super) fn wrap_key(&self, region: ClusterId, key: &LinkSecret) -> Bytes {
         self.wrapping.wrap(&[KEY_CONTEXT, &region.0], self.entropy.bytes(), key.expose())
     }
 
-    pub(super) fn key_of(&self, region: &Region) -> Result<Secret, DamagedSecret> {
+    pub(super) fn key_of(&self, region: &Region) -> Result<LinkSecret, DamagedSecret> {
         let key = self.wrapping.unwrap(&[KEY_CONTEXT, &region.cluster.0], &region.wrapped_key);
-        key.ok().and_then(|key| Secret::of_bytes(&key)).ok_or(DamagedSecret)
+        key.ok().and_then(|key| LinkSecret::of_bytes(&key)).ok_or(DamagedSecret)
     }
 
     pub(super) fn wrap_ca(&self, ca: &Authority) -> Bytes {
@@ -102,14 +102,14 @@ mod tests {
     use cairn_runtime::sim;
     use cairn_types::ClusterId;
 
-    use super::{ClusterKey, LinkSecrets, Secret};
+    use super::{ClusterKey, LinkSecret, LinkSecrets};
 
     #[test]
     fn a_link_key_follows_the_documented_derivation_and_decrypts_only_for_its_region() {
         sim::run(1, |context| async move {
             let cluster_key = ClusterKey::parse(&"11".repeat(32), context.entropy.clone()).unwrap();
             let secrets = LinkSecrets::new(&cluster_key, context.entropy.clone());
-            let key = secrets.key_for(&Secret::of_bytes(&[0x22; 32]).unwrap());
+            let key = secrets.key_for(&LinkSecret::of_bytes(&[0x22; 32]).unwrap());
             assert_eq!(hex::encode(key.expose()), "af0a6f623d20b90b9f38bc207ace12f26be63703bd3f5868b8a0dab283b0078d");
             let cluster = ClusterId([1; 16]);
             let region = Region { cluster, wrapped_key: secrets.wrap_key(cluster, &key), ..Region::default() };

@@ -20,11 +20,11 @@ use hyper::body::Incoming;
 use parking_lot::Mutex;
 
 use super::joining::{JOIN, Joiner, admit};
-use super::secrets::{LinkSecrets, Secret};
+use super::secrets::{LinkSecret, LinkSecrets};
 use super::wire::{self, FROM, HEAD_BYTES, INVITATION, PATH_PREFIX, TO, VERSIONS, Versions};
 use crate::entrance::{Client, Traffic};
 use crate::gateway::Gateway;
-use crate::http1::{Link as ConnectionState, ResponseBody};
+use crate::http1::{ConnectionState, ResponseBody};
 use crate::limits::{LINK_HEAD_MEMORY_BYTES, LINK_REMOVAL_CHECK_PAUSE};
 
 /// The part of a gateway that takes the connections and calls of other regions.
@@ -168,7 +168,7 @@ fn refuse(gateway: &Gateway, client: Client, refusal: &Refusal) -> Response<Resp
 struct Call<'a> {
     service: &'a str,
     from: ClusterId,
-    key: Secret,
+    key: LinkSecret,
     head_bytes: usize,
 }
 
@@ -187,7 +187,7 @@ impl<'a> Call<'a> {
         Ok(Self {
             service: service.ok_or(Refusal::NoCall)?,
             from: cluster_in(FROM)?,
-            key: key.and_then(Secret::of_hex).ok_or(Refusal::Key)?,
+            key: key.and_then(LinkSecret::of_hex).ok_or(Refusal::Key)?,
             head_bytes: wire::head_bytes_of(headers).ok_or(Refusal::NoCall)?,
         })
     }
@@ -202,7 +202,7 @@ async fn perform(gateway: &Gateway, client: Client, request: Request<Incoming>) 
     let region = port.regions.with_key(call.from, &call.key.digest()).await?;
     let heads = port.heads_of(region.as_ref().map(|region| region.cluster));
     if call.service == JOIN {
-        let invitation = wire::text_of(&parts.headers, &INVITATION).and_then(Secret::of_hex).ok_or(Refusal::Key)?;
+        let invitation = wire::text_of(&parts.headers, &INVITATION).and_then(LinkSecret::of_hex).ok_or(Refusal::Key)?;
         let now = gateway.context().clock.wall();
         // A region that repeats its join is recognised by its key, because its invitation is used up.
         if region.is_none()

@@ -26,8 +26,8 @@ use futures::{StreamExt, TryStreamExt, stream};
 use super::joining::Joined;
 use super::{HELLO, JoinError, OwnContact, Token, invite, join, own_number};
 use crate::Gateway;
+use crate::failover::{PeerRegion, note_deletion};
 use crate::fake_root::gateway_without_disks;
-use crate::home::{Peer, note_deletion};
 use crate::kms::{KeyId, KeyName};
 use crate::limits::{CREATED_BUCKETS_MAX, LINK_HEAD_MEMORY_BYTES};
 
@@ -241,7 +241,7 @@ fn a_region_cannot_carry_an_account_with_an_id_of_a_deleted_account() {
     with_link(async |_, east, west| {
         let id = |digits: &str| CanonicalId { digits: digits.repeat(32) };
         note_deletion(&west.gateway, &id("aa"), AccountId { number: 1 }).await.unwrap();
-        let peer = Peer::new(&east.gateway, west.id());
+        let peer = PeerRegion::new(&east.gateway, west.id());
         for (digits, number, is_free) in [("aa", 1, false), ("aa", 2, false), ("bb", 1, false), ("bb", 2, true)] {
             let (name, email) = ("shop".to_owned(), "shop@example.org".to_owned());
             let row = AccountRow { account: AccountId { number }, name, email, ..AccountRow::default() };

@@ -2,10 +2,10 @@
 
 use cairn_s3::auth::{Claim, ClaimContext, PostPolicyFields, Service, SignatureFacts, SignedClaim};
 use cairn_s3::payload::BodyProof;
-use cairn_s3::{RequestHead, S3Error, S3ErrorCode};
+use cairn_s3::{RequestHead, S3Error};
 
-use super::exchange::Caller;
 use crate::gateway::Gateway;
+use crate::request::Caller;
 
 /// The sender of a request, and the hash or chunk signatures that the request body must match.
 pub(super) struct Authenticated {
@@ -51,14 +51,4 @@ async fn prove(gateway: &Gateway, claim: SignedClaim) -> Result<Authenticated, S
     let verified = claim.verify(identity.secret(), gateway.signing_keys())?;
     let signature = Some(verified.facts());
     Ok(Authenticated { caller: Caller::Authenticated(identity), signature, body: verified.into_body() })
-}
-
-/// Refuses a body in the `aws-chunked` encoding. Called for operations that expect a small XML or JSON body, or no
-/// body.
-pub(super) fn refuse_chunks(body: &BodyProof) -> Result<(), S3Error> {
-    if !body.is_chunked() {
-        return Ok(());
-    }
-    let message = "This operation does not take a body in chunks";
-    Err(S3Error::with_message(S3ErrorCode::InvalidRequest, message))
 }

@@ -4,7 +4,7 @@
 //! Every answer about a bucket with CORS rules has these headers, errors included. Otherwise a web page could not see
 //! why its request was refused. For a request without an `Origin` header, nothing is looked up or added.
 
-use cairn_s3::address::{Address, Namespace, Resource};
+use cairn_s3::address::{Namespace, RequestAddress, Resource};
 use cairn_s3::auth::claimed_access_key;
 use cairn_s3::cors::CrossOriginRequest;
 use cairn_s3::operation::S3Request;
@@ -12,10 +12,10 @@ use cairn_s3::{RequestHead, S3Error};
 use cairn_types::BucketName;
 use http::{Method, StatusCode};
 
-use super::answer::Answer;
 use crate::buckets::{Moment, QualifiedName};
 use crate::gateway::Gateway;
 use crate::limits::RULES_WAIT_MAX;
+use crate::request::Answer;
 
 /// A cross-origin request, and the bucket whose rules apply to it.
 pub(super) struct PageRequest<'a> {
@@ -28,7 +28,7 @@ pub(super) struct PageRequest<'a> {
 
 impl<'a> PageRequest<'a> {
     /// Returns `None` if the request has no `Origin` or names no bucket. Works even if the request could not be parsed.
-    /// Also returns `None` for a preflight, which has a handler of its own.
+    /// Also returns `None` for a preflight, which is an operation of its own.
     pub(super) fn of(gateway: &Gateway, head: &RequestHead<'a>, parsed: &Result<S3Request, S3Error>) -> Option<Self> {
         let asked = CrossOriginRequest::of_request(head.method, head.headers)?;
         if *head.method == Method::OPTIONS {
@@ -37,7 +37,7 @@ impl<'a> PageRequest<'a> {
         let (namespace, bucket) = match parsed {
             Ok(request) => (request.namespace.clone(), request.operation.bucket()?.clone()),
             Err(_) => {
-                let Address { namespace, resource } = gateway.settings().addressing.resolve(head).ok()?;
+                let RequestAddress { namespace, resource } = gateway.settings().addressing.resolve(head).ok()?;
                 match resource {
                     Resource::Bucket(bucket) | Resource::Object { bucket, .. } => (namespace, bucket),
                     Resource::Service => return None,

@@ -9,72 +9,59 @@ use std::sync::Arc;
 
 use cairn_s3::auth::{Claim, ClaimContext, Service};
 use cairn_s3::form::{FormFields, PostPolicy, PostedObject};
-use cairn_s3::operation::{Operation, PostObject};
+use cairn_s3::operation::{PostObject, PutObject, S3Operation};
 use cairn_s3::payload::BodyProof;
 use cairn_s3::{RequestHead, S3Error, S3ErrorCode};
-use cairn_types::AccountId;
+use http::HeaderMap;
 use http::header::{CONTENT_LENGTH, TRANSFER_ENCODING};
 
-use super::answer::Answer;
 use super::authenticate::{Authenticated, authenticate_form};
-use super::circumstances::BodyConditionValues;
-use super::dispatch::{IncomingRequest, authorise};
-use super::document::Sender;
-use super::exchange::{Caller, Exchange};
-use super::form_file::FormFile;
-use super::payload::Payload;
-use super::report::Notes;
-use crate::encryption::refuse_insecure;
+use super::incoming::IncomingRequest;
 use crate::gateway::Gateway;
-use crate::handlers;
 use crate::http1::RequestBody;
 use crate::limits::DOCUMENT_WAIT_MAX;
+use crate::operations::{PostedFile, serve_post};
+use crate::request::{Answer, BodyConditionValues, Caller, Exchange, FormFile, Notes, Payload, Sender};
 
-/// Answers `POST /b`: reads the fields, authenticates and authorises their sender, then stores the file like a PUT.
+/// Answers `POST /b`: reads the fields, authenticates their sender, and hands the file to `PostObject`.
 pub(super) async fn serve_form(
     incoming: &IncomingRequest<'_>,
-    head: &RequestHead<'_>,
+    post: &PostObject,
     body: &mut RequestBody,
-    (post, expected_owner): (&PostObject, Option<AccountId>),
 ) -> Result<Answer, S3Error> {
-    let gateway = incoming.gateway;
-    refuse_signed_head(gateway, head)?;
+    let gateway = incoming.arrival.gateway;
+    refuse_signed_head(gateway, &incoming.arrival.head())?;
     let mut room = gateway.documents().room_for(Sender::InDocument);
     let fields = FormFile::begin(body, &post.boundary, &mut room);
     let Ok(fields) = gateway.context().clock.within(DOCUMENT_WAIT_MAX, fields).await else {
         return Err(S3ErrorCode::RequestTimeout.into());
     };
     let (fields, mut file) = fields?;
+
     let Authenticated { caller, signature, .. } = authenticate_form(gateway, &fields.signature()).await?;
     if matches!(caller, Caller::Authenticated(_)) {
         file.trust_sender();
     }
     let policy = policy_of(gateway, post, &fields)?;
     let posted = PostedObject::parse(post.bucket.clone(), &fields)?;
-    let expected_owner = posted.expected_bucket_owner.or(expected_owner);
-    let mut exchange =
-        Exchange { is_paying: posted.is_requester_paying, ..incoming.exchange("PostObject", caller, signature) };
+    let mut exchange = Exchange { is_paying: posted.is_requester_paying, ..incoming.exchange(caller, signature) };
+    note_fields(&mut exchange, &posted.put, posted.headers);
+    if posted.put.has_customer_key() {
+        incoming.refuse_insecure()?;
+    }
+
+    let expected_owner = posted.expected_bucket_owner.or(incoming.expected_owner);
+    let file = PostedFile { put: posted.put, success: posted.success, bytes: Payload::of_form(file.under(policy)) };
+    serve_post(&exchange, expected_owner, file).await
+}
+
+/// Shows the form's fields to the access log and to policy conditions, which otherwise see only the request's head.
+fn note_fields(exchange: &mut Exchange, put: &PutObject, fields: HeaderMap) {
     if let Some(notes) = Notes::of(&exchange.circumstances.parts) {
-        notes.key.get_or_init(|| posted.put.key.clone());
+        notes.key.get_or_init(|| put.key.clone());
     }
-    Arc::make_mut(&mut exchange.circumstances).body = BodyConditionValues {
-        tags: Some(posted.put.tags.clone()),
-        form: Some(posted.headers),
-        ..BodyConditionValues::default()
-    };
-    let operation = Operation::PutObject(posted.put);
-    refuse_insecure(&operation, incoming.client, gateway.settings().insecure_sse_c)?;
-    let bucket = authorise(&exchange, &operation, expected_owner).await?;
-    match (operation, bucket) {
-        (Operation::PutObject(put), Some(mut bucket)) => {
-            let is_charged = bucket.is_charged();
-            let (put, file) = ((put, posted.success), Payload::of_form(file.under(policy)));
-            let answer = handlers::post_object(&exchange, &mut bucket, put, file).await?;
-            Ok(if is_charged { answer.charged() } else { answer })
-        }
-        // A `PutObject` always has a bucket.
-        _ => Err(S3ErrorCode::InternalError.into()),
-    }
+    Arc::make_mut(&mut exchange.circumstances).body =
+        BodyConditionValues { tags: Some(put.tags.clone()), form: Some(fields), ..BodyConditionValues::default() };
 }
 
 /// Refuses a form with a signature in its headers or URL. A form must be signed in its fields.

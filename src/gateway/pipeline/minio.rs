@@ -12,13 +12,10 @@ use cairn_s3::{RequestHead, S3Error, S3ErrorCode};
 use http::header::{AUTHORIZATION, CONTENT_TYPE, USER_AGENT};
 use http::{HeaderValue, Method, Response};
 
-use super::answer::Answer;
 use super::authenticate::{Authenticated, authenticate};
-use super::dispatch::ResolvedCaller;
-use super::exchange::Caller;
-use super::report::Notes;
 use crate::gateway::Gateway;
 use crate::http1::ResponseBody;
+use crate::request::{Answer, Caller, Notes, ResolvedCaller};
 
 const REFUSAL: &str = "This server is Cairn. Of MinIO's admin commands it answers only `mc admin info`. Use `cairn \
     admin` instead: docs/operations.md names the replacement for each command";

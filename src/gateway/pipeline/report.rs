@@ -13,20 +13,18 @@ use bytes::Bytes;
 use cairn_policy::Principal;
 use cairn_runtime::trace::{self, Span, SpanId, TRACEPARENT};
 use cairn_runtime::{Clock, Instant};
-use cairn_s3::{RequestHead, S3ErrorCode};
+use cairn_s3::RequestHead;
 use cairn_types::{BucketName, ObjectKey, UnixMillis};
 use http::StatusCode;
 use http::request::Parts;
 use http_body::{Body, Frame, SizeHint};
 
-use super::dispatch::ResolvedCaller;
-use super::refusal_log::place;
-use super::request_id::RequestId;
 use crate::access_log::AccessLine;
 use crate::entrance::Client;
 use crate::gateway::Gateway;
 use crate::http1::{BodyCut, ResponseBody};
 use crate::metrics::InFlight;
+use crate::request::{Notes, RequestId, place};
 
 pub(super) struct Report {
     clock: Clock,
@@ -55,25 +53,6 @@ struct Details {
     operation: &'static str,
     bucket: Option<BucketName>,
     notes: Arc<Notes>,
-}
-
-/// Facts for the report that only later steps of the pipeline learn. Those steps get this value from the
-/// `http::Extensions` of the request and fill it in.
-#[derive(Default)]
-pub(super) struct Notes {
-    pub(super) resolved: OnceLock<ResolvedCaller>,
-    /// The object key. For a form upload it is set later, because it is in the body.
-    pub(super) key: OnceLock<ObjectKey>,
-    /// The error with which the request failed. The status alone is not enough: a slow operation can fail after status
-    /// 200 was sent.
-    pub(super) error: OnceLock<S3ErrorCode>,
-}
-
-impl Notes {
-    /// Returns the notes of a request, or `None` if the request is neither logged nor traced.
-    pub(super) fn of(parts: &Parts) -> Option<&Self> {
-        parts.extensions.get::<Arc<Self>>().map(Arc::as_ref)
-    }
 }
 
 impl Report {

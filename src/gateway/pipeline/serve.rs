@@ -6,8 +6,8 @@ use std::sync::{Arc, OnceLock};
 
 use cairn_runtime::trace;
 use cairn_s3::archive::Unpacking;
-use cairn_s3::operation::{Operation, S3Request};
-use cairn_s3::response::sts_error_response;
+use cairn_s3::operation::{Operation, S3Request, sts_error_response};
+use cairn_s3::response::ResponseHead;
 use cairn_s3::{RequestHead, S3Error};
 use cairn_types::BucketName;
 use http::header::{CONNECTION, DATE, SERVER};
@@ -16,17 +16,16 @@ use http::{HeaderName, HeaderValue, Request, Response};
 use hyper::body::Incoming;
 use tracing::Instrument;
 
-use super::answer::Answer;
 use super::cross_origin::PageRequest;
-use super::dispatch::serve;
+use super::dispatch::dispatch;
+use super::incoming::Arrival;
 use super::minio::{MinioCall, minio_refusal};
-use super::refusal_log::{RefusedRequest, log_refusal};
-use super::report::{Notes, Report, ReportedBody};
-use super::request_id::RequestId;
+use super::report::{Report, ReportedBody};
 use crate::connections::UnauthenticatedSender;
 use crate::entrance::Client;
 use crate::gateway::Gateway;
-use crate::http1::{Link, RequestBody, ResponseBody};
+use crate::http1::{ConnectionState, RequestBody};
+use crate::request::{Answer, Caller, Notes, RefusedRequest, RequestId, log_refusal};
 
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-amz-request-id");
 const HOST_ID: HeaderName = HeaderName::from_static("x-amz-id-2");
@@ -39,94 +38,146 @@ const UNKNOWN: &str = "Unknown";
 /// Answers one request. Errors of all later steps arrive here and become S3 error documents.
 pub(crate) async fn answer(
     gateway: Gateway,
-    link: Arc<Link>,
+    connection: Arc<ConnectionState>,
     client: Client,
     request: Request<Incoming>,
 ) -> Response<ReportedBody> {
-    let number = link.next();
+    let number = connection.next();
     let (mut parts, incoming) = request.into_parts();
     let mut body = RequestBody::new(incoming, parts.extensions.remove::<UnauthenticatedSender>());
-    let request_id = gateway.request_ids().next();
-    if let Some(error) = link.refusal(number) {
-        // The filter in front of hyper (`http1/gate.rs`) refused the request line or the headers, and gave hyper a
-        // harmless substitute. So `parts` says nothing about the real request.
-        let report = Report::begin(&gateway, &mut parts, client, request_id, UNKNOWN);
-        let (head, operation, caller) = (None, None, None);
-        log_refusal(
-            &gateway,
-            &RefusedRequest { request_id: &request_id, client, error: &error, head, operation, caller },
-        );
-        let answer = refuse(&gateway, &parts, &request_id, &error, false);
-        let status = answer.head.status;
-        return finish(&gateway, answer, &request_id, Ending::Close).map(|sent| report.answered(status, 0, sent));
+    let responder = Responder { gateway: &gateway, client, request_id: gateway.request_ids().next() };
+    if let Some(error) = connection.refusal(number) {
+        let report = responder.begin_report(&mut parts, UNKNOWN);
+        return responder.finish(responder.refuse_head(&parts, &error), report, Ending::Close, 0);
     }
-    let head = RequestHead::new(&parts.method, &parts.uri, &parts.headers);
-    if let Some(call) = MinioCall::of(&gateway, &head) {
-        let report = Report::begin(&gateway, &mut parts, client, request_id, call.name());
-        let answer = Box::pin(answer_minio(&gateway, call, &parts, client, &request_id)).await;
-        let (status, ending) = (answer.head.status, Ending::of(&link, number, &body));
-        return finish(&gateway, answer, &request_id, ending).map(|sent| report.answered(status, 0, sent));
+    if let Some(call) = MinioCall::of(&gateway, &head_of(&parts)) {
+        let report = responder.begin_report(&mut parts, call.name());
+        let answer = Box::pin(responder.answer_minio(call, &parts)).await;
+        return responder.finish(answer, report, Ending::of(&connection, number, &body), 0);
     }
-    let parsed = S3Request::parse(&head, &gateway.settings().addressing);
-    let (operation, is_sts) = match &parsed {
-        Ok(S3Request { operation: Operation::PutObject(put), .. }) if Unpacking::is_requested(put) => {
-            ("UnpackArchive", false)
-        }
-        Ok(request) => (request.operation.name(), matches!(request.operation, Operation::Sts)),
-        Err(_) => (UNKNOWN, false),
-    };
+
+    let parsed = S3Request::parse(&head_of(&parts), &gateway.settings().addressing);
     if let Ok(request) = &parsed {
         gateway.metrics().ignored(&request.ignored_headers);
     }
-    let report = Report::begin(&gateway, &mut parts, client, request_id, operation);
+    let operation = parsed.as_ref().map_or(UNKNOWN, |request| reported_name(&request.operation));
+    let errors = ErrorFormat::of(&parsed);
+    let report = responder.begin_report(&mut parts, operation);
     let parts = Arc::new(parts);
-    let head = RequestHead::new(&parts.method, &parts.uri, &parts.headers);
-    let page = PageRequest::of(&gateway, &head, &parsed);
+    let page = PageRequest::of(&gateway, &head_of(&parts), &parsed);
     let bucket = parsed.as_ref().ok().and_then(|request| request.operation.bucket()).map(BucketName::as_str);
-    let span = tracing::info_span!("request", request_id = request_id.as_str(), operation, bucket);
+    let span = tracing::info_span!("request", request_id = responder.request_id.as_str(), operation, bucket);
+
     let unreported = OnceLock::new();
     let resolved = Notes::of(&parts).map_or(&unreported, |notes| &notes.resolved);
     let served = {
+        let arrival = Arrival { gateway: &gateway, parts: &parts, client, request_id: responder.request_id, resolved };
         // Pinned here, so that the tracing wrappers on the next line do not copy this large future.
-        let serving = pin!(serve(&gateway, &parts, client, &mut body, parsed, (request_id, resolved)));
+        let serving = pin!(dispatch(arrival, parsed, &mut body));
         trace::within(report.span(), serving).instrument(span).await
     };
+
     let resolved = resolved.get();
     let mut answer = served.unwrap_or_else(|error| {
-        let caller = resolved.map(|resolved| &resolved.caller);
-        let (head, operation) = (Some(head), Some(operation));
-        log_refusal(
-            &gateway,
-            &RefusedRequest { request_id: &request_id, client, error: &error, head, operation, caller },
-        );
-        refuse(&gateway, &parts, &request_id, &error, is_sts)
+        responder.log_refusal(&parts, operation, resolved.map(|resolved| &resolved.caller), &error);
+        responder.refuse(&parts, &error, errors)
     });
     if let Some(page) = page {
         let namespace = resolved.map(|resolved| resolved.namespace.clone());
         // Boxed, so that the futures of requests without an `Origin` stay small.
         Box::pin(page.add_headers(&gateway, namespace, &mut answer)).await;
     }
-    let ending = Ending::of(&link, number, &body);
-    let status = answer.head.status;
-    finish(&gateway, answer, &request_id, ending).map(|sent| report.answered(status, body.bytes(), sent))
+    responder.finish(answer, report, Ending::of(&connection, number, &body), body.bytes())
 }
 
-async fn answer_minio(
-    gateway: &Gateway,
-    call: MinioCall,
-    parts: &Parts,
+fn head_of(parts: &Parts) -> RequestHead<'_> {
+    RequestHead::new(&parts.method, &parts.uri, &parts.headers)
+}
+
+/// Returns the name of an operation in logs and metrics.
+fn reported_name(operation: &Operation) -> &'static str {
+    match operation {
+        Operation::PutObject(put) if Unpacking::is_requested(put) => "UnpackArchive",
+        other => other.name(),
+    }
+}
+
+/// Builds the response to one request.
+struct Responder<'a> {
+    gateway: &'a Gateway,
     client: Client,
-    request_id: &RequestId,
-) -> Answer {
-    let head = RequestHead::new(&parts.method, &parts.uri, &parts.headers);
-    call.answer(gateway, &head, Notes::of(parts)).await.unwrap_or_else(|error| {
-        let (head, operation) = (Some(head), Some(call.name()));
-        log_refusal(gateway, &RefusedRequest { request_id, client, error: &error, head, operation, caller: None });
-        if let Some(notes) = Notes::of(parts) {
-            notes.error.get_or_init(|| error.code);
+    request_id: RequestId,
+}
+
+impl Responder<'_> {
+    fn begin_report(&self, parts: &mut Parts, operation: &'static str) -> Report {
+        Report::begin(self.gateway, parts, self.client, self.request_id, operation)
+    }
+
+    /// Answers a request whose first line or headers were refused by the filter in front of hyper (`http1/gate.rs`).
+    /// The filter gave hyper a harmless substitute, so `parts` says nothing about the real request.
+    fn refuse_head(&self, parts: &Parts, error: &S3Error) -> Answer {
+        let (request_id, client) = (&self.request_id, self.client);
+        let refused = RefusedRequest { request_id, client, error, head: None, operation: None, caller: None };
+        log_refusal(self.gateway, &refused);
+        self.refuse(parts, error, ErrorFormat::S3)
+    }
+
+    async fn answer_minio(&self, call: MinioCall, parts: &Parts) -> Answer {
+        call.answer(self.gateway, &head_of(parts), Notes::of(parts)).await.unwrap_or_else(|error| {
+            self.log_refusal(parts, call.name(), None, &error);
+            self.refuse(parts, &error, ErrorFormat::Minio)
+        })
+    }
+
+    fn log_refusal(&self, parts: &Parts, operation: &'static str, caller: Option<&Caller>, error: &S3Error) {
+        let (request_id, client) = (&self.request_id, self.client);
+        let (head, operation) = (Some(head_of(parts)), Some(operation));
+        log_refusal(self.gateway, &RefusedRequest { request_id, client, error, head, operation, caller });
+    }
+
+    /// Returns the error document, and notes the error for the request's report.
+    fn refuse(&self, parts: &Parts, error: &S3Error, format: ErrorFormat) -> Answer {
+        Notes::keep_error(parts, error.code);
+        match format {
+            ErrorFormat::S3 => {
+                let error = error.clone().about(&head_of(parts), &self.gateway.settings().addressing);
+                error.to_response(&parts.method, self.gateway.request_ids().ids(&self.request_id)).into()
+            }
+            ErrorFormat::Sts => sts_error_response(error, self.request_id.as_str()).into(),
+            ErrorFormat::Minio => minio_refusal(error),
         }
-        minio_refusal(&error)
-    })
+    }
+
+    /// Adds the headers that every answer has. The report ends when the response's body is dropped.
+    fn finish(&self, answer: Answer, report: Report, ending: Ending, received_bytes: u64) -> Response<ReportedBody> {
+        let Answer { head: ResponseHead { status, mut headers }, body } = answer;
+        headers.insert(REQUEST_ID, self.request_id.header());
+        headers.insert(HOST_ID, self.gateway.request_ids().host_header());
+        headers.insert(DATE, self.gateway.date().at(self.gateway.context().clock.wall()));
+        headers.insert(SERVER, SERVER_NAME);
+        if ending == Ending::Close {
+            headers.insert(CONNECTION, CLOSE);
+        }
+        let mut response = Response::new(report.answered(status, received_bytes, body));
+        *response.status_mut() = status;
+        *response.headers_mut() = headers;
+        response
+    }
+}
+
+/// The kind of error document that a client expects.
+#[derive(Clone, Copy)]
+enum ErrorFormat {
+    S3,
+    Sts,
+    Minio,
+}
+
+impl ErrorFormat {
+    fn of(parsed: &Result<S3Request, S3Error>) -> Self {
+        if matches!(parsed, Ok(S3Request { operation: Operation::Sts(_), .. })) { Self::Sts } else { Self::S3 }
+    }
 }
 
 /// Whether the connection stays open after an answer.
@@ -137,44 +188,16 @@ enum Ending {
 }
 
 impl Ending {
-    fn of(link: &Link, number: u64, body: &RequestBody) -> Self {
+    fn of(connection: &ConnectionState, number: u64, body: &RequestBody) -> Self {
         if !body.is_finished() {
             // The client may still be sending the body, so the connection cannot be reused. Read and discard its input
             // for a while before closing, or the client could lose the answer. Skip this if the connection must close
             // at once to make room for another.
             if !body.makes_room() {
-                link.linger();
+                connection.linger();
             }
             return Self::Close;
         }
-        if link.is_last(number) { Self::Close } else { Self::KeepAlive }
+        if connection.is_last(number) { Self::Close } else { Self::KeepAlive }
     }
-}
-
-fn refuse(gateway: &Gateway, parts: &Parts, request_id: &RequestId, error: &S3Error, is_sts: bool) -> Answer {
-    if let Some(notes) = Notes::of(parts) {
-        notes.error.get_or_init(|| error.code);
-    }
-    if is_sts {
-        return sts_error_response(error, request_id.as_str()).into();
-    }
-    let head = RequestHead::new(&parts.method, &parts.uri, &parts.headers);
-    let error = error.clone().about(&head, &gateway.settings().addressing);
-    error.to_response(&parts.method, gateway.request_ids().ids(request_id)).into()
-}
-
-/// Adds the headers that every answer has.
-fn finish(gateway: &Gateway, answer: Answer, request_id: &RequestId, ending: Ending) -> Response<ResponseBody> {
-    let mut response = Response::new(answer.body);
-    *response.status_mut() = answer.head.status;
-    *response.headers_mut() = answer.head.headers;
-    let headers = response.headers_mut();
-    headers.insert(REQUEST_ID, request_id.header());
-    headers.insert(HOST_ID, gateway.request_ids().host_header());
-    headers.insert(DATE, gateway.date().at(gateway.context().clock.wall()));
-    headers.insert(SERVER, SERVER_NAME);
-    if ending == Ending::Close {
-        headers.insert(CONNECTION, CLOSE);
-    }
-    response
 }

@@ -9,7 +9,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use cairn_catalog::query::{AccessKeyFound, Answer, BucketFound, MapsFound, Query, VersionFound};
 use cairn_catalog::reply::Refusal;
-use cairn_catalog::rows::{BucketRow, MapRow, Nothing, ObjectMeta, VersionRow};
+use cairn_catalog::rows::{BucketRow, MapRow, ObjectMeta, VersionRow};
 use cairn_placement::ShardMap;
 use cairn_policy::KeptPolicy;
 use cairn_runtime::select::{Either, select};
@@ -65,7 +65,7 @@ impl Photos {
                 let version = version(self.tag);
                 Answer::Version(Box::new(VersionFound { version, latest: true, ..VersionFound::default() }))
             }
-            Query::Maps(_) => {
+            Query::Maps => {
                 let document = ShardMap::initial(1, &[NodeId(1)]).encode();
                 let shards = Some(MapRow { document, ..MapRow::default() });
                 Answer::Maps(MapsFound { shards, ..MapsFound::default() })
@@ -73,7 +73,7 @@ impl Photos {
             Query::FindAccessKey(_) if self.key.is_some() => {
                 Answer::AccessKey(Box::new(self.key.clone().unwrap_or_default()))
             }
-            _ => Answer::Refused(Refusal::NoSuchEntity(Nothing::default())),
+            _ => Answer::Refused(Refusal::NoSuchEntity),
         }
     }
 
@@ -168,6 +168,19 @@ fn public_objects_are_read_without_another_bucket_lookup() {
             assert!(!found.contains("x-amz-tagging-count"), "the tag count must be hidden: {found}");
         }
         assert_eq!(photos.asked.load(Ordering::Relaxed), 1);
+    });
+}
+
+#[test]
+fn an_anonymous_read_may_not_override_the_headers_of_its_answer() {
+    sim::run(2, |context| async move {
+        let gateway = Photos::under(PUBLIC).root().gateway(&context).await;
+        for method in ["GET", "HEAD"] {
+            let head = format!("{method} /photos/a?response-content-type=text/html HTTP/1.1");
+            let refused = send(&context, &gateway, &head, "").await;
+            assert!(refused.starts_with("HTTP/1.1 400 "), "{refused}");
+            assert_eq!(refused.contains("<Code>InvalidRequest</Code>"), method == "GET", "{refused}");
+        }
     });
 }
 

@@ -4,24 +4,28 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cairn_journal::{
-    AppendError, Damage, FileId, Journal, OnFence, OpenError, Options, Payload, Position, ReadError, Record,
-    ReleaseError, ReplayDepth, ReplayStep, Reserve,
+    AppendError, Damage, FileId, Journal, JournalOptions, JournalRecord, OnFence, OpenJournalError, Position,
+    ReadJournalError, RecordPayload, ReleaseError, ReplayDepth, ReplayStep, Reserve,
 };
 use cairn_runtime::Context;
 use cairn_runtime::disk::ReadMode;
 use cairn_runtime::sim::{CrashPolicy, Random, SimDisk, SimWorld};
 
-fn options() -> Options {
-    Options { file_bytes: 128 * 1_024, on_fence: OnFence::Keep, ..Options::for_logs() }
+fn options() -> JournalOptions {
+    JournalOptions { file_bytes: 128 * 1_024, on_fence: OnFence::Keep, ..JournalOptions::for_logs() }
 }
 
-async fn open(disk: &SimDisk, options: Options) -> (Journal, cairn_journal::Recovered) {
+async fn open(disk: &SimDisk, options: JournalOptions) -> (Journal, cairn_journal::JournalRecovered) {
     let context = Context::current();
     Journal::open(disk.mount(), context.entropy, &context.tasks, options).await.expect("opens")
 }
 
-fn record(size: usize) -> Record {
-    Record { kind: 2, head: Bytes::from_static(b"head"), payload: Payload::Plain(vec![vec![7; size].into()]) }
+fn record(size: usize) -> JournalRecord {
+    JournalRecord {
+        kind: 2,
+        head: Bytes::from_static(b"head"),
+        payload: RecordPayload::Plain(vec![vec![7; size].into()]),
+    }
 }
 
 fn sim<T, F: Future<Output = T>>(seed: u64, main: impl FnOnce() -> F) -> T {
@@ -105,7 +109,7 @@ fn a_rotten_or_foreign_file_header_is_reported() {
         journal.close().await;
         drop(journal);
         disk.unmount();
-        let (_, recovered) = open(&disk, Options { purpose: 77, ..options() }).await;
+        let (_, recovered) = open(&disk, JournalOptions { purpose: 77, ..options() }).await;
         assert_eq!(recovered.damage, [Damage::Purpose(FileId(1), 2)]);
         disk.flip_bit("log/0000000000000001.journal", 40, 3).expect("the file is there");
         let (damage, whole) = look(&disk).await;
@@ -135,7 +139,7 @@ fn after_a_failed_sync_nothing_is_acknowledged_until_the_fence_is_lifted() {
         }
         let (_, whole) = look(&disk).await;
         assert_eq!(whole, 1, "a fenced journal still reads what was acknowledged");
-        let (journal, recovered) = open(&disk, Options { on_fence: OnFence::Lift, ..options() }).await;
+        let (journal, recovered) = open(&disk, JournalOptions { on_fence: OnFence::Lift, ..options() }).await;
         assert!(!recovered.is_fenced && recovered.damage.is_empty());
         journal.append(vec![record(50)], Reserve::Use).await.expect("admitted again");
         drop(journal);
@@ -150,7 +154,7 @@ fn a_full_device_refuses_appends_that_may_not_use_the_reserve() {
     sim(1, || async {
         let disk = SimDisk::new("disk", 1);
         disk.set_capacity(3 * 128 * 1_024 + 64 * 1_024);
-        let (journal, _) = open(&disk, Options { reserve_bytes: 2 * 128 * 1_024, ..options() }).await;
+        let (journal, _) = open(&disk, JournalOptions { reserve_bytes: 2 * 128 * 1_024, ..options() }).await;
         journal.append(vec![record(60_000)], Reserve::Keep).await.expect("fits the first file");
         let full = journal.append(vec![record(70_000)], Reserve::Keep).await;
         assert!(matches!(full, Err(AppendError::Full)), "the next file would come from the reserve");
@@ -188,9 +192,9 @@ fn requests_that_cannot_be_met_say_why() {
     sim(1, || async {
         let disk = SimDisk::new("disk", 1);
         let context = Context::current();
-        let small = Options { file_bytes: 8_192, ..options() };
+        let small = JournalOptions { file_bytes: 8_192, ..options() };
         let opened = Journal::open(disk.mount(), context.entropy.clone(), &context.tasks, small).await;
-        assert!(matches!(opened, Err(OpenError::FileBytes { .. })));
+        assert!(matches!(opened, Err(OpenJournalError::FileBytes { .. })));
         let (journal, _) = open(&disk, options()).await;
         let large = journal.append(vec![record(128 * 1_024)], Reserve::Use).await;
         assert!(matches!(large, Err(AppendError::TooLarge { .. })));
@@ -201,17 +205,17 @@ fn requests_that_cannot_be_met_say_why() {
         assert!(matches!(journal.release(FileId(9)).await, Err(ReleaseError::NoSuchFile(_))));
         let mut elsewhere = place;
         elsewhere.position = Position { file: FileId(9), offset: 4_096 };
-        assert!(matches!(journal.read_head(elsewhere, ReadMode::Cached).await, Err(ReadError::NoSuchFile(_))));
+        assert!(matches!(journal.read_head(elsewhere, ReadMode::Cached).await, Err(ReadJournalError::NoSuchFile(_))));
         disk.flip_bit("log/0000000000000001.journal", place.payload_offset, 0).expect("the file is there");
         let read = journal.read_record(place, ReadMode::Cached).await;
-        assert!(matches!(read, Err(ReadError::Corrupt(_))));
+        assert!(matches!(read, Err(ReadJournalError::Corrupt(_))));
         disk.fail_reads(1);
-        assert!(matches!(journal.read_head(place, ReadMode::Cached).await, Err(ReadError::Io { .. })));
+        assert!(matches!(journal.read_head(place, ReadMode::Cached).await, Err(ReadJournalError::Io { .. })));
         journal.close().await;
         assert!(matches!(journal.append(vec![record(1)], Reserve::Use).await, Err(AppendError::Closed)));
         disk.mount().create("log/notes.txt", 0).await.expect("made");
         let opened = Journal::open(disk.mount(), context.entropy.clone(), &context.tasks, options()).await;
-        assert!(matches!(opened, Err(OpenError::ForeignFile(_))));
+        assert!(matches!(opened, Err(OpenJournalError::ForeignFile(_))));
     });
 }
 
@@ -219,10 +223,11 @@ fn requests_that_cannot_be_met_say_why() {
 fn a_full_queue_refuses_appends_as_busy() {
     sim(1, || async {
         let disk = SimDisk::new("disk", 1);
-        let (journal, _) = open(&disk, Options { file_bytes: 1 << 28, ..options() }).await;
+        let (journal, _) = open(&disk, JournalOptions { file_bytes: 1 << 28, ..options() }).await;
         let journal = Arc::new(journal);
         let payload = Bytes::from(vec![1; 60 << 20]);
-        let large = || Record { kind: 1, head: Bytes::new(), payload: Payload::Covered(vec![payload.clone()]) };
+        let large =
+            || JournalRecord { kind: 1, head: Bytes::new(), payload: RecordPayload::Covered(vec![payload.clone()]) };
         let pending: Vec<_> = (0..8).map(|_| journal.append(vec![large()], Reserve::Use)).collect();
         assert!(matches!(journal.append(vec![large()], Reserve::Use).await, Err(AppendError::Busy)));
         drop(pending);

@@ -8,7 +8,10 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cairn_journal::{Journal, OpenError, Options, Payload, Place, Record, Recovered, ReplayDepth, ReplayStep, Reserve};
+use cairn_journal::{
+    Journal, JournalOptions, JournalRecord, JournalRecovered, OpenJournalError, RecordPayload, RecordPlace,
+    ReplayDepth, ReplayStep, Reserve,
+};
 use cairn_runtime::sim::{CrashPolicy, Random, SimDisk, SimWorld, SurvivingVersion};
 use cairn_runtime::{Context, OnExit};
 
@@ -34,18 +37,18 @@ struct Seen {
     acknowledged: usize,
     /// The number of the last record that may have been released. Records are numbered from 1.
     released: u64,
-    places: Vec<Place>,
+    places: Vec<RecordPlace>,
 }
 
-fn options() -> Options {
-    Options {
+fn options() -> JournalOptions {
+    JournalOptions {
         folder: "log".into(),
         purpose: 9,
         file_bytes: 256 * 1_024,
         first_bytes: 32 * 1_024,
         spares_max: 1,
         reserve_bytes: 0,
-        ..Options::for_segments(Arc::new(|_, head, payload| head[8..16] == digest(payload)))
+        ..JournalOptions::for_segments(Arc::new(|_, head, payload| head[8..16] == digest(payload)))
     }
 }
 
@@ -53,19 +56,19 @@ fn digest(bytes: &[u8]) -> [u8; 8] {
     bytes.iter().fold(7u64, |sum, byte| sum.wrapping_mul(31).wrapping_add(u64::from(*byte))).to_le_bytes()
 }
 
-fn record(number: u64, size: usize) -> Record {
+fn record(number: u64, size: usize) -> JournalRecord {
     let payload: Bytes = (0..size).map(|i| (i as u64 * 31 + number) as u8).collect::<Vec<_>>().into();
     let mut head = number.to_le_bytes().to_vec();
     head.extend_from_slice(&digest(&payload));
     let payload = match size {
-        0 => Payload::None,
-        _ if number.is_multiple_of(2) => Payload::Plain(vec![payload]),
-        _ => Payload::Covered(vec![payload.slice(..size / 2), payload.slice(size / 2..)]),
+        0 => RecordPayload::None,
+        _ if number.is_multiple_of(2) => RecordPayload::Plain(vec![payload]),
+        _ => RecordPayload::Covered(vec![payload.slice(..size / 2), payload.slice(size / 2..)]),
     };
-    Record { kind: 1, head: head.into(), payload }
+    JournalRecord { kind: 1, head: head.into(), payload }
 }
 
-async fn open(disk: &SimDisk, context: &Context) -> Result<(Journal, Recovered), OpenError> {
+async fn open(disk: &SimDisk, context: &Context) -> Result<(Journal, JournalRecovered), OpenJournalError> {
     Journal::open(disk.mount(), context.entropy.clone(), &context.tasks, options()).await
 }
 

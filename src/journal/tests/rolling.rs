@@ -4,20 +4,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cairn_journal::{AppendError, FileId, Journal, OnFence, Options, Payload, Position, Record, Reserve};
+use cairn_journal::{
+    AppendError, FileId, Journal, JournalOptions, JournalRecord, OnFence, Position, RecordPayload, Reserve,
+};
 use cairn_runtime::production::ProductionRuntime;
 use cairn_runtime::sim::{CrashPolicy, Random, SimDisk, SimWorld};
 use cairn_runtime::{Context, OnExit};
 use cairn_types::{KIB, MIB};
 
-async fn open(disk: &SimDisk, options: Options) -> Journal {
+async fn open(disk: &SimDisk, options: JournalOptions) -> Journal {
     let context = Context::current();
     Journal::open(disk.mount(), context.entropy, &context.tasks, options).await.expect("opens").0
 }
 
-fn record(size: u64) -> Record {
-    let payload = Payload::Plain(vec![vec![7; size as usize].into()]);
-    Record { kind: 2, head: Bytes::from_static(b"head"), payload }
+fn record(size: u64) -> JournalRecord {
+    let payload = RecordPayload::Plain(vec![vec![7; size as usize].into()]);
+    JournalRecord { kind: 2, head: Bytes::from_static(b"head"), payload }
 }
 
 async fn taken_bytes(disk: &SimDisk) -> u64 {
@@ -32,7 +34,8 @@ fn a_journal_stays_writable_while_files_are_released_and_created_concurrently() 
             let mut random = Random::new(seed);
             let disk = SimDisk::new("disk", seed);
             disk.set_latency(Duration::from_micros(10)..Duration::from_millis(2));
-            let journal = Arc::new(open(&disk, Options { file_bytes: 64 * KIB, ..Options::for_logs() }).await);
+            let journal =
+                Arc::new(open(&disk, JournalOptions { file_bytes: 64 * KIB, ..JournalOptions::for_logs() }).await);
             let releasing = {
                 let (journal, context) = (Arc::clone(&journal), Context::current());
                 let mut random = Random::new(seed + 1_000);
@@ -60,7 +63,7 @@ fn a_journal_stays_writable_while_files_are_released_and_created_concurrently() 
 fn a_spare_that_is_gone_is_replaced() {
     SimWorld::run(1, |_| async {
         let disk = SimDisk::new("disk", 1);
-        let journal = open(&disk, Options { file_bytes: 64 * KIB, ..Options::for_logs() }).await;
+        let journal = open(&disk, JournalOptions { file_bytes: 64 * KIB, ..JournalOptions::for_logs() }).await;
         for _ in 0..3 {
             journal.append(vec![record(50_000)], Reserve::Use).await.expect("durable");
         }
@@ -75,7 +78,7 @@ fn a_spare_that_is_gone_is_replaced() {
 fn little_content_takes_little_space() {
     SimWorld::run(1, |_| async {
         let disk = SimDisk::new("disk", 1);
-        let options = || Options::for_segments(Arc::new(|_, _, _| true));
+        let options = || JournalOptions::for_segments(Arc::new(|_, _, _| true));
         let mut written = 0;
         for _ in 0..3 {
             let journal = open(&disk, options()).await;
@@ -104,7 +107,7 @@ fn appends_are_refused_while_the_file_cannot_grow_and_resume_when_space_is_free(
     SimWorld::run(1, |_| async {
         let disk = SimDisk::new("disk", 1);
         disk.set_capacity(3 * MIB);
-        let journal = open(&disk, Options::for_logs()).await;
+        let journal = open(&disk, JournalOptions::for_logs()).await;
         disk.mount().create("other", 2 * MIB - 8 * KIB).await.expect("there is space");
         journal.append(vec![record(500_000)], Reserve::Use).await.expect("fits what is allocated first");
         let full = journal.append(vec![record(600_000)], Reserve::Use).await;
@@ -121,7 +124,8 @@ fn on_a_nearly_full_device_a_file_grows_only_as_much_as_an_append_needs() {
     SimWorld::run(1, |_| async {
         let disk = SimDisk::new("disk", 1);
         disk.set_capacity(20 * MIB);
-        let options = Options { reserve_bytes: 4 * MIB, ..Options::for_segments(Arc::new(|_, _, _| true)) };
+        let options =
+            JournalOptions { reserve_bytes: 4 * MIB, ..JournalOptions::for_segments(Arc::new(|_, _, _| true)) };
         let journal = open(&disk, options).await;
         while journal.append(vec![record(500_000)], Reserve::Keep).await.is_ok() {}
         let free = 20 * MIB - taken_bytes(&disk).await;
@@ -139,8 +143,11 @@ fn spares_are_given_back_when_the_device_is_short_of_space() {
     SimWorld::run(1, |_| async {
         let disk = SimDisk::new("disk", 1);
         disk.set_capacity(20 * MIB);
-        let options =
-            Options { file_bytes: MIB, reserve_bytes: 4 * MIB, ..Options::for_segments(Arc::new(|_, _, _| true)) };
+        let options = JournalOptions {
+            file_bytes: MIB,
+            reserve_bytes: 4 * MIB,
+            ..JournalOptions::for_segments(Arc::new(|_, _, _| true))
+        };
         let journal = open(&disk, options).await;
         for _ in 0..8 {
             journal.append(vec![record(900_000)], Reserve::Keep).await.expect("there is space");
@@ -163,7 +170,7 @@ fn records_acknowledged_before_a_failure_survive_the_lifting_of_the_fence() {
     for seed in 0..100 {
         SimWorld::run(seed, |_| async move {
             let disk = SimDisk::new("disk", seed);
-            let options = Options { file_bytes: 64 * KIB, ..Options::for_logs() };
+            let options = JournalOptions { file_bytes: 64 * KIB, ..JournalOptions::for_logs() };
             let journal = open(&disk, options.clone()).await;
             let mut acknowledged = 0;
             for _ in 0..1 + seed % 3 {
@@ -183,7 +190,7 @@ fn records_acknowledged_before_a_failure_survive_the_lifting_of_the_fence() {
             drop(journal);
             disk.crash(CrashPolicy::Random(seed));
             for on_fence in [OnFence::Keep, OnFence::Lift, OnFence::Keep] {
-                let journal = open(&disk, Options { on_fence, ..options.clone() }).await;
+                let journal = open(&disk, JournalOptions { on_fence, ..options.clone() }).await;
                 let mut replay = journal.replay(cairn_journal::ReplayDepth::Whole);
                 let mut found = 0;
                 while let Some(step) = replay.next().await.expect("reads") {
@@ -206,7 +213,7 @@ fn a_journal_whose_writer_panicked_is_not_writable() {
     let runtime = ProductionRuntime::new(2).expect("threads");
     runtime.block_on(async {
         let disk = SimDisk::new("disk", 1);
-        let journal = open(&disk, Options::for_logs()).await;
+        let journal = open(&disk, JournalOptions::for_logs()).await;
         let panics = |_| panic!("a bug in the caller");
         journal.append_with(vec![record(1)], Reserve::Use, panics).expect("it is taken");
         let context = Context::current();

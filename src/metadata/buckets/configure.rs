@@ -1,12 +1,12 @@
 //! Changes the configuration of a bucket.
 
-use cairn_catalog::command::{BucketScope, CommandBody, RecordConfiguration, SetBucketDocument};
-use cairn_catalog::query::{Answer, FindBucket, Query};
+use cairn_catalog::command::{BucketScope, RecordConfiguration, SetBucketDocument};
+use cairn_catalog::query::FindBucket;
 use cairn_catalog::reply::Refusal;
 use cairn_runtime::Instant;
-use cairn_types::{BucketId, ShardId};
+use cairn_types::BucketId;
 
-use super::{BucketLookup, lookup_of_reply};
+use super::BucketLookup;
 use crate::client::{MetadataClient, Route};
 use crate::error::MetadataError;
 use crate::session::WriterSession;
@@ -18,8 +18,7 @@ pub async fn set_bucket_document(
     change: SetBucketDocument,
     deadline: Instant,
 ) -> Result<BucketScope, MetadataError> {
-    let body = CommandBody::SetBucketDocument(Box::new(change));
-    let lookup = lookup_of_reply(session.submit(Route::ROOT, body, deadline).await?)?;
+    let lookup = BucketLookup::from(session.submit(Route::ROOT, change, deadline).await?);
     record(session, lookup, deadline).await
 }
 
@@ -62,10 +61,10 @@ async fn record_in_shards(
     let BucketLookup { scope, at } = lookup;
     let map = session.client().shard_map(deadline).await?;
     for shard in map.shards_of(scope.bucket) {
-        let body = CommandBody::RecordConfiguration(RecordConfiguration { scope, known_at: at });
-        match session.submit(Route::Shard(shard.id), body, deadline).await {
+        let command = RecordConfiguration { scope, known_at: at };
+        match session.submit(Route::Shard(shard.id), command, deadline).await {
             // The shard already has a newer version, which replaces this one.
-            Ok(_) | Err(MetadataError::Refused(Refusal::StaleConfiguration(_))) => {}
+            Ok(()) | Err(MetadataError::Refused(Refusal::StaleConfiguration(_))) => {}
             Err(error) => return Err(error),
         }
     }
@@ -77,13 +76,8 @@ pub(super) async fn look_up(
     bucket: BucketId,
     deadline: Instant,
 ) -> Result<BucketLookup, MetadataError> {
-    let query = Query::FindBucket(FindBucket { bucket, ..FindBucket::default() });
+    let query = FindBucket { bucket, ..FindBucket::default() };
     let answered = client.query_at(Route::ROOT, query, deadline).await?;
-    match answered.answer {
-        Answer::Bucket(found) => {
-            let scope = BucketScope { bucket, config_version: found.row.config_version };
-            Ok(BucketLookup { scope, at: answered.at })
-        }
-        _ => Err(MetadataError::UnexpectedAnswer { shard: ShardId::ROOT }),
-    }
+    let scope = BucketScope { bucket, config_version: answered.answer.row.config_version };
+    Ok(BucketLookup { scope, at: answered.at })
 }

@@ -1,13 +1,13 @@
 //! Creates a bucket.
 
 use bytes::Bytes;
-use cairn_catalog::command::{BucketScope, CommandBody, CreateBucket};
+use cairn_catalog::command::{BucketScope, CreateBucket};
 use cairn_catalog::rows::BucketSettings;
 use cairn_runtime::Instant;
 use cairn_types::{BucketId, BucketName, CanonicalId};
 
+use super::BucketLookup;
 use super::configure::record;
-use super::lookup_of_reply;
 use crate::client::Route;
 use crate::error::MetadataError;
 use crate::session::WriterSession;
@@ -43,7 +43,6 @@ pub async fn create_bucket(
         documents: new.documents,
         ..CreateBucket::default()
     };
-    let body = CommandBody::CreateBucket(Box::new(create));
-    let lookup = lookup_of_reply(session.submit(Route::ROOT, body, deadline).await?)?;
+    let lookup = BucketLookup::from(session.submit(Route::ROOT, create, deadline).await?);
     record(session, lookup, deadline).await
 }

@@ -1,13 +1,13 @@
 //! Deletes a bucket.
 
-use cairn_catalog::command::{CommandBody, FinishDeleteBucket, SealBucket, SetBucketState};
+use cairn_catalog::command::{FinishDeleteBucket, SealBucket, SetBucketState, TypedCommand};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::BucketState;
 use cairn_runtime::Instant;
 use cairn_types::BucketId;
 
-use super::{BucketLookup, Submitter, lookup_of_reply};
-use crate::client::Route;
+use super::BucketLookup;
+use crate::client::{MetadataClient, Route};
 use crate::error::MetadataError;
 use crate::session::WriterSession;
 
@@ -30,7 +30,7 @@ pub(crate) async fn delete_with(
         let closing = set_state(submitter, bucket, BucketState::Deleting, deadline).await?;
         match seal(submitter, closing, deadline).await {
             Ok(()) => return finish(submitter, bucket, deadline).await,
-            Err(MetadataError::Refused(refusal @ Refusal::BucketNotEmpty(_))) => {
+            Err(MetadataError::Refused(refusal @ Refusal::BucketNotEmpty)) => {
                 reopen(submitter, bucket, deadline).await?;
                 return Err(MetadataError::Refused(refusal));
             }
@@ -48,8 +48,8 @@ async fn set_state(
     state: BucketState,
     deadline: Instant,
 ) -> Result<BucketLookup, MetadataError> {
-    let body = CommandBody::SetBucketState(SetBucketState { bucket, state });
-    lookup_of_reply(submitter.submit(Route::ROOT, body, deadline).await?)
+    let command = SetBucketState { bucket, state };
+    submitter.submit(Route::ROOT, command, deadline).await.map(BucketLookup::from)
 }
 
 async fn seal(submitter: Submitter<'_>, closing: BucketLookup, deadline: Instant) -> Result<(), MetadataError> {
@@ -72,17 +72,47 @@ async fn set_seals(
     let BucketLookup { scope, at } = lookup;
     let map = submitter.client().shard_map(deadline).await?;
     for shard in map.shards_of(scope.bucket) {
-        let body = CommandBody::SealBucket(SealBucket { scope, sealed, known_at: at });
-        submitter.submit(Route::Shard(shard.id), body, deadline).await?;
+        let command = SealBucket { scope, sealed, known_at: at };
+        submitter.submit(Route::Shard(shard.id), command, deadline).await?;
     }
     Ok(())
 }
 
 async fn finish(submitter: Submitter<'_>, bucket: BucketId, deadline: Instant) -> Result<(), MetadataError> {
-    let body = CommandBody::FinishDeleteBucket(FinishDeleteBucket { bucket });
-    match submitter.submit(Route::ROOT, body, deadline).await {
+    let command = FinishDeleteBucket { bucket };
+    match submitter.submit(Route::ROOT, command, deadline).await {
         // Another caller has finished the deletion.
-        Ok(_) | Err(MetadataError::Refused(Refusal::NoSuchBucket(_))) => Ok(()),
+        Ok(()) | Err(MetadataError::Refused(Refusal::NoSuchBucket)) => Ok(()),
         Err(error) => Err(error),
+    }
+}
+
+/// Sender of the commands of a bucket deletion.
+#[derive(Clone, Copy)]
+pub(crate) enum Submitter<'a> {
+    /// A gateway's session: every command takes effect at most once.
+    Session(&'a WriterSession),
+    /// The leader of the root shard. It has no session, so it may only send commands that are safe to repeat.
+    Internal(&'a MetadataClient),
+}
+
+impl Submitter<'_> {
+    pub(crate) fn client(&self) -> &MetadataClient {
+        match self {
+            Self::Session(session) => session.client(),
+            Self::Internal(client) => client,
+        }
+    }
+
+    pub(crate) async fn submit<C: TypedCommand>(
+        &self,
+        route: Route<'_>,
+        command: C,
+        deadline: Instant,
+    ) -> Result<C::Reply, MetadataError> {
+        match self {
+            Self::Session(session) => session.submit(route, command, deadline).await,
+            Self::Internal(client) => client.submit(route, command, deadline).await,
+        }
     }
 }

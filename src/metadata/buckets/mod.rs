@@ -14,19 +14,15 @@ mod configure;
 mod create;
 mod delete;
 mod readers;
-mod submitter;
 
 use cairn_catalog::command::BucketScope;
-use cairn_catalog::reply::{BucketChanged, Reply};
-use cairn_types::{LogIndex, ShardId};
+use cairn_catalog::reply::BucketChanged;
+use cairn_types::LogIndex;
 
 pub use configure::{record_configuration, set_bucket_document};
 pub use create::{NewBucket, create_bucket};
 pub use delete::delete_bucket;
-pub(crate) use delete::delete_with;
-pub(crate) use submitter::Submitter;
-
-use crate::error::MetadataError;
+pub(crate) use delete::{Submitter, delete_with};
 
 /// A bucket's id and configuration version, as read from the root shard.
 #[derive(Clone, Copy)]
@@ -36,12 +32,8 @@ struct BucketLookup {
     at: LogIndex,
 }
 
-/// Extracts the bucket's id and configuration version from a reply of the root shard.
-fn lookup_of_reply(reply: Reply) -> Result<BucketLookup, MetadataError> {
-    match reply {
-        Reply::BucketChanged(BucketChanged { bucket, config_version, at, .. }) => {
-            Ok(BucketLookup { scope: BucketScope { bucket, config_version }, at })
-        }
-        _ => Err(MetadataError::UnexpectedAnswer { shard: ShardId::ROOT }),
+impl From<BucketChanged> for BucketLookup {
+    fn from(BucketChanged { bucket, config_version, at, .. }: BucketChanged) -> Self {
+        Self { scope: BucketScope { bucket, config_version }, at }
     }
 }

@@ -1,9 +1,9 @@
 //! Adds, removes and lists the readers of a bucket's feed, in every shard of the bucket. Each call may be repeated
 //! after a failure.
 
-use cairn_catalog::command::{AddReader, CommandBody, OpenGap, RemoveReader};
+use cairn_catalog::command::{AddReader, OpenGap, RemoveReader};
 use cairn_catalog::query::ListedReader;
-use cairn_catalog::reply::{Refusal, Reply};
+use cairn_catalog::reply::Refusal;
 use cairn_runtime::Instant;
 use cairn_types::{BucketId, ShardId};
 
@@ -18,8 +18,8 @@ impl MetadataClient {
         add.known_at = look_up(self, add.bucket, deadline).await?.at;
         for shard in self.shards_of_bucket(add.bucket, deadline).await? {
             loop {
-                match self.submit(Route::Shard(shard), CommandBody::AddReader(Box::new(add.clone())), deadline).await {
-                    Ok(_) => break,
+                match self.submit(Route::Shard(shard), add.clone(), deadline).await {
+                    Ok(()) => break,
                     Err(MetadataError::Refused(Refusal::LookupTooOld(_))) => {
                         add.known_at = look_up(self, add.bucket, deadline).await?.at;
                     }
@@ -34,9 +34,9 @@ impl MetadataClient {
     pub async fn remove_reader(&self, remove: RemoveReader, deadline: Instant) -> Result<(), MetadataError> {
         for shard in self.shards_of_bucket(remove.bucket, deadline).await? {
             loop {
-                match self.submit(Route::Shard(shard), CommandBody::RemoveReader(remove), deadline).await {
-                    Ok(Reply::Stepped(step)) if step.more => {}
-                    Ok(_) | Err(MetadataError::Refused(Refusal::NoSuchReader(_) | Refusal::UnknownBucket(_))) => break,
+                match self.submit(Route::Shard(shard), remove, deadline).await {
+                    Ok(step) if step.more => {}
+                    Ok(_) | Err(MetadataError::Refused(Refusal::NoSuchReader | Refusal::UnknownBucket)) => break,
                     Err(error) => return Err(error),
                 }
             }
@@ -47,7 +47,7 @@ impl MetadataClient {
     /// Records that a reader needs a comparison.
     pub async fn open_gap(&self, open: OpenGap, deadline: Instant) -> Result<(), MetadataError> {
         for shard in self.shards_of_bucket(open.bucket, deadline).await? {
-            self.submit(Route::Shard(shard), CommandBody::OpenGap(open), deadline).await?;
+            self.submit(Route::Shard(shard), open, deadline).await?;
         }
         Ok(())
     }

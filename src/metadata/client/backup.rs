@@ -16,7 +16,7 @@ use futures::future::{join_all, try_join_all};
 use super::{MetadataClient, nothing_happened};
 use crate::error::MetadataError;
 use crate::limits::BACKUP_ATTEMPTS_MAX;
-use crate::service::{ExportAnswer, ExportCall, ExportStep, MetadataService, Nothing, RowRecord, ServiceError};
+use crate::service::{ExportAnswer, ExportCall, ExportStep, MetadataService, RowRecord, ServiceError};
 
 record! {
     /// The first block of a backup.
@@ -66,7 +66,7 @@ impl MetadataClient {
             let mut sources =
                 try_join_all(map.shards.iter().map(|shard| self.open_view(id, shard.id, deadline))).await?;
             let root = self.open_view(id, ShardId::ROOT, deadline).await?;
-            let check = |source| self.export(id, source, ExportStep::CheckBuckets(Nothing::default()), deadline);
+            let check = |source| self.export(id, source, ExportStep::CheckBuckets, deadline);
             let checks = join_all(sources.iter().copied().map(check)).await;
             if checks.into_iter().all(|check| check.is_ok_and(|answer| !answer.has_sealed_bucket)) {
                 sources.insert(0, root);
@@ -91,7 +91,7 @@ impl MetadataClient {
 
     async fn open_view(&self, backup: u64, shard: ShardId, deadline: Instant) -> Result<BackupSource, MetadataError> {
         let open = |service: Arc<dyn MetadataService>, until| async move {
-            let step = ExportStep::Open(Nothing::default());
+            let step = ExportStep::Open;
             service.export(ExportCall { backup, shard, step, ..ExportCall::default() }, until).await
         };
         let opened = self.call(shard, deadline, open).await.map_err(nothing_happened)?;

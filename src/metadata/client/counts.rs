@@ -1,6 +1,6 @@
 //! Counts of blobs, read from one shard.
 
-use cairn_catalog::query::{Answer, GroupCounts, Query};
+use cairn_catalog::query::GroupCounts;
 use cairn_catalog::rows::GroupCount;
 use cairn_runtime::Instant;
 use cairn_types::ShardId;
@@ -21,10 +21,7 @@ impl MetadataClient {
     pub async fn group_counts(&self, shard: ShardId, deadline: Instant) -> Result<Vec<GroupCount>, MetadataError> {
         let (mut counts, mut query) = (Vec::new(), GroupCounts { max: COUNTS_PER_QUERY, ..GroupCounts::default() });
         loop {
-            let asked = Query::GroupCounts(query.clone());
-            let Answer::GroupCounts(page) = self.query(Route::Shard(shard), asked, deadline).await? else {
-                return Err(MetadataError::UnexpectedAnswer { shard });
-            };
+            let page = self.query(Route::Shard(shard), query.clone(), deadline).await?;
             counts.extend(page.counts);
             query.after = page.next;
             if query.after.is_empty() {

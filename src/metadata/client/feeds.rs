@@ -1,10 +1,10 @@
 //! Calls about the feeds of buckets and their readers, each to one shard.
 
 use bytes::Bytes;
-use cairn_catalog::command::{AdvanceReader, CommandBody, NoteComparison};
+use cairn_catalog::command::{AdvanceReader, NoteComparison};
 use cairn_catalog::query::{
-    Answer, BucketNews, FeedPage, FollowFeed, ListNews, ListReaders, ListSetAside, ListUntidyShares, ListedReader,
-    ListedShare, Query, SetAsidePage,
+    BucketNews, FeedPage, FollowFeed, ListNews, ListReaders, ListSetAside, ListUntidyShares, ListedReader, ListedShare,
+    SetAsidePage,
 };
 use cairn_runtime::Instant;
 use cairn_types::{BucketId, ShardId};
@@ -27,8 +27,7 @@ impl MetadataClient {
     pub async fn news(&self, shard: ShardId, deadline: Instant) -> Result<Vec<BucketNews>, MetadataError> {
         let (mut buckets, mut after) = (Vec::new(), None);
         loop {
-            let answer = self.query(Route::Shard(shard), Query::ListNews(ListNews { after }), deadline).await?;
-            let Answer::News(page) = answer else { return Err(MetadataError::UnexpectedAnswer { shard }) };
+            let page = self.query(Route::Shard(shard), ListNews { after }, deadline).await?;
             buckets.extend(page.buckets);
             after = page.next;
             if after.is_none() {
@@ -43,10 +42,7 @@ impl MetadataClient {
         follow: FollowFeed,
         deadline: Instant,
     ) -> Result<FeedPage, MetadataError> {
-        match self.query(Route::Shard(shard), Query::FollowFeed(follow), deadline).await? {
-            Answer::Feed(page) => Ok(page),
-            _ => Err(MetadataError::UnexpectedAnswer { shard }),
-        }
+        self.query(Route::Shard(shard), follow, deadline).await
     }
 
     /// Returns the readers that a shard has for one bucket, or for all buckets.
@@ -58,9 +54,8 @@ impl MetadataClient {
     ) -> Result<Vec<ListedReader>, MetadataError> {
         let (mut readers, mut after) = (Vec::new(), Bytes::new());
         loop {
-            let query = Query::ListReaders(ListReaders { bucket, after });
-            let answer = self.query(Route::Shard(shard), query, deadline).await?;
-            let Answer::Readers(page) = answer else { return Err(MetadataError::UnexpectedAnswer { shard }) };
+            let query = ListReaders { bucket, after };
+            let page = self.query(Route::Shard(shard), query, deadline).await?;
             readers.extend(page.readers);
             let Some(next) = page.next else { return Ok(readers) };
             after = next;
@@ -73,7 +68,7 @@ impl MetadataClient {
         advance: AdvanceReader,
         deadline: Instant,
     ) -> Result<(), MetadataError> {
-        self.submit(Route::Shard(shard), CommandBody::AdvanceReader(Box::new(advance)), deadline).await.map(drop)
+        self.submit(Route::Shard(shard), advance, deadline).await
     }
 
     pub async fn note_comparison(
@@ -82,7 +77,7 @@ impl MetadataClient {
         note: NoteComparison,
         deadline: Instant,
     ) -> Result<(), MetadataError> {
-        self.submit(Route::Shard(shard), CommandBody::NoteComparison(note), deadline).await.map(drop)
+        self.submit(Route::Shard(shard), note, deadline).await
     }
 
     /// Returns a page of the changes that a reader has set aside.
@@ -92,19 +87,15 @@ impl MetadataClient {
         list: ListSetAside,
         deadline: Instant,
     ) -> Result<SetAsidePage, MetadataError> {
-        match self.query(Route::Shard(shard), Query::ListSetAside(list), deadline).await? {
-            Answer::SetAside(page) => Ok(page),
-            _ => Err(MetadataError::UnexpectedAnswer { shard }),
-        }
+        self.query(Route::Shard(shard), list, deadline).await
     }
 
     /// Returns the shares of a shard that have removal rows or arriving uploads.
     pub async fn untidy_shares(&self, shard: ShardId, deadline: Instant) -> Result<Vec<ListedShare>, MetadataError> {
         let (mut shares, mut after) = (Vec::new(), None);
         loop {
-            let query = Query::ListUntidyShares(ListUntidyShares { after });
-            let answer = self.query(Route::Shard(shard), query, deadline).await?;
-            let Answer::Shares(page) = answer else { return Err(MetadataError::UnexpectedAnswer { shard }) };
+            let query = ListUntidyShares { after };
+            let page = self.query(Route::Shard(shard), query, deadline).await?;
             shares.extend(page.shares);
             after = page.next;
             if after.is_none() {

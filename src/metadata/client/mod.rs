@@ -13,25 +13,23 @@ mod counts;
 mod feeds;
 mod leaders;
 mod regions;
-mod route;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use cairn_catalog::command::{Command, CommandBody};
-use cairn_catalog::query::{Answer, MapsFound, Query};
-use cairn_catalog::reply::{Refusal, Reply};
-use cairn_catalog::rows::{ClusterRow, Nothing};
+use cairn_catalog::command::{Command, CommandBody, KeyScope, TypedCommand};
+use cairn_catalog::query::{Answer, GetCluster, GetMaps, MapsFound, Query, TypedQuery};
+use cairn_catalog::reply::{Refusal, Reply, ReplyValue};
+use cairn_catalog::rows::ClusterRow;
 use cairn_placement::{ClusterMap, ShardMap};
 use cairn_runtime::{Context, Instant};
 use cairn_types::record::Record;
-use cairn_types::{Epoch, LogIndex, NodeId, ShardId};
+use cairn_types::{BucketId, Epoch, Label, LogIndex, NodeId, ShardId};
 use parking_lot::Mutex;
 
 use self::attempts::Attempts;
 pub use self::backup::{BackupHeader, BackupPiece, BackupSource};
 use self::leaders::Leaders;
-pub use self::route::Route;
 use crate::error::MetadataError;
 use crate::service::{
     Answered, Directory, Health, MetadataService, NodeStatus, RenewCall, ReportAnswer, ReportCall, ServiceError,
@@ -46,6 +44,36 @@ struct State {
     directory: Directory,
     leaders: Leaders,
     map: Mutex<Option<Arc<ShardMap>>>,
+}
+
+/// Address of a call: a shard, or a key whose shard is looked up.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Route<'a> {
+    /// The shard that holds this key. The bytes need not be a valid key: they may be a listing prefix, for example.
+    Key(BucketId, &'a [u8]),
+    Shard(ShardId),
+}
+
+impl<'a> Route<'a> {
+    pub const ROOT: Self = Self::Shard(ShardId::ROOT);
+
+    /// Returns the route to the key of `scope`.
+    pub fn of_scope(scope: &'a KeyScope) -> Self {
+        Self::Key(scope.bucket, scope.key.as_bytes())
+    }
+
+    /// Returns the route to the shard that holds the run row named by `label`.
+    pub fn of_label(label: &'a Label) -> Self {
+        Self::Key(label.bucket, label.key.as_bytes())
+    }
+}
+
+/// The answer to a query, and the log index at which it was true.
+#[derive(Debug)]
+pub struct AnswerAt<A> {
+    pub answer: A,
+    /// The last command that the answer takes into account.
+    pub at: LogIndex,
 }
 
 /// The answer of a member, and what is known about the earlier attempts of the call.
@@ -72,25 +100,62 @@ impl MetadataClient {
     }
 
     /// Sends a query to the shard at `route`. A refusal is an error.
-    pub async fn query(&self, route: Route<'_>, query: Query, deadline: Instant) -> Result<Answer, MetadataError> {
-        self.query_at(route, query, deadline).await.map(|answered| answered.answer)
+    pub async fn query<Q: TypedQuery>(
+        &self,
+        route: Route<'_>,
+        query: Q,
+        deadline: Instant,
+    ) -> Result<Q::Answer, MetadataError> {
+        Ok(self.query_at(route, query, deadline).await?.answer)
     }
 
     /// Like [`MetadataClient::query`], but also returns the index of the last command that the answer takes into
     /// account.
-    pub async fn query_at(&self, route: Route<'_>, query: Query, deadline: Instant) -> Result<Answered, MetadataError> {
-        let query = Arc::new(query);
+    pub async fn query_at<Q: TypedQuery>(
+        &self,
+        route: Route<'_>,
+        query: Q,
+        deadline: Instant,
+    ) -> Result<AnswerAt<Q::Answer>, MetadataError> {
+        let (shard, Answered { answer, at, .. }) =
+            self.send_query(route, Arc::new(query.into_query()), deadline).await?;
+        Ok(AnswerAt { answer: unpack_answer::<Q>(shard, answer)?, at })
+    }
+
+    /// Returns the shard that answered, and its answer.
+    async fn send_query(
+        &self,
+        route: Route<'_>,
+        query: Arc<Query>,
+        deadline: Instant,
+    ) -> Result<(ShardId, Answered), MetadataError> {
         let mut shard = self.shard_of(route, deadline).await?;
         loop {
             let answered = self.ask(shard, &query, deadline).await?;
-            let Answer::Refused(refusal) = answered.answer else { return Ok(answered) };
+            let Answer::Refused(refusal) = answered.answer else { return Ok((shard, answered)) };
             shard = self.reroute(route, shard, refusal, deadline).await?;
         }
     }
 
     /// Proposes a command without a session. Only for commands that may be applied any number of times. A refusal is an
     /// error.
-    pub async fn submit(&self, route: Route<'_>, body: CommandBody, deadline: Instant) -> Result<Reply, MetadataError> {
+    pub async fn submit<C: TypedCommand>(
+        &self,
+        route: Route<'_>,
+        command: C,
+        deadline: Instant,
+    ) -> Result<C::Reply, MetadataError> {
+        let (shard, reply) = self.send_command(route, command.into_body(), deadline).await?;
+        unpack_reply(shard, reply)
+    }
+
+    /// Returns the shard that replied, and its reply.
+    async fn send_command(
+        &self,
+        route: Route<'_>,
+        body: CommandBody,
+        deadline: Instant,
+    ) -> Result<(ShardId, Reply), MetadataError> {
         let command = Arc::new(Command { body, ..Command::default() });
         let mut shard = self.shard_of(route, deadline).await?;
         loop {
@@ -98,7 +163,7 @@ impl MetadataClient {
                 Err(MetadataError::Refused(refusal)) => {
                     shard = self.reroute(route, shard, refusal, deadline).await?;
                 }
-                result => return result,
+                result => return Ok((shard, result?)),
             }
         }
     }
@@ -119,7 +184,7 @@ impl MetadataClient {
         };
         let outcome = self.call(shard, deadline, propose).await?;
         match outcome.value {
-            Reply::Refused(Refusal::Fenced(_)) if outcome.may_have_happened => Err(MetadataError::Unknown { shard }),
+            Reply::Refused(Refusal::Fenced) if outcome.may_have_happened => Err(MetadataError::Unknown { shard }),
             Reply::Refused(refusal) => Err(MetadataError::Refused(refusal)),
             reply => Ok(reply),
         }
@@ -172,10 +237,7 @@ impl MetadataClient {
 
     /// Returns the row of the cluster; `None` before the cluster is created.
     pub async fn cluster_row(&self, deadline: Instant) -> Result<Option<ClusterRow>, MetadataError> {
-        match self.query(Route::ROOT, Query::Cluster(Nothing::default()), deadline).await? {
-            Answer::Cluster(state) => Ok(state.cluster),
-            _ => Err(MetadataError::UnexpectedAnswer { shard: ShardId::ROOT }),
-        }
+        Ok(self.query(Route::ROOT, GetCluster, deadline).await?.cluster)
     }
 
     /// Returns whether the cluster was restored from a backup and an administrator has not yet confirmed the restore.
@@ -214,12 +276,9 @@ impl MetadataClient {
 
     /// Returns the shard map and the map of placement groups from the root shard.
     pub async fn maps(&self, deadline: Instant) -> Result<MapsFound, MetadataError> {
-        let query = Arc::new(Query::Maps(Nothing::default()));
-        match self.ask(ShardId::ROOT, &query, deadline).await?.answer {
-            Answer::Maps(found) => Ok(found),
-            Answer::Refused(refusal) => Err(MetadataError::Refused(refusal)),
-            _ => Err(MetadataError::UnexpectedAnswer { shard: ShardId::ROOT }),
-        }
+        // This calls `ask` directly, because `query` may itself need the shard map.
+        let answered = self.ask(ShardId::ROOT, &Arc::new(GetMaps.into_query()), deadline).await?;
+        unpack_answer::<GetMaps>(ShardId::ROOT, answered.answer)
     }
 
     pub async fn shard_of(&self, route: Route<'_>, deadline: Instant) -> Result<ShardId, MetadataError> {
@@ -242,7 +301,7 @@ impl MetadataClient {
         refusal: Refusal,
         deadline: Instant,
     ) -> Result<ShardId, MetadataError> {
-        if !matches!((&refusal, route), (Refusal::WrongShard(_), Route::Key(..))) {
+        if !matches!((&refusal, route), (Refusal::WrongShard, Route::Key(..))) {
             return Err(MetadataError::Refused(refusal));
         }
         self.refresh_shard_map(deadline).await?;
@@ -311,6 +370,17 @@ impl MetadataClient {
         nodes.sort_by_key(|node| !members.contains(node));
         nodes
     }
+}
+
+fn unpack_answer<Q: TypedQuery>(shard: ShardId, answer: Answer) -> Result<Q::Answer, MetadataError> {
+    match answer {
+        Answer::Refused(refusal) => Err(MetadataError::Refused(refusal)),
+        answer => Q::unpack(answer).ok_or(MetadataError::UnexpectedAnswer { shard }),
+    }
+}
+
+pub(crate) fn unpack_reply<R: ReplyValue>(shard: ShardId, reply: Reply) -> Result<R, MetadataError> {
+    R::unpack(reply).ok_or(MetadataError::UnexpectedAnswer { shard })
 }
 
 /// Turns `Unknown` into `Unavailable`. Used for calls that change nothing, where it does not matter whether the call

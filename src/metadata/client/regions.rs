@@ -2,18 +2,15 @@
 //! recovery mark.
 
 use bytes::Bytes;
-use cairn_catalog::command::{CommandBody, PutRegionDocument, ReportReplicator, VersionCheck};
-use cairn_catalog::query::{Answer, ListRegionDocuments, Query, RegionDocument};
-use cairn_catalog::reply::Reply;
-use cairn_catalog::rows::{Nothing, RegionDocumentRow, ReplicatorRoster};
+use cairn_catalog::command::{PutRegionDocument, ReportReplicator, VersionCheck};
+use cairn_catalog::query::{FindRegionDocument, GetReplicators, GetShard, ListRegionDocuments, RegionDocument};
+use cairn_catalog::rows::{RegionDocumentRow, ReplicatorRoster};
 use cairn_runtime::Instant;
 use cairn_types::ShardId;
 
 use super::{MetadataClient, Route};
 use crate::error::MetadataError;
 use crate::session::WriterSession;
-
-const UNEXPECTED: MetadataError = MetadataError::UnexpectedAnswer { shard: ShardId::ROOT };
 
 impl MetadataClient {
     /// Says that a replicator is running, or that it stops. Returns the roster after the report.
@@ -22,18 +19,12 @@ impl MetadataClient {
         report: ReportReplicator,
         deadline: Instant,
     ) -> Result<ReplicatorRoster, MetadataError> {
-        match self.submit(Route::ROOT, CommandBody::ReportReplicator(report), deadline).await? {
-            Reply::Replicators(roster) => Ok(roster),
-            _ => Err(UNEXPECTED),
-        }
+        self.submit(Route::ROOT, report, deadline).await
     }
 
     /// Returns the roster as of the last report. If all replicators have died, they are still listed.
     pub async fn replicators(&self, deadline: Instant) -> Result<ReplicatorRoster, MetadataError> {
-        match self.query(Route::ROOT, Query::Replicators(Nothing::default()), deadline).await? {
-            Answer::Replicators(roster) => Ok(roster),
-            _ => Err(UNEXPECTED),
-        }
+        self.query(Route::ROOT, GetReplicators, deadline).await
     }
 
     pub async fn region_document(
@@ -41,10 +32,8 @@ impl MetadataClient {
         name: &str,
         deadline: Instant,
     ) -> Result<Option<RegionDocumentRow>, MetadataError> {
-        match self.query(Route::ROOT, Query::FindRegionDocument(name.to_owned()), deadline).await? {
-            Answer::RegionDocument(mut page) => Ok(page.documents.pop().map(|document| document.row)),
-            _ => Err(UNEXPECTED),
-        }
+        let mut page = self.query(Route::ROOT, FindRegionDocument(name.to_owned()), deadline).await?;
+        Ok(page.documents.pop().map(|document| document.row))
     }
 
     /// Returns all region documents whose names begin with `prefix`, in the order of their names.
@@ -56,10 +45,8 @@ impl MetadataClient {
         let mut documents: Vec<RegionDocument> = Vec::new();
         loop {
             let after = documents.last().map(|document| document.name.clone()).unwrap_or_default();
-            let query = Query::ListRegionDocuments(ListRegionDocuments { prefix: prefix.to_owned(), after });
-            let Answer::RegionDocuments(page) = self.query(Route::ROOT, query, deadline).await? else {
-                return Err(UNEXPECTED);
-            };
+            let query = ListRegionDocuments { prefix: prefix.to_owned(), after };
+            let page = self.query(Route::ROOT, query, deadline).await?;
             documents.extend(page.documents);
             if !page.more {
                 return Ok(documents);
@@ -70,15 +57,10 @@ impl MetadataClient {
     /// Returns a number that changes whenever a shard is recovered or restored, and so may have lost commands. It is 0
     /// if that has never happened. Asks every shard, because a recovery may concern only some of them.
     pub async fn recovery_mark(&self, deadline: Instant) -> Result<u64, MetadataError> {
-        let mark_of = |shard| async move {
-            match self.query(Route::Shard(shard), Query::Shard(Nothing::default()), deadline).await? {
-                Answer::Shard(row) => Ok(row.recovery_mark),
-                _ => Err(MetadataError::UnexpectedAnswer { shard }),
-            }
-        };
+        let row_of = |shard| self.query(Route::Shard(shard), GetShard, deadline);
         let shards = self.data_shards(deadline).await?.into_iter().chain([ShardId::ROOT]);
-        let marks = futures::future::try_join_all(shards.map(mark_of)).await?;
-        Ok(marks.into_iter().fold(0, u64::wrapping_add))
+        let rows = futures::future::try_join_all(shards.map(row_of)).await?;
+        Ok(rows.iter().map(|row| row.recovery_mark).fold(0, u64::wrapping_add))
     }
 }
 
@@ -92,10 +74,8 @@ impl WriterSession {
         deadline: Instant,
     ) -> Result<u64, MetadataError> {
         let put = PutRegionDocument { name: name.to_owned(), check, document: Some(document), ..Default::default() };
-        match self.submit(Route::ROOT, CommandBody::PutRegionDocument(put), deadline).await? {
-            Reply::DocumentPut(version) => Ok(version),
-            _ => Err(UNEXPECTED),
-        }
+        let version = self.submit(Route::ROOT, put, deadline).await?;
+        version.ok_or(MetadataError::UnexpectedAnswer { shard: ShardId::ROOT })
     }
 
     /// Removes a region document, if `check` holds. A missing document is no error.
@@ -106,6 +86,6 @@ impl WriterSession {
         deadline: Instant,
     ) -> Result<(), MetadataError> {
         let delete = PutRegionDocument { name: name.to_owned(), check, ..PutRegionDocument::default() };
-        self.submit(Route::ROOT, CommandBody::PutRegionDocument(delete), deadline).await.map(drop)
+        self.submit(Route::ROOT, delete, deadline).await.map(drop)
     }
 }

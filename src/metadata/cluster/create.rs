@@ -7,11 +7,11 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use cairn_catalog::command::{CommandBody, InitCluster, RegisterNode};
+use cairn_catalog::command::{InitCluster, RegisterNode, SetRange, SetRegionNumber};
 use cairn_catalog::format::FIRST_FORMAT;
-use cairn_catalog::query::{Answer, Query};
+use cairn_catalog::query::GetCluster;
 use cairn_catalog::reply::Refusal;
-use cairn_catalog::rows::{NodeProfile, Nothing, RangeRow};
+use cairn_catalog::rows::{NodeProfile, RangeRow};
 use cairn_placement::ShardMap;
 use cairn_runtime::Instant;
 use cairn_types::{ErrorKind, HasKind, NodeId, ShardId};
@@ -20,7 +20,7 @@ use crate::client::{MetadataClient, Route};
 use crate::error::MetadataError;
 use crate::limits::VOTERS_MAX;
 use crate::root::set_shard_map;
-use crate::service::{JoinCall, ServiceError};
+use crate::service::{JoinClusterCall, ServiceError};
 
 /// One of the first metadata nodes of a cluster.
 #[derive(Clone, Debug)]
@@ -93,25 +93,23 @@ pub async fn create_cluster(
         client.require_release(release.clone(), deadline).await?;
         client.raise_format(&map, release.format, deadline).await?;
     }
-    client.submit(Route::ROOT, CommandBody::InitCluster(Box::new(new.init.clone())), deadline).await?;
+    client.submit(Route::ROOT, new.init.clone(), deadline).await?;
     for founder in &new.founders {
         register(client, &new, founder, deadline).await?;
     }
     // An earlier attempt may have stored another number than that of `new`.
     let region = client.cluster_row(deadline).await?.map_or(new.init.region, |cluster| cluster.region);
     for shard in &map.shards {
-        client.submit(Route::Shard(shard.id), CommandBody::SetRegionNumber(region), deadline).await?;
+        client.submit(Route::Shard(shard.id), SetRegionNumber(region), deadline).await?;
         let range = RangeRow { start: shard.range.start.clone(), end: shard.range.end.clone() };
-        client.submit(Route::Shard(shard.id), CommandBody::SetRange(range), deadline).await?;
+        client.submit(Route::Shard(shard.id), SetRange(range), deadline).await?;
     }
     set_map(client, &map, deadline).await
 }
 
 async fn cluster_exists(client: &MetadataClient, deadline: Instant) -> Result<bool, MetadataError> {
-    match client.query(Route::ROOT, Query::Cluster(Nothing::default()), deadline).await? {
-        Answer::Cluster(state) => Ok(state.cluster.is_some()),
-        _ => Err(MetadataError::UnexpectedAnswer { shard: ShardId::ROOT }),
-    }
+    let state = client.query(Route::ROOT, GetCluster, deadline).await?;
+    Ok(state.cluster.is_some())
 }
 
 async fn join(
@@ -123,7 +121,7 @@ async fn join(
 ) -> Result<(), CreateClusterError> {
     let failed = |source| CreateClusterError::Join { node, source };
     let service = client.directory().get(node).ok_or(ServiceError::Unreachable).map_err(failed)?;
-    let mut call = JoinCall { cluster: new.init.cluster, node, ..JoinCall::default() };
+    let mut call = JoinClusterCall { cluster: new.init.cluster, node, ..JoinClusterCall::default() };
     if map.root_members.contains(&node) {
         call.shards = std::iter::once(ShardId::ROOT).chain(map.shards.iter().map(|shard| shard.id)).collect();
         call.founders = map.root_members.clone();
@@ -145,7 +143,7 @@ async fn register(
         profile: founder.profile.clone(),
         ..RegisterNode::default()
     };
-    client.submit(Route::ROOT, CommandBody::RegisterNode(Box::new(command)), deadline).await?;
+    client.submit(Route::ROOT, command, deadline).await?;
     Ok(())
 }
 

@@ -10,7 +10,7 @@ use crate::client::MetadataClient;
 use crate::error::MetadataError;
 use crate::limits::{HELLO_TIMEOUT, MEMBERS_CHECK_INTERVAL, RETRY_PAUSE_MAX};
 use crate::root::{of_host, set_shard_map};
-use crate::service::{JoinCall, ServiceError};
+use crate::service::{JoinClusterCall, ServiceError};
 
 #[derive(Debug, thiserror::Error)]
 pub enum MemberError {
@@ -51,7 +51,7 @@ pub async fn add_member(client: &MetadataClient, node: NodeId, deadline: Instant
     let failed = |source| MemberError::Join { node, source };
     let service = client.directory().get(node).ok_or(ServiceError::Unreachable).map_err(failed)?;
     let given_up_below = cluster.restore.map(|restore| restore.node).unwrap_or_default();
-    let call = JoinCall { cluster: cluster.cluster, node, given_up_below, ..JoinCall::default() };
+    let call = JoinClusterCall { cluster: cluster.cluster, node, given_up_below, ..JoinClusterCall::default() };
     service.join(call, deadline).await.map_err(failed)?;
     change_hosts(client, deadline, |hosts| {
         if !hosts.contains(&node) {

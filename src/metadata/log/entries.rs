@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::ops::{Bound, RangeBounds};
 
 use bytes::Bytes;
-use cairn_journal::Place;
+use cairn_journal::RecordPlace;
 use openraft::EntryPayload;
 
 use crate::raft::{Entry, LogId, Proposal};
@@ -19,7 +19,7 @@ pub(crate) const ENTRY_BYTES: u64 = 192;
 pub(super) struct Entries {
     list: VecDeque<Entry>,
     /// The location of each durable entry in the journal, by log index.
-    places: BTreeMap<u64, Place>,
+    places: BTreeMap<u64, RecordPlace>,
     /// Index of the first entry whose command is in memory. For earlier entries, `list` has an empty command.
     in_memory_from: u64,
     bytes: u64,
@@ -29,7 +29,7 @@ pub(super) struct Entries {
 pub(crate) enum Found {
     InMemory(Entry),
     /// The entry must be read from the journal.
-    OnDisk(Place),
+    OnDisk(RecordPlace),
 }
 
 impl Entries {
@@ -39,7 +39,7 @@ impl Entries {
     }
 
     /// Notes where an entry is stored. Changes nothing if another entry has taken its index meanwhile.
-    pub(super) fn stored(&mut self, id: LogId, place: Place) {
+    pub(super) fn stored(&mut self, id: LogId, place: RecordPlace) {
         if self.get(id.index()).is_some_and(|entry| entry.log_id == id) {
             self.places.insert(id.index(), place);
         }

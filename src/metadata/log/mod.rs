@@ -25,7 +25,6 @@
 
 mod entries;
 mod open;
-mod reader;
 mod records;
 mod storage;
 mod store;

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cairn_journal::{
-    Damage, FileId, Journal, OnFence, OpenError, Options, ReadError, ReplayDepth, ReplayStep, ReplayedRecord,
+    Damage, FileId, Journal, JournalOptions, OnFence, OpenJournalError, ReadJournalError, ReplayDepth, ReplayStep,
+    ReplayedRecord,
 };
 use cairn_runtime::Context;
 use cairn_runtime::disk::Disk;
@@ -23,9 +24,9 @@ use crate::limits::REPLAYED_BYTES_MAX;
 #[derive(Debug, thiserror::Error)]
 pub enum OpenLogError {
     #[error("the journal of the log could not be opened")]
-    Journal(#[from] OpenError),
+    Journal(#[from] OpenJournalError),
     #[error("the journal of the log could not be read")]
-    Read(#[from] ReadError),
+    Read(#[from] ReadJournalError),
 }
 
 /// A reason why a log cannot be trusted. A single fault is enough to quarantine the node.
@@ -63,7 +64,7 @@ pub(crate) async fn open_log(
     file_bytes: u64,
     on_fence: OnFence,
 ) -> Result<OpenedLog, OpenLogError> {
-    let options = Options { file_bytes, on_fence, ..Options::for_logs() };
+    let options = JournalOptions { file_bytes, on_fence, ..JournalOptions::for_logs() };
     let (journal, recovered) = Journal::open(disk, context.entropy.clone(), &context.tasks, options).await?;
     let mut contents = LogContents { files: journal.files(), ..LogContents::default() };
     contents.faults.extend(recovered.damage.iter().cloned().map(LogFault::Damage));

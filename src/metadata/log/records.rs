@@ -2,7 +2,7 @@
 //! possibly a payload.
 
 use bytes::Bytes;
-use cairn_journal::{Payload, Record as JournalRecord};
+use cairn_journal::{JournalRecord, RecordPayload};
 use cairn_types::record::{FieldError, Record, record, record_enum};
 use cairn_types::{Generation, NodeId, ShardId};
 use openraft::EntryPayload;
@@ -113,7 +113,7 @@ pub(crate) fn entry_record(shard: ShardId, entry: &Entry) -> JournalRecord {
         EntryPayload::Membership(membership) => (EntryKind::Membership, MembershipRecord::of(membership).encode()),
     };
     let head = EntryHead { shard, log_id: LogIdRecord::of(entry.log_id), kind };
-    let payload = if payload.is_empty() { Payload::None } else { Payload::Plain(vec![payload]) };
+    let payload = if payload.is_empty() { RecordPayload::None } else { RecordPayload::Plain(vec![payload]) };
     JournalRecord { kind: ENTRY, head: head.encode(), payload }
 }
 

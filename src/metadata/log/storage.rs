@@ -1,21 +1,24 @@
 //! Implements openraft's log storage for one shard.
 
+use std::fmt::Debug;
 use std::io;
+use std::ops::RangeBounds;
 use std::sync::Arc;
 
 use cairn_types::ShardId;
-use openraft::OptionalSend;
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
+use openraft::{OptionalSend, RaftLogReader};
 
 use super::store::{LogStore, ShardLog};
+use crate::limits::APPEND_BYTES_MAX;
 use crate::raft::{Entry, LogId, RaftTypes, Vote};
 
 /// The log of one shard. All clones refer to the same log.
 #[derive(Clone)]
 pub(crate) struct ShardLogStorage {
     shard: ShardId,
-    pub(super) store: Arc<LogStore>,
-    pub(super) log: Arc<ShardLog>,
+    store: Arc<LogStore>,
+    log: Arc<ShardLog>,
 }
 
 impl ShardLogStorage {
@@ -55,5 +58,25 @@ impl RaftLogStorage<RaftTypes> for ShardLogStorage {
 
     async fn purge(&mut self, log_id: LogId) -> io::Result<()> {
         self.store.purge(self.shard, &self.log, log_id).await
+    }
+}
+
+/// Entries come from memory, or from disk if their commands were dropped from memory.
+impl RaftLogReader<RaftTypes> for ShardLogStorage {
+    async fn try_get_log_entries<R: RangeBounds<u64> + Clone + Debug + OptionalSend>(
+        &mut self,
+        range: R,
+    ) -> io::Result<Vec<Entry>> {
+        let found = self.log.tail.lock().find(range);
+        self.store.read(found).await
+    }
+
+    async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
+        Ok(self.log.tail.lock().vote())
+    }
+
+    async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
+        let found = self.log.tail.lock().limited(start, end, APPEND_BYTES_MAX);
+        self.store.read(found).await
     }
 }

@@ -5,7 +5,7 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use cairn_journal::{AppendError, FileId, Journal, Place, Record as JournalRecord, Reserve};
+use cairn_journal::{AppendError, FileId, Journal, JournalRecord, RecordPlace, Reserve};
 use cairn_runtime::disk::ReadMode;
 use cairn_types::{NodeId, ShardId};
 use openraft::EntryPayload;
@@ -106,7 +106,7 @@ impl LogStore {
         for entry in entries {
             tail.push(entry).map_err(io::Error::other)?;
         }
-        let completed = move |outcome: Result<Vec<Place>, AppendError>| match outcome {
+        let completed = move |outcome: Result<Vec<RecordPlace>, AppendError>| match outcome {
             Ok(places) => {
                 let mut tail = stored.tail.lock();
                 ids.into_iter().zip(places).for_each(|(id, place)| tail.stored(id, place));
@@ -295,7 +295,7 @@ impl LogStore {
 
     /// Appends a checkpoint. Holds every lock until the checkpoint is queued, so that no other record can be queued
     /// between reading the state and appending it.
-    fn append_checkpoint(&self) -> oneshot::Receiver<Result<Vec<Place>, AppendError>> {
+    fn append_checkpoint(&self) -> oneshot::Receiver<Result<Vec<RecordPlace>, AppendError>> {
         let shards = self.shards.lock();
         let generations = self.generations.lock();
         let tails: Vec<(ShardId, MutexGuard<'_, Tail>)> =
@@ -323,7 +323,7 @@ impl LogStore {
 
     /// Appends a record without waiting for its sync.
     fn append_in_background(&self, record: JournalRecord) -> io::Result<()> {
-        let log_failure = |outcome: Result<Vec<Place>, AppendError>| {
+        let log_failure = |outcome: Result<Vec<RecordPlace>, AppendError>| {
             if let Err(error) = outcome {
                 tracing::warn!(%error, "a truncation or purge of the log could not be written");
             }

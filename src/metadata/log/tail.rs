@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::RangeBounds;
 
-use cairn_journal::{FileId, Place};
+use cairn_journal::{FileId, RecordPlace};
 use openraft::EntryPayload;
 
 use super::entries::{Entries, Found};
@@ -95,7 +95,7 @@ impl Tail {
     }
 
     /// Notes where an entry is stored.
-    pub(crate) fn stored(&mut self, id: LogId, place: Place) {
+    pub(crate) fn stored(&mut self, id: LogId, place: RecordPlace) {
         if self.purged.is_none_or(|purged| id.index() > purged.index()) {
             let highest = self.files.entry(place.position.file).or_default();
             *highest = id.index().max(*highest);

@@ -39,12 +39,12 @@ impl Exports {
         let known = self.0.lock().remove(&(call.backup, call.shard));
         let mut answer = ExportAnswer::default();
         let (reader, next_piece) = match (&call.step, known) {
-            (ExportStep::Open(_), _) => {
+            (ExportStep::Open, _) => {
                 shard.confirm_lead(deadline).await?;
                 answer.node = shard.node();
                 (SnapshotReader::open(Arc::clone(&shard.state)).await.map_err(unreadable)?, 0)
             }
-            (ExportStep::CheckBuckets(_), Some(Export { reader, next_piece, .. })) => {
+            (ExportStep::CheckBuckets, Some(Export { reader, next_piece, .. })) => {
                 shard.confirm_lead(deadline).await?;
                 answer.has_sealed_bucket = has_sealed_bucket(shard, reader.view()).await.map_err(unreadable)?;
                 (reader, next_piece)

@@ -11,7 +11,7 @@ use std::io;
 use std::sync::Arc;
 
 use cairn_catalog::answer::answer;
-use cairn_catalog::command::{CommandBody, CutFeed};
+use cairn_catalog::command::CutFeed;
 use cairn_catalog::query::{Answer, BucketNews, ListNews, Query};
 use cairn_catalog::state::ReadError;
 use cairn_runtime::kv;
@@ -58,10 +58,7 @@ async fn check(node: &Node, client: &MetadataClient) -> io::Result<()> {
     for (shard, feeds) in shards.iter().zip(feeds).filter(|(shard, _)| shard.is_leader()) {
         for cut in plan_cuts(feeds, allowed) {
             let deadline = node.context.clock.now() + BACKGROUND_TIMEOUT;
-            client
-                .submit(Route::Shard(shard.id), CommandBody::CutFeed(cut), deadline)
-                .await
-                .map_err(io::Error::other)?;
+            client.submit(Route::Shard(shard.id), cut, deadline).await.map_err(io::Error::other)?;
             tracing::warn!(
                 shard = %shard.id, bucket = %cut.bucket,
                 "a feed outgrew its space and was cut; a comparison will bring the destination up to date"

@@ -12,8 +12,8 @@ use cairn_runtime::{Clock, Context, Instant, OnExit};
 use openraft::async_runtime::WatchReceiver;
 use parking_lot::Mutex;
 
-use super::shard::ShardRaft;
 use crate::limits::HEARTBEAT_DELAY_MAX;
+use crate::state::ShardRaft;
 
 pub(super) struct Heartbeats {
     clock: Clock,

@@ -10,18 +10,18 @@ use cairn_types::ShardId;
 use super::identity::{HostedShard, IdentityRecord, write_identity};
 use super::{Node, start};
 use crate::log::GenerationRecord;
-use crate::service::{HelloAnswer, HelloCall, JoinAnswer, JoinCall, ServiceError};
+use crate::service::{HelloAnswer, HelloCall, JoinClusterAnswer, JoinClusterCall, ServiceError};
 use crate::state::StateParts;
 
 impl Node {
     /// Durably stores the identity assigned by the call, and starts the node. A repeated call gets the same answer. A
     /// node that already has another identity refuses.
-    pub(super) async fn join_cluster(&self, call: JoinCall) -> Result<JoinAnswer, ServiceError> {
+    pub(super) async fn join_cluster(&self, call: JoinClusterCall) -> Result<JoinClusterAnswer, ServiceError> {
         let changing = self.changing.lock().await;
         let known = self.identity.lock().clone();
         if let Some(known) = known {
             let is_same = known.cluster == call.cluster && known.node == call.node;
-            let answer = JoinAnswer { generation: known.generation, ..JoinAnswer::default() };
+            let answer = JoinClusterAnswer { generation: known.generation, ..JoinClusterAnswer::default() };
             return if is_same { Ok(answer) } else { Err(ServiceError::Foreign) };
         }
         // A founder must be given both the shards and the list of founders; any other node must be given neither. A
@@ -46,7 +46,7 @@ impl Node {
         drop(changing);
         self.directory.put(identity.node, self.me());
         self.context.tasks.spawn("metadata start", OnExit::Ignore, start::start(self.me()));
-        Ok(JoinAnswer { generation: identity.generation, ..JoinAnswer::default() })
+        Ok(JoinClusterAnswer { generation: identity.generation, ..JoinClusterAnswer::default() })
     }
 
     /// Durably records that a peer has started with a new generation. Refuses the peer if this node already knows of a

@@ -38,7 +38,7 @@ impl Shard {
                 MemberChange::SetVoters(change) => self.set_voters(node, change).await,
                 // Adding an empty set of voters makes openraft finish the membership change that is already in
                 // progress.
-                MemberChange::FinishChange(_) => self.change(node, ChangeMembers::AddVoterIds(BTreeSet::new())).await,
+                MemberChange::FinishChange => self.change(node, ChangeMembers::AddVoterIds(BTreeSet::new())).await,
                 MemberChange::Lead(member) => {
                     let triggered = self.raft.trigger().transfer_leader(member).await;
                     triggered.map_err(|_| ServiceError::Unreachable)

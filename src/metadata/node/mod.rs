@@ -11,7 +11,6 @@
 //! applied, only this shard stops.
 
 mod compare;
-mod errors;
 mod export;
 mod feed_space;
 mod flush;
@@ -31,7 +30,6 @@ mod restored_rows;
 mod service;
 mod settings;
 mod shard;
-mod space;
 mod start;
 mod status;
 mod step_down;
@@ -44,21 +42,20 @@ use std::sync::{Arc, Weak};
 use cairn_runtime::disk::Disk;
 use cairn_runtime::kv::Kv;
 use cairn_runtime::permits::ByteBudget;
-use cairn_runtime::watch;
-use cairn_runtime::{Context, Instant};
+use cairn_runtime::{Context, Instant, watch};
 use cairn_types::{FormatNumber, NodeId, ShardId};
 use parking_lot::{Mutex, RwLock};
 
-pub use self::errors::{OpenNodeError, StartError};
+use self::flush::LogSpace;
 use self::identity::write_identity;
 pub use self::identity::{HostedShard, IdentityRecord, NodeIdentity, give_up_members, read_identity};
-pub use self::open::{StoppedMember, examine_member};
+pub use self::open::{OpenNodeError, StoppedMember, examine_member};
 pub use self::recover::{RecoverError, Recovered, RecoveredShard, recover};
 pub use self::recover_shards::{MemberFiles, RecoveredShards, recover_shards};
 pub use self::restore::{Restore, RestoreError, RestoredMember};
 pub use self::settings::NodeSettings;
 pub(crate) use self::shard::Shard;
-use self::space::LogSpace;
+pub use self::start::StartError;
 use crate::limits::STOP_GRACE;
 use crate::log::LogStore;
 use crate::root::{HealthBoard, Leases};

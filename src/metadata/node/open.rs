@@ -1,25 +1,45 @@
 //! Opens a metadata directory, and decides whether its node may take part or is quarantined.
 
+use std::io;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Weak};
 
 use cairn_journal::OnFence;
 use cairn_runtime::disk::Disk;
 use cairn_runtime::permits::ByteBudget;
-use cairn_runtime::watch;
-use cairn_runtime::{Context, OnExit};
-use cairn_types::ShardId;
+use cairn_runtime::{Context, OnExit, watch};
+use cairn_types::{ErrorKind, HasKind, ShardId};
 use parking_lot::{Mutex, RwLock};
 
-use super::errors::OpenNodeError;
 use super::export::Exports;
+use super::flush::LogSpace;
 use super::identity::{HostedShard, IdentityRecord, read_identity};
-use super::space::LogSpace;
 use super::{Node, NodeParts, NodeSettings, peers, start};
 use crate::limits::STOP_GRACE;
-use crate::log::{OpenedLog, open_log};
+use crate::log::{OpenLogError, OpenedLog, open_log};
 use crate::root::{HealthBoard, Leases};
 use crate::rounds::Rounds;
+
+#[derive(Debug, thiserror::Error)]
+pub enum OpenNodeError {
+    /// The identity file cannot be read, or is damaged.
+    #[error("the identity file of the metadata directory could not be read")]
+    Identity(#[source] io::Error),
+    #[error("the log of the metadata directory could not be opened")]
+    Log(#[source] OpenLogError),
+    /// The directory has a log but no identity file.
+    #[error("the metadata directory has a log but no identity file")]
+    LogWithoutIdentity,
+}
+
+impl HasKind for OpenNodeError {
+    fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Identity(_) | Self::LogWithoutIdentity => ErrorKind::Corrupt,
+            Self::Log(_) => ErrorKind::Unavailable,
+        }
+    }
+}
 
 pub(super) async fn open(parts: NodeParts, settings: NodeSettings) -> Result<Arc<Node>, OpenNodeError> {
     let context = Context { tasks: parts.context.tasks.child(), ..parts.context.clone() };

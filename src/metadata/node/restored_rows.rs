@@ -11,12 +11,12 @@ use cairn_catalog::keys::{
 };
 use cairn_catalog::rows::{
     BucketRow, BucketState, ClusterRestore, ClusterRow, HorizonRow, IdentityDocumentRow, KMS_KEY_KIND, KmsKey, MapKind,
-    MapRow, NodeRow, NodeState, Row, ShareRow, ShareState,
+    MapRow, NodeRow, Row, ShareRow, ShareState,
 };
 use cairn_placement::{ClusterMap, ShardMap};
 use cairn_runtime::kv::{KvRead, KvWrite};
 use cairn_types::record::Record;
-use cairn_types::{BucketId, ConfigVersion, DiskId, Epoch, NodeId, SessionId, ShardId, UnixMillis};
+use cairn_types::{BucketId, ConfigVersion, DiskId, Epoch, NodeId, NodeState, SessionId, ShardId, UnixMillis};
 
 use super::RestoredMember;
 use super::renumber::{forget_replicators, new_recovery_mark};

@@ -14,8 +14,8 @@ use cairn_types::{LogIndex, ShardId};
 use super::{Node, Shard};
 use crate::raft::{AppendAnswer, AppendCall, VoteAnswer, VoteCall};
 use crate::service::{
-    Answered, ChangeMembersCall, ExportAnswer, ExportCall, Health, HelloAnswer, HelloCall, HostCall, JoinAnswer,
-    JoinCall, MetadataService, NodeStatus, RenewAnswer, RenewCall, ReportAnswer, ReportCall, ServiceError,
+    Answered, ChangeMembersCall, ExportAnswer, ExportCall, Health, HelloAnswer, HelloCall, HostCall, JoinClusterAnswer,
+    JoinClusterCall, MetadataService, NodeStatus, RenewAnswer, RenewCall, ReportAnswer, ReportCall, ServiceError,
     SnapshotAnswer, SnapshotCall, TransferCall,
 };
 
@@ -81,7 +81,7 @@ impl MetadataService for Node {
         self.record_hello(call).await
     }
 
-    async fn join(&self, call: JoinCall, _: Instant) -> Result<JoinAnswer, ServiceError> {
+    async fn join(&self, call: JoinClusterCall, _: Instant) -> Result<JoinClusterAnswer, ServiceError> {
         self.join_cluster(call).await
     }
 

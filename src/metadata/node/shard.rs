@@ -11,9 +11,9 @@ use std::sync::{Arc, LazyLock};
 
 use cairn_catalog::command::{Command, CommandBody};
 use cairn_catalog::format::FIRST_FORMAT;
-use cairn_catalog::query::{Answer, Query};
+use cairn_catalog::query::{GetFormat, Query, TypedQuery};
 use cairn_catalog::reply::{Refusal, Reply};
-use cairn_catalog::rows::{Nothing, ReleaseInfo};
+use cairn_catalog::rows::ReleaseInfo;
 use cairn_catalog::state::ReadError;
 use cairn_runtime::{Clock, Instant};
 use cairn_types::record::{Field, Record, Writer};
@@ -32,14 +32,12 @@ use crate::network::{Copies, LowSpaceMembers, NetworkParts, PeerFactory};
 use crate::raft::{Membership, Proposal, RaftTypes, raft_config};
 use crate::rounds::Rounds;
 use crate::service::{Answered, ServiceError};
-use crate::state::{ShardMachine, ShardState};
+use crate::state::{ShardMachine, ShardRaft, ShardState};
 
 static READ_ROUNDS: LazyLock<Counter> = LazyLock::new(|| metrics::counter!("cairn_metadata_read_rounds_total"));
 
 static COPIED_BYTES: LazyLock<Counter> =
     LazyLock::new(|| metrics::counter!("cairn_copied_bytes_total", "step" => "command"));
-
-pub(crate) type ShardRaft = Raft<RaftTypes, ShardMachine>;
 
 /// Tag of the field `proposed_at` in an encoded command.
 const PROPOSED_AT_TAG: u32 = 4;
@@ -177,11 +175,9 @@ impl Shard {
     }
 
     async fn applied_format(&self) -> Result<FormatNumber, ServiceError> {
-        match self.state.answer(Arc::new(Query::Format(Nothing::default()))).await {
-            Ok(Answer::Format(row)) => Ok(row.format),
-            Ok(_) => unreachable!("every shard answers the query for its format"),
-            Err(error) => Err(read_error(self.id, &error)),
-        }
+        let answer = self.state.answer(Arc::new(GetFormat.into_query())).await;
+        let answer = answer.map_err(|error| read_error(self.id, &error))?;
+        Ok(GetFormat::unpack(answer).expect("every shard answers the query for its format").format)
     }
 
     fn must_writers_wait(&self, node: &Node) -> bool {

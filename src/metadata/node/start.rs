@@ -11,7 +11,7 @@ use bytes::Bytes;
 use cairn_runtime::OnExit;
 use cairn_runtime::gauges;
 use cairn_runtime::select::{Either, select};
-use cairn_types::{NodeId, ShardId};
+use cairn_types::{ErrorKind, HasKind, NodeId, ShardId};
 
 use super::identity::{HostedShard, IdentityRecord, write_identity};
 use super::{Node, Shard, compare, feed_space, flush, step_down};
@@ -230,4 +230,24 @@ async fn hello(node: &Node, peer: NodeId, call: HelloCall) -> (NodeId, Result<()
     let answer = answer.unwrap_or(Err(ServiceError::Unknown));
     // An answer from a different node at the peer's address does not count.
     (peer, answer.and_then(|answer| if answer.node == peer { Ok(()) } else { Err(ServiceError::Foreign) }))
+}
+
+/// Reason why a node has not started.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum StartError {
+    #[error("the node waits to be invited to a cluster")]
+    NotInvited,
+    #[error("the node did not reach a majority of each of its shards in time")]
+    NoMajority,
+    #[error("the node is quarantined: {0}")]
+    Quarantined(String),
+}
+
+impl HasKind for StartError {
+    fn kind(&self) -> ErrorKind {
+        match self {
+            Self::NotInvited | Self::NoMajority => ErrorKind::Unavailable,
+            Self::Quarantined(_) => ErrorKind::Corrupt,
+        }
+    }
 }

@@ -1,7 +1,6 @@
 //! Adapts openraft: its types, the runtime on which it runs, and the encoding of its messages.
 
 mod codec;
-mod config;
 mod messages;
 mod runtime;
 mod types;
@@ -10,10 +9,10 @@ mod watch;
 pub use codec::{
     EntryRecord, LogIdRecord, MembershipRecord, PayloadRecord, StoredMembershipRecord, VoteRecord, VoterSet,
 };
-pub(crate) use config::raft_config;
 pub use messages::{AppendAnswer, AppendCall, VoteAnswer, VoteCall};
 pub(crate) use types::{
     Entry, LogId, Membership, Outcome, Proposal, RaftSnapshot, RaftTypes, SnapshotMeta, StoredMembership, Vote,
+    raft_config,
 };
 
 #[cfg(test)]

@@ -1,13 +1,15 @@
-//! Types with which openraft is instantiated.
+//! The types with which openraft is instantiated, and its configuration.
 
-use std::fmt;
+use std::sync::Arc;
+use std::{fmt, io};
 
 use bytes::Bytes;
 use cairn_catalog::reply::Reply;
-use cairn_types::NodeId;
-use openraft::EmptyNode;
+use cairn_types::{NodeId, ShardId};
+use openraft::{Config, EmptyNode, SnapshotPolicy};
 
 use super::runtime::RaftRuntime;
+use crate::limits::{APPEND_ENTRIES_MAX, ELECTION_MAX, ELECTION_MIN, HEARTBEAT, RAFT_QUEUE_MAX, SNAPSHOT_TIMEOUT};
 
 /// A command on its way through the log. The proposer encodes it once; members decode it when they apply it.
 #[derive(Clone, PartialEq, Eq)]
@@ -54,3 +56,31 @@ pub(crate) type Membership = openraft::Membership<NodeId, EmptyNode>;
 pub(crate) type RaftSnapshot = openraft::alias::SnapshotOf<RaftTypes, crate::state::ShardSnapshot>;
 pub(crate) type SnapshotMeta = openraft::alias::SnapshotMetaOf<RaftTypes>;
 pub(crate) type StoredMembership = openraft::alias::StoredMembershipOf<RaftTypes>;
+
+/// Returns Raft's configuration for a shard.
+pub(crate) fn raft_config(shard: ShardId) -> io::Result<Arc<Config>> {
+    let millis = |duration: std::time::Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
+    let config = Config {
+        cluster_name: shard.to_string(),
+        heartbeat_interval: millis(HEARTBEAT),
+        election_timeout_min: millis(ELECTION_MIN),
+        election_timeout_max: millis(ELECTION_MAX),
+        install_snapshot_timeout: millis(SNAPSHOT_TIMEOUT),
+        max_payload_entries: APPEND_ENTRIES_MAX,
+        // A member gets a snapshot only if its next entries have been purged from the log.
+        replication_lag_threshold: APPEND_ENTRIES_MAX,
+        // `node/flush.rs` triggers the snapshots.
+        snapshot_policy: SnapshotPolicy::Never,
+        // `node/flush.rs` purges the log.
+        max_in_snapshot_log_to_keep: u64::MAX,
+        purge_batch_size: 1,
+        api_channel_size: Some(RAFT_QUEUE_MAX),
+        // Waiting for more commands to fill a batch would delay every write.
+        api_batch_linger_ms: 0,
+        enable_pre_vote: Some(true),
+        // A restarted leader no longer knows which entries are committed. It must be elected again.
+        enable_leader_restore: Some(false),
+        ..Config::default()
+    };
+    config.validate().map(Arc::new).map_err(io::Error::other)
+}

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cairn_catalog::command::{CommandBody, ForgetBuckets};
-use cairn_catalog::query::{Answer, DeletedBuckets, ListDeletedBuckets, Query};
+use cairn_catalog::command::ForgetBuckets;
+use cairn_catalog::query::{DeletedBuckets, ListDeletedBuckets};
 use cairn_catalog::reply::Refusal;
 use cairn_runtime::Instant;
 use cairn_types::{BucketId, LogIndex, ShardId};
@@ -40,7 +40,7 @@ impl BucketDeletions {
             self.tried = bucket;
             tracing::info!(%bucket, "completing an abandoned bucket deletion");
             match delete_with(Submitter::Internal(client), bucket, deadline).await {
-                Ok(()) | Err(MetadataError::Refused(Refusal::BucketNotEmpty(_) | Refusal::NoSuchBucket(_))) => {}
+                Ok(()) | Err(MetadataError::Refused(Refusal::BucketNotEmpty | Refusal::NoSuchBucket)) => {}
                 Err(error) => {
                     tracing::warn!(
                         %bucket, %error,
@@ -79,11 +79,8 @@ async fn deleted_buckets(
     after: BucketId,
     deadline: Instant,
 ) -> Result<DeletedBuckets, MetadataError> {
-    let query = Query::DeletedBuckets(ListDeletedBuckets { after });
-    match client.query(Route::ROOT, query, deadline).await? {
-        Answer::DeletedBuckets(page) => Ok(page),
-        _ => Err(MetadataError::UnexpectedAnswer { shard: ShardId::ROOT }),
-    }
+    let query = ListDeletedBuckets { after };
+    client.query(Route::ROOT, query, deadline).await
 }
 
 /// Tells the data shards, and then the root shard, to forget the deleted buckets. If a data shard does not answer, its
@@ -94,9 +91,9 @@ async fn forget(
     deadline: Instant,
 ) -> Result<(), MetadataError> {
     let Some(last) = deleted.values().max().copied() else { return Ok(()) };
-    let body = |buckets: &BTreeSet<BucketId>| {
+    let forget = |buckets: &BTreeSet<BucketId>| {
         let buckets = buckets.iter().copied().collect();
-        CommandBody::ForgetBuckets(ForgetBuckets { buckets, deleted: last, ..ForgetBuckets::default() })
+        ForgetBuckets { buckets, deleted: last, ..ForgetBuckets::default() }
     };
     let map = client.shard_map(deadline).await?;
     let mut by_shard: BTreeMap<ShardId, BTreeSet<BucketId>> = BTreeMap::new();
@@ -107,7 +104,7 @@ async fn forget(
     }
     let mut forgotten: BTreeSet<BucketId> = deleted.keys().copied().collect();
     for (shard, buckets) in by_shard {
-        if let Err(error) = client.submit(Route::Shard(shard), body(&buckets), deadline).await {
+        if let Err(error) = client.submit(Route::Shard(shard), forget(&buckets), deadline).await {
             tracing::warn!(%shard, %error, "a shard did not forget deleted buckets; the next check tries again");
             forgotten.retain(|bucket| !buckets.contains(bucket));
         }
@@ -115,5 +112,5 @@ async fn forget(
     if forgotten.is_empty() {
         return Ok(());
     }
-    client.submit(Route::ROOT, body(&forgotten), deadline).await.map(|_| ())
+    client.submit(Route::ROOT, forget(&forgotten), deadline).await
 }

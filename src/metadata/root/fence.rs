@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use cairn_catalog::command::{CommandBody, Fence, FenceSessions};
+use cairn_catalog::command::{Fence, FenceSessions};
 use cairn_catalog::query::OpenSessions;
 use cairn_runtime::Instant;
 use cairn_types::{SessionId, ShardId};
@@ -35,8 +35,8 @@ impl Fencing {
         let expired = node.leases().expired(&open, node.context().clock.now());
         if !expired.is_empty() {
             tracing::warn!(sessions = expired.len(), "sessions were not renewed and are fenced");
-            let body = CommandBody::FenceSessions(FenceSessions { sessions: expired, ..FenceSessions::default() });
-            client.submit(Route::ROOT, body, deadline).await?;
+            let command = FenceSessions { sessions: expired, ..FenceSessions::default() };
+            client.submit(Route::ROOT, command, deadline).await?;
             open = open_sessions(&root, deadline).await.map_err(unavailable)?;
         }
         self.send_horizon(client, &open, deadline).await
@@ -57,8 +57,8 @@ impl Fencing {
         // All fences are sent at once, so that a shard without a leader does not hold up the others.
         let fences = behind.into_iter().map(|shard| {
             let live = open.sessions.iter().map(|session| session.session.0).collect();
-            let body = CommandBody::Fence(Fence { horizon: open.horizon, live, ..Fence::default() });
-            async move { client.submit(Route::Shard(shard), body, deadline).await.map(|_| shard) }
+            let command = Fence { horizon: open.horizon, live, ..Fence::default() };
+            async move { client.submit(Route::Shard(shard), command, deadline).await.map(|()| shard) }
         });
         let results = futures::future::join_all(fences).await;
         self.sent.extend(results.iter().flatten().map(|shard| (*shard, open.horizon)));

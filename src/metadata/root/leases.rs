@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cairn_catalog::limits::SESSIONS_MAX;
-use cairn_catalog::query::{Answer, OpenSessions, Query};
-use cairn_catalog::rows::{Nothing, NumberSet};
+use cairn_catalog::query::{GetOpenSessions, OpenSessions, TypedQuery};
+use cairn_catalog::rows::NumberSet;
 use cairn_runtime::gauges::Samples;
 use cairn_runtime::{Clock, Instant};
 use cairn_types::{LogIndex, SessionId, ShardId};
@@ -130,9 +130,6 @@ impl Leases {
 
 /// Returns the registered sessions, using a linearizable read.
 pub(super) async fn open_sessions(root: &Shard, deadline: Instant) -> Result<OpenSessions, ServiceError> {
-    let query = Arc::new(Query::OpenSessions(Nothing::default()));
-    match root.query(query, deadline).await?.answer {
-        Answer::OpenSessions(open) => Ok(open),
-        _ => Err(ServiceError::Invalid),
-    }
+    let answered = root.query(Arc::new(GetOpenSessions.into_query()), deadline).await?;
+    GetOpenSessions::unpack(answered.answer).ok_or(ServiceError::Invalid)
 }

@@ -8,15 +8,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use cairn_catalog::command::{CommandBody, MapChange, SetMaps};
-use cairn_catalog::query::{Answer, Members as Registered, Query};
+use cairn_catalog::command::{MapChange, SetMaps};
+use cairn_catalog::query::{GetMembers, Members};
 use cairn_catalog::reply::Refusal;
-use cairn_catalog::rows::{MapKind, NodeState, Nothing};
+use cairn_catalog::rows::MapKind;
 use cairn_placement::ShardMap;
 use cairn_runtime::Instant;
 use cairn_runtime::select::{Either, select};
 use cairn_types::record::Record;
-use cairn_types::{NodeId, ShardId, UnixMillis};
+use cairn_types::{NodeId, NodeState, ShardId, UnixMillis};
 
 use super::plan::{Host, Member, ShardView, Step, Survey, lacking_voters, next_steps};
 use crate::client::{MetadataClient, Route};
@@ -77,11 +77,8 @@ pub(crate) fn of_host(node: NodeId, status: Result<NodeStatus, ServiceError>) ->
     status.ok().filter(|status| status.node == node && status.quarantine.is_empty())
 }
 
-async fn registered(client: &MetadataClient, deadline: Instant) -> Result<Registered, MetadataError> {
-    match client.query(Route::ROOT, Query::Members(Nothing::default()), deadline).await? {
-        Answer::Members(members) => Ok(members),
-        _ => Err(MetadataError::UnexpectedAnswer { shard: ShardId::ROOT }),
-    }
+async fn registered(client: &MetadataClient, deadline: Instant) -> Result<Members, MetadataError> {
+    client.query(Route::ROOT, GetMembers, deadline).await
 }
 
 /// A member of a shard on a node.
@@ -121,7 +118,7 @@ impl Heard {
 }
 
 /// Describes the metadata nodes that the shard map lists as hosts.
-fn hosts(map: &ShardMap, registered: &Registered, statuses: &[NodeStatus], wall: UnixMillis) -> BTreeMap<NodeId, Host> {
+fn hosts(map: &ShardMap, registered: &Members, statuses: &[NodeStatus], wall: UnixMillis) -> BTreeMap<NodeId, Host> {
     let host = |node: &NodeId| {
         let row = registered.nodes.iter().find(|known| known.node == *node).map(|known| &known.row);
         let host = Host {
@@ -224,6 +221,6 @@ pub(crate) async fn set_shard_map(
 ) -> Result<(), MetadataError> {
     let (expected, document) = (before.epoch, next.encode());
     let change = MapChange { kind: MapKind::Shards, expected, document, ..MapChange::default() };
-    let body = CommandBody::SetMaps(SetMaps { maps: vec![change], ..SetMaps::default() });
-    client.submit(Route::ROOT, body, deadline).await.map(drop)
+    let command = SetMaps { maps: vec![change], ..SetMaps::default() };
+    client.submit(Route::ROOT, command, deadline).await
 }

@@ -12,7 +12,7 @@ use cairn_types::planted::Bug;
 use cairn_types::{NodeId, ShardId};
 
 use crate::limits::{LEADERS_SETTLE, MEMBER_SILENCE_MAX, MOVES_MAX, VOTER_LAG_MAX, VOTERS_MAX};
-use crate::service::{MemberChange, Nothing, VoterChange};
+use crate::service::{MemberChange, VoterChange};
 
 /// The metadata nodes and the members of the shards, as the root's leader sees them.
 #[derive(Clone, Default, Debug)]
@@ -140,7 +140,7 @@ impl Survey {
     /// no learners or stray copies.
     fn repair(&self, shard: &ShardView, seats: &BTreeMap<NodeId, usize>) -> Option<Step> {
         if shard.is_joint && !Bug::JointConfigurationKept.is_planted() {
-            return shard.step(MemberChange::FinishChange(Nothing::default()));
+            return shard.step(MemberChange::FinishChange);
         }
         let is_lost = |(node, member): &(&NodeId, &Member)| self.is_lost(**node, **member);
         if let Some((learner, _)) = shard.learners().find(is_lost) {

@@ -8,7 +8,7 @@ use proptest::prelude::{prop_assert, proptest};
 
 use super::plan::{Host, Member, ShardView, Step, Survey, VoterLack, lacking_voters, next_steps};
 use crate::limits::{LEADERS_SETTLE, MEMBER_SILENCE_MAX, REPLACE_AFTER, VOTER_LAG_MAX};
-use crate::service::{MemberChange, Nothing, VoterChange};
+use crate::service::{MemberChange, VoterChange};
 
 const UP: Host = Host { is_wanted: true, is_up: true, is_held: false, is_stuck: false };
 const VOTER: Member = Member { is_voter: true, lag: 0, silence: Duration::ZERO, is_unfit_to_lead: false };
@@ -75,7 +75,7 @@ fn apply(survey: &mut Survey, step: Step) {
             shard.members.retain(|node, member| change.to.contains(node) || !member.is_voter);
             shard.members.iter_mut().for_each(|(node, member)| member.is_voter = change.to.contains(node));
         }
-        MemberChange::FinishChange(_) => shard.is_joint = false,
+        MemberChange::FinishChange => shard.is_joint = false,
     }
 }
 
@@ -195,7 +195,7 @@ fn a_voter_change_in_progress_is_finished_before_anything_else() {
     let mut survey = survey(4, &[&[1, 2, 3]]);
     survey.shards[0].is_joint = true;
     silence(&mut survey, 3, REPLACE_AFTER);
-    assert_eq!(changes(&survey), [MemberChange::FinishChange(Nothing::default())]);
+    assert_eq!(changes(&survey), [MemberChange::FinishChange]);
 }
 
 #[test]

@@ -93,7 +93,7 @@ record! {
 record! {
     /// Makes a node a metadata node of a cluster. It then waits until a leader gives it members of shards.
     #[derive(Eq)]
-    pub struct JoinCall {
+    pub struct JoinClusterCall {
         1 => pub cluster: ClusterId,
         /// The id that the node gets.
         2 => pub node: NodeId,
@@ -109,7 +109,7 @@ record! {
 record! {
     /// The node now belongs to the cluster.
     #[derive(Eq)]
-    pub struct JoinAnswer {
+    pub struct JoinClusterAnswer {
         1 => pub generation: Generation,
     }
 }
@@ -152,7 +152,7 @@ record_choice! {
         3 => Lead(NodeId),
         4 => SetVoters(VoterChange),
         /// Finishes a change of the voters that an earlier leader has begun.
-        5 => FinishChange(Nothing),
+        5 => FinishChange,
     }
 }
 
@@ -225,10 +225,10 @@ record_choice! {
     /// A step of copying one shard for a backup.
     pub enum ExportStep {
         /// Opens a view: the shard's rows as they are now, unaffected by later commands. Only the leader does this.
-        1 => Open(Nothing),
+        1 => Open,
         /// Asks whether the deletion of a bucket has begun since the view was opened. Only buckets that have content in
         /// the view count.
-        2 => CheckBuckets(Nothing),
+        2 => CheckBuckets,
         /// Reads the piece with this number from the view. Pieces are read in order, from 0.
         3 => Read(u64),
     }
@@ -270,12 +270,5 @@ record! {
         6 => pub last: Option<LogIdRecord>,
         /// The member for which the call is meant.
         7 => pub recipient: NodeId,
-    }
-}
-
-record! {
-    /// An answer without content: the work is done.
-    #[derive(Eq)]
-    pub struct Nothing {
     }
 }

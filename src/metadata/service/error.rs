@@ -63,7 +63,7 @@ record_enum! {
 record! {
     /// An error on the wire.
     #[derive(Eq)]
-    pub struct ErrorRecord {
+    pub struct ServiceErrorRecord {
         1 => pub number: ErrorNumber,
         /// The member that is believed to be the leader.
         2 => pub hint: Option<NodeId>,
@@ -87,7 +87,7 @@ impl ServiceError {
         }
     }
 
-    fn of_record(record: ErrorRecord) -> Self {
+    fn of_record(record: ServiceErrorRecord) -> Self {
         match record.number {
             ErrorNumber::NotLeader => Self::NotLeader { hint: record.hint },
             ErrorNumber::NotMember => Self::NotMember,
@@ -125,7 +125,7 @@ impl From<&ServiceError> for Failure {
             ServiceError::NotLeader { hint } => *hint,
             _ => None,
         };
-        let record = ErrorRecord { number: error.number(), hint, ..ErrorRecord::default() };
+        let record = ServiceErrorRecord { number: error.number(), hint, ..ServiceErrorRecord::default() };
         Self { kind: error.kind(), detail: record.encode(), text: error.to_string() }
     }
 }
@@ -134,7 +134,9 @@ impl From<CallError> for ServiceError {
     fn from(error: CallError) -> Self {
         match error {
             CallError::Failed(failure) if failure.detail.is_empty() => Self::of_kind(failure.kind),
-            CallError::Failed(failure) => ErrorRecord::decode(failure.detail).map_or(Self::Unknown, Self::of_record),
+            CallError::Failed(failure) => {
+                ServiceErrorRecord::decode(failure.detail).map_or(Self::Unknown, Self::of_record)
+            }
             CallError::Unreachable { .. } => Self::Unreachable,
             CallError::Lost { .. } | CallError::Deadline { .. } => Self::Unknown,
         }

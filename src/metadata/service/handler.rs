@@ -5,15 +5,14 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use bytes::Bytes;
 use cairn_catalog::command::CommandBody;
-use cairn_catalog::query::{Answer, Members, Query, Roster};
-use cairn_catalog::rows;
+use cairn_catalog::query::{GetMembers, GetRoster, TypedQuery};
 use cairn_rpc::{Caller, Failure, Handler, Message};
 use cairn_runtime::Instant;
 use cairn_tls::Credentials;
 use cairn_types::record::Record;
 use cairn_types::{ErrorKind, NodeId, ShardId};
 
-use super::calls::{Nothing, OldestReads, QueryCall, SubmitCall};
+use super::calls::{OldestReads, QueryCall, SubmitCall};
 use super::{HelloCall, MetadataService, ReportCall, ServiceError, SnapshotCall, TransferCall, rights};
 use crate::raft::{AppendCall, VoteCall};
 
@@ -47,7 +46,7 @@ impl MetadataHandler {
         let Some(identity) = caller.identity() else { return Ok(()) };
         match &call.command.body {
             CommandBody::RegisterNode(register) => {
-                let roster = self.roster(call.shard, deadline).await?;
+                let roster = self.ask(call.shard, GetRoster, deadline).await?;
                 let is_allowed = rights::may_register_node(identity, register, &roster);
                 caller.require(
                     is_allowed,
@@ -55,26 +54,17 @@ impl MetadataHandler {
                 )
             }
             CommandBody::RegisterDisk(register) => {
-                rights::check_disk(caller, register, &self.members(call.shard, deadline).await?)
+                rights::check_disk(caller, register, &self.ask(call.shard, GetMembers, deadline).await?)
             }
             _ => Ok(()),
         }
     }
 
-    async fn roster(&self, shard: ShardId, deadline: Instant) -> Result<Roster, Failure> {
-        let answered = self.service.query(shard, Arc::new(Query::Roster(rows::Nothing::default())), deadline).await;
-        match answered.map_err(|error| Failure::from(&error))?.answer {
-            Answer::Roster(roster) => Ok(roster),
-            _ => Err(Failure::from(&ServiceError::Invalid)),
-        }
-    }
-
-    async fn members(&self, shard: ShardId, deadline: Instant) -> Result<Members, Failure> {
-        let answered = self.service.query(shard, Arc::new(Query::Members(rows::Nothing::default())), deadline).await;
-        match answered.map_err(|error| Failure::from(&error))?.answer {
-            Answer::Members(members) => Ok(members),
-            _ => Err(Failure::from(&ServiceError::Invalid)),
-        }
+    /// Sends a query to this node's own member of `shard`.
+    async fn ask<Q: TypedQuery>(&self, shard: ShardId, query: Q, deadline: Instant) -> Result<Q::Answer, Failure> {
+        let answered = self.service.query(shard, Arc::new(query.into_query()), deadline).await;
+        let answer = answered.and_then(|answered| Q::unpack(answered.answer).ok_or(ServiceError::Invalid));
+        answer.map_err(|error| Failure::from(&error))
     }
 
     async fn status(&self, deadline: Instant) -> Result<Bytes, Failure> {
@@ -157,10 +147,6 @@ fn encode<A: Record>(result: Result<A, ServiceError>) -> Result<Bytes, Failure> 
     result.map(|answer| answer.encode()).map_err(|error| Failure::from(&error))
 }
 
-fn done(result: Result<(), ServiceError>) -> Result<Bytes, Failure> {
-    encode(result.map(|()| Nothing::default()))
-}
-
 #[async_trait]
 impl Handler for MetadataHandler {
     async fn handle(
@@ -178,7 +164,7 @@ impl Handler for MetadataHandler {
             "vote" => encode(service.vote(decode_own(caller, head)?, deadline).await),
             "pre-vote" => encode(service.pre_vote(decode_own(caller, head)?, deadline).await),
             "snapshot" => encode(service.snapshot(decode_own(caller, head)?, deadline).await),
-            "transfer" => done(service.transfer(decode_own(caller, head)?, deadline).await),
+            "transfer" => encode(service.transfer(decode_own(caller, head)?, deadline).await),
             "renew" => encode(service.renew(decode(head)?, deadline).await),
             "export" => encode(service.export(decode(head)?, deadline).await),
             "oldest-reads" => self.oldest_reads(deadline).await,
@@ -187,8 +173,8 @@ impl Handler for MetadataHandler {
             "status" => self.status(deadline).await,
             "hello" => encode(service.hello(decode_own(caller, head)?, deadline).await),
             "join" => encode(service.join(decode(head)?, deadline).await),
-            "host" => done(service.host(decode(head)?, deadline).await),
-            "change-members" => done(service.change_members(decode(head)?, deadline).await),
+            "host" => encode(service.host(decode(head)?, deadline).await),
+            "change-members" => encode(service.change_members(decode(head)?, deadline).await),
             _ => Err(Failure::plain(ErrorKind::Invalid, "the metadata service has no such method")),
         };
         answer.map(Message::of)

@@ -6,10 +6,10 @@
 
 use std::collections::BTreeMap;
 
-use cairn_catalog::rows::{DiskState, NodeState};
+use cairn_catalog::rows::DiskState;
 use cairn_placement::FailureDomain;
 use cairn_types::record::{record, record_choice};
-use cairn_types::{BlobId, DiskId, Epoch, Geometry, GroupId, Label, NodeId, ShardId, UnixMillis};
+use cairn_types::{BlobId, DiskId, Epoch, Geometry, GroupId, Label, NodeId, NodeState, ShardId, UnixMillis};
 
 use crate::limits::{REPORT_PLACES_MAX, STUCK_BLOBS_MAX, STUCK_REASON_BYTES_MAX};
 

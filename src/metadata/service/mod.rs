@@ -22,11 +22,10 @@ use cairn_catalog::reply::Reply;
 use cairn_runtime::Instant;
 use cairn_types::{LogIndex, ShardId};
 
-pub(crate) use calls::Nothing;
 pub use calls::{
-    Answered, ChangeMembersCall, ExportAnswer, ExportCall, ExportStep, HelloAnswer, HelloCall, HostCall, JoinAnswer,
-    JoinCall, MemberChange, RenewAnswer, RenewCall, RowRecord, SnapshotAnswer, SnapshotCall, SnapshotMetaRecord,
-    SubmitCall, TransferCall, VoterChange,
+    Answered, ChangeMembersCall, ExportAnswer, ExportCall, ExportStep, HelloAnswer, HelloCall, HostCall,
+    JoinClusterAnswer, JoinClusterCall, MemberChange, RenewAnswer, RenewCall, RowRecord, SnapshotAnswer, SnapshotCall,
+    SnapshotMetaRecord, SubmitCall, TransferCall, VoterChange,
 };
 pub use directory::Directory;
 pub use error::ServiceError;
@@ -70,7 +69,7 @@ pub trait MetadataService: Send + Sync + 'static {
     /// Records a start of a peer.
     async fn hello(&self, call: HelloCall, deadline: Instant) -> Result<HelloAnswer, ServiceError>;
     /// Makes a node with an empty directory join a cluster as a metadata node.
-    async fn join(&self, call: JoinCall, deadline: Instant) -> Result<JoinAnswer, ServiceError>;
+    async fn join(&self, call: JoinClusterCall, deadline: Instant) -> Result<JoinClusterAnswer, ServiceError>;
     /// Starts or stops hosting a member of a shard.
     async fn host(&self, call: HostCall, deadline: Instant) -> Result<(), ServiceError>;
     /// Changes the members of a shard, and answers once the change is committed. Only the shard's leader does this.

@@ -13,10 +13,10 @@ use cairn_runtime::Instant;
 use cairn_types::record::{Field, Record, Writer};
 use cairn_types::{LogIndex, ShardId};
 
-use super::calls::{Nothing, OldestReads};
+use super::calls::OldestReads;
 use super::{
-    Answered, ChangeMembersCall, ExportAnswer, ExportCall, Health, HelloAnswer, HelloCall, HostCall, JoinAnswer,
-    JoinCall, MetadataService, NodeStatus, RenewAnswer, RenewCall, ReportAnswer, ReportCall, ServiceError,
+    Answered, ChangeMembersCall, ExportAnswer, ExportCall, Health, HelloAnswer, HelloCall, HostCall, JoinClusterAnswer,
+    JoinClusterCall, MetadataService, NodeStatus, RenewAnswer, RenewCall, ReportAnswer, ReportCall, ServiceError,
     SnapshotAnswer, SnapshotCall, TransferCall,
 };
 use crate::raft::{AppendAnswer, AppendCall, VoteAnswer, VoteCall};
@@ -94,16 +94,16 @@ impl MetadataService for RemoteMetadata {
         self.call("metadata/hello", call.encode(), deadline).await
     }
 
-    async fn join(&self, call: JoinCall, deadline: Instant) -> Result<JoinAnswer, ServiceError> {
+    async fn join(&self, call: JoinClusterCall, deadline: Instant) -> Result<JoinClusterAnswer, ServiceError> {
         self.call("metadata/join", call.encode(), deadline).await
     }
 
     async fn host(&self, call: HostCall, deadline: Instant) -> Result<(), ServiceError> {
-        self.call::<Nothing>("metadata/host", call.encode(), deadline).await.map(|_| ())
+        self.call("metadata/host", call.encode(), deadline).await
     }
 
     async fn change_members(&self, call: ChangeMembersCall, deadline: Instant) -> Result<(), ServiceError> {
-        self.call::<Nothing>("metadata/change-members", call.encode(), deadline).await.map(|_| ())
+        self.call("metadata/change-members", call.encode(), deadline).await
     }
 
     async fn append(&self, call: AppendCall, deadline: Instant) -> Result<AppendAnswer, ServiceError> {
@@ -127,6 +127,6 @@ impl MetadataService for RemoteMetadata {
     }
 
     async fn transfer(&self, call: TransferCall, deadline: Instant) -> Result<(), ServiceError> {
-        self.call::<Nothing>("metadata/transfer", call.encode(), deadline).await.map(|_| ())
+        self.call("metadata/transfer", call.encode(), deadline).await
     }
 }

@@ -7,86 +7,86 @@ use std::fmt;
 
 use cairn_catalog::command::{Command, CommandBody, RegisterDisk, RegisterNode};
 use cairn_catalog::query::{Members, Query, Roster};
-use cairn_catalog::rows::{DiskState, NodeProfile, NodeState};
+use cairn_catalog::rows::{DiskState, NodeProfile};
 use cairn_rpc::{Caller, Failure};
 use cairn_tls::Role::{Gateway, Metadata, Operator, Storage};
 use cairn_tls::{Identity, KnownPeers, Refusals, Role, Untrusted};
 use cairn_types::record::Record;
-use cairn_types::{ErrorKind, NodeId, SessionId};
+use cairn_types::{ErrorKind, NodeId, NodeState, SessionId};
 
 use crate::limits::{DISKS_PER_NAME_MAX, REGISTRATION_BYTES_MAX, REQUESTED_DISK_ID_MAX};
 
 /// Returns the roles that may send a command.
 fn senders_of_command(body: &CommandBody) -> &'static [Role] {
-    use CommandBody as Body;
     match body {
-        Body::Noop(_)
-        | Body::Fence(_)
-        | Body::RecordGeneration(_)
-        | Body::ForgetBuckets(_)
-        | Body::NoteDisks(_)
-        | Body::CutFeed(_)
-        | Body::FenceSessions(_) => &[Metadata],
+        CommandBody::Noop
+        | CommandBody::Fence(_)
+        | CommandBody::RecordGeneration(_)
+        | CommandBody::ForgetBuckets(_)
+        | CommandBody::NoteDisks(_)
+        | CommandBody::CutFeed(_)
+        | CommandBody::FenceSessions(_) => &[Metadata],
         // The leader of the root shard finishes the deletion of a bucket if a gateway has crashed in the middle.
-        Body::RecordConfiguration(_) | Body::SealBucket(_) | Body::SetBucketState(_) | Body::FinishDeleteBucket(_) => {
-            &[Metadata, Gateway]
-        }
-        Body::PublishVersion(_)
-        | Body::ReplaceMetadata(_)
-        | Body::DeleteObject(_)
-        | Body::UpdateVersion(_)
-        | Body::AppendObject(_)
-        | Body::RenameObject(_)
-        | Body::CreateUpload(_)
-        | Body::PublishPart(_)
-        | Body::CompleteUpload(_)
-        | Body::AbortUpload(_)
-        | Body::Arrive(_)
-        | Body::ArriveRemoval(_)
-        | Body::BeginArrivingUpload(_)
-        | Body::ArrivePart(_)
-        | Body::AbortArrivingUpload(_)
-        | Body::ForgetRemoval(_)
-        | Body::GarbageDone(_)
-        | Body::UnrollGarbage(_)
-        | Body::AddReader(_)
-        | Body::RemoveReader(_)
-        | Body::OpenGap(_)
-        | Body::NoteComparison(_)
-        | Body::AdvanceReader(_)
-        | Body::ReportReplicator(_)
-        | Body::PutRegionDocument(_)
-        | Body::ReplaceBlob(_)
-        | Body::SetNodeState(_)
-        | Body::SetDiskState(_)
-        | Body::HoldNode(_)
-        | Body::FinishRestore(_)
-        | Body::CreateBucket(_)
-        | Body::SetBucketDocument(_)
-        | Body::PutAccount(_)
-        | Body::DeleteAccount(_)
-        | Body::PutUser(_)
-        | Body::DeleteUser(_)
-        | Body::PutIdentityDocument(_)
-        | Body::StandIn(_) => &[Gateway],
+        CommandBody::RecordConfiguration(_)
+        | CommandBody::SealBucket(_)
+        | CommandBody::SetBucketState(_)
+        | CommandBody::FinishDeleteBucket(_) => &[Metadata, Gateway],
+        CommandBody::PublishVersion(_)
+        | CommandBody::ReplaceMetadata(_)
+        | CommandBody::DeleteObject(_)
+        | CommandBody::UpdateVersion(_)
+        | CommandBody::AppendObject(_)
+        | CommandBody::RenameObject(_)
+        | CommandBody::CreateUpload(_)
+        | CommandBody::PublishPart(_)
+        | CommandBody::CompleteUpload(_)
+        | CommandBody::AbortUpload(_)
+        | CommandBody::Arrive(_)
+        | CommandBody::ArriveRemoval(_)
+        | CommandBody::BeginArrivingUpload(_)
+        | CommandBody::ArrivePart(_)
+        | CommandBody::AbortArrivingUpload(_)
+        | CommandBody::ForgetRemoval(_)
+        | CommandBody::GarbageDone(_)
+        | CommandBody::UnrollGarbage(_)
+        | CommandBody::AddReader(_)
+        | CommandBody::RemoveReader(_)
+        | CommandBody::OpenGap(_)
+        | CommandBody::NoteComparison(_)
+        | CommandBody::AdvanceReader(_)
+        | CommandBody::ReportReplicator(_)
+        | CommandBody::PutRegionDocument(_)
+        | CommandBody::ReplaceBlob(_)
+        | CommandBody::SetNodeState(_)
+        | CommandBody::SetDiskState(_)
+        | CommandBody::HoldNode(_)
+        | CommandBody::FinishRestore
+        | CommandBody::CreateBucket(_)
+        | CommandBody::SetBucketDocument(_)
+        | CommandBody::PutAccount(_)
+        | CommandBody::DeleteAccount(_)
+        | CommandBody::PutUser(_)
+        | CommandBody::DeleteUser(_)
+        | CommandBody::PutIdentityDocument(_)
+        | CommandBody::StandIn => &[Gateway],
         // `cairn admin root-key` opens a session to replace an access key.
-        Body::OpenSession(_)
-        | Body::RenewSession(_)
-        | Body::CloseSession(_)
-        | Body::ResolveBlobs(_)
-        | Body::PutAccessKey(_)
-        | Body::DeleteAccessKey(_) => &[Gateway, Operator],
-        Body::MarkDegraded(_) | Body::ClearDegraded(_) => &[Storage, Gateway],
-        Body::RegisterDisk(_) => &[Storage],
+        CommandBody::OpenSession(_)
+        | CommandBody::RenewSession(_)
+        | CommandBody::CloseSession(_)
+        | CommandBody::ResolveBlobs(_)
+        | CommandBody::PutAccessKey(_)
+        | CommandBody::DeleteAccessKey(_) => &[Gateway, Operator],
+        CommandBody::MarkDegraded(_) | CommandBody::ClearDegraded(_) => &[Storage, Gateway],
+        CommandBody::RegisterDisk(_) => &[Storage],
         // An operator founds the cluster, and a gateway links it to a region that has the same number.
-        Body::SetRegionNumber(_) => &[Gateway, Operator],
-        Body::RegisterNode(_) => &Role::ALL,
-        Body::SetMaps(_) => &[Metadata, Gateway, Operator],
-        Body::InitCluster(_)
-        | Body::SetRange(_)
-        | Body::RevokeCertificate(_)
-        | Body::RaiseFormat(_)
-        | Body::RequireRelease(_) => &[Operator],
+        CommandBody::SetRegionNumber(_) => &[Gateway, Operator],
+        CommandBody::RegisterNode(_) => &Role::ALL,
+        CommandBody::SetMaps(_) => &[Metadata, Gateway, Operator],
+        CommandBody::InitCluster(_)
+        | CommandBody::SetRange(_)
+        | CommandBody::RevokeCertificate(_)
+        | CommandBody::RaiseFormat(_)
+        | CommandBody::RequireRelease(_) => &[Operator],
     }
 }
 
@@ -94,12 +94,12 @@ fn senders_of_command(body: &CommandBody) -> &'static [Role] {
 fn senders_of_query(query: &Query) -> &'static [Role] {
     match query {
         // Every process needs these to find its peers and to show the status of the cluster.
-        Query::Cluster(_)
-        | Query::Maps(_)
-        | Query::Members(_)
-        | Query::Roster(_)
-        | Query::Format(_)
-        | Query::OpenSessions(_)
+        Query::Cluster
+        | Query::Maps
+        | Query::Members
+        | Query::Roster
+        | Query::Format
+        | Query::OpenSessions
         | Query::GroupCounts(_)
         | Query::ListGarbage(_)
         | Query::ListDegraded(_) => &Role::ALL,
@@ -129,8 +129,8 @@ fn senders_of_query(query: &Query) -> &'static [Role] {
         | Query::ListReaders(_)
         | Query::ListSetAside(_)
         | Query::ListUntidyShares(_)
-        | Query::Shard(_)
-        | Query::Replicators(_)
+        | Query::Shard
+        | Query::Replicators
         | Query::FindRegionDocument(_)
         | Query::ListRegionDocuments(_)
         | Query::ListBuckets(_)
@@ -185,7 +185,7 @@ pub(super) fn check_disk(caller: &Caller, register: &RegisterDisk, members: &Mem
 pub(super) fn check_query(caller: &Caller, query: &Query) -> Result<(), Failure> {
     // A removed caller may still send these three queries. That is how a removed metadata node learns of its removal,
     // and that it must set its state aside.
-    let tells_of_removal = matches!(query, Query::Members(_) | Query::Maps(_) | Query::Roster(_));
+    let tells_of_removal = matches!(query, Query::Members | Query::Maps | Query::Roster);
     if let Some(removed) = caller.identity().filter(|_| !tells_of_removal && caller.is_removed()) {
         return Err(Failure::plain(ErrorKind::Denied, Untrusted::Removed(removed.clone()).to_string()));
     }

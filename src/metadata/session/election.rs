@@ -3,10 +3,9 @@
 //! Correctness does not depend on this choice. If two processes believe that they are chosen, they do the same work
 //! twice. If no process is chosen for a while, the next one does the work that was left.
 
-use cairn_catalog::query::{Answer, OpenSessions, Query};
-use cairn_catalog::rows::Nothing;
+use cairn_catalog::query::{GetOpenSessions, OpenSessions};
 use cairn_runtime::Instant;
-use cairn_types::{SessionId, ShardId};
+use cairn_types::SessionId;
 
 use super::WriterSession;
 use crate::client::Route;
@@ -15,10 +14,8 @@ use crate::error::MetadataError;
 impl WriterSession {
     /// Returns whether this session is the oldest one of its purpose.
     pub async fn is_oldest(&self, deadline: Instant) -> Result<bool, MetadataError> {
-        match self.client().query(Route::ROOT, Query::OpenSessions(Nothing::default()), deadline).await? {
-            Answer::OpenSessions(open) => Ok(is_oldest(&open, self.id())),
-            _ => Err(MetadataError::UnexpectedAnswer { shard: ShardId::ROOT }),
-        }
+        let open = self.client().query(Route::ROOT, GetOpenSessions, deadline).await?;
+        Ok(is_oldest(&open, self.id()))
     }
 }
 

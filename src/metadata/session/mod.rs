@@ -10,7 +10,6 @@
 //! # Crash
 //! A session that is no longer renewed is fenced. Everything that it staged but did not publish is collected.
 
-mod blobs;
 mod election;
 mod incarnation;
 mod numbers;
@@ -19,7 +18,7 @@ mod tasks;
 
 use std::sync::Arc;
 
-use cairn_catalog::command::{CloseSession, Command, CommandBody, OpenSession};
+use cairn_catalog::command::{CloseSession, Command, CommandBody, OpenSession, TypedCommand};
 use cairn_catalog::format::Release;
 use cairn_catalog::reply::{Refusal, Reply};
 use cairn_runtime::{Instant, OnExit};
@@ -27,10 +26,10 @@ use cairn_types::{LogIndex, NodeId, SessionId, ShardId};
 use parking_lot::RwLock;
 use tokio::sync::Notify;
 
-pub use self::blobs::BlobTicket;
+pub use self::incarnation::BlobTicket;
 use self::incarnation::Incarnation;
 pub use self::reads::OpenRead;
-use crate::client::{MetadataClient, Route};
+use crate::client::{MetadataClient, Route, unpack_reply};
 use crate::error::MetadataError;
 
 /// Owner of a session.
@@ -88,7 +87,23 @@ impl WriterSession {
     ///
     /// # Cancel safety
     /// Dropping the call loses the reply; the command may still take effect, once.
-    pub async fn submit(&self, route: Route<'_>, body: CommandBody, deadline: Instant) -> Result<Reply, MetadataError> {
+    pub async fn submit<C: TypedCommand>(
+        &self,
+        route: Route<'_>,
+        command: C,
+        deadline: Instant,
+    ) -> Result<C::Reply, MetadataError> {
+        let (shard, reply) = self.send_command(route, command.into_body(), deadline).await?;
+        unpack_reply(shard, reply)
+    }
+
+    /// Returns the shard that replied, and its reply.
+    async fn send_command(
+        &self,
+        route: Route<'_>,
+        body: CommandBody,
+        deadline: Instant,
+    ) -> Result<(ShardId, Reply), MetadataError> {
         let incarnation = self.0.incarnation();
         let client = &self.0.client;
         let mut shard = client.shard_of(route, deadline).await?;
@@ -99,7 +114,7 @@ impl WriterSession {
             command.request_floor = number.floor();
             let shared = Arc::new(command);
             let result = client.submit_to(shard, Arc::clone(&shared), deadline).await;
-            let Err(MetadataError::Refused(refusal)) = result else { return result };
+            let Err(MetadataError::Refused(refusal)) = result else { return Ok((shard, result?)) };
             if self.0.is_over(&incarnation, &refusal) {
                 return Err(MetadataError::SessionLost { session: incarnation.session });
             }
@@ -127,9 +142,9 @@ impl WriterSession {
     /// Ends the session for good, without waiting for its lease to expire.
     pub async fn close(&self, deadline: Instant) -> Result<(), MetadataError> {
         let session = self.0.incarnation().end();
-        let close = CommandBody::CloseSession(CloseSession { session });
+        let close = CloseSession { session };
         match self.0.client.submit(Route::ROOT, close, deadline).await {
-            Ok(_) | Err(MetadataError::Refused(Refusal::NoSuchSession(_))) => Ok(()),
+            Ok(()) | Err(MetadataError::Refused(Refusal::NoSuchSession)) => Ok(()),
             Err(error) => Err(error),
         }
     }
@@ -150,7 +165,7 @@ impl State {
     /// session.
     fn is_over(&self, incarnation: &Incarnation, refusal: &Refusal) -> bool {
         match refusal {
-            Refusal::Fenced(_) => {
+            Refusal::Fenced => {
                 self.note_fenced(incarnation);
                 true
             }
@@ -172,8 +187,5 @@ pub(crate) async fn register(
         release: owner.release.info(),
         ..OpenSession::default()
     };
-    match client.submit(Route::ROOT, CommandBody::OpenSession(open), deadline).await? {
-        Reply::SessionOpened(session) => Ok(session),
-        _ => Err(MetadataError::UnexpectedAnswer { shard: ShardId::ROOT }),
-    }
+    client.submit(Route::ROOT, open, deadline).await
 }

@@ -124,7 +124,7 @@ async fn send_update(
             incarnation.blobs.sent(shard, update);
             Ok(())
         }
-        Err(MetadataError::Refused(Refusal::Fenced(_))) => {
+        Err(MetadataError::Refused(Refusal::Fenced)) => {
             state.note_fenced(incarnation);
             Err(MetadataError::SessionLost { session: incarnation.session })
         }

@@ -1,9 +1,9 @@
 //! Tests that a bucket is deleted in all shards or in none.
 
 use cairn_catalog::command::{CommandBody, RecordConfiguration, SetBucketDocument, SetBucketState};
-use cairn_catalog::query::{Answer, DeletedBuckets, FindBucket, ListDeletedBuckets, Query};
+use cairn_catalog::query::{DeletedBuckets, FindBucket, ListDeletedBuckets};
 use cairn_catalog::reply::Refusal;
-use cairn_catalog::rows::{BucketState, Nothing};
+use cairn_catalog::rows::BucketState;
 use cairn_runtime::sim::SimWorld;
 use cairn_types::{ConfigVersion, LogIndex};
 
@@ -15,12 +15,9 @@ async fn find(cluster: &TestCluster, name: &str) -> Result<BucketState, Metadata
 }
 
 async fn find_in(cluster: &TestCluster, namespace: &str, name: &str) -> Result<BucketState, MetadataError> {
-    let query =
-        Query::FindBucket(FindBucket { namespace: namespace.into(), name: name.into(), ..FindBucket::default() });
-    match cluster.client.query(Route::ROOT, query, cluster.deadline(30)).await? {
-        Answer::Bucket(found) => Ok(found.row.state),
-        other => panic!("not an answer to a bucket: {other:?}"),
-    }
+    let query = FindBucket { namespace: namespace.into(), name: name.into(), ..FindBucket::default() };
+    let found = cluster.client.query(Route::ROOT, query, cluster.deadline(30)).await?;
+    Ok(found.row.state)
 }
 
 #[test]
@@ -31,7 +28,7 @@ fn deleting_a_non_empty_bucket_fails_and_leaves_it_active() {
         let bucket = cluster.bucket(&session, "full").await;
         cluster.put(&session, bucket, "a", "hello").await.unwrap();
         let refused = delete_bucket(&session, bucket.bucket, cluster.deadline(30)).await;
-        assert_eq!(refused, Err(MetadataError::Refused(Refusal::BucketNotEmpty(Nothing::default()))));
+        assert_eq!(refused, Err(MetadataError::Refused(Refusal::BucketNotEmpty)));
         assert_eq!(find(&cluster, "full").await, Ok(BucketState::Active));
         let stale = cluster.put(&session, bucket, "b", "decided before").await;
         assert!(matches!(stale, Err(MetadataError::Refused(Refusal::StaleConfiguration(_)))), "{stale:?}");
@@ -101,9 +98,9 @@ fn deleted_buckets_are_forgotten_even_while_a_session_that_used_them_is_open() {
             last = Some(bucket);
         }
         cluster.sleep(seconds(70)).await;
-        let query = Query::DeletedBuckets(ListDeletedBuckets::default());
+        let query = ListDeletedBuckets::default();
         let left = cluster.client.query(Route::ROOT, query, cluster.deadline(30)).await;
-        assert_eq!(left, Ok(Answer::DeletedBuckets(DeletedBuckets::default())));
+        assert_eq!(left, Ok(DeletedBuckets::default()));
         let before = log_ends(&cluster).await;
         cluster.sleep(seconds(120)).await;
         assert_eq!(log_ends(&cluster).await, before, "nothing is left to do");
@@ -113,13 +110,13 @@ fn deleted_buckets_are_forgotten_even_while_a_session_that_used_them_is_open() {
         // bucket back.
         let last = last.expect("buckets were made");
         let late = cluster.put(&session, last, "a", "too late").await;
-        assert_eq!(late, Err(MetadataError::Refused(Refusal::UnknownBucket(Nothing::default()))));
+        assert_eq!(late, Err(MetadataError::Refused(Refusal::UnknownBucket)));
         let late = RecordConfiguration { scope: last, known_at: LogIndex(1) };
         let route = Route::Key(last.bucket, b"a");
         let refused = session.submit(route, CommandBody::RecordConfiguration(late), cluster.deadline(30)).await;
         assert!(matches!(refused, Err(MetadataError::Refused(Refusal::LookupTooOld(_)))), "{refused:?}");
         let gone = record_configuration(&session, last.bucket, cluster.deadline(30)).await;
-        assert_eq!(gone, Err(MetadataError::Refused(Refusal::NoSuchBucket(Nothing::default()))));
+        assert_eq!(gone, Err(MetadataError::Refused(Refusal::NoSuchBucket)));
     });
 }
 

@@ -9,7 +9,7 @@ use cairn_types::{ClusterId, ShardId};
 
 use super::support::{CLUSTER, TestCluster, new_cluster, seconds, small_settings};
 use crate::{
-    CreateClusterError, Directory, JoinCall, MetadataNode, NodeParts, NodeSettings, OpenNodeError, RecoverError,
+    CreateClusterError, Directory, JoinClusterCall, MetadataNode, NodeParts, NodeSettings, OpenNodeError, RecoverError,
     ServiceError, create_cluster, recover,
 };
 
@@ -46,9 +46,10 @@ fn a_node_belongs_to_one_cluster_under_one_id() {
     SimWorld::run(72, |world| async move {
         let cluster = TestCluster::created(&world, 1).await;
         let service = cluster.node(0).service();
-        let other = JoinCall { cluster: ClusterId([9; 16]), node: super::support::id(0), ..JoinCall::default() };
+        let other =
+            JoinClusterCall { cluster: ClusterId([9; 16]), node: super::support::id(0), ..JoinClusterCall::default() };
         assert_eq!(service.join(other, cluster.deadline(5)).await.err(), Some(ServiceError::Foreign));
-        let renamed = JoinCall { cluster: CLUSTER, node: super::support::id(7), ..JoinCall::default() };
+        let renamed = JoinClusterCall { cluster: CLUSTER, node: super::support::id(7), ..JoinClusterCall::default() };
         assert_eq!(service.join(renamed, cluster.deadline(5)).await.err(), Some(ServiceError::Foreign));
         // Creating the same cluster again changes nothing.
         create_cluster(&cluster.client, new_cluster(1), cluster.deadline(60)).await.unwrap();

@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use cairn_catalog::query::Query;
-use cairn_catalog::rows::Nothing;
+use cairn_catalog::query::{GetCluster, TypedQuery};
 use cairn_runtime::Context;
 use cairn_runtime::sim::SimWorld;
 use cairn_types::ShardId;
@@ -55,7 +54,7 @@ fn a_leader_without_a_majority_answers_nothing_and_the_others_go_on() {
         majority.push(world.node("test").unwrap().address());
         world.net().partition(&[cluster.hosts[leader].address()], &majority);
         cluster.put(&session, bucket, "a", "new").await.unwrap();
-        let query = Arc::new(super::support::lookup(bucket, "a"));
+        let query = Arc::new(super::support::lookup(bucket, "a").into_query());
         let stale = cluster.node(leader).service().query(shard, query, cluster.deadline(10)).await;
         assert!(stale.is_err(), "{stale:?}");
         world.net().heal_all();
@@ -127,7 +126,7 @@ fn nodes_with_empty_directories_wait_to_be_invited() {
             assert_eq!(cluster.node(place).identity(), None);
             assert_eq!(cluster.node(place).started(cluster.deadline(1)).await, Err(StartError::NotInvited));
         }
-        let asked = cluster.client.query(Route::ROOT, Query::Cluster(Nothing::default()), cluster.deadline(5)).await;
+        let asked = cluster.client.query(Route::ROOT, GetCluster, cluster.deadline(5)).await;
         assert_eq!(asked.err(), Some(MetadataError::Unavailable { shard: ShardId::ROOT }));
     });
 }
@@ -152,7 +151,7 @@ fn an_old_copy_of_a_directory_is_refused_for_good() {
             let copy = crate::MetadataNode::open(parts, small_settings()).await.unwrap();
             let started = copy.started(cluster.deadline(20)).await;
             assert!(matches!(started, Err(StartError::Quarantined(_))), "{started:?}");
-            let query = Arc::new(Query::Cluster(Nothing::default()));
+            let query = Arc::new(GetCluster.into_query());
             let answer = copy.service().query(ShardId::ROOT, query, cluster.deadline(1)).await;
             assert_eq!(answer.err(), Some(ServiceError::Quarantined));
             copy.stop().await;

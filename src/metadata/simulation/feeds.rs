@@ -91,7 +91,7 @@ fn a_recovery_changes_the_mark_and_a_lost_position_skips_no_change() {
         cluster.put(&cluster.session().await, bucket, "new", "text").await.unwrap();
         assert_eq!(head(&cluster, bucket).await.sequence, lost.sequence);
         let moved = advance(&cluster, bucket, reader, lost).await;
-        assert!(matches!(moved, Err(MetadataError::Refused(Refusal::UnknownFeedPosition(_)))), "{moved:?}");
+        assert!(matches!(moved, Err(MetadataError::Refused(Refusal::UnknownFeedPosition))), "{moved:?}");
     });
 }
 

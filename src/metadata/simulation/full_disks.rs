@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use cairn_catalog::command::{CommandBody, DeleteObject, DeleteTarget};
+use cairn_catalog::command::{CommandBody, DeleteObject};
 use cairn_catalog::keys::head_key;
-use cairn_catalog::rows::Nothing;
 use cairn_runtime::Context;
 use cairn_runtime::kv::KvWrite;
 use cairn_runtime::sim::{KvCrash, SimWorld};
+use cairn_types::s3::VersionSelector;
 use cairn_types::{KIB, MIB, ObjectKey, ShardId};
 
 use super::support::{TestCluster, id, scope, seconds, small_settings};
@@ -53,7 +53,7 @@ fn full_disks_refuse_new_data_but_stop_no_member() {
         for number in 0..20 {
             let delete = DeleteObject {
                 scope: scope(bucket, &format!("k{number}")),
-                target: DeleteTarget::default(),
+                target: VersionSelector::default(),
                 ..DeleteObject::default()
             };
             let body = CommandBody::DeleteObject(Box::new(delete));
@@ -128,7 +128,7 @@ fn a_leader_that_cannot_apply_hands_over_and_counts_as_missing() {
             let stalled = cluster.leader(shard).await;
             cluster.hosts[stalled].kv("meta").set_full(true);
             let deadline = cluster.deadline(10);
-            let noop = || CommandBody::Noop(Nothing::default());
+            let noop = || CommandBody::Noop;
             while cluster.client.submit(Route::Shard(shard), noop(), deadline).await.is_err() {
                 assert!(Context::current().clock.now() < deadline, "the shard answers no command");
                 cluster.sleep(Duration::from_millis(100)).await;
@@ -158,7 +158,7 @@ fn leaders_stay_if_no_member_can_apply() {
         let cluster = TestCluster::created(&world, 3).await;
         cluster.sleep(2 * LEADERS_SETTLE).await;
         cluster.hosts.iter().for_each(|host| host.kv("meta").set_full(true));
-        let noop = CommandBody::Noop(Nothing::default());
+        let noop = CommandBody::Noop;
         assert!(cluster.client.submit(Route::Shard(ShardId(1)), noop, cluster.deadline(1)).await.is_err());
         assert_leaders_stay(&cluster).await;
     });

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use cairn_catalog::command::{BucketScope, CommandBody, DeleteObject, Precondition};
+use cairn_catalog::command::{BucketScope, CommandBody, DeleteObject};
 use cairn_catalog::format::Release;
 use cairn_runtime::sim::SimWorld;
 use cairn_runtime::{Context, OnExit, TaskHandle};
 use cairn_types::planted::Bug;
+use cairn_types::s3::Precondition;
 use cairn_types::{KIB, MIB, NodeId, ShardId};
 
 use super::full_disks::fill_disk;
@@ -492,7 +493,7 @@ fn a_voter_with_a_full_device_is_lacking_until_it_has_room_again() {
 async fn cluster_with_an_empty_copy(world: &SimWorld) -> TestCluster {
     let cluster = cluster_with_spares(world, 4, 3).await;
     let service = cluster.node(3).service();
-    let join = crate::JoinCall { cluster: CLUSTER, node: id(3), ..crate::JoinCall::default() };
+    let join = crate::JoinClusterCall { cluster: CLUSTER, node: id(3), ..crate::JoinClusterCall::default() };
     service.join(join, cluster.deadline(5)).await.unwrap();
     cluster.node(3).started(cluster.deadline(5)).await.unwrap();
     let root = wait_for_member(&cluster, cluster.leader(ShardId::ROOT).await, ShardId::ROOT, |_| true).await;

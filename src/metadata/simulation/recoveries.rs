@@ -2,7 +2,7 @@
 
 use cairn_catalog::command::{BucketScope, SetBucketDocument};
 use cairn_catalog::format::Release;
-use cairn_catalog::query::{Answer, FindBucket, Query};
+use cairn_catalog::query::FindBucket;
 use cairn_runtime::Context;
 use cairn_runtime::sim::SimWorld;
 use cairn_types::{NodeId, ShardId};
@@ -139,11 +139,8 @@ fn a_bucket_stays_usable_when_the_survivor_of_a_recovery_lags_behind_its_configu
 
         // A gateway that remembers the lost configuration writes first.
         cluster.put(&session, lost, "a", "kept").await.unwrap();
-        let query = Query::FindBucket(FindBucket { bucket: old.bucket, ..FindBucket::default() });
-        let Answer::Bucket(found) = cluster.client.query(Route::ROOT, query, cluster.deadline(60)).await.unwrap()
-        else {
-            panic!("not a bucket");
-        };
+        let query = FindBucket { bucket: old.bucket, ..FindBucket::default() };
+        let found = cluster.client.query(Route::ROOT, query, cluster.deadline(60)).await.unwrap();
         let present = BucketScope { bucket: old.bucket, config_version: found.row.config_version };
         assert_eq!(cluster.get(present, "a").await.unwrap(), "kept");
     });

@@ -8,7 +8,6 @@ use cairn_types::NodeId;
 
 use super::support::{TestCluster, id, scope, seconds};
 use crate::limits::EXPORT_IDLE;
-use crate::service::Nothing;
 use crate::{
     BackupHeader, BackupPiece, ExportCall, ExportStep, MemberFiles, MetadataError, Restore, RestoreError,
     RestoredMember, Route, delete_bucket,
@@ -98,8 +97,7 @@ fn a_view_notices_the_deletion_of_its_bucket_and_is_dropped_when_nobody_reads_it
         cluster.put(&session, bucket, "key", "text").await.unwrap();
         let backup = cluster.client.begin_backup(cluster.deadline(60)).await.unwrap().id;
         let (shard, service) = (cluster.shard_of(bucket).await, cluster.client.directory().get(id(0)).unwrap());
-        let call =
-            ExportCall { backup, shard, step: ExportStep::CheckBuckets(Nothing::default()), ..ExportCall::default() };
+        let call = ExportCall { backup, shard, step: ExportStep::CheckBuckets, ..ExportCall::default() };
         let check = || service.export(call.clone(), cluster.deadline(60));
         let delete = DeleteObject { scope: scope(bucket, "key"), ..DeleteObject::default() };
         session

@@ -1,13 +1,14 @@
 //! A command takes effect once, even if replies are lost.
 
 use cairn_catalog::command::{
-    BucketScope, CommandBody, CompleteUpload, CreateUpload, DeleteConditions, DeleteObject, DeleteTarget, ListedPart,
-    Precondition, PublishPart,
+    BucketScope, CommandBody, CompleteUpload, CreateUpload, DeleteConditions, DeleteObject, ListedPart, PublishPart,
+    TypedCommand,
 };
 use cairn_catalog::reply::{Refusal, Reply};
-use cairn_catalog::rows::{BodyFacts, Nothing, ObjectMeta, VersioningMode};
+use cairn_catalog::rows::{BodyFacts, ObjectMeta, VersioningMode};
 use cairn_runtime::Context;
 use cairn_runtime::sim::SimWorld;
+use cairn_types::s3::{Precondition, VersionSelector};
 use cairn_types::{NodeId, UploadId};
 
 use super::support::{TestCluster, owner, publish, scope, seconds};
@@ -44,12 +45,12 @@ fn a_conditional_put_whose_reply_was_lost_is_told_that_it_won() {
         let session = cluster.session().await;
         let bucket = cluster.bucket(&session, "first").await;
         cluster.put(&session, bucket, "warm", "up").await.unwrap();
-        let absent = || Precondition::Absent(Nothing::default());
-        let body = publish(bucket, "a", "mine", absent());
+        let absent = || Precondition::Absent;
+        let body = publish(bucket, "a", "mine", absent()).into_body();
         let reply = submit_and_lose_the_reply(&mut cluster, &session, bucket, body).await;
         assert!(matches!(reply, Ok(Reply::Published(_))), "{reply:?}");
         let again = cluster.put_if(&session, bucket, "a", "other", absent()).await;
-        assert_eq!(again, Err(MetadataError::Refused(Refusal::PreconditionFailed(Nothing::default()))));
+        assert_eq!(again, Err(MetadataError::Refused(Refusal::PreconditionFailed)));
         assert_eq!(cluster.get(bucket, "a").await.unwrap(), "mine");
     });
 }
@@ -64,7 +65,7 @@ fn a_delete_whose_reply_was_lost_says_what_it_deleted() {
         let body = CommandBody::DeleteObject(Box::new(DeleteObject {
             scope: scope(bucket, "a"),
             versioning: VersioningMode::Off,
-            target: DeleteTarget::Latest(Nothing::default()),
+            target: VersionSelector::Latest,
             conditions: DeleteConditions::default(),
             owner: owner(),
             ..DeleteObject::default()
@@ -139,7 +140,7 @@ fn a_delete_whose_session_was_fenced_before_its_reply_came_is_not_repeated() {
         let body = CommandBody::DeleteObject(Box::new(DeleteObject {
             scope: scope(bucket, "a"),
             versioning: VersioningMode::Off,
-            target: DeleteTarget::Latest(Nothing::default()),
+            target: VersionSelector::Latest,
             owner: owner(),
             ..DeleteObject::default()
         }));

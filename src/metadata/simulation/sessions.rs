@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use cairn_catalog::command::{Command, CommandBody};
 use cairn_catalog::reply::{Refusal, Reply};
-use cairn_catalog::rows::Nothing;
 use cairn_runtime::sim::SimWorld;
 use cairn_types::{BlobSequence, LogIndex, RequestNumber, ShardId};
 
@@ -27,11 +26,11 @@ fn a_session_that_is_not_renewed_is_fenced_in_every_shard_and_followed_by_anothe
             let command = Command {
                 session: fenced,
                 number: RequestNumber(1_000),
-                body: CommandBody::Noop(Nothing::default()),
+                body: CommandBody::Noop,
                 ..Command::default()
             };
             let refused = cluster.client.submit_to(ShardId(shard), Arc::new(command), cluster.deadline(30)).await;
-            assert_eq!(refused, Err(MetadataError::Refused(Refusal::Fenced(Nothing::default()))));
+            assert_eq!(refused, Err(MetadataError::Refused(Refusal::Fenced)));
         }
         cluster.sleep(seconds(20)).await;
         assert!(session.id() > fenced);
@@ -44,7 +43,7 @@ fn a_shard_without_a_leader_does_not_keep_a_session_from_being_fenced_in_the_oth
     SimWorld::run(56, |world| async move {
         let cluster = TestCluster::created(&world, 1).await;
         let session = cluster.session().await;
-        let noop = || CommandBody::Noop(Nothing::default());
+        let noop = || CommandBody::Noop;
         // A write that fails stops the only member of the first shard.
         cluster.sleep(seconds(5)).await;
         cluster.hosts[0].kv("meta").fail_writes(1);
@@ -54,7 +53,7 @@ fn a_shard_without_a_leader_does_not_keep_a_session_from_being_fenced_in_the_oth
         let command =
             Command { session: session.id(), number: RequestNumber(1_000), body: noop(), ..Command::default() };
         let refused = cluster.client.submit_to(ShardId(2), Arc::new(command), cluster.deadline(30)).await;
-        assert_eq!(refused, Err(MetadataError::Refused(Refusal::Fenced(Nothing::default()))));
+        assert_eq!(refused, Err(MetadataError::Refused(Refusal::Fenced)));
     });
 }
 
@@ -99,9 +98,8 @@ fn shards_learn_which_blobs_are_resolved_and_the_root_learns_of_open_reads() {
         assert_eq!(kept.blob().sequence, BlobSequence(1));
         drop(dropped);
         session.raise_floors(cluster.deadline(30)).await.unwrap();
-        let query = cairn_catalog::query::Query::Session(cairn_catalog::query::SessionState { session: session.id() });
-        let answer = cluster.client.query(Route::Shard(ShardId(1)), query, cluster.deadline(30)).await.unwrap();
-        let cairn_catalog::query::Answer::Session(standing) = answer else { panic!("{answer:?}") };
+        let query = cairn_catalog::query::SessionState { session: session.id() };
+        let standing = cluster.client.query(Route::Shard(ShardId(1)), query, cluster.deadline(30)).await.unwrap();
         let row = standing.row.unwrap();
         assert_eq!(row.blob_floor, BlobSequence(3));
         assert!(!row.is_resolved(BlobSequence(1)));
@@ -122,10 +120,9 @@ fn a_command_that_needs_a_session_is_refused_without_one() {
         let cluster = TestCluster::created(&world, 1).await;
         let body = CommandBody::ResolveBlobs(cairn_catalog::command::ResolveBlobs::default());
         let refused = cluster.client.submit(Route::Shard(ShardId(1)), body, cluster.deadline(30)).await;
-        assert_eq!(refused, Err(MetadataError::Refused(Refusal::SessionRequired(Nothing::default()))));
-        let noop =
-            cluster.client.submit(Route::ROOT, CommandBody::Noop(Nothing::default()), cluster.deadline(30)).await;
-        assert_eq!(noop, Ok(Reply::done()));
+        assert_eq!(refused, Err(MetadataError::Refused(Refusal::SessionRequired)));
+        let noop = cluster.client.submit(Route::ROOT, CommandBody::Noop, cluster.deadline(30)).await;
+        assert_eq!(noop, Ok(Reply::Done));
     });
 }
 

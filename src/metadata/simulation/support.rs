@@ -5,16 +5,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cairn_catalog::command::{Body, BucketScope, CommandBody, InitCluster, KeyScope, Precondition, PublishVersion};
+use cairn_catalog::command::{Body, BucketScope, InitCluster, KeyScope, PublishVersion};
 use cairn_catalog::format::Release;
-use cairn_catalog::query::{Answer, BodyRange, LookupVersion, Query, SessionState, VersionTarget};
-use cairn_catalog::reply::{Published, Reply};
+use cairn_catalog::query::{BodyRange, LookupTarget, LookupVersion, SessionState};
+use cairn_catalog::reply::Published;
 use cairn_catalog::rows::{
-    AccessKeyRow, AccountRow, BodyFacts, BucketSettings, ETag, NodeProfile, Nothing, ObjectMeta, VersioningMode,
+    AccessKeyRow, AccountRow, BodyFacts, BucketSettings, NodeProfile, ObjectMeta, VersioningMode,
 };
 use cairn_rpc::{HttpTransport, Router, Security, Transport, serve_http};
 use cairn_runtime::sim::{SimNode, SimWorld};
 use cairn_runtime::{Context, Instant, OnExit};
+use cairn_types::s3::{ETag, Precondition};
 use cairn_types::{BucketName, CanonicalId, ClusterId, MIB, NodeId, ObjectKey, RegionNumber, ShardId};
 
 use crate::{
@@ -134,7 +135,7 @@ impl TestCluster {
         self.hosts[place].kill().await;
         self.boot(place).await;
         for shard in &recovered.shards {
-            let standing = || Query::Session(SessionState::default());
+            let standing = || SessionState::default();
             while self.client.query(Route::Shard(shard.shard), standing(), self.deadline(10)).await.is_err() {}
         }
         recovered
@@ -210,22 +211,17 @@ impl TestCluster {
         text: &str,
         precondition: Precondition,
     ) -> Result<Published, MetadataError> {
-        let body = publish(bucket, key, text, precondition);
+        let command = publish(bucket, key, text, precondition);
         let route = Route::Key(bucket.bucket, key.as_bytes());
-        match session.submit(route, body, self.deadline(60)).await? {
-            Reply::Published(published) => Ok(published),
-            other => panic!("not a reply to a publish: {other:?}"),
-        }
+        session.submit(route, command, self.deadline(60)).await
     }
 
     /// Reads the text of a key's latest version.
     pub(super) async fn get(&self, bucket: BucketScope, key: &str) -> Result<Bytes, MetadataError> {
         let query = lookup(bucket, key);
         let route = Route::Key(bucket.bucket, key.as_bytes());
-        match self.client.query(route, query, self.deadline(60)).await? {
-            Answer::Version(found) => Ok(found.stretches[0].inline.clone().expect("the body is inline")),
-            other => panic!("not an answer to a lookup: {other:?}"),
-        }
+        let found = self.client.query(route, query, self.deadline(60)).await?;
+        Ok(found.stretches[0].inline.clone().expect("the body is inline"))
     }
 
     /// Returns the shard that holds a bucket.
@@ -277,8 +273,8 @@ pub(super) fn scope(bucket: BucketScope, key: &str) -> KeyScope {
     }
 }
 
-pub(super) fn publish(bucket: BucketScope, key: &str, text: &str, precondition: Precondition) -> CommandBody {
-    CommandBody::PublishVersion(Box::new(PublishVersion {
+pub(super) fn publish(bucket: BucketScope, key: &str, text: &str, precondition: Precondition) -> PublishVersion {
+    PublishVersion {
         scope: scope(bucket, key),
         versioning: VersioningMode::Off,
         precondition,
@@ -286,14 +282,14 @@ pub(super) fn publish(bucket: BucketScope, key: &str, text: &str, precondition: 
         meta: ObjectMeta { owner: owner(), ..ObjectMeta::default() },
         body: Body::Inline(Bytes::copy_from_slice(text.as_bytes())),
         ..PublishVersion::default()
-    }))
+    }
 }
 
-pub(super) fn lookup(bucket: BucketScope, key: &str) -> Query {
-    Query::LookupVersion(LookupVersion {
+pub(super) fn lookup(bucket: BucketScope, key: &str) -> LookupVersion {
+    LookupVersion {
         scope: scope(bucket, key),
-        target: VersionTarget::Latest(Nothing::default()),
+        target: LookupTarget::Latest,
         body: BodyRange::From(0),
         ..LookupVersion::default()
-    })
+    }
 }

@@ -5,11 +5,11 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use cairn_catalog::command::{BucketScope, Precondition};
-use cairn_catalog::query::{Answer, LookupVersion, Query, VersionTarget};
-use cairn_catalog::rows::Nothing;
+use cairn_catalog::command::BucketScope;
+use cairn_catalog::query::{LookupTarget, LookupVersion};
 use cairn_runtime::production::{KvBudget, KvProfile, ProductionRuntime, RealDisk, RocksKv};
 use cairn_runtime::{Context, Instant, OnExit};
+use cairn_types::s3::Precondition;
 use cairn_types::{MIB, NodeId};
 
 use super::support::{lookup, new_bucket, new_cluster, publish, seconds, small_settings};
@@ -52,14 +52,14 @@ async fn overwrite(session: Arc<WriterSession>, bucket: BucketScope) {
 
 /// Reads the key until `is_over`; returns the number of reads.
 async fn read(client: MetadataClient, bucket: BucketScope, is_over: Arc<AtomicBool>) -> usize {
-    let Query::LookupVersion(latest) = lookup(bucket, "a") else { panic!("not a lookup") };
-    let null = LookupVersion { target: VersionTarget::Null(Nothing::default()), ..latest.clone() };
+    let latest = lookup(bucket, "a");
+    let null = LookupVersion { target: LookupTarget::Null, ..latest.clone() };
     let mut count = 0;
     while !is_over.load(Ordering::Relaxed) {
         for query in [&latest, &null] {
             let route = Route::Key(bucket.bucket, b"a");
-            let answer = client.query(route, Query::LookupVersion(query.clone()), deadline()).await;
-            assert!(matches!(answer, Ok(Answer::Version(_))), "after {count} reads: {answer:?}");
+            let answer = client.query(route, query.clone(), deadline()).await;
+            assert!(answer.is_ok(), "after {count} reads: {answer:?}");
             count += 1;
         }
         tokio::task::yield_now().await;

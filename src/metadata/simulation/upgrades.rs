@@ -3,7 +3,6 @@
 use cairn_catalog::command::CommandBody;
 use cairn_catalog::format::{Release, STAND_IN_FORMAT};
 use cairn_catalog::reply::Refusal;
-use cairn_catalog::rows::Nothing;
 use cairn_runtime::sim::SimWorld;
 use cairn_types::ShardId;
 
@@ -27,7 +26,7 @@ async fn quarantined_after_writes(cluster: &TestCluster, bucket: &str) -> Vec<us
 }
 
 async fn send_new_command(cluster: &TestCluster) -> Result<(), MetadataError> {
-    cluster.client.submit(Route::ROOT, CommandBody::StandIn(Nothing::default()), cluster.deadline(60)).await.map(drop)
+    cluster.client.submit(Route::ROOT, CommandBody::StandIn, cluster.deadline(60)).await.map(drop)
 }
 
 #[test]

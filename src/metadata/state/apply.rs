@@ -103,10 +103,10 @@ fn run(
     for step in steps {
         let index = step.log_id.index();
         let reply = match &step.work {
-            Work::Nothing => Reply::done(),
+            Work::Nothing => Reply::Done,
             Work::Members(membership) => {
                 outcome.progress.membership = StoredMembership::new(Some(step.log_id), membership.clone());
-                Reply::done()
+                Reply::Done
             }
             Work::Command(command) => match apply_in(&overlay, parts, &mut context, LogIndex(index), command) {
                 Ok(applied) => {

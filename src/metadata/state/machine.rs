@@ -16,6 +16,9 @@ use crate::limits::{APPLY_BYTES_MAX, APPLY_ENTRIES_MAX};
 use crate::raft::{Entry, LogId, Outcome, RaftSnapshot, RaftTypes, SnapshotMeta, StoredMembership};
 use crate::rounds::Rounds;
 
+/// One member of a shard's Raft group.
+pub(crate) type ShardRaft = openraft::Raft<RaftTypes, ShardMachine>;
+
 /// Lets all shards of a node share one flush of the key-value engine. The `bool` says whether the flush succeeded.
 pub(crate) type FlushRounds = Rounds<bool>;
 

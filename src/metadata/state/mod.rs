@@ -20,13 +20,11 @@
 
 mod apply;
 mod machine;
-mod rows;
 mod shard_state;
 mod snapshot;
 mod view;
 
-pub(crate) use machine::{FlushRounds, ShardMachine};
-pub(crate) use rows::row_ranges;
-pub(crate) use shard_state::{ShardState, StateParts};
+pub(crate) use machine::{FlushRounds, ShardMachine, ShardRaft};
+pub(crate) use shard_state::{ShardState, StateParts, row_ranges};
 pub(crate) use snapshot::{ShardSnapshot, SnapshotReader, rows_digest};
 pub(crate) use view::Blocking;

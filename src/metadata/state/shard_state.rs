@@ -2,21 +2,23 @@
 
 use std::collections::VecDeque;
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use cairn_catalog::apply::context_of;
 use cairn_catalog::format::{Release, format_of};
-use cairn_catalog::keys::{ShardContext, digest_key};
+use cairn_catalog::keys::{ShardContext, digest_key, prefix_range, shard_ranges};
 use cairn_catalog::query::{Answer, Query};
 use cairn_catalog::rows::{DigestRow, Row};
 use cairn_catalog::state::{CatalogRead, ReadError};
 use cairn_runtime::kv::{self, Kv, KvRead, KvWrite, Replace};
 use cairn_runtime::select::{Either, select};
 use cairn_runtime::{Context, Instant, watch};
+use cairn_types::record::record;
 use cairn_types::{ClusterId, ShardId};
 use parking_lot::Mutex;
 
-use super::rows::{AppliedRow, applied_key, row_ranges};
 use super::view::{Blocking, Cached};
 use crate::limits::{APPLY_STALL, DIGEST_EVERY, DIGESTS_KEPT, SPACE_PAUSE};
 use crate::raft::{LogId, LogIdRecord, Membership, StoredMembership, StoredMembershipRecord};
@@ -256,4 +258,36 @@ async fn read_progress(parts: &StateParts) -> io::Result<Progress> {
         membership: row.membership.into_stored().map_err(io::Error::other)?,
         digest,
     })
+}
+
+/// Number of the table that holds each shard's `AppliedRow`. Tables from 128 up belong to the storage layer, not to the
+/// catalog.
+const APPLIED_TABLE: u8 = 128;
+
+record! {
+    /// The last entry that a shard has applied.
+    #[derive(Eq)]
+    pub struct AppliedRow {
+        1 => pub applied: Option<LogIdRecord>,
+        /// Members of the shard as of that entry.
+        2 => pub membership: StoredMembershipRecord,
+    }
+}
+
+pub(crate) fn applied_key(shard: ShardId) -> Bytes {
+    applied_prefix(shard).into()
+}
+
+fn applied_prefix(shard: ShardId) -> Vec<u8> {
+    let mut raw = vec![APPLIED_TABLE];
+    raw.extend_from_slice(&shard.to_be_bytes());
+    raw
+}
+
+/// Returns the key ranges of all rows of a shard, its [`AppliedRow`] included, in the order of keys.
+pub(crate) fn row_ranges(context: &ShardContext) -> Vec<Range<Bytes>> {
+    let mut ranges = shard_ranges(context);
+    ranges.push(prefix_range(applied_prefix(context.shard)));
+    ranges.sort_by(|left, right| left.start.cmp(&right.start));
+    ranges
 }

@@ -11,8 +11,7 @@ use cairn_catalog::state::ReadError;
 use cairn_runtime::kv::{self, KvRead, KvRow, Replace};
 use cairn_types::DigestBuilder;
 
-use super::rows::row_ranges;
-use super::shard_state::ShardState;
+use super::shard_state::{ShardState, row_ranges};
 use super::view::Blocking;
 use crate::limits::SNAPSHOT_CHUNK_BYTES;
 

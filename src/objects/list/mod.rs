@@ -6,20 +6,22 @@
 //! of the bucket or when the page is full.
 
 mod page;
-mod walk;
-
-use bytes::Bytes;
-use cairn_catalog::query::{
-    Answer, ListObjects, ListPosition, ListUploads, ListVersions, ListedObject, ListedUpload, ListedVersion, PagedList,
-    Query,
-};
-
-use crate::bucket_view::BucketView;
-use crate::error::ListError;
-use crate::objects::{Objects, unexpected_answer};
 
 pub use page::ListPage;
-use page::ShardPage;
+
+use bytes::Bytes;
+use cairn_catalog::keys::successor;
+use cairn_catalog::limits::ENTRIES_PER_QUERY_MAX;
+use cairn_catalog::query::{
+    ListObjects, ListPosition, ListUploads, ListVersions, ListedObject, ListedUpload, ListedVersion, PagedList,
+    TypedQuery,
+};
+use cairn_metadata::Route;
+
+use self::page::{Listed, ShardPage};
+use crate::bucket_view::BucketView;
+use crate::error::ObjectError;
+use crate::objects::Objects;
 
 #[derive(Clone, PartialEq, Debug)]
 pub struct ListRequest {
@@ -39,13 +41,9 @@ impl Objects {
         &self,
         bucket: &BucketView,
         request: ListRequest,
-    ) -> Result<ListPage<ListedObject>, ListError> {
-        let ask = |list: PagedList| Query::ListObjects(ListObjects { list, ..ListObjects::default() });
-        let take = |answer| match answer {
-            Answer::Objects(page) => Ok(ShardPage::of_objects(page)),
-            _ => Err(ListError::Metadata(unexpected_answer())),
-        };
-        self.walk(bucket, request, ask, take).await
+    ) -> Result<ListPage<ListedObject>, ObjectError> {
+        let ask = |list: PagedList| ListObjects { list, ..ListObjects::default() };
+        self.walk(bucket, request, ask, ShardPage::of_objects).await
     }
 
     /// Lists versions and delete markers.
@@ -53,13 +51,9 @@ impl Objects {
         &self,
         bucket: &BucketView,
         request: ListRequest,
-    ) -> Result<ListPage<ListedVersion>, ListError> {
-        let ask = |list: PagedList| Query::ListVersions(ListVersions { list, ..ListVersions::default() });
-        let take = |answer| match answer {
-            Answer::Versions(page) => Ok(ShardPage::of_versions(page)),
-            _ => Err(ListError::Metadata(unexpected_answer())),
-        };
-        self.walk(bucket, request, ask, take).await
+    ) -> Result<ListPage<ListedVersion>, ObjectError> {
+        let ask = |list: PagedList| ListVersions { list, ..ListVersions::default() };
+        self.walk(bucket, request, ask, ShardPage::of_versions).await
     }
 
     /// Lists open uploads.
@@ -67,12 +61,77 @@ impl Objects {
         &self,
         bucket: &BucketView,
         request: ListRequest,
-    ) -> Result<ListPage<ListedUpload>, ListError> {
-        let ask = |list: PagedList| Query::ListUploads(ListUploads { list, ..ListUploads::default() });
-        let take = |answer| match answer {
-            Answer::Uploads(page) => Ok(ShardPage::of_uploads(page)),
-            _ => Err(ListError::Metadata(unexpected_answer())),
+    ) -> Result<ListPage<ListedUpload>, ObjectError> {
+        let ask = |list: PagedList| ListUploads { list, ..ListUploads::default() };
+        self.walk(bucket, request, ask, ShardPage::of_uploads).await
+    }
+
+    /// Asks the bucket's shards in key order until the page is full or the listing ends. `ask` builds the query for a
+    /// shard, and `take` extracts the entries from its answer.
+    async fn walk<T: Listed, Q: TypedQuery>(
+        &self,
+        bucket: &BucketView,
+        request: ListRequest,
+        ask: impl Fn(PagedList) -> Q,
+        take: impl Fn(Q::Answer) -> ShardPage<T>,
+    ) -> Result<ListPage<T>, ObjectError> {
+        let mut page = ListPage::empty();
+        // Ask for one item more than the page holds. If that item exists, there is a further page.
+        let wanted = request.max as usize + 1;
+        if request.max == 0 {
+            return Ok(page);
+        }
+        let deadline = self.0.catalog_deadline();
+        let mut list = PagedList {
+            scope: bucket.scope(),
+            prefix: request.prefix,
+            delimiter: request.delimiter,
+            after: request.after,
+            ..PagedList::default()
         };
-        self.walk(bucket, request, ask, take).await
+        let mut from = list.first_key();
+        loop {
+            list.max = (wanted - page.count()).min(ENTRIES_PER_QUERY_MAX) as u32;
+            let route = Route::Key(bucket.id, &from);
+            let answered = take(self.metadata().query(route, ask(list.clone()), deadline).await?);
+            page.entries.extend(answered.entries);
+            // Keys of one common prefix may lie in two neighbouring shards. Both then return the prefix.
+            let last = page.prefixes.last().cloned();
+            page.prefixes.extend(answered.prefixes.into_iter().filter(|prefix| Some(prefix) != last.as_ref()));
+            list.after = answered.covered_to;
+            if page.count() >= wanted {
+                break;
+            }
+            if !answered.ended {
+                from = from.max(list.first_key());
+                continue;
+            }
+            match answered.shard_end.filter(|end| may_hold(end, &list.prefix)) {
+                Some(end) => from = end.max(list.first_key()),
+                None => break,
+            }
+        }
+        page.cut(request.max as usize);
+        Ok(page)
+    }
+}
+
+/// Returns whether keys with `prefix` may lie at or after `start`.
+fn may_hold(start: &Bytes, prefix: &Bytes) -> bool {
+    prefix.is_empty() || successor(prefix).is_none_or(|end| start[..] < end[..])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Bytes, may_hold};
+
+    #[test]
+    fn a_shard_that_begins_after_the_prefix_is_not_asked() {
+        let bytes = |text: &'static str| Bytes::from_static(text.as_bytes());
+        assert!(may_hold(&bytes("b"), &bytes("")));
+        assert!(may_hold(&bytes("a"), &bytes("b/")));
+        assert!(may_hold(&bytes("b/x"), &bytes("b/")));
+        assert!(!may_hold(&bytes("b0"), &bytes("b/")));
+        assert!(!may_hold(&bytes("c"), &bytes("b/")));
     }
 }

@@ -1,6 +1,5 @@
 //! Streams the bytes of a body to the client.
 
-use std::ops::Range;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -14,35 +13,29 @@ use futures::{Stream, TryFutureExt};
 
 use super::decryptor::{Decryptor, Piece};
 use super::fetch::fetch;
-use super::run_in_task::run_in_task;
-use super::walk::{Walk, Window};
-use crate::error::ReadError;
+use super::walk::{Walk, Window, run_in_task};
+use crate::error::StreamError;
 use crate::limits::{NARROW_WINDOW_BYTES, WINDOW_BYTES, WINDOWS_AHEAD};
 use crate::objects::Core;
 
 /// The bytes of a range of one version. Each piece is at most one cell (64 KiB) long and is not copied. The stream ends
 /// after its first error.
 pub struct BodyStream {
-    pieces: BoxStream<'static, Result<Bytes, ReadError>>,
+    pieces: BoxStream<'static, Result<Bytes, StreamError>>,
     _open: Option<Arc<OpenRead>>,
     _memory: Option<BytePermit>,
 }
 
 impl BodyStream {
     /// Creates a stream that returns only `error`.
-    pub(super) fn failed(error: ReadError) -> Self {
+    pub(super) fn failed(error: StreamError) -> Self {
         Self { pieces: stream::iter([Err(error)]).boxed(), _open: None, _memory: None }
     }
 
-    /// Creates a stream of the stored bytes in `range`, decrypted if `decryptor` is given. `open` keeps the bytes from
-    /// being collected.
-    pub(super) fn new(
-        core: Arc<Core>,
-        (walk, range): (Walk, Range<u64>),
-        decryptor: Option<Decryptor>,
-        open: Option<Arc<OpenRead>>,
-    ) -> Self {
-        let length = range.end.saturating_sub(range.start);
+    /// Creates a stream of the stored bytes that `walk` covers, decrypted if `decryptor` is given. `open` keeps the
+    /// bytes from being collected.
+    pub(super) fn new(core: Arc<Core>, walk: Walk, decryptor: Option<Decryptor>, open: Option<Arc<OpenRead>>) -> Self {
+        let length = walk.remaining();
         // A new stream reads ahead only while more than half of the memory for reads is free. The rest is kept so that
         // further clients get one window each. If even that fails, the stream uses small windows, which are not counted
         // in the budget.
@@ -55,7 +48,7 @@ impl BodyStream {
         let version = walk.version();
         let windows = stream::try_unfold(walk, |mut walk| async move {
             let window = walk.next().await?;
-            Ok::<_, ReadError>(window.map(|window| ((window, walk.salt()), walk)))
+            Ok::<_, StreamError>(window.map(|window| ((window, walk.salt()), walk)))
         });
         let fetched = windows.map_ok(move |(window, salt)| {
             let version = Arc::clone(&version);
@@ -82,7 +75,7 @@ impl BodyStream {
 }
 
 impl Stream for BodyStream {
-    type Item = Result<Bytes, ReadError>;
+    type Item = Result<Bytes, StreamError>;
 
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let next = self.pieces.poll_next_unpin(context);

@@ -8,6 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cairn_catalog::query::BodyStretch;
+use cairn_catalog::rows::BlobPlace;
 use cairn_placement::PlacementGroup;
 use cairn_runtime::OnExit;
 use cairn_runtime::select::{Either, select};
@@ -20,14 +22,14 @@ use futures::stream::FuturesUnordered;
 use super::cells::{Stripes, WindowCells};
 use super::lost::Suspect;
 use super::walk::{BlobWindow, VersionReader, Window, window_of};
-use crate::error::ReadError;
+use crate::error::StreamError;
 use crate::limits::{FRAGMENT_READ_MAX, SURPLUS_READ_MAX};
 use crate::objects::Core;
 use crate::stage::report_disk;
 
 /// Returns the verified bytes of a window. If that fails and a disk lacked a fragment, reads the manifest again and
 /// retries once. The fragments may have moved, the blob may have been replaced, or its version may have been deleted.
-pub(super) async fn fetch(version: &VersionReader, window: BlobWindow) -> Result<Vec<Bytes>, ReadError> {
+pub(super) async fn fetch(version: &VersionReader, window: BlobWindow) -> Result<Vec<Bytes>, StreamError> {
     match fetch_window(version.core(), version.label(&window), &window).await {
         Ok(pieces) => Ok(pieces),
         Err(failed) if failed.some_gone => fetch_again(version, window).await,
@@ -36,17 +38,17 @@ pub(super) async fn fetch(version: &VersionReader, window: BlobWindow) -> Result
 }
 
 /// Fetches the bytes of a window using the newest manifest and placement map.
-async fn fetch_again(version: &VersionReader, window: BlobWindow) -> Result<Vec<Bytes>, ReadError> {
+async fn fetch_again(version: &VersionReader, window: BlobWindow) -> Result<Vec<Bytes>, StreamError> {
     let core = version.core();
     let stretches = version.stretches_from(window.offset).await?;
-    core.placement.refresh(&core.context).await.map_err(ReadError::Metadata)?;
-    let stretch = stretches.first().ok_or(ReadError::Manifest)?;
+    core.placement.refresh(&core.context).await.map_err(StreamError::Metadata)?;
+    let stretch = stretches.first().ok_or(StreamError::Manifest)?;
     let (mut position, end) = (window.offset, window.offset + window.len());
     let mut pieces = Vec::new();
     // If the blob was replaced, the new one may have a different stripe size. The same bytes may then span several
     // windows.
     while position < end {
-        let Window::Blob(window) = window_of(stretch, position..end)? else { return Err(ReadError::Manifest) };
+        let Window::Blob(window) = window_of(stretch, position..end)? else { return Err(StreamError::Manifest) };
         pieces.extend(fetch_window(core, version.label(&window), &window).await.map_err(|failed| failed.error)?);
         position += window.len();
     }
@@ -54,17 +56,17 @@ async fn fetch_again(version: &VersionReader, window: BlobWindow) -> Result<Vec<
 }
 
 /// Returns the verified bytes of a window, without reloading the manifest. `label` is the label of the blob's run.
-pub(super) async fn fetch_window(core: &Arc<Core>, label: Label, window: &BlobWindow) -> Result<Vec<Bytes>, Failed> {
+async fn fetch_window(core: &Arc<Core>, label: Label, window: &BlobWindow) -> Result<Vec<Bytes>, Failed> {
     let failed = |error| Failed { error, some_gone: false };
     let group = core.placement.group(&core.context, window.place.group).await;
-    let group = group.map_err(|error| failed(ReadError::Metadata(error)))?;
+    let group = group.map_err(|error| failed(StreamError::Metadata(error)))?;
     let group = group.ok_or_else(|| failed(too_few(window, 0)))?;
     Fetch::new(core, label, window, group).run().await
 }
 
 /// Why a window was not read.
-pub(super) struct Failed {
-    pub(super) error: ReadError,
+struct Failed {
+    error: StreamError,
     /// Whether a disk answered that it lacks a fragment, although the manifest does not list this fragment as missing.
     some_gone: bool,
 }
@@ -135,7 +137,7 @@ impl<'a> Fetch<'a> {
         }
         self.finish().await?;
         self.let_surplus_reads_end();
-        self.cells.pieces().ok_or_else(|| self.failed(ReadError::Manifest))
+        self.cells.pieces().ok_or_else(|| self.failed(StreamError::Manifest))
     }
 
     /// Gives the reads that a hedge has made unnecessary a little time to end in the background.
@@ -334,11 +336,42 @@ impl<'a> Fetch<'a> {
         }));
     }
 
-    fn failed(&self, error: ReadError) -> Failed {
+    fn failed(&self, error: StreamError) -> Failed {
         Failed { error, some_gone: self.some_gone }
     }
 }
 
-fn too_few(window: &BlobWindow, readable: u8) -> ReadError {
-    ReadError::TooFewFragments { blob: window.place.blob, readable, needed: window.layout.geometry().data() }
+fn too_few(window: &BlobWindow, readable: u8) -> StreamError {
+    StreamError::TooFewFragments { blob: window.place.blob, readable, needed: window.layout.geometry().data() }
+}
+
+/// Reads the verified bytes of a whole blob in order. Needs only the location of the blob, not a version.
+pub(crate) struct BlobReader<'a> {
+    core: &'a Arc<Core>,
+    label: &'a Label,
+    /// A manifest entry that describes a body made of only this blob. It lets this reader use `window_of`, as reads of
+    /// objects do.
+    stretch: BodyStretch,
+    position: u64,
+}
+
+impl<'a> BlobReader<'a> {
+    /// Begins to read a blob. `label` is the label of the blob's run.
+    pub(crate) fn new(core: &'a Arc<Core>, label: &'a Label, place: &BlobPlace) -> Self {
+        let (length, blobs) = (place.length, vec![place.clone()]);
+        let stretch = BodyStretch { run: label.run, length, blobs, ..BodyStretch::default() };
+        Self { core, label, stretch, position: 0 }
+    }
+
+    /// Returns the next bytes, or `None` at the end of the blob.
+    pub(crate) async fn next(&mut self) -> Result<Option<Vec<Bytes>>, StreamError> {
+        if self.position == self.stretch.length {
+            return Ok(None);
+        }
+        let window = window_of(&self.stretch, self.position..self.stretch.length)?;
+        let Window::Blob(window) = window else { return Err(StreamError::Manifest) };
+        self.position += window.len();
+        let fetched = fetch_window(self.core, self.label.clone(), &window).await;
+        fetched.map(Some).map_err(|failed| failed.error)
+    }
 }

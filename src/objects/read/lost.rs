@@ -16,11 +16,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use cairn_catalog::command::{CommandBody, FragmentNote};
+use cairn_catalog::command::{FragmentNote, MarkDegraded};
 use cairn_metadata::Route;
 use cairn_runtime::Instant;
 use cairn_runtime::select::{Either, select};
-use cairn_types::{BlobId, DiskId, Epoch, FragmentIndex, GroupId, Label};
+use cairn_types::{BlobId, DiskId, Epoch, FragmentId, FragmentIndex, GroupId, Label};
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
 
@@ -39,6 +39,12 @@ pub(crate) struct Suspect {
     pub(crate) index: FragmentIndex,
 }
 
+impl Suspect {
+    fn id(&self) -> FragmentId {
+        FragmentId::new(self.blob, self.index)
+    }
+}
+
 /// Accepts suspects from reads.
 pub(crate) struct SuspectQueue {
     queue: mpsc::Sender<Suspect>,
@@ -50,12 +56,12 @@ pub(crate) struct SuspectReceiver(mpsc::Receiver<Suspect>);
 
 /// Recently queued suspects, each with the earliest time at which it may be queued again.
 #[derive(Default)]
-struct Seen(BTreeMap<(BlobId, FragmentIndex), Instant>);
+struct Seen(BTreeMap<FragmentId, Instant>);
 
 impl Seen {
     /// Returns whether the suspect should be verified now, and remembers it if so.
-    fn insert(&mut self, name: (BlobId, FragmentIndex), now: Instant) -> bool {
-        if self.0.get(&name).is_some_and(|until| *until > now) {
+    fn insert(&mut self, id: FragmentId, now: Instant) -> bool {
+        if self.0.get(&id).is_some_and(|until| *until > now) {
             return false;
         }
         if self.0.len() >= LOST_SEEN_MAX {
@@ -64,7 +70,7 @@ impl Seen {
         if self.0.len() >= LOST_SEEN_MAX {
             return false;
         }
-        self.0.insert(name, now + LOST_SEEN_FOR);
+        self.0.insert(id, now + LOST_SEEN_FOR);
         true
     }
 }
@@ -78,14 +84,14 @@ impl SuspectQueue {
 
     /// Queues a suspect, unless the same fragment was queued a short time ago.
     pub(crate) fn push(&self, suspect: Suspect, now: Instant) {
-        let name = (suspect.blob, suspect.index);
-        if self.seen.lock().insert(name, now) && self.queue.try_send(suspect).is_err() {
-            self.forget(name);
+        let id = suspect.id();
+        if self.seen.lock().insert(id, now) && self.queue.try_send(suspect).is_err() {
+            self.forget(id);
         }
     }
 
-    fn forget(&self, name: (BlobId, FragmentIndex)) {
-        self.seen.lock().0.remove(&name);
+    fn forget(&self, id: FragmentId) {
+        self.seen.lock().0.remove(&id);
     }
 }
 
@@ -96,7 +102,7 @@ pub(crate) async fn verify_suspects(core: Arc<Core>, mut suspects: SuspectReceiv
             Either::Left(()) | Either::Right(None) => return,
             Either::Right(Some(suspect)) => {
                 if !verify(&core, &suspect).await {
-                    core.suspect_queue.forget((suspect.blob, suspect.index));
+                    core.suspect_queue.forget(suspect.id());
                 }
             }
         }
@@ -131,7 +137,7 @@ async fn can_read_back(core: &Core, disk: DiskId, suspect: &Suspect) -> Option<b
     let service = core.services.of(disk)?;
     let clock = &core.context.clock;
     let deadline = clock.now() + FRAGMENT_VERIFY_MAX;
-    let verified = service.verify(disk, vec![(suspect.blob, suspect.index)], deadline);
+    let verified = service.verify(disk, vec![suspect.id()], deadline);
     match clock.until(deadline, verified).await {
         Ok(Ok(good)) => good.first().copied(),
         Ok(Err(error)) => {
@@ -146,7 +152,7 @@ async fn mark(core: &Core, suspect: &Suspect) -> bool {
     let Suspect { label, blob, index, disk, .. } = suspect;
     let note = FragmentNote { label: label.clone(), blob: *blob, index: index.get(), ..FragmentNote::default() };
     let (client, deadline) = (core.session.client(), core.catalog_deadline());
-    match client.submit(Route::of_label(label), CommandBody::MarkDegraded(note), deadline).await {
+    match client.submit(Route::of_label(label), MarkDegraded(note), deadline).await {
         Ok(_) => {
             metrics::counter!("cairn_fragments_lost_total").increment(1);
             tracing::warn!(%blob, %index, %disk, "a disk has lost a fragment: its blob is below full redundancy");
@@ -165,13 +171,13 @@ mod tests {
     use cairn_runtime::sim::SimWorld;
     use cairn_types::{BlobSequence, Geometry, SessionId};
 
-    use super::{BlobId, LOST_SEEN_FOR, LOST_SEEN_MAX, Seen};
+    use super::{BlobId, FragmentId, LOST_SEEN_FOR, LOST_SEEN_MAX, Seen};
 
     #[test]
     fn recent_suspects_are_not_verified_again_and_their_number_is_limited() {
         SimWorld::run(1, |_| async {
             let index = Geometry::new(1, 1).unwrap().index(0).unwrap();
-            let name = |number: usize| (BlobId::new(SessionId(1), BlobSequence(number as u64)), index);
+            let name = |number: usize| FragmentId::new(BlobId::new(SessionId(1), BlobSequence(number as u64)), index);
             let now = Context::current().clock.now();
             let mut seen = Seen::default();
             assert!(seen.insert(name(0), now));

@@ -9,23 +9,18 @@
 //! A stream holds a few windows of [`WINDOW_BYTES`](crate::limits::WINDOW_BYTES) while memory is free, and only one
 //! otherwise.
 
-mod blob;
 mod body;
 mod cells;
 mod decryptor;
 mod fetch;
 mod latencies;
 mod lost;
-mod object_read;
 mod open;
-mod run_in_task;
-mod sealed_range;
 mod walk;
 
-pub(crate) use blob::BlobReader;
 pub use body::BodyStream;
+pub use decryptor::layers_of;
+pub(crate) use fetch::BlobReader;
 pub(crate) use latencies::Latencies;
 pub(crate) use lost::{SuspectQueue, verify_suspects};
-pub use object_read::ObjectRead;
-pub use open::ReadRequest;
-pub use sealed_range::layers_of;
+pub use open::{OpenVersion, ReadRequest};

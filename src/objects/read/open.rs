@@ -1,31 +1,51 @@
-//! Looking up a version to read.
+//! Opens a version: looks up its row, and streams ranges of its body.
 
+use std::ops::Range;
 use std::sync::Arc;
 
-use cairn_catalog::query::{Answer, BodyRange, LookupVersion, Query, VersionTarget};
-use cairn_metadata::Route;
+use bytes::Bytes;
+use cairn_catalog::command::KeyScope;
+use cairn_catalog::query::{BodyRange, Delivery, LookupTarget, LookupVersion, PartFound, VersionFound};
+use cairn_catalog::rows::{BodyPlace, PartIndex, PartPlace, PartRow, UploadPlace, VersionRow};
+use cairn_encryption::{SealingKey, SegmentLengths};
+use cairn_metadata::{OpenRead, Route};
+use cairn_s3::checksum::ChecksumValue;
 use cairn_types::ObjectKey;
 
-use super::object_read::ObjectRead;
+use super::body::BodyStream;
+use super::decryptor::{Decryptor, SealedBody, layers_of};
+use super::walk::Walk;
 use crate::bucket_view::BucketView;
-use crate::error::LookupError;
-use crate::objects::{Objects, unexpected_answer};
+use crate::checksum::{checksum_value, decrypt_part_checksums, opened};
+use crate::error::{ObjectError, StreamError};
+use crate::objects::{Core, Objects};
 
 /// The version to read, and the position in its body where reading will begin.
 #[derive(Clone, Debug)]
 pub struct ReadRequest {
     pub key: ObjectKey,
-    pub target: VersionTarget,
+    pub target: LookupTarget,
     /// Where reading will probably begin. The lookup also returns the part of the manifest for this position; reading
     /// elsewhere needs another query. Use [`BodyRange::Nothing`] if only metadata is needed.
     pub body: BodyRange,
 }
 
+/// A version, and the beginning of its manifest. While this value or one of its streams lives, the version's bytes are
+/// not collected, even if the version is deleted.
+pub struct OpenVersion {
+    core: Arc<Core>,
+    scope: KeyScope,
+    found: VersionFound,
+    open: Option<Arc<OpenRead>>,
+    /// The encryption key of the body, once the caller has provided it.
+    key: Option<SealingKey>,
+}
+
 impl Objects {
     /// Looks up a version. The look-up is linearizable. A delete marker counts as a version.
-    pub async fn open(&self, bucket: &BucketView, request: ReadRequest) -> Result<ObjectRead, LookupError> {
+    pub async fn open(&self, bucket: &BucketView, request: ReadRequest) -> Result<OpenVersion, ObjectError> {
         let scope = bucket.key_scope(&request.key);
-        let reads_body = !matches!(request.body, BodyRange::Nothing(_));
+        let reads_body = !matches!(request.body, BodyRange::Nothing);
         let lookup = LookupVersion {
             scope: scope.clone(),
             target: request.target,
@@ -33,8 +53,8 @@ impl Objects {
             ..LookupVersion::default()
         };
         let (route, deadline) = (Route::of_scope(&scope), self.0.catalog_deadline());
-        let answered = self.metadata().query_at(route, Query::LookupVersion(lookup), deadline).await?;
-        let Answer::Version(found) = answered.answer else { return Err(LookupError::Metadata(unexpected_answer())) };
+        let answered = self.metadata().query_at(route, lookup, deadline).await?;
+        let found = answered.answer;
         // Inline bytes have arrived with the row, so they need no protection from garbage collection.
         let open = if reads_body && found.stretches.iter().any(|stretch| stretch.inline.is_none()) {
             let map = self.metadata().shard_map(deadline).await?;
@@ -43,6 +63,160 @@ impl Objects {
         } else {
             None
         };
-        Ok(ObjectRead::new(Arc::clone(&self.0), scope, *found, open))
+        Ok(OpenVersion { core: Arc::clone(&self.0), scope, found: *found, open, key: None })
+    }
+}
+
+impl OpenVersion {
+    /// Provides the encryption key of the body. Without it, an encrypted body cannot be read and its checksum values
+    /// are empty.
+    ///
+    /// # Errors
+    /// [`StreamError::Sealed`] if the key is wrong.
+    pub fn unlocked(mut self, key: Option<SealingKey>) -> Result<Self, StreamError> {
+        if let Some(key) = &key {
+            let facts = std::mem::take(&mut self.found.version.facts);
+            self.found.version.facts = opened(facts, key).map_err(StreamError::Sealed)?;
+        }
+        Ok(Self { key, ..self })
+    }
+
+    /// Returns the checksum of a part, computed with the algorithm of the object's checksum.
+    pub fn part_checksum(&self, part: PartRow) -> Result<Option<ChecksumValue>, StreamError> {
+        let algorithm = self.found.version.facts.checksums.first().map(|checksum| checksum.algorithm);
+        let part = decrypt_part_checksums(part, self.key.as_ref()).map_err(StreamError::Sealed)?;
+        Ok(part.checksums.iter().find(|checksum| Some(checksum.algorithm) == algorithm).and_then(checksum_value))
+    }
+
+    /// Returns the row of the version, which may be a delete marker.
+    pub fn version(&self) -> &VersionRow {
+        &self.found.version
+    }
+
+    /// Returns the part that [`LookupTarget::Part`] has found; `None` after any other lookup.
+    pub fn found_part(&self) -> Option<&PartFound> {
+        self.found.part.as_deref()
+    }
+
+    /// Returns whether this is the latest version of the object.
+    pub fn is_latest(&self) -> bool {
+        self.found.latest
+    }
+
+    /// Returns for each reader of the bucket's feed whether it has delivered the version.
+    pub fn deliveries(&self) -> &[Delivery] {
+        &self.found.deliveries
+    }
+
+    /// Returns the length of the body in bytes, as clients see it.
+    pub fn size(&self) -> u64 {
+        self.found.version.facts.size
+    }
+
+    /// Returns the parts of a multipart object, or `None` for any other object.
+    pub fn parts(&self) -> Option<&PartIndex> {
+        self.found.version.body.parts()
+    }
+
+    /// Returns where the parts of a multipart object are stored, or `None` for any other object.
+    pub fn upload_place(&self) -> Option<&UploadPlace> {
+        match &self.found.version.body {
+            BodyPlace::Upload(place) => (!place.pieces).then_some(place),
+            BodyPlace::Absent | BodyPlace::Inline(_) | BodyPlace::Runs(_) => None,
+        }
+    }
+
+    /// Returns the part at `ordinal`, which counts from 0 (S3's `partNumber` minus 1). Offset and length of the part
+    /// count the bytes that clients see, not the stored bytes. A body without parts counts as one part.
+    pub fn part(&self, ordinal: u32) -> Option<PartPlace> {
+        match self.parts() {
+            Some(parts) => {
+                let stored = (ordinal < parts.count()).then(|| parts.at(ordinal)).flatten()?;
+                let Some(body) = self.sealed_body() else { return Some(stored) };
+                body.plain_part(stored).ok()
+            }
+            None if ordinal == 0 => Some(PartPlace { number: 1, offset: 0, length: self.size(), ordinal: 0 }),
+            None => None,
+        }
+    }
+
+    /// Returns the bytes of a range if they are inline and not encrypted, and so are available immediately.
+    pub fn inline(&self, range: Range<u64>) -> Option<Bytes> {
+        if self.found.version.meta.encryption.is_some() {
+            return None;
+        }
+        let [stretch] = self.found.stretches.as_slice() else { return None };
+        let bytes = stretch.inline.as_ref().filter(|_| stretch.offset == 0)?;
+        let range = usize::try_from(range.start).ok()?..usize::try_from(range.end).ok()?;
+        (range.start <= range.end && range.end <= bytes.len()).then(|| bytes.slice(range))
+    }
+
+    /// Returns the first blob of the manifest, if the body has blobs.
+    #[cfg(test)]
+    pub(crate) fn first_blob(&self) -> Option<&cairn_catalog::rows::BlobPlace> {
+        self.blobs().first()
+    }
+
+    /// Returns the blobs in the first section (`BodyStretch`) of the manifest.
+    #[cfg(test)]
+    pub(crate) fn blobs(&self) -> &[cairn_catalog::rows::BlobPlace] {
+        self.found.stretches.first().map_or(&[], |stretch| &stretch.blobs)
+    }
+
+    /// Streams the bytes of a range of the body in order. Bytes of the range beyond the body's end are ignored.
+    ///
+    /// # Cancel safety
+    /// Dropping the stream cancels its reads.
+    pub fn stream(&self, range: Range<u64>) -> BodyStream {
+        match self.decryptor(range.start..range.end.min(self.size())) {
+            Ok(Some((stored, decryptor))) => self.stored(stored, Some(decryptor)),
+            Ok(None) => self.stream_stored(range),
+            Err(error) => BodyStream::failed(error),
+        }
+    }
+
+    /// Returns the stored length of the body in bytes. It is above the size if the body is encrypted.
+    pub fn stored_length(&self) -> u64 {
+        self.found.stored_length
+    }
+
+    /// Like [`OpenVersion::stream`], but streams a range of the stored bytes and does not decrypt them.
+    pub fn stream_stored(&self, range: Range<u64>) -> BodyStream {
+        self.stored(range.start..range.end.min(self.found.stored_length), None)
+    }
+
+    fn stored(&self, range: Range<u64>, decryptor: Option<Decryptor>) -> BodyStream {
+        let walk = Walk::new(
+            Arc::clone(&self.core),
+            self.scope.clone(),
+            self.exact_target(),
+            self.found.stretches.clone(),
+            range,
+        );
+        BodyStream::new(Arc::clone(&self.core), walk, decryptor, self.open.clone())
+    }
+
+    /// Returns the target of further lookups. It matches only the bytes that the first lookup has found (E6).
+    fn exact_target(&self) -> LookupTarget {
+        match self.found_part() {
+            Some(part) => LookupTarget::Part(Box::new(part.exact.clone())),
+            None => LookupTarget::Exact(self.found.version.order),
+        }
+    }
+
+    /// Maps a plaintext range to the stored range that contains it, and creates a decryptor for it. Returns `None` if
+    /// the body is not encrypted.
+    fn decryptor(&self, range: Range<u64>) -> Result<Option<(Range<u64>, Decryptor)>, StreamError> {
+        let Some(body) = self.sealed_body() else { return Ok(None) };
+        let key = self.key.clone().ok_or(StreamError::Locked)?;
+        let sealed = body.segments_of(&range)?;
+        Ok(Some((sealed.stored.clone(), Decryptor::new(key, sealed))))
+    }
+
+    /// Returns the layout of the body if the body is encrypted.
+    fn sealed_body(&self) -> Option<SealedBody<'_>> {
+        let encryption = self.found.version.meta.encryption.as_ref()?;
+        let lengths = SegmentLengths::of(layers_of(encryption.mode));
+        Some(SealedBody { place: &self.found.version.body, stored_length: self.found.stored_length, lengths })
     }
 }

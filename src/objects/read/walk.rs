@@ -1,23 +1,26 @@
 //! Splits a range of a body into windows, which are fetched one by one.
 
 use std::collections::VecDeque;
+use std::future::Future;
 use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use cairn_catalog::command::KeyScope;
-use cairn_catalog::query::{Answer, BodyRange, BodyStretch, LookupVersion, Query, VersionTarget};
+use cairn_catalog::query::{BodyRange, BodyStretch, LookupTarget, LookupVersion};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::BlobPlace;
 use cairn_erasure::BlobLayout;
 use cairn_metadata::MetadataError;
-use cairn_types::{Label, ObjectKey, RunId, VersionOrder};
+use cairn_runtime::select::{Either, select};
+use cairn_runtime::{Context, OnExit, trace};
+use cairn_types::{Label, ObjectKey, RunId};
 use parking_lot::Mutex;
+use tokio::sync::oneshot;
 
-use super::run_in_task::run_in_task;
-use crate::error::ReadError;
+use crate::error::StreamError;
 use crate::limits::{NARROW_WINDOW_BYTES, WINDOW_BYTES};
-use crate::objects::{Core, unexpected_answer};
+use crate::objects::Core;
 
 /// A piece of a body that is fetched in one step.
 pub(super) enum Window {
@@ -54,17 +57,19 @@ pub(super) struct Walk {
 pub(super) struct VersionReader {
     core: Arc<Core>,
     scope: Mutex<KeyScope>,
-    order: VersionOrder,
+    /// Names exactly the version, or the attempt of a part, that the read began with.
+    target: LookupTarget,
 }
 
 impl Walk {
     pub(super) fn new(
         core: Arc<Core>,
-        (scope, order): (KeyScope, VersionOrder),
+        scope: KeyScope,
+        target: LookupTarget,
         stretches: Vec<BodyStretch>,
         range: Range<u64>,
     ) -> Self {
-        let version = Arc::new(VersionReader { core, scope: Mutex::new(scope), order });
+        let version = Arc::new(VersionReader { core, scope: Mutex::new(scope), target });
         Self {
             version,
             stretches: stretches.into(),
@@ -73,6 +78,11 @@ impl Walk {
             is_narrow: false,
             salt: Bytes::new(),
         }
+    }
+
+    /// Returns the number of bytes in the windows that are still to come.
+    pub(super) fn remaining(&self) -> u64 {
+        self.end.saturating_sub(self.position)
     }
 
     /// Limits all windows to [`NARROW_WINDOW_BYTES`].
@@ -86,7 +96,7 @@ impl Walk {
     }
 
     /// Returns the next window, or `None` at the end of the range.
-    pub(super) async fn next(&mut self) -> Result<Option<Window>, ReadError> {
+    pub(super) async fn next(&mut self) -> Result<Option<Window>, StreamError> {
         if self.position >= self.end {
             return Ok(None);
         }
@@ -97,7 +107,7 @@ impl Walk {
             self.stretches = run_in_task(&self.version.core.context, asked).await?.into();
             self.skip_passed();
         }
-        let stretch = self.stretches.front().ok_or(ReadError::Manifest)?;
+        let stretch = self.stretches.front().ok_or(StreamError::Manifest)?;
         let end = if self.is_narrow { (self.position + 1).next_multiple_of(NARROW_WINDOW_BYTES) } else { self.end };
         let window = window_of(stretch, self.position..end.min(self.end))?;
         self.salt = stretch.encryption_salt.clone();
@@ -137,11 +147,11 @@ impl BlobWindow {
 }
 
 /// Returns the first window of `range`. The range must begin in `stretch`.
-pub(super) fn window_of(stretch: &BodyStretch, range: Range<u64>) -> Result<Window, ReadError> {
+pub(super) fn window_of(stretch: &BodyStretch, range: Range<u64>) -> Result<Window, StreamError> {
     if let Some(bytes) = &stretch.inline {
-        let start = usize::try_from(range.start - stretch.offset).map_err(|_| ReadError::Manifest)?;
+        let start = usize::try_from(range.start - stretch.offset).map_err(|_| StreamError::Manifest)?;
         let end = bytes.len().min(start.saturating_add((range.end - range.start) as usize));
-        return if start < end { Ok(Window::Inline(bytes.slice(start..end))) } else { Err(ReadError::Manifest) };
+        return if start < end { Ok(Window::Inline(bytes.slice(start..end))) } else { Err(StreamError::Manifest) };
     }
     let mut blob_start = stretch.offset;
     for place in &stretch.blobs {
@@ -151,7 +161,7 @@ pub(super) fn window_of(stretch: &BodyStretch, range: Range<u64>) -> Result<Wind
         }
         blob_start = blob_end;
     }
-    Err(ReadError::Manifest)
+    Err(StreamError::Manifest)
 }
 
 fn blob_window(
@@ -159,8 +169,8 @@ fn blob_window(
     place: &BlobPlace,
     blob_start: u64,
     range: Range<u64>,
-) -> Result<Window, ReadError> {
-    let layout = BlobLayout::new(place.geometry, place.length).map_err(|_| ReadError::Manifest)?;
+) -> Result<Window, StreamError> {
+    let layout = BlobLayout::new(place.geometry, place.length).map_err(|_| StreamError::Manifest)?;
     // Windows end at stripe boundaries, so that a long read asks for every cell only once.
     let stripe = layout.stripe_bytes();
     let step = stripe.max(WINDOW_BYTES - WINDOW_BYTES % stripe);
@@ -185,38 +195,64 @@ impl VersionReader {
     }
 
     /// Reads sections of the manifest, beginning with the one that contains byte `offset`. Fails if the version is
-    /// gone, even if the object has a newer one.
-    pub(super) async fn stretches_from(&self, offset: u64) -> Result<Vec<BodyStretch>, ReadError> {
+    /// gone, even if the object has a newer one. Likewise fails if a part was uploaded again.
+    pub(super) async fn stretches_from(&self, offset: u64) -> Result<Vec<BodyStretch>, StreamError> {
         loop {
             let scope = self.scope.lock().clone();
             let lookup = LookupVersion {
                 scope: scope.clone(),
-                target: VersionTarget::Exact(self.order),
+                target: self.target.clone(),
                 body: BodyRange::From(offset),
                 ..LookupVersion::default()
             };
-            match self.core.ask(&scope, Query::LookupVersion(lookup)).await {
-                Ok(Answer::Version(found)) => return Ok(found.stretches),
-                Ok(_) => return Err(ReadError::Metadata(unexpected_answer())),
+            match self.core.ask(&scope, lookup).await {
+                Ok(found) => return Ok(found.stretches),
                 // The bucket's configuration has changed. A read is authorised only once, when it begins. So repeat the
                 // query with the new configuration version, without checking access again.
                 Err(MetadataError::Refused(Refusal::StaleConfiguration(current))) if current > scope.config_version => {
                     self.scope.lock().config_version = current;
                 }
                 Err(MetadataError::Refused(
-                    Refusal::NoSuchKey(_) | Refusal::NoSuchVersion(_) | Refusal::BucketSealed(_),
-                )) => return Err(ReadError::VersionGone),
-                Err(error) => return Err(ReadError::Metadata(error)),
+                    Refusal::NoSuchKey
+                    | Refusal::NoSuchVersion
+                    | Refusal::NoSuchUpload
+                    | Refusal::PartChanged(_)
+                    | Refusal::BucketSealed(_),
+                )) => {
+                    return Err(StreamError::VersionGone);
+                }
+                Err(error) => return Err(StreamError::Metadata(error)),
             }
         }
     }
+}
+
+/// Starts `work` in a task of its own and returns its result as a future. Calls to disks and to the catalog have
+/// deadlines. Without a task, `work` would stall whenever the client stops reading, and miss these deadlines.
+///
+/// # Cancel safety
+/// Dropping the future cancels the work.
+pub(super) fn run_in_task<T, W>(context: &Context, work: W) -> impl Future<Output = Result<T, StreamError>> + use<T, W>
+where
+    T: Send + 'static,
+    W: Future<Output = Result<T, StreamError>> + Send + 'static,
+{
+    let (mut sender, receiver) = oneshot::channel();
+    let work = trace::inherit(work);
+    context.tasks.spawn("read ahead", OnExit::Ignore, async move {
+        if let Either::Right(result) = select(sender.closed(), work).await {
+            // The receiver may have been dropped just now.
+            let _ = sender.send(result);
+        }
+    });
+    async move { receiver.await.unwrap_or(Err(StreamError::Stopped)) }
 }
 
 #[cfg(test)]
 mod tests {
     use cairn_types::{BlobId, BlobSequence, Geometry, SessionId};
 
-    use super::{BlobPlace, BodyStretch, Bytes, ReadError, WINDOW_BYTES, Window, window_of};
+    use super::{BlobPlace, BodyStretch, Bytes, StreamError, WINDOW_BYTES, Window, window_of};
 
     fn stretch(lengths: &[u64]) -> BodyStretch {
         let place = |(sequence, length): (u64, &u64)| BlobPlace {
@@ -246,7 +282,7 @@ mod tests {
             position += window.range.end - window.range.start;
         }
         assert_eq!(position, end);
-        assert!(matches!(window_of(&stretch, end..end + 1), Err(ReadError::Manifest)));
+        assert!(matches!(window_of(&stretch, end..end + 1), Err(StreamError::Manifest)));
     }
 
     #[test]

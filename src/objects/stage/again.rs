@@ -12,7 +12,7 @@ use super::blob::{BlobFiller, BlobMemory, FilledBlob, memory_of};
 use super::group::Group;
 use super::staged::{HeldRun, PublishSignal};
 use super::writer::Writer;
-use crate::error::{BlobError, ReadError, StageError};
+use crate::error::{BlobError, StageError, StreamError};
 use crate::limits::ADMISSION_WAIT_MAX;
 use crate::objects::Core;
 use crate::read::BlobReader;
@@ -31,7 +31,7 @@ impl Core {
         label: &Label,
         old: &BlobPlace,
         known: Option<&[u8]>,
-    ) -> Result<StagedBlob, StageError<ReadError>> {
+    ) -> Result<StagedBlob, StageError<StreamError>> {
         let (group, ticket) = (self.choose_target_group().await?, self.session.next_blob());
         let filled = self.fill_again(label, old, known, &group, &ticket).await?;
         let (publish_signal, (sender, written)) = (PublishSignal::open(), oneshot::channel());
@@ -59,7 +59,7 @@ impl Core {
         known: Option<&[u8]>,
         group: &Group,
         ticket: &BlobTicket,
-    ) -> Result<FilledBlob, StageError<ReadError>> {
+    ) -> Result<FilledBlob, StageError<StreamError>> {
         let memory = self.stage_budget.take(memory_of(group.geometry, old.length));
         let memory = self.context.clock.within(ADMISSION_WAIT_MAX, memory).await.map_err(|_| StageError::Busy)?;
         let mut filler = BlobFiller::new(&self.pool, ticket.blob(), group.geometry, old.length);
@@ -77,6 +77,6 @@ impl Core {
             }
         }
         let filled = filler.finish(BlobMemory::new(memory)).filter(|_| digest.finish() == old.digest);
-        filled.ok_or(StageError::Body(ReadError::Manifest))
+        filled.ok_or(StageError::Body(StreamError::Manifest))
     }
 }

@@ -17,11 +17,62 @@ use bytes::{Buf, Bytes};
 use cairn_md5::{Md5Lane, update_all};
 use cairn_runtime::permits::BytePermit;
 use cairn_runtime::{Context, OnExit};
-use cairn_s3::checksum::Md5Digest;
+use cairn_s3::checksum::{Md5, Md5Digest};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
-use crate::limits::{BODIES_PER_HASHER, HASHER_TURN_BYTES, HASHERS_MAX};
+use crate::limits::{BODIES_PER_HASHER, HASHER_TURN_BYTES, HASHERS_MAX, MD5_TASK_BYTES_MIN};
+use crate::objects::Core;
+
+/// The MD5 of one body. A short body is hashed directly, a long one together with others ([`Hashers`]).
+pub(super) struct BodyMd5 {
+    core: Arc<Core>,
+    held: Vec<Batch>,
+    held_bytes: usize,
+    hash: Option<BodyHash>,
+}
+
+impl BodyMd5 {
+    pub(super) fn new(core: Arc<Core>) -> Self {
+        Self { core, held: Vec::new(), held_bytes: 0, hash: None }
+    }
+
+    /// Takes the next bytes. The first [`MD5_TASK_BYTES_MIN`] are only collected, so that short bodies need no task.
+    pub(super) fn push(&mut self, batch: Batch) {
+        self.held_bytes += batch.pieces.iter().map(Bytes::len).sum::<usize>();
+        self.held.push(batch);
+        if self.hash.is_some() || self.held_bytes >= MD5_TASK_BYTES_MIN {
+            self.hand_over();
+        }
+    }
+
+    /// Passes all collected bytes to the shared task. Call this before waiting for memory: the collected bytes hold
+    /// memory, so two bodies could otherwise deadlock, each waiting for the other's memory.
+    pub(super) fn hand_over(&mut self) {
+        if self.held.is_empty() {
+            return;
+        }
+        let hash = self.hash.get_or_insert_with(|| self.core.hashers.begin(&self.core.context));
+        self.held.drain(..).for_each(|batch| hash.push(batch));
+    }
+
+    /// Returns the digest of all bytes, or `None` if the process stops.
+    pub(super) async fn finish(mut self) -> Option<Md5Digest> {
+        if self.hash.is_some() {
+            self.hand_over();
+        }
+        match self.hash {
+            Some(hash) => hash.finish().await,
+            None => Some(digest_of(&self.held)),
+        }
+    }
+}
+
+fn digest_of(batches: &[Batch]) -> Md5Digest {
+    let mut md5 = Md5::new();
+    batches.iter().flat_map(|batch| &batch.pieces).for_each(|piece| md5.update(piece));
+    md5.finish()
+}
 
 /// Consecutive bytes of a body, and the permit for their memory.
 pub(super) struct Batch {
@@ -36,7 +87,7 @@ pub(crate) struct Hashers(Mutex<Vec<Arc<Hasher>>>);
 impl Hashers {
     /// Begins the MD5 of a body. Joins a task that already has other bodies if possible: the more bodies a task has,
     /// the less each of them costs.
-    pub(super) fn begin(&self, context: &Context) -> BodyHash {
+    fn begin(&self, context: &Context) -> BodyHash {
         let mut hashers = self.0.lock();
         hashers.retain(|hasher| !hasher.inbox.lock().is_dead);
         let bodies: Vec<usize> = hashers.iter().map(|hasher| hasher.inbox.lock().bodies).collect();
@@ -126,19 +177,19 @@ impl Drop for TaskGuard {
 }
 
 /// The MD5 of a body that is still arriving.
-pub(super) struct BodyHash {
+struct BodyHash {
     hasher: Arc<Hasher>,
     number: u64,
     is_finishing: bool,
 }
 
 impl BodyHash {
-    pub(super) fn push(&self, batch: Batch) {
+    fn push(&self, batch: Batch) {
         self.hasher.send(self.number, Message::Bytes(batch));
     }
 
     /// Returns the digest of all bytes, or `None` if the task was stopped or panicked.
-    pub(super) async fn finish(mut self) -> Option<Md5Digest> {
+    async fn finish(mut self) -> Option<Md5Digest> {
         let (sender, receiver) = oneshot::channel();
         self.is_finishing = true;
         self.hasher.send(self.number, Message::Finish(sender));

@@ -1,9 +1,11 @@
-//! Size, digests and checksums of a body.
+//! Size, digests and checksums of a body, and their computation while the body arrives.
 
-use cairn_catalog::rows::{BodyFacts, Checksum, ChecksumKind, ChecksumOrigin, ETag, ETagKind};
-use cairn_s3::checksum::{ChecksumValue, Md5Digest};
+use cairn_catalog::rows::{BodyFacts, Checksum, ChecksumOrigin};
+use cairn_s3::checksum::{ChecksumHasher, ChecksumValue, Md5Digest};
+use cairn_types::s3::{ChecksumAlgorithm, ChecksumType, ETag, ETagKind};
+use crc_fast::{CrcAlgorithm, Digest};
 
-use crate::checksum_rows::row;
+use crate::checksum::stored_checksum;
 
 /// Size, digests and checksums of a body.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -52,7 +54,7 @@ impl Measured {
 
     fn first_sum(&self, verified: Option<&VerifiedChecksum>) -> Checksum {
         match verified {
-            Some(verified) => row(&verified.value, ChecksumKind::FullObject, verified.origin),
+            Some(verified) => stored_checksum(&verified.value, ChecksumType::FullObject, verified.origin),
             None => computed(self.requested_checksum.as_ref().unwrap_or(&self.crc64_nvme)),
         }
     }
@@ -69,5 +71,60 @@ impl Measured {
 }
 
 fn computed(value: &ChecksumValue) -> Checksum {
-    row(value, ChecksumKind::FullObject, ChecksumOrigin::Computed)
+    stored_checksum(value, ChecksumType::FullObject, ChecksumOrigin::Computed)
+}
+
+/// Computes the size and all checksums of a body except its MD5. The MD5 costs more than all others together and is
+/// computed elsewhere.
+pub(super) struct Tally {
+    size: u64,
+    crc64_xz: Digest,
+    crc64_nvme: ChecksumHasher,
+    requested_checksum: Option<ChecksumHasher>,
+}
+
+impl Tally {
+    pub(super) fn new(requested_checksum: Option<ChecksumAlgorithm>) -> Self {
+        Self {
+            size: 0,
+            crc64_xz: Digest::new(CrcAlgorithm::Crc64Xz),
+            crc64_nvme: ChecksumHasher::new(ChecksumAlgorithm::Crc64Nvme),
+            // CRC-64/NVME is computed in any case.
+            requested_checksum: requested_checksum
+                .filter(|requested_checksum| *requested_checksum != ChecksumAlgorithm::Crc64Nvme)
+                .map(ChecksumHasher::new),
+        }
+    }
+
+    pub(super) fn update(&mut self, bytes: &[u8]) {
+        self.size += bytes.len() as u64;
+        self.crc64_xz.update(bytes);
+        self.crc64_nvme.update(bytes);
+        if let Some(requested_checksum) = &mut self.requested_checksum {
+            requested_checksum.update(bytes);
+        }
+    }
+
+    pub(super) fn finish(self, md5: Md5Digest) -> Measured {
+        Measured {
+            size: self.size,
+            md5,
+            opaque_etag: None,
+            crc64_xz: self.crc64_xz.finalize(),
+            crc64_nvme: self.crc64_nvme.finish(),
+            requested_checksum: self.requested_checksum.map(ChecksumHasher::finish),
+        }
+    }
+}
+
+/// Measures a complete body.
+pub(super) fn measure_whole(bytes: &[u8], requested_checksum: Option<ChecksumAlgorithm>) -> Measured {
+    let mut tally = Tally::new(requested_checksum);
+    tally.update(bytes);
+    tally.finish(Md5Digest::of(bytes))
+}
+
+#[cfg(test)]
+pub(crate) fn measure(bytes: &[u8]) -> Measured {
+    measure_whole(bytes, None)
 }

@@ -19,44 +19,77 @@
 
 mod again;
 mod blob;
-mod body;
-mod body_md5;
-mod encryptor;
 mod group;
 mod hashers;
-mod late_fragments;
+mod intake;
 mod lengths;
 mod measured;
 mod puts;
 mod run;
-mod source;
 mod staged;
-mod tally;
 mod writer;
 
 pub(crate) use hashers::Hashers;
+#[cfg(test)]
+pub(crate) use measured::measure;
 pub use measured::{Measured, VerifiedChecksum};
 pub(crate) use puts::report_disk;
-pub use source::{BodySeal, SealedETag, StageTarget};
 pub(crate) use staged::HeldRun;
 pub use staged::Staged;
-#[cfg(test)]
-pub(crate) use tally::measure;
 
 use std::error::Error;
+use std::ops::Range;
 use std::pin::pin;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use cairn_catalog::limits::INLINE_BYTES_MAX;
+use cairn_encryption::{BodyCipher, ChecksumKey};
+use cairn_types::s3::ChecksumAlgorithm;
+use cairn_types::{BucketId, ObjectKey};
 use futures::Stream;
 
-use self::body::Intake;
-use self::encryptor::Encryptor;
+use self::intake::{Encryptor, Intake};
+use self::measured::measure_whole;
 use self::run::RunStager;
-use self::tally::measure_whole;
-use crate::error::StageError;
+use crate::error::{StageError, StreamError};
 use crate::objects::Objects;
+use crate::read::OpenVersion;
+
+/// The parameters of staging a body.
+#[derive(Clone, Debug)]
+pub struct StageTarget {
+    pub bucket: BucketId,
+    /// The object key. It is stored in the label of every fragment.
+    pub key: ObjectKey,
+    /// Length of the body in bytes, if known in advance.
+    pub length: Option<u64>,
+    /// A checksum to compute in addition to the two CRC-64 values that every body gets. Needed if the client asked for
+    /// an algorithm and the caller does not compute this checksum itself.
+    pub checksum: Option<ChecksumAlgorithm>,
+    /// Encryption of the body. `None` to store it in clear text.
+    pub seal: Option<BodySeal>,
+}
+
+/// The encryption of a body.
+#[derive(Clone, Debug)]
+pub struct BodySeal {
+    /// The cipher, used for this body only.
+    pub cipher: BodyCipher,
+    /// Whether the ETag is the body's MD5.
+    pub etag: SealedETag,
+    /// Encrypts the body's checksums. Its salt is the same as the cipher's; the row of a part keeps this salt.
+    pub checksums: ChecksumKey,
+}
+
+/// The kind of ETag that an encrypted body gets.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum SealedETag {
+    /// The ETag is the MD5 of the plain bytes.
+    Md5,
+    /// The ETag reveals nothing about the plaintext.
+    Opaque,
+}
 
 impl Objects {
     /// Makes a body durable without making it visible. Reads the body to its end. Some errors, such as a wrong
@@ -94,5 +127,17 @@ impl Objects {
         // Boxed, so that the future of a small body does not reserve space for the state of a large one.
         let staged = Box::pin(RunStager::new(Arc::clone(&self.0), &target).take(intake)).await?;
         Ok(staged.sealed(checksums))
+    }
+
+    /// Stages bytes of an existing version as a new body, for CopyObject and UploadPartCopy. The copy gets blobs of its
+    /// own and shares none with its source.
+    pub async fn stage_copy(
+        &self,
+        mut target: StageTarget,
+        source: &OpenVersion,
+        range: Range<u64>,
+    ) -> Result<Staged, StageError<StreamError>> {
+        target.length = Some(range.end - range.start);
+        self.stage(target, source.stream(range)).await
     }
 }

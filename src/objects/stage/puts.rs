@@ -70,7 +70,7 @@ async fn put_one(core: Arc<Core>, room: Room, fragment: PutFragment) -> PutEnd {
     let (index, disk, began) = (room.index, room.reservation.disk, clock.now());
     let deadline = began + FRAGMENT_PUT_MAX;
     let was_promised = room.reservation.guard.is_promised();
-    let (group, epoch) = fragment.group;
+    let (group, epoch) = (fragment.group, fragment.epoch);
     let put = room.service.put(room.reservation, fragment, deadline);
     let result = clock.until(deadline, put).await.unwrap_or(Err(StorageError::Lost));
     report_disk(&core, disk, result.as_ref());

@@ -18,15 +18,14 @@ use futures::Stream;
 use metrics::Counter;
 use tokio::sync::oneshot;
 
+use super::StageTarget;
 use super::blob::{BlobFiller, BlobMemory, FilledBlob, memory_of};
-use super::body::Intake;
-use super::body_md5::BodyMd5;
 use super::group::Group;
-use super::hashers::Batch;
+use super::hashers::{Batch, BodyMd5};
+use super::intake::Intake;
 use super::lengths::Lengths;
-use super::source::StageTarget;
+use super::measured::Tally;
 use super::staged::{PublishSignal, Staged};
-use super::tally::Tally;
 use super::writer::{Writer, Written};
 use crate::error::{BlobError, StageError};
 use crate::limits::{

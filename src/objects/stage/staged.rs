@@ -10,7 +10,7 @@ use cairn_metadata::BlobTicket;
 use cairn_runtime::{Entropy, watch};
 
 use super::measured::{Measured, VerifiedChecksum};
-use crate::sealed_checksums::sealed;
+use crate::checksum::sealed;
 
 /// A body ready to be published. When this value is dropped, the body's blobs count as no longer in use. They are
 /// collected unless a command published them.

@@ -13,21 +13,20 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use cairn_catalog::command::{ClearDegraded, FragmentNote};
 use cairn_catalog::rows::{BlobPlace, FragmentSet};
-use cairn_metadata::BlobTicket;
-use cairn_runtime::Instant;
-use cairn_runtime::watch;
+use cairn_metadata::{BlobTicket, Route};
+use cairn_runtime::{Instant, watch};
 use cairn_storage::{PutFragment, StorageError, Traffic};
-use cairn_types::{FragmentIndex, GroupId, Label};
+use cairn_types::{BlobId, FragmentIndex, GroupId, Label};
 use tokio::sync::oneshot;
 
 use super::blob::FilledBlob;
 use super::group::Group;
-use super::late_fragments::LateFragments;
 use super::puts::{PutEnd, Puts, Room, report_disk};
 use crate::error::BlobError;
 use crate::limits::{
-    BLOB_WRITE_MAX, GROUPS_TRIED_MAX, RESERVE_WAIT_MAX, REST_WAIT_MAX, REST_WAIT_MEDIANS, REST_WAIT_MIN,
+    BLOB_WRITE_MAX, GROUPS_TRIED_MAX, LATE_WAIT_MAX, RESERVE_WAIT_MAX, REST_WAIT_MAX, REST_WAIT_MEDIANS, REST_WAIT_MIN,
 };
 use crate::objects::Core;
 
@@ -189,7 +188,8 @@ impl Writer {
             blob: self.filled.blob,
             index,
             geometry: group.geometry,
-            group: (group.id, group.epoch),
+            group: group.id,
+            epoch: group.epoch,
             blob_bytes: self.filled.layout.blob_len(),
             payload,
             digests,
@@ -266,5 +266,74 @@ enum FailureCause {
 impl GroupFailure {
     fn no_room(error: BlobError) -> Self {
         Self { cause: FailureCause::NoRoom, error }
+    }
+}
+
+/// The fragments of one blob whose writes finish after the upload has stopped waiting for them.
+///
+/// A blob may be published as soon as enough fragments are durable (the write floor). Its row then lists the other
+/// fragments as missing. A fragment that becomes durable after all is removed from that list. This is safe even if the
+/// fragment's disk has been replaced in the group meanwhile, because the new disk copies the fragment from the old one.
+struct LateFragments {
+    core: Arc<Core>,
+    label: Label,
+    blob: BlobId,
+}
+
+impl LateFragments {
+    /// Waits for the fragments that are still being written, and returns those that became durable. The wait is short,
+    /// because these writes hold memory.
+    async fn gather(&self, mut puts: Puts) -> Vec<FragmentIndex> {
+        let clock = &self.core.context.clock;
+        let until = clock.now() + LATE_WAIT_MAX;
+        let mut durable = Vec::new();
+        loop {
+            match clock.until(until, puts.next()).await {
+                Ok(Some(end)) if end.result.is_ok() => durable.push(end.index),
+                Ok(Some(_)) => {}
+                Ok(None) => return durable,
+                Err(_) => {
+                    self.give_up(&puts);
+                    return durable;
+                }
+            }
+        }
+    }
+
+    /// Clears the "missing" marks of the `durable` fragments in the catalog, once the body is published. Unlike
+    /// `gather`, this may wait long, because it holds none of the body's buffers.
+    async fn note(&self, durable: Vec<FragmentIndex>, mut publish_signal: watch::Receiver<bool>) {
+        // The wait fails if the upload was abandoned.
+        if durable.is_empty() || publish_signal.wait_for(|published| *published).await.is_err() {
+            return;
+        }
+        for index in durable {
+            tracing::debug!(blob = %self.blob, %index, "a late fragment is durable");
+            self.clear(index).await;
+        }
+    }
+
+    /// Reports disks that have not answered, so that they get no new blobs for a while.
+    fn give_up(&self, puts: &Puts) {
+        for disk in puts.disks() {
+            tracing::warn!(
+                blob = %self.blob,
+                %disk,
+                "a disk did not store a fragment in time: the blob is below full redundancy"
+            );
+            self.core.services.note(disk, false);
+        }
+    }
+
+    async fn clear(&self, index: FragmentIndex) {
+        let note =
+            FragmentNote { label: self.label.clone(), blob: self.blob, index: index.get(), ..FragmentNote::default() };
+        let command = ClearDegraded(note);
+        let (client, deadline) = (self.core.session.client(), self.core.catalog_deadline());
+        if let Err(error) = client.submit(Route::of_label(&self.label), command, deadline).await {
+            // The fragment stays marked as missing for now. The garbage collector asks the disk later and clears the
+            // mark.
+            tracing::debug!(%error, blob = %self.blob, "could not note in the catalog that a late fragment is durable");
+        }
     }
 }

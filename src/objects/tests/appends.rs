@@ -1,15 +1,16 @@
 //! Appends to objects.
 
-use cairn_catalog::command::Precondition;
-use cairn_catalog::rows::{ChecksumAlgorithm as StoredAlgorithm, ChecksumOrigin, ETag, Nothing, VersioningMode};
-use cairn_s3::checksum::{ChecksumAlgorithm, ChecksumHasher};
+use cairn_catalog::rows::{ChecksumOrigin, VersioningMode};
+use cairn_s3::checksum::ChecksumHasher;
+use cairn_test_cluster::key;
+use cairn_types::s3::{ChecksumAlgorithm, ETag, Precondition};
 use crc_fast::CrcAlgorithm;
 use futures::future::join_all;
 
-use super::support::{BLOB, Cluster, body, collect, key, meta, on_cluster, put};
-use crate::{AppendObject, Appended, BucketView, PutError, PutObject, VerifiedChecksum};
+use super::support::{BLOB, Cluster, body, collect, meta, on_cluster, put};
+use crate::{AppendRequest, Appended, BucketView, ObjectError, PutRequest, VerifiedChecksum};
 
-async fn append(cluster: &Cluster, name: &str, offset: usize, body: &[u8]) -> Result<Appended, PutError> {
+async fn append(cluster: &Cluster, name: &str, offset: usize, body: &[u8]) -> Result<Appended, ObjectError> {
     append_if(cluster, name, (offset, Precondition::default()), body).await
 }
 
@@ -18,9 +19,9 @@ async fn append_if(
     name: &str,
     (offset, precondition): (usize, Precondition),
     body: &[u8],
-) -> Result<Appended, PutError> {
+) -> Result<Appended, ObjectError> {
     let staged = cluster.stage(name, body).await.unwrap();
-    let append = AppendObject {
+    let append = AppendRequest {
         key: key(name),
         precondition,
         offset: offset as u64,
@@ -81,18 +82,18 @@ fn an_append_not_at_the_end_is_refused_and_changes_nothing() {
         let first = body(BLOB, 92);
         cluster.put("key", &first).await;
         let refused = append(&cluster, "key", BLOB - 1, b"more").await;
-        assert_eq!(refused, Err(PutError::InvalidWriteOffset(BLOB as u64)));
-        assert_eq!(append(&cluster, "none", 1, b"more").await, Err(PutError::InvalidWriteOffset(0)));
+        assert_eq!(refused, Err(ObjectError::InvalidWriteOffset(BLOB as u64)));
+        assert_eq!(append(&cluster, "none", 1, b"more").await, Err(ObjectError::InvalidWriteOffset(0)));
         let other = Precondition::Matches(ETag { text: "other".into(), ..ETag::default() });
         let refused = append_if(&cluster, "key", (BLOB, other), b"more").await;
-        assert_eq!(refused, Err(PutError::PreconditionFailed));
+        assert_eq!(refused, Err(ObjectError::PreconditionFailed));
         let versioned = BucketView { versioning: VersioningMode::Enabled, ..cluster.bucket.clone() };
         let staged = cluster.stage("key", b"more").await.unwrap();
-        let (offset, precondition) = (BLOB as u64, Precondition::Exists(Nothing::default()));
+        let (offset, precondition) = (BLOB as u64, Precondition::Exists);
         let wanted =
-            AppendObject { key: key("key"), precondition, offset, meta: meta(), checksum: None, decided: None };
+            AppendRequest { key: key("key"), precondition, offset, meta: meta(), checksum: None, decided: None };
         let refused = cluster.objects.append(&versioned, wanted, &staged).await;
-        assert_eq!(refused, Err(PutError::VersionedBucket));
+        assert_eq!(refused, Err(ObjectError::VersionedBucket));
         assert!(cluster.get("key").await.unwrap() == first);
     });
 }
@@ -106,7 +107,7 @@ fn one_of_several_appends_at_the_same_offset_wins() {
         let results = join_all(appends).await;
         let won: Vec<usize> = (0..6).filter(|place| results[*place].is_ok()).collect();
         assert_eq!(won.len(), 1, "{results:?}");
-        let lost = |result: &Result<Appended, PutError>| *result == Err(PutError::InvalidWriteOffset(45));
+        let lost = |result: &Result<Appended, ObjectError>| *result == Err(ObjectError::InvalidWriteOffset(45));
         assert_eq!(results.iter().filter(|result| lost(result)).count(), 5);
         let whole = [b"start".to_vec(), body(40, won[0] as u64)].concat();
         assert!(cluster.get("key").await.unwrap() == whole);
@@ -118,17 +119,17 @@ fn an_append_updates_a_crc_and_drops_a_sha256() {
     on_cluster(6, |cluster| async move {
         let (first, second) = (body(70, 95), body(80, 96));
         for (algorithm, row) in
-            [(ChecksumAlgorithm::Crc32, Some(StoredAlgorithm::Crc32)), (ChecksumAlgorithm::Sha256, None)]
+            [(ChecksumAlgorithm::Crc32, Some(ChecksumAlgorithm::Crc32)), (ChecksumAlgorithm::Sha256, None)]
         {
             let sum = |bytes: &[u8]| VerifiedChecksum {
                 value: ChecksumHasher::of(algorithm, bytes),
                 origin: ChecksumOrigin::Sent,
             };
             let staged = cluster.stage("key", &first).await.unwrap();
-            let put = PutObject { checksum: Some(sum(&first)), ..put("key") };
+            let put = PutRequest { checksum: Some(sum(&first)), ..put("key") };
             cluster.objects.put(&cluster.bucket, put, &staged).await.unwrap();
             let staged = cluster.stage("key", &second).await.unwrap();
-            let append = AppendObject {
+            let append = AppendRequest {
                 key: key("key"),
                 precondition: Precondition::default(),
                 offset: 70,

@@ -1,19 +1,21 @@
 //! Versions that are read as they are stored, and arrive under another key.
 
-use cairn_catalog::command::{PartState, Precondition, Replacements, Sender, SenderAccess};
+use cairn_catalog::command::{ArrivalSender, PartState, Replacements, SenderAccess};
 use cairn_catalog::query::{Exported, RangeDigest, VersionCursor, VersionFilter};
 use cairn_catalog::reply::Arrived;
 use cairn_catalog::rows::{
     BodyFacts, EncryptionMode, RemovalRow, RuleFilter, Selection, VersionName, VersionRow, VersionState, VersioningMode,
 };
 use cairn_encryption::{PartSalt, SEGMENT_BYTES};
+use cairn_test_cluster::{key, owner};
 use cairn_types::MIB;
+use cairn_types::s3::Precondition;
 
 use super::encrypted::{encrypted, sealing, stage};
-use super::support::{BLOB, Cluster, body, collect, key, on_cluster, owner, pieces, put};
+use super::support::{BLOB, Cluster, body, collect, on_cluster, pieces, put};
 use crate::{
     Arrival, ArrivalError, ArrivingBytes, ArrivingPart, ArrivingVersion, CompleteParts, ListedUploadPart, NewUpload,
-    PutObject, PutPart, Staged,
+    PutPart, PutRequest, Staged,
 };
 
 /// The key at which versions arrive.
@@ -25,7 +27,7 @@ fn versioned(mut cluster: Cluster) -> Cluster {
 }
 
 fn arrival(cluster: &Cluster) -> Arrival {
-    let sender = Sender { sent: cluster.context.clock.wall(), ..Sender::default() };
+    let sender = ArrivalSender { sent: cluster.context.clock.wall(), ..ArrivalSender::default() };
     Arrival { key: key(COPY), sender, access: SenderAccess::Replicas }
 }
 
@@ -113,7 +115,7 @@ fn an_encrypted_body_that_arrives_in_pieces_reads_as_one_body() {
         let cluster = versioned(cluster);
         let ((sealing_key, encryption), body) = (sealing(EncryptionMode::Customer, 7), body(BLOB + 777, 1));
         let staged = stage(&cluster, &sealing_key, PartSalt::Whole, &body, None).await;
-        let put = PutObject { meta: encrypted(&encryption), ..put("key") };
+        let put = PutRequest { meta: encrypted(&encryption), ..put("key") };
         cluster.objects.put(&cluster.bucket, put, &staged).await.unwrap();
         let row = original(&cluster).await;
         // Both cuts lie inside an encrypted segment, and the second piece is inline.

@@ -1,11 +1,10 @@
 //! Server-side copies.
 
-use cairn_catalog::command::Precondition;
-use cairn_catalog::rows::ChecksumAlgorithm as StoredAlgorithm;
-use cairn_s3::checksum::ChecksumAlgorithm;
+use cairn_test_cluster::key;
+use cairn_types::s3::{ChecksumAlgorithm, Precondition};
 
-use super::support::{BLOB, body, key, meta, on_cluster, put};
-use crate::{PutError, ReplaceObject};
+use super::support::{BLOB, body, meta, on_cluster, put};
+use crate::{ObjectError, ReplaceRequest};
 
 #[test]
 fn a_copy_has_a_run_of_its_own() {
@@ -20,7 +19,7 @@ fn a_copy_has_a_run_of_its_own() {
             cluster.objects.put(&cluster.bucket, put("copy"), &staged).await.unwrap();
             cluster.put("source", b"other").await;
             let copy = cluster.open("copy").await;
-            assert_eq!(copy.version().facts.checksums[0].algorithm, StoredAlgorithm::Sha256);
+            assert_eq!(copy.version().facts.checksums[0].algorithm, ChecksumAlgorithm::Sha256);
             assert!(cluster.get("copy").await.unwrap() == body);
         }
     });
@@ -35,13 +34,13 @@ fn replacing_metadata_keeps_the_bytes_and_moves_nothing() {
         let mut meta = meta();
         meta.headers.content_type = Some("text/new".into());
         let replace =
-            ReplaceObject { key: key("key"), precondition: Precondition::default(), source: published.order, meta };
+            ReplaceRequest { key: key("key"), precondition: Precondition::default(), source: published.order, meta };
         cluster.objects.replace_metadata(&cluster.bucket, replace.clone()).await.unwrap();
         assert_eq!(cluster.fragments().await, fragments);
         let read = cluster.open("key").await;
         assert_eq!(read.version().meta.headers.content_type.as_deref(), Some(&b"text/new"[..]));
         assert!(cluster.get("key").await.unwrap() == body);
         let again = cluster.objects.replace_metadata(&cluster.bucket, replace).await;
-        assert_eq!(again.err(), Some(PutError::SourceChanged));
+        assert_eq!(again.err(), Some(ObjectError::CopySourceChanged));
     });
 }

@@ -1,16 +1,17 @@
 //! Encrypted bodies.
 
-use cairn_catalog::command::Precondition;
 use cairn_catalog::rows::{BodyFacts, Encryption, EncryptionMode, ObjectMeta};
 use cairn_encryption::{EncryptionId, Layers, PartSalt, SEGMENT_BYTES, SealingKey};
 use cairn_s3::checksum::Md5Digest;
+use cairn_test_cluster::{key, owner};
 use cairn_types::MIB;
+use cairn_types::s3::Precondition;
 
-use super::support::{BLOB, Cluster, INLINE, body, collect, key, meta, on_cluster, owner, pieces, put};
+use super::support::{BLOB, Cluster, INLINE, body, collect, meta, on_cluster, pieces, put};
 use crate::stage::measure;
 use crate::{
-    BodySeal, CompleteParts, ListedUploadPart, NewUpload, PutObject, PutPart, ReadError, SealedETag, StageTarget,
-    Staged, decrypt_part_checksums,
+    BodySeal, CompleteParts, ListedUploadPart, NewUpload, PutPart, PutRequest, SealedETag, StageTarget, Staged,
+    StreamError, decrypt_part_checksums,
 };
 
 const SEGMENT: usize = SEGMENT_BYTES as usize;
@@ -52,7 +53,7 @@ fn encrypted_bodies_and_their_ranges_read_back() {
                     let staged = stage(&cluster, &key, PartSalt::Whole, &body, length).await;
                     assert_eq!(staged.is_inline(), size <= INLINE, "{size}");
                     assert_eq!((staged.measured().size, staged.measured().md5), (size as u64, Md5Digest::of(&body)));
-                    let put = PutObject { meta: encrypted(&encryption), ..put("key") };
+                    let put = PutRequest { meta: encrypted(&encryption), ..put("key") };
                     cluster.objects.put(&cluster.bucket, put, &staged).await.unwrap();
                     let read = cluster.open("key").await.unlocked(Some(key.clone())).unwrap();
                     assert_eq!(read.size(), size as u64);
@@ -73,7 +74,7 @@ fn a_small_range_reads_only_the_cells_of_its_segment() {
     on_cluster(6, |cluster| async move {
         let (key, encryption) = sealing(EncryptionMode::Managed, 7);
         let staged = stage(&cluster, &key, PartSalt::Whole, &body(BLOB, 1), Some(BLOB)).await;
-        let put = PutObject { meta: encrypted(&encryption), ..put("key") };
+        let put = PutRequest { meta: encrypted(&encryption), ..put("key") };
         cluster.objects.put(&cluster.bucket, put, &staged).await.unwrap();
         let read = cluster.open("key").await.unlocked(Some(key)).unwrap();
         let cells = || cluster.nodes.iter().map(|node| node.calls.lock().cells).sum::<u64>();
@@ -143,7 +144,7 @@ fn rows_of_an_encrypted_object_hold_no_checksum_in_clear() {
         let (sealing_key, encryption) = sealing(EncryptionMode::Managed, 7);
         let body = b"sixteen bytes...";
         let staged = stage(&cluster, &sealing_key, PartSalt::Whole, body, Some(body.len())).await;
-        let put = PutObject { meta: encrypted(&encryption), ..put("key") };
+        let put = PutRequest { meta: encrypted(&encryption), ..put("key") };
         cluster.objects.put(&cluster.bucket, put, &staged).await.unwrap();
         let locked = cluster.open("key").await;
         assert_no_checksum(&locked.version().facts);
@@ -155,7 +156,7 @@ fn rows_of_an_encrypted_object_hold_no_checksum_in_clear() {
         let staged = stage(&cluster, &sealing_key, PartSalt::Part([3; 16]), body, Some(body.len())).await;
         let part = PutPart { key: key("key"), upload, number: 1, checksum: None };
         cluster.objects.put_part(&cluster.bucket, part, &staged).await.unwrap();
-        let listed = cluster.objects.list_parts(&cluster.bucket, &key("key"), upload, (0, 1)).await.unwrap();
+        let listed = cluster.objects.list_parts(&cluster.bucket, &key("key"), upload, 0, 1).await.unwrap();
         let part = listed.parts[0].part.clone();
         assert!(part.checksums.iter().all(|checksum| checksum.value.is_empty()), "{part:?}");
         assert_eq!(part.crc64_xz, None);
@@ -170,13 +171,13 @@ fn without_the_key_no_byte_is_read() {
         let (key, encryption) = sealing(EncryptionMode::Managed, 7);
         for size in [10, BLOB] {
             let staged = stage(&cluster, &key, PartSalt::Whole, &body(size, 1), Some(size)).await;
-            let put = PutObject { meta: encrypted(&encryption), ..put("key") };
+            let put = PutRequest { meta: encrypted(&encryption), ..put("key") };
             cluster.objects.put(&cluster.bucket, put, &staged).await.unwrap();
             let locked = cluster.open("key").await;
             assert_eq!(locked.inline(0..5), None);
-            assert_eq!(collect(locked.stream(0..5)).await.err(), Some(ReadError::Locked));
+            assert_eq!(collect(locked.stream(0..5)).await.err(), Some(StreamError::Locked));
             let other = cluster.open("key").await.unlocked(Some(sealing(EncryptionMode::Managed, 8).0));
-            assert!(matches!(other.err(), Some(ReadError::Sealed(_))));
+            assert!(matches!(other.err(), Some(StreamError::Sealed(_))));
         }
         assert_eq!(Layers::One, crate::layers_of(EncryptionMode::Customer));
     });

@@ -1,17 +1,18 @@
 //! Deleting and listing keys.
 
 use bytes::Bytes;
-use cairn_catalog::command::{DeleteConditions, DeleteTarget, ETagCondition};
-use cairn_catalog::query::{BodyRange, ListPosition, VersionTarget};
-use cairn_catalog::rows::{ETag, Nothing};
+use cairn_catalog::command::{DeleteConditions, ETagCondition};
+use cairn_catalog::query::{BodyRange, ListPosition, LookupTarget};
+use cairn_test_cluster::{key, owner};
+use cairn_types::s3::{ETag, VersionSelector};
 
-use super::support::{BLOB, Cluster, body, key, on_cluster, owner};
-use crate::{DeleteError, DeleteRequest, ListRequest, LookupError, ReadRequest};
+use super::support::{BLOB, Cluster, body, on_cluster};
+use crate::{DeleteRequest, ListRequest, ObjectError, ReadRequest};
 
 fn delete(name: &str) -> DeleteRequest {
     DeleteRequest {
         key: key(name),
-        target: DeleteTarget::Latest(Nothing::default()),
+        target: VersionSelector::Latest,
         conditions: DeleteConditions::default(),
         bypass_governance: false,
         owner: owner(),
@@ -24,22 +25,22 @@ fn list(prefix: &str, delimiter: &str, after: ListPosition, max: u32) -> ListReq
 }
 
 fn start() -> ListPosition {
-    ListPosition::Start(Nothing::default())
+    ListPosition::Start
 }
 
-async fn lookup(cluster: &Cluster, name: &str) -> Result<(), LookupError> {
-    let (target, body) = (VersionTarget::Latest(Nothing::default()), BodyRange::Nothing(Nothing::default()));
+async fn lookup(cluster: &Cluster, name: &str) -> Result<(), ObjectError> {
+    let (target, body) = (LookupTarget::Latest, BodyRange::Nothing);
     cluster.objects.open(&cluster.bucket, ReadRequest { key: key(name), target, body }).await.map(drop)
 }
 
 #[test]
 fn a_deleted_key_is_gone_and_deleting_it_again_is_no_error() {
     on_cluster(6, |cluster| async move {
-        assert_eq!(lookup(&cluster, "key").await, Err(LookupError::NoSuchKey));
+        assert_eq!(lookup(&cluster, "key").await, Err(ObjectError::NoSuchKey));
         cluster.put("key", &body(BLOB, 40)).await;
         let deleted = cluster.objects.delete(&cluster.bucket, delete("key")).await.unwrap();
         assert!(deleted.version.is_some());
-        assert_eq!(lookup(&cluster, "key").await, Err(LookupError::NoSuchKey));
+        assert_eq!(lookup(&cluster, "key").await, Err(ObjectError::NoSuchKey));
         let again = cluster.objects.delete(&cluster.bucket, delete("key")).await.unwrap();
         assert!(again.version.is_none());
     });
@@ -57,8 +58,8 @@ fn each_of_many_deletes_has_its_own_result() {
         deletes[45].conditions.etag = Some(ETagCondition::Is(other));
         let results = cluster.objects.delete_many(&cluster.bucket, deletes).await;
         assert_eq!(results.len(), 50);
-        assert_eq!(results[7], Err(DeleteError::PreconditionFailed));
-        assert_eq!(results[45], Err(DeleteError::NoSuchKey));
+        assert_eq!(results[7], Err(ObjectError::DeleteConditionFailed));
+        assert_eq!(results[45], Err(ObjectError::NoSuchKey));
         assert_eq!(results.iter().filter(|result| result.is_ok()).count(), 48);
         assert_eq!(lookup(&cluster, "key 7").await, Ok(()));
     });

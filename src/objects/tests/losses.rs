@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::support::{BLOB, body, collect, on_cluster};
-use crate::ReadError;
+use crate::StreamError;
 
 #[test]
 fn a_body_reads_back_after_every_loss_of_up_to_m_disks() {
@@ -27,7 +27,7 @@ fn a_read_fails_with_too_few_fragments_and_works_again_when_they_are_back() {
         cluster.put("key", &body).await;
         cluster.set_down(|place| place < 3);
         let failed = cluster.get("key").await;
-        assert!(matches!(failed, Err(ReadError::TooFewFragments { needed: 4, .. })), "{failed:?}");
+        assert!(matches!(failed, Err(StreamError::TooFewFragments { needed: 4, .. })), "{failed:?}");
         cluster.set_down(|_| false);
         cluster.forget_failures();
         assert!(cluster.get("key").await.unwrap() == body);
@@ -49,7 +49,7 @@ fn corrupt_cells_are_never_returned() {
         for node in &cluster.nodes[..3] {
             node.faults.lock().corrupts_reads = true;
         }
-        assert!(matches!(cluster.get("key").await, Err(ReadError::TooFewFragments { .. })));
+        assert!(matches!(cluster.get("key").await, Err(StreamError::TooFewFragments { .. })));
     });
 }
 

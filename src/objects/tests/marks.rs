@@ -4,20 +4,20 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cairn_storage::FragmentService;
-use cairn_types::{BlobId, DiskId, FragmentIndex};
+use cairn_types::{DiskId, FragmentId};
 
 use super::support::{BLOB, Cluster, body, collect, on_cluster};
-use crate::ReadError;
+use crate::StreamError;
 
 /// Enough time for the gateway's background task to mark all lost fragments as missing in the catalog.
 const NOTED_MS: u64 = 5_000;
 
 /// Finds fragment 0 of a single-blob object. Returns `(index in cluster.nodes, disk, (blob id, fragment index))`.
-async fn first_fragment(cluster: &Cluster, key: &str) -> (usize, DiskId, (BlobId, FragmentIndex)) {
+async fn first_fragment(cluster: &Cluster, key: &str) -> (usize, DiskId, FragmentId) {
     let blob = cluster.open(key).await.first_blob().unwrap().blob;
     let fragments = cluster.fragments().await;
-    let (disk, first) = fragments.iter().find(|(_, found)| found.blob == blob && found.index.get() == 0).unwrap();
-    (usize::try_from(disk.0).unwrap() - 1, *disk, (blob, first.index))
+    let (disk, first) = fragments.iter().find(|(_, found)| found.id.blob == blob && found.id.index.get() == 0).unwrap();
+    (usize::try_from(disk.0).unwrap() - 1, *disk, first.id)
 }
 
 fn verifies(cluster: &Cluster) -> u64 {
@@ -93,7 +93,7 @@ fn fragments_noted_as_missing_are_tried_before_a_read_fails() {
         cluster.put("key", &body).await;
         cluster.nodes.iter().for_each(|node| node.faults.lock().damaged = true);
         let failed = cluster.get("key").await;
-        assert!(matches!(failed, Err(ReadError::TooFewFragments { .. })), "{failed:?}");
+        assert!(matches!(failed, Err(StreamError::TooFewFragments { .. })), "{failed:?}");
         cluster.sleep(NOTED_MS).await;
         let noted = cluster.objects.degraded_blobs().await.unwrap();
         assert!(noted.keys().any(|missing| *missing > 2), "{noted:?}");

@@ -5,7 +5,6 @@ mod appends;
 mod arrivals;
 mod copies;
 mod encrypted;
-mod faulty;
 mod keys;
 mod losses;
 mod marks;

@@ -3,14 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cairn_catalog::query::{Answer, BlobCheck, BlobState, CheckBlobs, Query};
+use cairn_catalog::query::{BlobCheck, BlobState, CheckBlobs};
 use cairn_placement::PlacementGroup;
 use cairn_storage::{FragmentService, PutFragment, ReadCells, Traffic};
-use cairn_types::{BlobId, DiskId, Epoch, FragmentIndex, Geometry};
+use cairn_test_cluster::key;
+use cairn_types::{BlobId, DiskId, Epoch, FragmentId, FragmentIndex, Geometry};
 use futures::StreamExt;
 use futures::future::join_all;
 
-use super::support::{BLOB, Cluster, body, key, on_cluster, pieces, put};
+use super::support::{BLOB, Cluster, body, on_cluster, pieces, put};
 
 /// Enough time for the gateway to fetch the changed cluster map.
 const MAP_KNOWN_MS: u64 = 3_000;
@@ -89,18 +90,19 @@ impl OneGroup {
     /// Copies the first fragment of a body from one disk to another, as happens when a new disk takes over a place.
     async fn fill(&self, name: &str, from: DiskId, to: DiskId) {
         let (blob, _) = self.blob_of(name).await;
-        let found = self.fragments().await.into_iter().find(|(disk, found)| *disk == from && found.blob == blob);
+        let found = self.fragments().await.into_iter().find(|(disk, found)| *disk == from && found.id.blob == blob);
         let (_, found) = found.expect("the former disk has the fragment");
         let stripes = u32::try_from(found.bytes.div_ceil(64 * 1024)).unwrap();
-        let cells = ReadCells { blob, index: found.index, first_stripe: 0, stripes, traffic: Traffic::Rebuild };
+        let cells = ReadCells { blob, index: found.id.index, first_stripe: 0, stripes, traffic: Traffic::Rebuild };
         let cells = self.node(from).read_cells(from, cells, self.deadline()).await.unwrap();
         let fragment = PutFragment {
             traffic: Traffic::Rebuild,
             label: found.label,
             blob,
-            index: found.index,
+            index: found.id.index,
             geometry: found.geometry,
-            group: (found.group.0, self.group().await.epoch),
+            group: found.group,
+            epoch: self.group().await.epoch,
             blob_bytes: found.blob_bytes,
             payload: vec![cells.payload],
             digests: cells.digests,
@@ -197,7 +199,11 @@ fn a_gateway_with_an_old_map_finds_fragments_that_have_moved_and_notes_no_loss()
             cluster.fill("key", former, SPARE).await;
             cluster.change_map(|map| assert!(map.groups[0].finish_place(first(), Epoch(2)))).await;
             let (blob, _) = cluster.blob_of("key").await;
-            cluster.node(former).delete(former, vec![(blob, first())], cluster.deadline()).await.unwrap();
+            cluster
+                .node(former)
+                .delete(former, vec![FragmentId::new(blob, first())], cluster.deadline())
+                .await
+                .unwrap();
             for disk in &cluster.group().await.disks[1..=others_down] {
                 cluster.node(*disk).faults.lock().down = true;
             }
@@ -325,11 +331,11 @@ fn the_first_attempt_at_a_refused_blob_is_collectable_before_the_body_is_publish
         let staged = cluster.stage("key", &body(BLOB, 81)).await.unwrap();
         cluster.objects.session().raise_floors(cluster.deadline()).await.unwrap();
         let found: BTreeMap<_, _> =
-            cluster.fragments().await.into_iter().map(|(_, found)| (found.blob, found.label)).collect();
+            cluster.fragments().await.into_iter().map(|(_, found)| (found.id.blob, found.label)).collect();
         let blobs = found.into_iter().map(|(blob, label)| BlobCheck { label, blob, ..BlobCheck::default() });
-        let check = Query::CheckBlobs(CheckBlobs { blobs: blobs.collect(), ..CheckBlobs::default() });
+        let check = CheckBlobs { blobs: blobs.collect(), ..CheckBlobs::default() };
         let scope = cluster.bucket.key_scope(&key("key"));
-        let Ok(Answer::Checked(checked)) = cluster.objects.0.ask(&scope, check).await else { panic!("no answer") };
+        let Ok(checked) = cluster.objects.0.ask(&scope, check).await else { panic!("no answer") };
         assert_eq!(checked.states, [BlobState::Collectable, BlobState::Undecided]);
         drop(staged);
     });

@@ -164,7 +164,7 @@ fn a_cluster_of_one_disk_stores_and_reads() {
 #[test]
 fn a_disk_that_turns_out_to_be_full_sends_the_blob_elsewhere() {
     on_cluster(6, |cluster| async move {
-        cluster.devices[2].set_capacity(4 * MIB);
+        cluster.nodes[2].device.set_capacity(4 * MIB);
         cluster.put("a", &body(8 * BLOB, 1)).await;
         assert_eq!(degraded(&cluster).await, 0);
     });
@@ -173,8 +173,8 @@ fn a_disk_that_turns_out_to_be_full_sends_the_blob_elsewhere() {
 #[test]
 fn writes_prefer_disks_with_free_space() {
     on_cluster(11, |cluster| async move {
-        cluster.devices.iter().for_each(|device| device.set_capacity(GIB));
-        cluster.devices[0].mount().create("other data", GIB / 2).await.unwrap();
+        cluster.nodes.iter().for_each(|node| node.device.set_capacity(GIB));
+        cluster.nodes[0].device.mount().create("other data", GIB / 2).await.unwrap();
         cluster.objects.refresh_placement().await.unwrap();
         cluster.directory.watch();
         for number in 0..200 {

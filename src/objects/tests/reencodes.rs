@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cairn_catalog::rows::BlobPlace;
-use cairn_placement::Disk;
+use cairn_placement::MappedDisk;
 use cairn_storage::FragmentService;
 use cairn_types::{BlobId, DiskId, Geometry, Label, MIB};
 use futures::StreamExt;
@@ -34,14 +34,14 @@ async fn narrow(cluster: &Cluster) {
 async fn blobs_of(cluster: &Cluster, name: &str) -> (Label, Vec<BlobPlace>) {
     let blobs = cluster.open(name).await.blobs().to_vec();
     let fragments = cluster.fragments().await;
-    let (_, found) = fragments.into_iter().find(|(_, found)| found.blob == blobs[0].blob).unwrap();
+    let (_, found) = fragments.into_iter().find(|(_, found)| found.id.blob == blobs[0].blob).unwrap();
     (found.label, blobs)
 }
 
 /// Deletes all fragments of a blob, as the collector does.
 async fn delete_fragments(cluster: &Cluster, blob: BlobId) {
-    for (disk, found) in cluster.fragments().await.into_iter().filter(|(_, found)| found.blob == blob) {
-        cluster.node(disk).delete(disk, vec![(blob, found.index)], cluster.deadline()).await.unwrap();
+    for (disk, found) in cluster.fragments().await.into_iter().filter(|(_, found)| found.id.blob == blob) {
+        cluster.node(disk).delete(disk, vec![found.id], cluster.deadline()).await.unwrap();
     }
 }
 
@@ -127,7 +127,7 @@ fn reencoding_pauses_while_more_than_a_third_of_the_disks_are_missing() {
             let change = cluster.change_map(|map| {
                 map.target.geometry = target;
                 map.disks.truncate(6);
-                (7..=disks).for_each(|id| map.put_disk(Disk { id: DiskId(id), ..map.disks[0].clone() }));
+                (7..=disks).for_each(|id| map.put_disk(MappedDisk { id: DiskId(id), ..map.disks[0].clone() }));
             });
             change.await;
             cluster.objects.refresh_placement().await.unwrap();

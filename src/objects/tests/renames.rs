@@ -3,17 +3,18 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cairn_catalog::command::{ETagCondition, HttpConditions, Precondition};
+use cairn_catalog::command::{ETagCondition, HttpConditions};
 use cairn_catalog::query::BodyRange;
-use cairn_catalog::rows::{ETag, Nothing};
 use cairn_storage::FragmentService;
+use cairn_test_cluster::{key, owner};
 use cairn_types::MIB;
+use cairn_types::s3::{ETag, Precondition};
 
-use super::support::{BLOB, Cluster, body, collect, key, meta, on_cluster, owner};
-use crate::{AppendObject, CompleteParts, ListedUploadPart, NewUpload, PutError, PutPart, RenameObject};
+use super::support::{BLOB, Cluster, body, collect, meta, on_cluster};
+use crate::{AppendRequest, CompleteParts, ListedUploadPart, NewUpload, ObjectError, PutPart, RenameRequest};
 
 /// Renames a key. All keys here lie in one shard, as those of small buckets do.
-async fn rename(cluster: &Cluster, source: &str, name: &str) -> Result<(), PutError> {
+async fn rename(cluster: &Cluster, source: &str, name: &str) -> Result<(), ObjectError> {
     rename_if(cluster, (source, HttpConditions::default()), (name, HttpConditions::default())).await
 }
 
@@ -21,15 +22,15 @@ async fn rename_if(
     cluster: &Cluster,
     (source, source_conditions): (&str, HttpConditions),
     (name, conditions): (&str, HttpConditions),
-) -> Result<(), PutError> {
+) -> Result<(), ObjectError> {
     let (key, source, owner) = (key(name), key(source), owner());
-    let request = RenameObject { key, source, source_conditions, conditions, owner, decided: None };
+    let request = RenameRequest { key, source, source_conditions, conditions, owner, decided: None };
     cluster.objects.rename(&cluster.bucket, request).await.map(drop)
 }
 
 async fn append(cluster: &Cluster, name: &str, offset: usize, bytes: &[u8]) {
     let staged = cluster.stage(name, bytes).await.unwrap();
-    let append = AppendObject {
+    let append = AppendRequest {
         key: key(name),
         precondition: Precondition::default(),
         offset: offset as u64,
@@ -45,10 +46,10 @@ async fn lose_one(cluster: &Cluster, name: &str, bytes: &[u8], from: u64) -> BTr
     let read = cluster.open_from(name, BodyRange::From(from)).await;
     let blob = read.first_blob().expect("bytes in a blob").blob;
     let fragments = cluster.fragments().await;
-    let lost = fragments.iter().find(|(_, found)| found.blob == blob && found.index.get() == 0).unwrap();
+    let lost = fragments.iter().find(|(_, found)| found.id.blob == blob && found.id.index.get() == 0).unwrap();
     let deadline = cluster.context.clock.now() + Duration::from_secs(10);
     let node = &cluster.nodes[usize::try_from(lost.0.0).unwrap() - 1];
-    node.delete(lost.0, vec![(blob, lost.1.index)], deadline).await.unwrap();
+    node.delete(lost.0, vec![lost.1.id], deadline).await.unwrap();
     assert!(collect(read.stream(0..read.size())).await.unwrap() == bytes);
     cluster.sleep(5_000).await;
     cluster.objects.degraded_blobs().await.unwrap()
@@ -63,7 +64,7 @@ fn a_renamed_object_reads_as_before_and_its_old_key_is_gone() {
             cluster.put("key b", b"replaced").await;
             rename(&cluster, "key a", "key b").await.unwrap();
             assert!(cluster.get("key b").await.unwrap() == bytes);
-            assert_eq!(rename(&cluster, "key a", "key c").await, Err(PutError::NoSuchKey));
+            assert_eq!(rename(&cluster, "key a", "key c").await, Err(ObjectError::NoSuchKey));
             rename(&cluster, "key b", "key a").await.unwrap();
             assert!(cluster.get("key a").await.unwrap() == bytes);
         }
@@ -75,15 +76,14 @@ fn conditions_of_both_keys_are_checked() {
     on_cluster(6, |cluster| async move {
         cluster.put("key a", b"bytes").await;
         cluster.put("key b", b"other").await;
-        let absent =
-            HttpConditions { differs: Some(ETagCondition::Any(Nothing::default())), ..HttpConditions::default() };
+        let absent = HttpConditions { differs: Some(ETagCondition::Any), ..HttpConditions::default() };
         let plain = HttpConditions::default();
         let refused = rename_if(&cluster, ("key a", plain.clone()), ("key b", absent.clone())).await;
-        assert_eq!(refused, Err(PutError::PreconditionFailed));
+        assert_eq!(refused, Err(ObjectError::PreconditionFailed));
         let etag = ETag { text: "other".into(), ..ETag::default() };
         let matches = HttpConditions { matches: Some(ETagCondition::Is(etag)), ..HttpConditions::default() };
         let refused = rename_if(&cluster, ("key a", matches), ("key c", plain.clone())).await;
-        assert_eq!(refused, Err(PutError::PreconditionFailed));
+        assert_eq!(refused, Err(ObjectError::PreconditionFailed));
         rename_if(&cluster, ("key a", plain), ("key c", absent)).await.unwrap();
         assert!(cluster.get("key c").await.unwrap() == b"bytes");
         assert!(cluster.get("key b").await.unwrap() == b"other");
@@ -152,7 +152,7 @@ fn parts_of_a_renamed_upload_are_found() {
         let read = cluster.open("key b").await;
         assert!(collect(read.stream(0..read.size())).await.unwrap() == bodies.concat());
         let place = read.upload_place().unwrap();
-        let rows = cluster.objects.object_parts(&cluster.bucket, &key("key b"), place, (0, 10)).await.unwrap();
+        let rows = cluster.objects.object_parts(&cluster.bucket, &key("key b"), place, 0, 10).await.unwrap();
         assert_eq!(rows.parts.iter().map(|part| part.part.size).collect::<Vec<_>>(), [5 * MIB, 9]);
         let whole = bodies.concat();
         append(&cluster, "key b", whole.len(), b"more").await;

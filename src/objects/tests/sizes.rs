@@ -1,8 +1,8 @@
 //! Bodies whose sizes are near a boundary.
 
-use cairn_catalog::rows::ChecksumAlgorithm;
 use cairn_erasure::limits::CELL_BYTES;
 use cairn_s3::checksum::Md5Digest;
+use cairn_types::s3::ChecksumAlgorithm;
 use futures::{StreamExt, stream};
 
 use super::support::{BLOB, INLINE, body, collect, on_cluster, pieces, put};

@@ -1,36 +1,28 @@
-//! A small cluster in one process: one metadata node, and storage nodes with one disk each.
+//! The data path on a [`TestCluster`], with one bucket.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::future::Future;
+use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cairn_catalog::command::{CommandBody, InitCluster, MapChange, Precondition, SetMaps};
-use cairn_catalog::query::{BodyRange, VersionTarget};
+use cairn_catalog::query::{BodyRange, LookupTarget};
 use cairn_catalog::reply::{Completed, Published};
-use cairn_catalog::rows::{
-    AccessKeyRow, AccountRow, BucketSettings, MapKind, NodeProfile, Nothing, ObjectMeta, VersioningMode,
-};
-use cairn_fragments::{FragmentStore, StoreOptions};
-use cairn_metadata::{
-    Directory, Founder, MetadataClient, MetadataNode, NewBucket, NewCluster, NodeParts, NodeSettings, Route,
-    SessionOwner, WriterSession, create_bucket, create_cluster,
-};
-use cairn_placement::{ClusterMap, Disk, DiskState, Node, NodeState, growth};
-use cairn_rpc::{CallError, Message, Method, Peer, Transport};
-use cairn_runtime::sim::{SimDisk, SimKv, SimWorld};
-use cairn_runtime::{Context, Instant};
-use cairn_storage::{FragmentService, FragmentServices, ListRange, MountedDisk, StorageDirectory, StorageNode};
-use cairn_types::record::Record;
-use cairn_types::{BucketName, CanonicalId, ClusterId, DiskId, Epoch, KIB, MIB, NodeId, ObjectKey, RegionNumber};
+use cairn_catalog::rows::{ObjectMeta, VersioningMode};
+use cairn_placement::ClusterMap;
+use cairn_runtime::Instant;
+use cairn_runtime::sim::SimWorld;
+use cairn_storage::{FragmentService, FragmentServices, ListRange, StorageDirectory};
+use cairn_test_cluster::{NoTransport, StoreSizes, TestCluster, key, map_of_nodes, owner, set_map};
+use cairn_types::s3::Precondition;
+use cairn_types::{DiskId, Epoch, KIB, MIB, NodeId};
 use futures::{StreamExt, TryStreamExt, stream};
 
-use super::faulty::Faulty;
 use crate::{
-    BucketView, CompleteParts, ObjectRead, Objects, PutObject, ReadError, ReadRequest, Settings, StageError,
-    StageTarget, Staged, UploadError,
+    BucketView, CompleteParts, ObjectError, Objects, OpenVersion, PutRequest, ReadRequest, Settings, StageError,
+    StageTarget, Staged, StreamError,
 };
 
 /// Bodies of up to this many bytes are stored inline in the tests.
@@ -39,12 +31,9 @@ pub(super) const INLINE: usize = 1_000;
 pub(super) const BLOB: usize = 256 * KIB as usize;
 
 pub(super) struct Cluster {
-    pub(super) context: Context,
+    base: TestCluster,
     pub(super) objects: Objects,
     pub(super) bucket: BucketView,
-    pub(super) nodes: Vec<Arc<Faulty>>,
-    /// The device of each node.
-    pub(super) devices: Vec<SimDisk>,
     pub(super) directory: Arc<StorageDirectory>,
 }
 
@@ -63,16 +52,6 @@ impl Plan {
     }
 }
 
-/// A transport that reaches nobody. All nodes run in this process.
-struct NoTransport;
-
-#[async_trait::async_trait]
-impl Transport for NoTransport {
-    async fn call(&self, peer: &Peer, _: Method, _: Message, _: Instant) -> Result<Message, CallError> {
-        Err(CallError::Unreachable { peer: peer.address.clone(), reason: "a test has no network".into() })
-    }
-}
-
 /// Runs a test on a cluster of `nodes` storage nodes.
 pub(super) fn on_cluster<F: Future<Output = ()>>(nodes: u64, test: impl FnOnce(Cluster) -> F) {
     on_cluster_with(Plan::of(nodes), test);
@@ -82,28 +61,27 @@ pub(super) fn on_cluster_with<F: Future<Output = ()>>(plan: Plan, test: impl FnO
     SimWorld::run(7, |_| async move { test(Cluster::start(plan).await).await });
 }
 
+impl Deref for Cluster {
+    type Target = TestCluster;
+
+    fn deref(&self) -> &TestCluster {
+        &self.base
+    }
+}
+
 impl Cluster {
     async fn start(plan: Plan) -> Self {
-        let context = Context::current();
-        let deadline = context.clock.now() + Duration::from_secs(60);
-        let client = metadata(&context, deadline).await;
-        let (mut nodes, mut devices) = (Vec::new(), Vec::new());
-        for number in 1..=plan.nodes {
-            let device = SimDisk::new(format!("disk {number}"), number);
-            nodes.push(storage(&context, DiskId(number), &device, plan.room_bytes).await);
-            devices.push(device);
-        }
-        set_groups(&client, Epoch(0), cluster_map(plan.nodes), deadline).await;
-        let owner = SessionOwner::new(NodeId(100), "test");
-        let session = WriterSession::open(client.clone(), owner, deadline).await.unwrap();
+        let sizes = StoreSizes { segment_bytes: 8 * MIB, room_bytes: plan.room_bytes };
+        let base = TestCluster::start(plan.nodes, sizes).await;
+        set_map(&base.client, Epoch(0), map_of_nodes(plan.nodes)).await;
         let local =
-            (1..).zip(&nodes).map(|(number, node)| (NodeId(number), Arc::clone(node) as Arc<dyn FragmentService>));
+            (1..).zip(&base.nodes).map(|(number, node)| (NodeId(number), Arc::clone(node) as Arc<dyn FragmentService>));
         let local: BTreeMap<_, _> = local.collect();
-        let directory = Arc::new(StorageDirectory::new(context.clone(), Arc::new(NoTransport), local));
+        let directory = Arc::new(StorageDirectory::new(base.context.clone(), Arc::new(NoTransport), local));
         let settings = Settings::small_for_tests(INLINE as u64, plan.blob_bytes, plan.stage_bytes);
         let services = Arc::clone(&directory) as Arc<dyn FragmentServices>;
-        let objects = Objects::new(context.clone(), session.clone(), services, settings);
-        let scope = create_bucket(&session, new_bucket(), deadline).await.unwrap();
+        let objects = Objects::new(base.context.clone(), base.session.clone(), services, settings);
+        let scope = base.create_bucket().await;
         let bucket = BucketView {
             exclusions: None,
             id: scope.bucket,
@@ -112,7 +90,7 @@ impl Cluster {
             object_lock: false,
             requester: None,
         };
-        Self { context, objects, bucket, nodes, devices, directory }
+        Self { base, objects, bucket, directory }
     }
 
     pub(super) fn target(&self, name: &str, length: Option<usize>) -> StageTarget {
@@ -131,25 +109,25 @@ impl Cluster {
     }
 
     /// Completes an upload that is not encrypted. Also works for an upload that was completed before.
-    pub(super) async fn complete(&self, complete: &CompleteParts) -> Result<Completed, UploadError> {
+    pub(super) async fn complete(&self, complete: &CompleteParts) -> Result<Completed, ObjectError> {
         let found = match self.objects.upload_parts(&self.bucket, &complete.key, complete.upload).await {
             Ok(found) => Some(found),
-            Err(UploadError::NoSuchUpload) => None,
+            Err(ObjectError::NoSuchUpload) => None,
             Err(error) => return Err(error),
         };
         self.objects.complete_upload(&self.bucket, complete, found.as_ref()).await
     }
 
-    pub(super) async fn open(&self, name: &str) -> ObjectRead {
+    pub(super) async fn open(&self, name: &str) -> OpenVersion {
         self.open_from(name, BodyRange::From(0)).await
     }
 
-    pub(super) async fn open_from(&self, name: &str, body: BodyRange) -> ObjectRead {
-        let request = ReadRequest { key: key(name), target: VersionTarget::Latest(Nothing::default()), body };
+    pub(super) async fn open_from(&self, name: &str, body: BodyRange) -> OpenVersion {
+        let request = ReadRequest { key: key(name), target: LookupTarget::Latest, body };
         self.objects.open(&self.bucket, request).await.unwrap()
     }
 
-    pub(super) async fn get(&self, name: &str) -> Result<Vec<u8>, ReadError> {
+    pub(super) async fn get(&self, name: &str) -> Result<Vec<u8>, StreamError> {
         let read = self.open(name).await;
         let size = read.size();
         collect(read.stream(0..size)).await
@@ -175,12 +153,7 @@ impl Cluster {
         let (epoch, mut map) = client.cluster_map(deadline).await.unwrap().expect("the cluster has a map");
         change(&mut map);
         map.epoch = map.epoch.next();
-        set_groups(client, epoch, map, deadline).await;
-    }
-
-    /// Returns the node that has `disk`.
-    pub(super) fn node(&self, disk: DiskId) -> &Faulty {
-        &self.nodes[usize::try_from(disk.0).unwrap() - 1]
+        set_map(client, epoch, map).await;
     }
 
     pub(super) fn deadline(&self) -> Instant {
@@ -188,7 +161,7 @@ impl Cluster {
     }
 
     /// Returns the fragments on all disks that are up.
-    pub(super) async fn fragments(&self) -> Vec<(DiskId, cairn_storage::FoundFragment)> {
+    pub(super) async fn fragments(&self) -> Vec<(DiskId, cairn_storage::ListedFragment)> {
         let mut found = Vec::new();
         for (number, node) in (1..).zip(&self.nodes) {
             if let Ok(listed) = node.list(DiskId(number), ListRange::default(), 100_000, self.deadline()).await {
@@ -208,101 +181,12 @@ impl Cluster {
     }
 }
 
-async fn metadata(context: &Context, deadline: Instant) -> MetadataClient {
-    let directory = Directory::new();
-    let client = MetadataClient::new(context.clone(), directory.clone());
-    let parts = NodeParts {
-        context: context.clone(),
-        disk: SimDisk::new("meta", 1).mount(),
-        kv: SimKv::new().mount(),
-        directory: directory.clone(),
-    };
-    let settings = NodeSettings { log_file_bytes: 4 * MIB, ..NodeSettings::default() };
-    let node = MetadataNode::open(parts, settings).await.unwrap();
-    directory.put(NodeId(1), node.service());
-    let init = InitCluster {
-        cluster: ClusterId(*b"a test's cluster"),
-        region: RegionNumber(1),
-        region_name: "test".into(),
-        root_account: owner(),
-        account: AccountRow::default(),
-        access_key_id: "AKIDTESTTESTTESTTEST".into(),
-        access_key: AccessKeyRow::default(),
-        ..InitCluster::default()
-    };
-    let founder = Founder { node: NodeId(1), profile: NodeProfile::default(), claim: Bytes::from_static(b"the first") };
-    let new = NewCluster { init, founders: vec![founder], data_shards: 2 };
-    create_cluster(&client, new, deadline).await.unwrap();
-    client
-}
-
-async fn storage(context: &Context, disk: DiskId, device: &SimDisk, room_bytes: u64) -> Arc<Faulty> {
-    let directory = device.mount();
-    let options = StoreOptions { segment_bytes: 8 * MIB, index_reserve_bytes: MIB, ..StoreOptions::new(disk) };
-    let kv = SimKv::new().mount();
-    let opened =
-        FragmentStore::open(Arc::clone(&directory), kv, context.entropy.clone(), &context.tasks, options).await;
-    let (store, _) = opened.unwrap();
-    let mounted = MountedDisk { id: disk, store: Arc::new(store), directory };
-    let node = StorageNode::new(context.clock.clone(), vec![mounted], room_bytes);
-    Arc::new(Faulty::new(Arc::new(node), context.clock.clone()))
-}
-
-/// Returns a map in which every node has one disk whose id equals the node's id.
-fn cluster_map(nodes: u64) -> ClusterMap {
-    let mut map = ClusterMap { epoch: Epoch(0), ..ClusterMap::default() };
-    for number in 1..=nodes {
-        map.put_node(Node {
-            id: NodeId(number),
-            state: NodeState::Active,
-            storage_address: format!("10.0.0.{number}:1"),
-            ..Node::default()
-        });
-        map.put_disk(Disk {
-            id: DiskId(number),
-            node: NodeId(number),
-            capacity_bytes: 1 << 40,
-            state: DiskState::Active,
-            ..Disk::default()
-        });
-    }
-    let growth = growth(&map).expect("there are disks");
-    map.grow(growth);
-    map
-}
-
-/// Replaces the cluster map in the root shard. The stored map must have the epoch `expected`.
-async fn set_groups(client: &MetadataClient, expected: Epoch, map: ClusterMap, deadline: Instant) {
-    let change = MapChange { kind: MapKind::Groups, expected, document: map.encode(), ..MapChange::default() };
-    let body = CommandBody::SetMaps(SetMaps { maps: vec![change], ..SetMaps::default() });
-    client.submit(Route::ROOT, body, deadline).await.unwrap();
-}
-
-fn new_bucket() -> NewBucket {
-    NewBucket {
-        name: BucketName::parse("bucket").unwrap(),
-        namespace: String::new(),
-        owner: owner(),
-        region: "test".into(),
-        settings: BucketSettings::default(),
-        documents: Vec::new(),
-    }
-}
-
-pub(super) fn owner() -> CanonicalId {
-    CanonicalId { digits: "0123456789abcdef".repeat(4) }
-}
-
-pub(super) fn key(name: &str) -> ObjectKey {
-    ObjectKey::parse(name.as_bytes().to_vec()).unwrap()
-}
-
 pub(super) fn meta() -> ObjectMeta {
     ObjectMeta { owner: owner(), ..ObjectMeta::default() }
 }
 
-pub(super) fn put(name: &str) -> PutObject {
-    PutObject { key: key(name), precondition: Precondition::default(), meta: meta(), checksum: None }
+pub(super) fn put(name: &str) -> PutRequest {
+    PutRequest { key: key(name), precondition: Precondition::default(), meta: meta(), checksum: None }
 }
 
 /// Returns pseudo-random bytes that depend on the seed.
@@ -327,7 +211,7 @@ pub(super) fn pieces(body: &[u8]) -> stream::BoxStream<'static, Result<Bytes, In
     stream::iter(pieces).map(Ok).boxed()
 }
 
-pub(super) async fn collect(stream: crate::BodyStream) -> Result<Vec<u8>, ReadError> {
+pub(super) async fn collect(stream: crate::BodyStream) -> Result<Vec<u8>, StreamError> {
     stream
         .try_fold(Vec::new(), |mut all, piece| async move {
             all.extend_from_slice(&piece);

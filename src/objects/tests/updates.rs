@@ -1,19 +1,21 @@
 //! Changing versions in place.
 
-use cairn_catalog::command::{AclChange, RetentionChange, SetBucketDocument, TagSet, UpdateTarget, VersionChange};
-use cairn_catalog::rows::{BucketSettings, Nothing, Retention, RetentionMode, VersioningMode};
+use cairn_catalog::command::{AclChange, RetentionChange, SetBucketDocument, TagsChange, VersionChange};
+use cairn_catalog::rows::{BucketSettings, VersioningMode};
+use cairn_test_cluster::{key, owner};
+use cairn_types::s3::{Retention, RetentionMode, VersionSelector};
 use cairn_types::{UnixMillis, VersionOrder};
 
-use super::support::{BLOB, Cluster, body, key, on_cluster, owner};
-use crate::{BucketView, UpdateError, UpdateRequest};
+use super::support::{BLOB, Cluster, body, on_cluster};
+use crate::{BucketView, ObjectError, UpdateRequest};
 
 fn latest(name: &str, changes: Vec<VersionChange>) -> UpdateRequest {
-    UpdateRequest { key: key(name), target: UpdateTarget::Latest(Nothing::default()), changes, decided: None }
+    UpdateRequest { key: key(name), target: VersionSelector::Latest, changes, decided: None }
 }
 
 fn tags(pairs: &[(&str, &str)]) -> VersionChange {
     let tags = pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
-    VersionChange::Tags(TagSet { tags, ..TagSet::default() })
+    VersionChange::Tags(TagsChange { tags, ..TagsChange::default() })
 }
 
 fn retain(mode: RetentionMode, until: u64, bypass_governance: bool) -> VersionChange {
@@ -50,7 +52,7 @@ fn tags_and_acl_change_and_the_version_stays() {
         assert_eq!(read.version().meta.tags, [("a".into(), "1".into()), ("b".into(), String::new())]);
         assert_eq!(read.version().meta.acl.as_deref(), Some(&b"an acl"[..]));
         assert_eq!(read.version().order, published.order);
-        let by_id = UpdateRequest { target: UpdateTarget::Null(Nothing::default()), ..latest("key", vec![tags(&[])]) };
+        let by_id = UpdateRequest { target: VersionSelector::Null, ..latest("key", vec![tags(&[])]) };
         cluster.objects.update(&cluster.bucket, by_id).await.unwrap();
         assert!(cluster.open("key").await.version().meta.tags.is_empty());
         assert!(cluster.get("key").await.unwrap() == body);
@@ -62,15 +64,15 @@ fn each_impossible_change_has_its_own_error() {
     on_cluster(6, |cluster| async move {
         let update = async |request| cluster.objects.update(&cluster.bucket, request).await;
         let hold = || vec![VersionChange::LegalHold(true)];
-        assert_eq!(update(latest("none", hold())).await, Err(UpdateError::NoSuchKey));
+        assert_eq!(update(latest("none", hold())).await, Err(ObjectError::NoSuchKey));
         let order = VersionOrder::default();
-        let other = UpdateRequest { target: UpdateTarget::Ordered(order), ..latest("none", hold()) };
-        assert_eq!(update(other).await, Err(UpdateError::NoSuchVersion));
+        let other = UpdateRequest { target: VersionSelector::Ordered(order), ..latest("none", hold()) };
+        assert_eq!(update(other).await, Err(ObjectError::NoSuchVersion));
         cluster.put("key", b"text").await;
-        assert_eq!(update(latest("key", hold())).await, Err(UpdateError::ObjectLockOff));
+        assert_eq!(update(latest("key", hold())).await, Err(ObjectError::ObjectLockOff));
         let old = BucketView { config_version: cairn_types::ConfigVersion(0), ..cluster.bucket.clone() };
         let stale = cluster.objects.update(&old, latest("key", vec![tags(&[])])).await;
-        assert!(matches!(stale, Err(UpdateError::Bucket(crate::BucketRefusal::Stale(_)))));
+        assert!(matches!(stale, Err(ObjectError::Bucket(crate::BucketRefusal::Stale(_)))));
     });
 }
 
@@ -83,11 +85,11 @@ fn retention_may_be_prolonged_and_is_weakened_only_by_bypassing_governance() {
         let later = cluster.context.clock.wall().0 + 1_000_000;
         let update = async |change| cluster.objects.update(&cluster.bucket, latest("key", vec![change])).await;
         update(retain(governance, later, false)).await.unwrap();
-        assert_eq!(update(retain(governance, later - 1, false)).await, Err(UpdateError::Locked));
+        assert_eq!(update(retain(governance, later - 1, false)).await, Err(ObjectError::Locked));
         update(retain(governance, later + 1, false)).await.unwrap();
         update(retain(compliance, later, true)).await.unwrap();
-        assert_eq!(update(retain(governance, later, true)).await, Err(UpdateError::Locked));
-        assert_eq!(update(retain(compliance, later - 1, true)).await, Err(UpdateError::Locked));
+        assert_eq!(update(retain(governance, later, true)).await, Err(ObjectError::Locked));
+        assert_eq!(update(retain(compliance, later - 1, true)).await, Err(ObjectError::Locked));
         update(VersionChange::LegalHold(true)).await.unwrap();
         let lock = cluster.open("key").await.version().meta.lock.clone().unwrap();
         assert_eq!(lock.retention, Some(Retention { mode: compliance, until: UnixMillis(later) }));
@@ -102,13 +104,13 @@ fn a_delete_marker_has_nothing_to_change() {
         cluster.put("key", b"text").await;
         let delete = crate::DeleteRequest {
             key: key("key"),
-            target: cairn_catalog::command::DeleteTarget::Latest(Nothing::default()),
+            target: VersionSelector::Latest,
             conditions: cairn_catalog::command::DeleteConditions::default(),
             bypass_governance: false,
             owner: owner(),
         };
         cluster.objects.delete(&cluster.bucket, delete).await.unwrap();
         let refused = cluster.objects.update(&cluster.bucket, latest("key", vec![tags(&[])])).await;
-        assert_eq!(refused, Err(UpdateError::IsDeleteMarker));
+        assert_eq!(refused, Err(ObjectError::IsDeleteMarker));
     });
 }

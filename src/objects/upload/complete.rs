@@ -7,20 +7,21 @@
 
 use std::collections::BTreeMap;
 
-use cairn_catalog::command::{CommandBody, CompleteUpload, ListedPart, Precondition};
+use cairn_catalog::command::{CompleteUpload, ListedPart};
 use cairn_catalog::limits::ENTRIES_PER_QUERY_MAX;
-use cairn_catalog::reply::{Completed, Reply};
+use cairn_catalog::reply::Completed;
 use cairn_catalog::rows::{BodyFacts, PartRow, UploadRow};
 use cairn_encryption::{Damaged, PartSalt, SealingKey};
 use cairn_runtime::Entropy;
-use cairn_s3::checksum::{ChecksumValue, ObjectChecksum};
+use cairn_s3::checksum::{ChecksumValue, ExpectedChecksum, ObjectChecksum};
+use cairn_types::s3::{ChecksumType, Precondition};
 use cairn_types::{ObjectKey, UploadId};
 
 use super::sums::{computed_sum, has_sum, object_facts};
 use crate::bucket_view::BucketView;
-use crate::error::UploadError;
+use crate::checksum::{decrypt_part_checksums, opened, sealed};
+use crate::error::ObjectError;
 use crate::objects::{Objects, unexpected_answer};
-use crate::sealed_checksums::{decrypt_part_checksums, opened, sealed};
 
 #[derive(Clone, Debug)]
 pub struct ListedUploadPart {
@@ -43,7 +44,7 @@ pub struct CompleteParts {
     /// Object size that the client expects.
     pub expected_size: Option<u64>,
     /// Object checksum that the client expects, with the number of parts if the client sent it.
-    pub expected_checksum: Option<(ChecksumValue, Option<u32>)>,
+    pub expected_checksum: Option<ExpectedChecksum>,
 }
 
 /// An open upload and all of its parts, as `Objects::upload_parts` read them from the shard.
@@ -93,7 +94,7 @@ impl Objects {
         bucket: &BucketView,
         key: &ObjectKey,
         upload: UploadId,
-    ) -> Result<UploadParts, UploadError> {
+    ) -> Result<UploadParts, ObjectError> {
         let scope = bucket.key_scope(key);
         let mut parts = BTreeMap::new();
         let mut after = 0;
@@ -104,7 +105,7 @@ impl Objects {
             match last {
                 Some(last) if page.more => after = last,
                 _ => {
-                    let upload = page.upload.ok_or_else(|| UploadError::Metadata(unexpected_answer()))?;
+                    let upload = page.upload.ok_or_else(|| ObjectError::Metadata(unexpected_answer()))?;
                     return Ok(UploadParts { upload, parts, key: None });
                 }
             }
@@ -115,20 +116,20 @@ impl Objects {
     /// longer exists, and the caller passes `None` for `found`. The shard then answers as it did the first time.
     ///
     /// # Errors
-    /// [`UploadError::PartChanged`] if the caller must read the parts again.
+    /// [`ObjectError::PartChanged`] if the caller must read the parts again.
     pub async fn complete_upload(
         &self,
         bucket: &BucketView,
         complete: &CompleteParts,
         found: Option<&UploadParts>,
-    ) -> Result<Completed, UploadError> {
+    ) -> Result<Completed, ObjectError> {
         let Some(found) = found else {
             return self.submit_complete(bucket, complete, parts_without_attempt(complete), BodyFacts::default()).await;
         };
         let (parts, facts) = decide(found, complete)?;
         let facts = found.stored(facts, &self.0.context.entropy);
         let completed = self.submit_complete(bucket, complete, parts, facts).await?;
-        found.shown(completed).map_err(UploadError::Sealed)
+        found.shown(completed).map_err(ObjectError::Sealed)
     }
 
     async fn submit_complete(
@@ -137,9 +138,9 @@ impl Objects {
         complete: &CompleteParts,
         parts: Vec<ListedPart>,
         facts: BodyFacts,
-    ) -> Result<Completed, UploadError> {
+    ) -> Result<Completed, ObjectError> {
         let scope = bucket.key_scope(&complete.key);
-        let body = CommandBody::CompleteUpload(Box::new(CompleteUpload {
+        let command = CompleteUpload {
             scope: scope.clone(),
             versioning: bucket.versioning_of(&[&scope.key]),
             precondition: complete.precondition.clone(),
@@ -148,11 +149,8 @@ impl Objects {
             facts,
             expected_size: complete.expected_size,
             ..CompleteUpload::default()
-        }));
-        match self.0.submit(scope, body, None).await? {
-            Reply::Completed(completed) => Ok(completed),
-            _ => Err(UploadError::Metadata(unexpected_answer())),
-        }
+        };
+        self.0.submit(scope, command, None).await
     }
 }
 
@@ -164,27 +162,27 @@ fn parts_without_attempt(complete: &CompleteParts) -> Vec<ListedPart> {
 
 /// Compares the client's list with the parts that exist. Returns the parts to publish, along with the size, ETag and
 /// checksums of the object.
-fn decide(found: &UploadParts, complete: &CompleteParts) -> Result<(Vec<ListedPart>, BodyFacts), UploadError> {
+fn decide(found: &UploadParts, complete: &CompleteParts) -> Result<(Vec<ListedPart>, BodyFacts), ObjectError> {
     if let Some(pair) = complete.parts.windows(2).find(|pair| pair[0].number >= pair[1].number) {
-        return Err(UploadError::InvalidPartOrder(pair[1].number));
+        return Err(ObjectError::InvalidPartOrder(pair[1].number));
     }
     let mut listed = Vec::with_capacity(complete.parts.len());
     let mut named = Vec::with_capacity(complete.parts.len());
     for part in &complete.parts {
         let row = found.parts.get(&part.number).filter(|row| is_listed(row, part));
-        let row = row.ok_or(UploadError::InvalidPart(part.number))?;
+        let row = row.ok_or(ObjectError::InvalidPart(part.number))?;
         if part.checksum.is_none() && needs_checksums(&found.upload) {
-            return Err(UploadError::ChecksumMissing(part.number));
+            return Err(ObjectError::ChecksumMissing(part.number));
         }
         listed.push(ListedPart { number: part.number, attempt: Some(row.attempt) });
         named.push((part.number, row));
     }
     let (facts, sum) = object_facts(&found.upload, &named)?;
     if let Some(sent) = complete.expected_checksum {
-        let computed = || computed_sum(&facts, sent.0.algorithm()).map(ObjectChecksum::FullObject);
+        let computed = || computed_sum(&facts, sent.value.algorithm()).map(ObjectChecksum::FullObject);
         let actual = sum.or_else(computed);
         if actual.is_none_or(|actual| actual.expect(sent).is_err()) {
-            return Err(UploadError::BadDigest(actual));
+            return Err(ObjectError::BadDigest(actual));
         }
     }
     Ok((listed, facts))
@@ -192,7 +190,7 @@ fn decide(found: &UploadParts, complete: &CompleteParts) -> Result<(Vec<ListedPa
 
 /// Returns whether the client must send the checksum of every part. S3 requires this for a composite checksum.
 fn needs_checksums(upload: &UploadRow) -> bool {
-    upload.checksum.is_some_and(|form| form.kind == cairn_catalog::rows::ChecksumKind::Composite)
+    upload.checksum.is_some_and(|form| form.kind == ChecksumType::Composite)
 }
 
 fn is_listed(row: &PartRow, part: &ListedUploadPart) -> bool {

@@ -1,27 +1,22 @@
 //! Computes an object's size, ETag and checksums by combining the values of its parts.
 
-use cairn_catalog::rows::{
-    BodyFacts, Checksum, ChecksumAlgorithm as StoredAlgorithm, ChecksumKind, ChecksumOrigin, ETag, ETagKind, PartRow,
-    UploadRow,
-};
-use cairn_s3::checksum::{
-    ChecksumAlgorithm, ChecksumType, ChecksumValue, Md5Digest, ObjectChecksum, PartChecksum, UploadChecksum,
-    multipart_etag,
-};
+use cairn_catalog::rows::{BodyFacts, Checksum, ChecksumOrigin, PartRow, UploadRow};
+use cairn_s3::checksum::{ChecksumValue, Md5Digest, ObjectChecksum, PartChecksum, UploadChecksum, multipart_etag};
+use cairn_types::s3::{ChecksumAlgorithm, ChecksumType, ETag, ETagKind};
 use crc_fast::{CrcAlgorithm, checksum_combine};
 
-use crate::checksum_rows::{row, row_algorithm, row_kind, wire_algorithm, wire_kind, wire_value};
-use crate::error::UploadError;
+use crate::checksum::{checksum_value, stored_checksum};
+use crate::error::ObjectError;
 
 /// Returns the object's size, ETag and checksums. If the client chose a checksum algorithm when it created the upload,
 /// also returns that checksum separately.
 pub(super) fn object_facts(
     upload: &UploadRow,
     parts: &[(u16, &PartRow)],
-) -> Result<(BodyFacts, Option<ObjectChecksum>), UploadError> {
+) -> Result<(BodyFacts, Option<ObjectChecksum>), ObjectError> {
     let mut md5s = Vec::with_capacity(parts.len());
     for (number, part) in parts {
-        md5s.push(parse_md5(&part.etag.text).ok_or(UploadError::InvalidPart(*number))?);
+        md5s.push(parse_md5(&part.etag.text).ok_or(ObjectError::InvalidPart(*number))?);
     }
     let promised = promised(upload);
     let sum = match promised {
@@ -29,7 +24,7 @@ pub(super) fn object_facts(
         None => nvme_sum(parts),
     };
     let origin = if promised.is_some() { ChecksumOrigin::Sent } else { ChecksumOrigin::Computed };
-    let checksums = sum.iter().map(|sum| row(&sum.value(), row_kind(sum.kind()), origin)).collect();
+    let checksums = sum.iter().map(|sum| stored_checksum(&sum.value(), sum.kind(), origin)).collect();
     let facts = BodyFacts {
         size: parts.iter().map(|(_, part)| part.size).sum(),
         etag: ETag { kind: ETagKind::Composite, text: multipart_etag(md5s) },
@@ -42,43 +37,42 @@ pub(super) fn object_facts(
 
 /// Returns the checksum in `facts` that covers the whole object, if it has the given algorithm.
 pub(super) fn computed_sum(facts: &BodyFacts, algorithm: ChecksumAlgorithm) -> Option<ChecksumValue> {
-    let full = |sum: &&Checksum| sum.kind == ChecksumKind::FullObject && sum.algorithm == row_algorithm(algorithm);
-    facts.checksums.iter().find(full).and_then(wire_value)
+    let full = |sum: &&Checksum| sum.kind == ChecksumType::FullObject && sum.algorithm == algorithm;
+    facts.checksums.iter().find(full).and_then(checksum_value)
 }
 
 /// Returns whether a part's stored checksums `sums` include `value`.
 pub(super) fn has_sum(sums: &[Checksum], value: ChecksumValue) -> bool {
-    let algorithm = row_algorithm(value.algorithm());
-    sums.iter().any(|sum| sum.algorithm == algorithm && sum.value == value.as_bytes())
+    sums.iter().any(|sum| sum.algorithm == value.algorithm() && sum.value == value.as_bytes())
 }
 
 /// Returns the checksum algorithm and type that the client chose when it created the upload, if any.
 fn promised(upload: &UploadRow) -> Option<UploadChecksum> {
     let form = upload.checksum?;
-    UploadChecksum::new(wire_algorithm(form.algorithm)?, wire_kind(form.kind)).ok()
+    UploadChecksum::new(form.algorithm, form.kind).ok()
 }
 
-fn promised_sum(promised: UploadChecksum, parts: &[(u16, &PartRow)]) -> Result<ObjectChecksum, UploadError> {
-    let algorithm = row_algorithm(promised.algorithm());
+fn promised_sum(promised: UploadChecksum, parts: &[(u16, &PartRow)]) -> Result<ObjectChecksum, ObjectError> {
+    let algorithm = promised.algorithm();
     let mut sums = Vec::with_capacity(parts.len());
     for (number, part) in parts {
-        sums.push(part_sum(part, algorithm).ok_or(UploadError::ChecksumMissing(*number))?);
+        sums.push(part_sum(part, algorithm).ok_or(ObjectError::ChecksumMissing(*number))?);
     }
     let last = parts.last().map(|(number, _)| *number).unwrap_or_default();
-    ObjectChecksum::from_parts(promised, sums).ok_or(UploadError::ChecksumMissing(last))
+    ObjectChecksum::from_parts(promised, sums).ok_or(ObjectError::ChecksumMissing(last))
 }
 
 /// Computes the CRC-64/NVME of the object. S3 uses this algorithm by default, if the client did not choose one.
 fn nvme_sum(parts: &[(u16, &PartRow)]) -> Option<ObjectChecksum> {
     let form = UploadChecksum::new(ChecksumAlgorithm::Crc64Nvme, ChecksumType::FullObject).ok()?;
     let sums: Option<Vec<PartChecksum>> =
-        parts.iter().map(|(_, part)| part_sum(part, StoredAlgorithm::Crc64Nvme)).collect();
+        parts.iter().map(|(_, part)| part_sum(part, ChecksumAlgorithm::Crc64Nvme)).collect();
     ObjectChecksum::from_parts(form, sums?)
 }
 
-fn part_sum(part: &PartRow, algorithm: StoredAlgorithm) -> Option<PartChecksum> {
+fn part_sum(part: &PartRow, algorithm: ChecksumAlgorithm) -> Option<PartChecksum> {
     let sum = part.checksums.iter().find(|sum| sum.algorithm == algorithm)?;
-    Some(PartChecksum { value: wire_value(sum)?, len: part.size })
+    Some(PartChecksum { value: checksum_value(sum)?, len: part.size })
 }
 
 fn crc64_xz(parts: &[(u16, &PartRow)]) -> Option<u64> {

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use cairn_types::{DiskId, FragmentIndex, GroupCount, GroupId, NodeId};
 
 use super::DiskLoad;
-use crate::cluster_map::{ClusterMap, Disk, FailureDomain, PlacementGroup};
+use crate::cluster_map::{ClusterMap, FailureDomain, MappedDisk, PlacementGroup};
 use crate::limits::FILLED_MAX;
 use crate::places::PlaceMove;
 use crate::topology::{Topology, distinct};
@@ -84,9 +84,9 @@ pub(super) struct Disks {
 
 impl Disks {
     pub(super) fn new(map: &ClusterMap, loads: &BTreeMap<DiskId, DiskLoad>, counts: &[GroupCount]) -> Self {
-        let zone_of = |disk: &Disk| map.node(disk.node).map_or("", |node| node.zone.as_str());
+        let zone_of = |disk: &MappedDisk| map.node(disk.node).map_or("", |node| node.zone.as_str());
         let zones = distinct(map.disks.iter().map(zone_of));
-        let planned = |disk: &Disk| {
+        let planned = |disk: &MappedDisk| {
             let load = loads.get(&disk.id);
             let is_in_use = load.is_some() && map.takes_writes(disk.id);
             PlannedDisk {

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cairn_types::{DiskId, GroupId};
+use cairn_types::{DiskId, GroupId, NodeState};
 use proptest::prelude::{any, prop_assert, proptest};
 
 use super::{TIB, add_disk, bare, cases, choice, cluster, geometry, grown, masks, table};
-use crate::cluster_map::{DiskState, NodeState};
+use crate::cluster_map::MappedDiskState;
 use crate::group_builder::mix;
 
 #[test]
@@ -104,7 +104,7 @@ fn excluded_groups_are_not_chosen_again() {
 #[test]
 fn disks_that_take_no_writes_are_passed_over() {
     let mut map = cluster(&[1; 7]);
-    map.disks[0].state = DiskState::Fenced;
+    map.disks[0].state = MappedDiskState::Fenced;
     map.nodes[1].state = NodeState::Draining;
     let table = table(map);
     for random in 0..200 {
@@ -117,7 +117,7 @@ fn disks_that_take_no_writes_are_passed_over() {
 fn a_group_without_parity_takes_no_blobs_once_its_disk_is_gone() {
     let mut map = cluster(&[1]);
     let lost = map.groups[0].id;
-    map.disks[0].state = DiskState::Gone;
+    map.disks[0].state = MappedDiskState::Gone;
     let node = map.nodes[0].id;
     add_disk(&mut map, node, TIB);
     let map = grown(map);

@@ -1,11 +1,11 @@
 //! Checks the encoding of the cluster map and the shard map.
 
 use cairn_types::record::Record;
-use cairn_types::{DiskId, NodeId, ShardId};
+use cairn_types::{DiskId, NodeId, NodeState, ShardId};
 use proptest::prelude::{prop_assert_eq, proptest};
 
 use super::{bare, cases, cluster, grown};
-use crate::cluster_map::{ClusterMap, DiskState, NodeState};
+use crate::cluster_map::{ClusterMap, MappedDiskState};
 use crate::shard_map::ShardMap;
 
 proptest! {
@@ -15,7 +15,7 @@ proptest! {
     fn maps_round_trip(nodes in proptest::collection::vec(1..3usize, 1..9), shards in 1..20u32) {
         let mut map = grown(bare(&nodes, &["a", "", "c"]));
         map.nodes[0].state = NodeState::Draining;
-        map.disks[0].state = DiskState::Fenced;
+        map.disks[0].state = MappedDiskState::Fenced;
         move_first_place(&mut map);
         prop_assert_eq!(ClusterMap::decode(map.encode()), Ok(map));
         let shards = ShardMap::initial(shards, &[NodeId(1), NodeId(300)]);
@@ -36,7 +36,7 @@ fn golden_bytes_stay() {
     map.nodes[0].zone = "eu-1".into();
     map.nodes[1].storage_address = "10.0.0.2:9100".into();
     map.nodes[2].state = NodeState::Draining;
-    map.disks[1].state = DiskState::Fenced;
+    map.disks[1].state = MappedDiskState::Fenced;
     map.groups.truncate(1);
     move_first_place(&mut map);
     assert_eq!(

@@ -3,7 +3,7 @@
 use cairn_types::DiskId;
 
 use super::{TIB, add_disk, add_node, bare, cluster, geometry, grown};
-use crate::cluster_map::{ClusterMap, DiskState, FailureDomain, PlacementGroup};
+use crate::cluster_map::{ClusterMap, FailureDomain, MappedDiskState, PlacementGroup};
 use crate::geometry_rule::fitting_target;
 
 fn group(data: u8, parity: u8, domain: FailureDomain) -> PlacementGroup {
@@ -20,7 +20,7 @@ fn add_nodes(map: &mut ClusterMap, count: usize) {
 #[test]
 fn after_losing_a_node_the_target_stays_until_an_administrator_lowers_it() {
     let mut map = cluster(&[1; 6]);
-    map.disks[5].state = DiskState::Gone;
+    map.disks[5].state = MappedDiskState::Gone;
     let mut map = grown(map);
     assert_eq!(map.target.geometry, geometry(4, 2));
     assert!(!map.is_outdated(&map.groups[0]), "the group waits for a disk in a sixth node");
@@ -65,6 +65,6 @@ fn a_wide_group_is_not_outdated_while_its_disks_suffice() {
     let mut map = cluster(&[1; 12]);
     map.target = cluster(&[1; 11]).target;
     assert!(!map.is_outdated(&map.groups[0]));
-    map.disks.iter_mut().filter(|disk| disk.id == DiskId(4)).for_each(|disk| disk.state = DiskState::Draining);
+    map.disks.iter_mut().filter(|disk| disk.id == DiskId(4)).for_each(|disk| disk.state = MappedDiskState::Draining);
     assert!(map.is_outdated(&map.groups[0]));
 }

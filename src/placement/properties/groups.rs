@@ -7,7 +7,7 @@ use proptest::prelude::{prop_assert, prop_assert_eq, proptest};
 use proptest::strategy::Strategy;
 
 use super::{TIB, add_disk, add_node, bare, cases, cluster, geometry, grown};
-use crate::cluster_map::{ClusterMap, DiskState, FailureDomain, PlacementGroup};
+use crate::cluster_map::{ClusterMap, FailureDomain, MappedDiskState, PlacementGroup};
 use crate::growth::growth;
 use crate::limits::{GROUPS_PER_DISK, SMALLER_GROUPS_MIN};
 
@@ -197,7 +197,7 @@ fn the_target_prefers_zones_then_nodes_then_disks_as_failure_domains() {
 #[test]
 fn disks_that_take_no_writes_are_in_no_new_group() {
     let mut map = bare(&[1; 7], &[""]);
-    map.disks[6].state = DiskState::Fenced;
+    map.disks[6].state = MappedDiskState::Fenced;
     let map = grown(map);
     assert_eq!(map.target.geometry, geometry(4, 2));
     assert!(map.groups.iter().all(|group| !group.disks.contains(&DiskId(7))));

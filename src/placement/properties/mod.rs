@@ -13,7 +13,7 @@ use std::sync::Arc;
 use cairn_types::{DiskId, Geometry, GroupId, NodeId};
 
 use crate::choose::PlacementTable;
-use crate::cluster_map::{ClusterMap, Disk, Node};
+use crate::cluster_map::{ClusterMap, MappedDisk, MappedNode};
 use crate::growth::growth;
 
 pub(super) const TIB: u64 = 1 << 40;
@@ -24,13 +24,13 @@ pub(super) fn geometry(data: u8, parity: u8) -> Geometry {
 
 pub(super) fn add_node(map: &mut ClusterMap, zone: &str) -> NodeId {
     let id = NodeId(map.nodes.len() as u64 + 1);
-    map.put_node(Node { id, zone: zone.into(), ..Node::default() });
+    map.put_node(MappedNode { id, zone: zone.into(), ..MappedNode::default() });
     id
 }
 
 pub(super) fn add_disk(map: &mut ClusterMap, node: NodeId, capacity_bytes: u64) -> DiskId {
     let id = DiskId(map.disks.len() as u64 + 1);
-    map.put_disk(Disk { id, node, capacity_bytes, ..Disk::default() });
+    map.put_disk(MappedDisk { id, node, capacity_bytes, ..MappedDisk::default() });
     id
 }
 

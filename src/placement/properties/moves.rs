@@ -9,7 +9,7 @@ use proptest::test_runner::TestCaseError;
 
 use super::groups::{clusters, domain_of};
 use super::{TIB, add_disk, add_node, bare, cases, choice, cluster, geometry, grown, masks, table};
-use crate::cluster_map::{ClusterMap, DiskState, FailureDomain, PlacementGroup};
+use crate::cluster_map::{ClusterMap, FailureDomain, MappedDiskState, PlacementGroup};
 use crate::group_builder::mix;
 use crate::limits::GROUPS_PER_GEOMETRY_MAX;
 use crate::places::PlaceMove;
@@ -315,7 +315,7 @@ fn another_disk_in_the_same_node_takes_over_where_there_is_no_other_node() {
 #[test]
 fn places_are_stuck_if_no_other_disk_has_room() {
     let mut cluster = Cluster::new(cluster(&[1; 7]), 90);
-    cluster.map.disks[3].state = DiskState::Draining;
+    cluster.map.disks[3].state = MappedDiskState::Draining;
     let evacuation = cluster.evacuation(usize::MAX);
     assert_eq!(reasons(&evacuation), [StuckReason::NeedsRoom].into());
     cluster.apply(&evacuation.moves);
@@ -326,7 +326,7 @@ fn places_are_stuck_if_no_other_disk_has_room() {
 fn only_disks_that_may_take_a_stuck_place_count_as_room() {
     // With six nodes in 4 + 2, only disk 2 can take over from disk 1. The ten other disks have 3.5 TiB of room.
     let mut cluster = Cluster::new(cluster(&[2; 6]), 60);
-    cluster.map.disks[0].state = DiskState::Draining;
+    cluster.map.disks[0].state = MappedDiskState::Draining;
     let evacuation = cluster.evacuation(usize::MAX);
     assert_eq!(reasons(&evacuation), [StuckReason::NeedsRoom].into());
     assert!(evacuation.room_bytes > 0 && evacuation.stuck.iter().all(|stuck| evacuation.room_bytes < stuck.bytes));
@@ -340,7 +340,7 @@ fn a_group_moves_only_as_many_places_at_once_as_it_has_parity() {
         let node = add_node(&mut cluster.map, "");
         add_disk(&mut cluster.map, node, TIB);
     }
-    (0..6).for_each(|disk| cluster.map.disks[disk].state = DiskState::Draining);
+    (0..6).for_each(|disk| cluster.map.disks[disk].state = MappedDiskState::Draining);
     let evacuation = cluster.evacuation(usize::MAX);
     assert_eq!(reasons(&evacuation), [StuckReason::GroupIsBusy].into());
     cluster.apply(&evacuation.moves);
@@ -354,7 +354,7 @@ fn the_only_copy_can_move_while_its_disk_answers() {
     let mut cluster = Cluster::new(cluster(&[1]), 60);
     let node = cluster.map.nodes[0].id;
     let new = add_disk(&mut cluster.map, node, TIB);
-    cluster.map.disks[0].state = DiskState::Draining;
+    cluster.map.disks[0].state = MappedDiskState::Draining;
     assert_eq!(cluster.settle(), []);
     assert!(cluster.map.groups.iter().all(|group| group.disks == [new]));
 }
@@ -406,7 +406,7 @@ fn groups_are_spread_over_the_zones_again_once_a_lost_zone_is_replaced() {
         groups.filter_map(zones).max()
     };
     assert_eq!(in_one_zone(&cluster), Some(2));
-    [2, 5, 8].into_iter().for_each(|disk| cluster.map.disks[disk].state = DiskState::Draining);
+    [2, 5, 8].into_iter().for_each(|disk| cluster.map.disks[disk].state = MappedDiskState::Draining);
     assert_eq!(cluster.settle(), []);
     assert_eq!(in_one_zone(&cluster), Some(3), "two zones have six disks");
     for _ in 0..3 {
@@ -451,10 +451,10 @@ impl Cluster {
         match event {
             Event::Vanish => drop(self.missing.insert(id)),
             Event::Return => drop(self.missing.pop_first()),
-            Event::Drain => self.map.disks[disk].state = DiskState::Draining,
+            Event::Drain => self.map.disks[disk].state = MappedDiskState::Draining,
             Event::Remove => {
                 self.missing.insert(id);
-                self.map.disks[disk].state = DiskState::Gone;
+                self.map.disks[disk].state = MappedDiskState::Gone;
             }
             Event::AddDisk => {
                 let node = self.map.nodes[which % self.map.nodes.len()].id;

@@ -3,14 +3,13 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-use super::arn::ArnPattern;
 use super::decimal::Decimal;
 use super::instant::Instant;
 use super::network::{Network, address_of};
 use super::operator::{Operator, Order, Subject};
 use crate::context::{Keys, Value};
 use crate::document::PolicyError;
-use crate::pattern::{Casing, Pattern, Syntax};
+use crate::pattern::{Casing, Pattern, PatternToken, Piece, Syntax, pieces_of};
 
 /// The values that a condition lists in the policy. A request's value needs to match only one of them.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -108,5 +107,47 @@ fn parse_bool(text: &str) -> Option<bool> {
         () if text.eq_ignore_ascii_case("true") => Some(true),
         () if text.eq_ignore_ascii_case("false") => Some(false),
         () => None,
+    }
+}
+
+/// An ARN has the parts `arn:partition:service:region:account:resource`.
+const PARTS: usize = 6;
+
+/// An ARN with wildcards. A wildcard matches only within one part. `ArnEquals` and `ArnLike` mean the same.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct ArnPattern {
+    parts: Vec<Pattern>,
+}
+
+impl ArnPattern {
+    /// Returns `None` if `text` is not an ARN.
+    pub(super) fn parse(text: &str, has_variables: bool) -> Result<Option<Self>, PolicyError> {
+        let mut parts = vec![Vec::new()];
+        for piece in pieces_of(text, Syntax { has_wildcards: true, has_variables })? {
+            let is_full = parts.len() == PARTS;
+            match (piece, parts.last_mut()) {
+                (Piece::Token(PatternToken::Char(':')), _) if !is_full => parts.push(Vec::new()),
+                (piece, Some(part)) => part.push(piece),
+                (_, None) => {}
+            }
+        }
+        let is_arn = parts.len() == PARTS;
+        let parts = parts.into_iter().map(|part| Pattern::new(part, Casing::Exact)).collect::<Vec<_>>();
+        Ok((is_arn && parts[0].as_fixed() == Some("arn")).then_some(Self { parts }))
+    }
+
+    pub(super) fn matches(&self, text: &str, keys: &Keys<'_>) -> bool {
+        let found = text.splitn(PARTS, ':').collect::<Vec<_>>();
+        found.len() == PARTS && self.parts.iter().zip(found).all(|(part, text)| part.matches(text, keys))
+    }
+
+    /// Returns whether the pattern has a variable whose value is known only after reading the object.
+    pub(super) fn needs_object(&self) -> bool {
+        self.parts.iter().any(Pattern::needs_object)
+    }
+
+    /// Returns whether the pattern matches exactly one ARN, which is the same for every request.
+    pub(crate) fn is_fixed(&self) -> bool {
+        self.parts.iter().all(|part| part.as_fixed().is_some())
     }
 }

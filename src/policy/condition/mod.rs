@@ -1,6 +1,5 @@
 //! The conditions of statements.
 
-mod arn;
 mod comparison;
 mod decimal;
 mod instant;

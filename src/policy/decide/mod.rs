@@ -35,12 +35,10 @@
 //! grantee cannot overwrite an object that was given an ACL of its own. No grant on a bucket allows anybody to read an
 //! object.
 
-mod decision;
 mod question;
 mod sides;
 
-pub use decision::{Allowed, Decision, Denied};
-pub use question::{BucketAccess, ObjectState, Question, Resource};
+pub use question::{AccessedResource, Allowed, BucketAccess, Decision, Denied, ObjectState, Question};
 
 use cairn_types::CanonicalId;
 

@@ -1,7 +1,8 @@
-//! The input of an access decision: the caller, the action, the resource and the rules that apply to them.
+//! The input and the result of an access decision. The input is the caller, the action, the resource and their rules.
 
 use std::sync::Arc;
 
+use cairn_types::s3::{ObjectOwnership, PublicAccessBlock};
 use cairn_types::{BucketName, CanonicalId, ObjectKey};
 
 use crate::Principal;
@@ -10,8 +11,6 @@ use crate::action::Action;
 use crate::arn::{BucketRef, ResourceArns};
 use crate::context::RequestContext;
 use crate::document::{BucketPolicy, IdentityPolicy};
-use crate::ownership::Ownership;
-use crate::public_access::PublicAccessBlock;
 
 /// May `principal` do `action` on `resource`?
 #[derive(Clone, Copy)]
@@ -20,14 +19,14 @@ pub struct Question<'a> {
     /// The policies attached to the calling user. An account itself has none.
     pub identity_policies: &'a [Arc<IdentityPolicy>],
     pub action: Action,
-    pub resource: Resource<'a>,
+    pub resource: AccessedResource<'a>,
     /// Provides the values of condition keys.
     pub context: &'a dyn RequestContext,
 }
 
 /// The resource that an action works on.
 #[derive(Clone, Copy, Debug)]
-pub enum Resource<'a> {
+pub enum AccessedResource<'a> {
     /// The caller's own account, for example for listing its buckets.
     OwnAccount,
     /// A bucket that the request creates in the caller's account.
@@ -55,7 +54,7 @@ pub struct BucketAccess {
     pub policy: Option<Arc<BucketPolicy>>,
     /// The bucket's ACL. `None` means that the bucket is private to its owner.
     pub acl: Option<Acl>,
-    pub ownership: Ownership,
+    pub ownership: ObjectOwnership,
     pub public_access_block: PublicAccessBlock,
 }
 
@@ -89,7 +88,7 @@ impl BucketAccess {
             owner,
             policy: None,
             acl: None,
-            ownership: Ownership::default(),
+            ownership: ObjectOwnership::default(),
             public_access_block: PublicAccessBlock::default(),
         }
     }
@@ -99,7 +98,7 @@ impl BucketAccess {
     }
 }
 
-impl<'a> Resource<'a> {
+impl<'a> AccessedResource<'a> {
     /// Returns the bucket itself, or the bucket of the object.
     pub(super) fn bucket(&self) -> Option<&'a BucketAccess> {
         match self {
@@ -122,6 +121,77 @@ impl<'a> Resource<'a> {
             Self::Bucket(bucket) => ResourceArns::new(bucket.names(), None),
             Self::AllKeys(bucket) => ResourceArns::of_all_keys(bucket.names()),
             Self::Object { bucket, key, .. } => ResourceArns::new(bucket.names(), Some(key)),
+        }
+    }
+}
+
+/// The answer to a question, with the reason.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Decision {
+    Allow(Allowed),
+    Deny(Denied),
+    /// The answer depends on the object. Read the object and ask again.
+    NeedsObject,
+}
+
+/// The rule that allows the action.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Allowed {
+    /// Every authenticated caller may do this.
+    Anyone,
+    /// The caller's account owns the resource.
+    Owner,
+    /// A policy of the user.
+    IdentityPolicy {
+        /// Index in [`super::Question::identity_policies`].
+        policy: usize,
+        /// Index of the statement in the policy.
+        statement: usize,
+    },
+    BucketPolicy {
+        /// Index of the statement in the policy.
+        statement: usize,
+    },
+    BucketAcl,
+    ObjectAcl,
+    /// The caller's account began the upload.
+    Initiator,
+}
+
+/// The reason for a refusal.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Denied {
+    /// A policy of the user denies the action explicitly.
+    IdentityPolicy {
+        /// Index in [`super::Question::identity_policies`].
+        policy: usize,
+        /// Index of the statement in the policy.
+        statement: usize,
+    },
+    /// The bucket's policy denies the action explicitly.
+    BucketPolicy {
+        /// Index of the statement in the policy.
+        statement: usize,
+    },
+    /// No policy of the user allows the action.
+    NoIdentityPolicy,
+    /// Neither the bucket's policy nor an ACL allows the action.
+    NoGrant,
+    /// Only the bucket's policy allows the action. The policy is public, and the public access block restricts such
+    /// policies.
+    PublicAccessBlocked,
+    /// Multipart uploads need an authenticated caller.
+    AnonymousUpload,
+    /// The caller belongs to another account and wants to read or change the bucket's policy. The policy allows that,
+    /// but only the bucket's own account may manage it. S3 answers `MethodNotAllowed`.
+    OtherAccount,
+}
+
+impl Decision {
+    pub fn is_allowed(self) -> bool {
+        match self {
+            Self::Allow(_) => true,
+            Self::Deny(_) | Self::NeedsObject => false,
         }
     }
 }

@@ -8,6 +8,7 @@ use crate::action::Action;
 use crate::arn::{AcceptedArns, ResourceArns};
 use crate::context::{CachedContext, Keys};
 use crate::document::{AccessRequest, Effect, MatchingStatements, PrincipalMatch};
+use crate::public_access::PublicAcls;
 
 /// The answer of the caller's side: the caller's account and the user's policies.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -157,7 +158,7 @@ impl<'a> Evaluation<'a> {
     fn ask_bucket_acl(&self, side: &mut ResourceSide) {
         let Some(bucket) = self.question.resource.bucket().filter(|bucket| bucket.ownership.has_acls()) else { return };
         let Some(acl) = &bucket.acl else { return };
-        let public = bucket.public_access_block.public_acls();
+        let public = PublicAcls::under(bucket.public_access_block);
         let principal_match =
             acl.principal_match(GrantScope::OnBucket, self.question.action, self.question.principal, public);
         match (principal_match, self.bucket_acl_applies()) {
@@ -188,7 +189,7 @@ impl<'a> Evaluation<'a> {
     fn ask_object_acl(&self, side: &mut ResourceSide) {
         let Some(bucket) = self.question.resource.bucket().filter(|bucket| bucket.ownership.has_acls()) else { return };
         if let Some(ObjectState::Present { acl: Some(acl), .. }) = self.question.resource.state() {
-            let public = bucket.public_access_block.public_acls();
+            let public = PublicAcls::under(bucket.public_access_block);
             side.add(
                 acl.principal_match(GrantScope::OnObject, self.question.action, self.question.principal, public),
                 Allowed::ObjectAcl,

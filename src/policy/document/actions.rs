@@ -1,8 +1,7 @@
 //! Parses `Action` and `NotAction`.
 
 use super::PolicyError;
-use super::elements::{Scalars, texts};
-use super::json::Json;
+use super::elements::{Negatable, Scalars, texts};
 use super::policy::Attached;
 use super::resources::Resources;
 use crate::action::{Action, ActionScope, ActionSet, actions_matching, is_action_text};
@@ -21,12 +20,8 @@ pub(super) struct Actions {
 /// Fails if a value does not have the form of an action. A bucket policy is also refused if an action is unknown or
 /// applies to none of the statement's resources, because such a statement covers less than its author believes.
 /// Policies of users may name the actions of other services.
-pub(super) fn parse(
-    (json, is_negated): (Json, bool),
-    attached: Attached<'_>,
-    resources: &Resources,
-) -> Result<Actions, PolicyError> {
-    let name = if is_negated { "NotAction" } else { "Action" };
+pub(super) fn parse(element: Negatable, attached: Attached<'_>, resources: &Resources) -> Result<Actions, PolicyError> {
+    let Negatable { name, json, is_negated } = element;
     let (mut actions, mut replicating) = (ActionSet::default(), ActionSet::default());
     for text in texts(name, json, Scalars::TextOnly)? {
         let named = actions_matching(&text);

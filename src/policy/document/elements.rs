@@ -20,6 +20,13 @@ pub(super) enum Scalars {
     Any,
 }
 
+/// An element that a statement gives in one of two forms, such as `Action` or `NotAction`.
+pub(super) struct Negatable {
+    pub(super) name: &'static str,
+    pub(super) json: Json,
+    pub(super) is_negated: bool,
+}
+
 impl Elements {
     /// # Errors
     /// `json` is not an object.
@@ -42,11 +49,11 @@ impl Elements {
         &mut self,
         first: &'static str,
         second: &'static str,
-    ) -> Result<Option<(Json, bool)>, PolicyError> {
+    ) -> Result<Option<Negatable>, PolicyError> {
         match (self.take(first), self.take(second)) {
             (Some(_), Some(_)) => Err(PolicyError::BothElements { first, second }),
-            (Some(json), None) => Ok(Some((json, false))),
-            (None, Some(json)) => Ok(Some((json, true))),
+            (Some(json), None) => Ok(Some(Negatable { name: first, json, is_negated: false })),
+            (None, Some(json)) => Ok(Some(Negatable { name: second, json, is_negated: true })),
             (None, None) => Ok(None),
         }
     }

@@ -45,7 +45,9 @@ mod tests {
     use cairn_types::{AccountId, BucketName, CanonicalId};
 
     use super::{KeptPolicy, KeptUser};
-    use crate::{Action, BucketAccess, BucketRef, NoContext, ObjectState, Principal, Question, Resource, decide};
+    use crate::{
+        AccessedResource, Action, BucketAccess, BucketRef, NoContext, ObjectState, Principal, Question, decide,
+    };
 
     const ARN: &str = "arn:aws:iam::222222222222:user/Bob";
 
@@ -78,7 +80,7 @@ mod tests {
                 principal: &principal,
                 identity_policies: &[own.into()],
                 action: Action::GetObject,
-                resource: Resource::Object {
+                resource: AccessedResource::Object {
                     bucket: &bucket,
                     key: &key,
                     state: ObjectState::Present { owner: &owner, acl: None },

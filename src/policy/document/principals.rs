@@ -3,7 +3,7 @@
 use cairn_types::{AccountId, CanonicalId};
 
 use super::PolicyError;
-use super::elements::{Elements, Scalars, texts};
+use super::elements::{Elements, Negatable, Scalars, texts};
 use super::json::Json;
 use crate::Principal;
 
@@ -48,7 +48,8 @@ pub(crate) struct Principals {
 impl Principals {
     /// # Errors
     /// Fails if a value is not a valid principal.
-    pub(super) fn parse((json, is_negated): (Json, bool)) -> Result<Self, PolicyError> {
+    pub(super) fn parse(element: Negatable) -> Result<Self, PolicyError> {
+        let Negatable { json, is_negated, .. } = element;
         let named = match json {
             Json::Text(text) if text == "*" => vec![NamedPrincipal::Everyone],
             Json::Text(text) => return Err(PolicyError::Principal { text }),

@@ -1,8 +1,7 @@
 //! Parses `Resource` and `NotResource`.
 
 use super::PolicyError;
-use super::elements::{Scalars, texts};
-use super::json::Json;
+use super::elements::{Negatable, Scalars, texts};
 use super::policy::{Attached, Language};
 use super::statement::Effect;
 use crate::arn::{AcceptedArns, BucketRef, S3_ARN};
@@ -23,12 +22,8 @@ pub(crate) struct Resources {
 impl Resources {
     /// # Errors
     /// Fails if a value is not an ARN. In a bucket policy, also fails if an ARN refers to something outside the bucket.
-    pub(super) fn parse(
-        (json, is_negated): (Json, bool),
-        attached: Attached<'_>,
-        language: Language,
-    ) -> Result<Self, PolicyError> {
-        let name = if is_negated { "NotResource" } else { "Resource" };
+    pub(super) fn parse(element: Negatable, attached: Attached<'_>, language: Language) -> Result<Self, PolicyError> {
+        let Negatable { name, json, is_negated } = element;
         let syntax = Syntax { has_wildcards: true, has_variables: language.has_variables() };
         let mut resources =
             Self { is_negated, patterns: Vec::new(), may_name_bucket: is_negated, may_name_objects: is_negated };

@@ -2,7 +2,7 @@
 
 use super::PolicyError;
 use super::actions::{self, Actions};
-use super::elements::{Elements, Scalars, texts, wrong_type};
+use super::elements::{Elements, Negatable, Scalars, texts, wrong_type};
 use super::json::Json;
 use super::policy::{Attached, Language};
 use super::principals::{PrincipalMatch, Principals};
@@ -116,7 +116,9 @@ fn parse_principals(
         (None, Attached::ToIdentity) => Ok(None),
         (Some(_), Attached::ToIdentity) => Err(PolicyError::PrincipalInIdentityPolicy),
         (None, Attached::ToBucket(_)) => Err(PolicyError::MissingElement { name: "Principal" }),
-        (Some((_, true)), Attached::ToBucket(_)) if effect == Effect::Allow => Err(PolicyError::NotPrincipalWithAllow),
+        (Some(Negatable { is_negated: true, .. }), Attached::ToBucket(_)) if effect == Effect::Allow => {
+            Err(PolicyError::NotPrincipalWithAllow)
+        }
         (Some(principal), Attached::ToBucket(_)) => Principals::parse(principal).map(Some),
     }
 }

@@ -3,12 +3,10 @@
 
 use bytes::Bytes;
 use cairn_policy::limits::ACL_GRANTS_MAX;
-use cairn_policy::{
-    Acl, AclError, AclTarget, Action, Allowed, BucketAccess, CannedAcl, Decision, Grant, Grantee, Group, ObjectState,
-    Permission, Resource,
-};
+use cairn_policy::{AccessedResource, Acl, AclError, AclTarget, Action, Allowed, BucketAccess, Decision, ObjectState};
 use cairn_types::CanonicalId;
 use cairn_types::record::{FieldError, Record};
+use cairn_types::s3::{CannedAcl, Grant, Grantee, Group, Permission};
 use proptest::prelude::{Just, Strategy, any, prop_assert_eq, prop_oneof, proptest};
 
 use crate::support;
@@ -50,35 +48,35 @@ fn canned_acls_have_the_same_grants_as_in_s3() {
     };
     let (owner, bucket_owner) = (canonical(OTHER), canonical(OWNER));
     for (canned, more) in of_bucket.iter().copied() {
-        let on_bucket = canned.acl(AclTarget::Bucket { owner: &owner }).expect("an ACL of buckets");
+        let on_bucket = Acl::canned(canned, AclTarget::Bucket { owner: &owner }).expect("an ACL of buckets");
         assert_eq!(shown(&on_bucket), [&owners[..], more].concat(), "{canned:?}");
-        match canned.acl(AclTarget::Object { owner: &owner, bucket_owner: &bucket_owner }) {
+        match Acl::canned(canned, AclTarget::Object { owner: &owner, bucket_owner: &bucket_owner }) {
             Ok(acl) => assert_eq!(shown(&acl), [&owners[..], of_object(canned, more)].concat(), "{canned:?}"),
             Err(error) => assert_eq!((canned, error), (LogDeliveryWrite, AclError::NotOfObjects)),
         }
         // If one account owns bucket and object, it gets only one grant.
-        if let Ok(acl) = canned.acl(AclTarget::Object { owner: &owner, bucket_owner: &owner }) {
+        if let Ok(acl) = Acl::canned(canned, AclTarget::Object { owner: &owner, bucket_owner: &owner }) {
             assert_eq!(shown(&acl), [&owners[..], more].concat(), "{canned:?}");
         }
-        assert_eq!(CannedAcl::parse(canned.as_str()), Some(canned));
+        assert_eq!(CannedAcl::from_name(canned.as_str()), Some(canned));
     }
     assert_eq!(of_bucket.len(), CannedAcl::ALL.len());
     for text in ["", "Private", "default", "public"] {
-        assert_eq!(CannedAcl::parse(text), None);
+        assert_eq!(CannedAcl::from_name(text), None);
     }
 }
 
 #[test]
 fn printed_permissions_and_groups_are_parsed_back() {
     for permission in PERMISSIONS {
-        assert_eq!(Permission::parse(permission.as_str()), Some(permission));
+        assert_eq!(Permission::from_name(permission.as_str()), Some(permission));
     }
     for group in GROUPS {
-        assert_eq!(Group::parse(group.uri()), Some(group));
+        assert_eq!(Group::from_uri(group.uri()), Some(group));
         assert_eq!(group.is_public(), group != Group::LogDelivery);
     }
-    assert_eq!(Permission::parse("read"), None);
-    assert_eq!(Group::parse("http://acs.amazonaws.com/groups/global/Everybody"), None);
+    assert_eq!(Permission::from_name("read"), None);
+    assert_eq!(Group::from_uri("http://acs.amazonaws.com/groups/global/Everybody"), None);
 }
 
 /// Lists all actions that a permission allows.
@@ -180,12 +178,13 @@ fn public_acls_are_those_that_grant_to_everybody() {
     for canned in CannedAcl::ALL {
         let is_public =
             matches!(canned, CannedAcl::PublicRead | CannedAcl::PublicReadWrite | CannedAcl::AuthenticatedRead);
-        let acl = canned.acl(AclTarget::Bucket { owner: &canonical(OWNER) }).expect("an ACL of buckets");
+        let acl = Acl::canned(canned, AclTarget::Bucket { owner: &canonical(OWNER) }).expect("an ACL of buckets");
         assert_eq!(acl.is_public(), is_public, "{canned:?}");
     }
     assert!(!Acl::private(&canonical(OWNER)).grants_others(&canonical(OWNER)));
     assert!(Acl::private(&canonical(OWNER)).grants_others(&canonical(OTHER)));
-    let logs = CannedAcl::LogDeliveryWrite.acl(AclTarget::Bucket { owner: &canonical(OWNER) }).expect("an ACL");
+    let logs =
+        Acl::canned(CannedAcl::LogDeliveryWrite, AclTarget::Bucket { owner: &canonical(OWNER) }).expect("an ACL");
     assert!(logs.grants_others(&canonical(OWNER)));
 }
 
@@ -257,8 +256,8 @@ mod table {
     fn a6_only_the_owners_account_reads_and_changes_acls() {
         let on_bucket = [Action::GetBucketAcl, Action::PutBucketAcl];
         let on_object = [Action::GetObjectAcl, Action::PutObjectAcl];
-        for canned in CannedAcl::ALL.iter().filter(|canned| **canned != CannedAcl::LogDeliveryWrite) {
-            let fixture = AclFixture::new(*canned, Some(*canned));
+        for canned in CannedAcl::ALL.into_iter().filter(|canned| *canned != CannedAcl::LogDeliveryWrite) {
+            let fixture = AclFixture::new(canned, Some(canned));
             for (caller, may) in [
                 (Caller::anonymous(), false),
                 (Caller::account(OTHER), false),
@@ -289,7 +288,7 @@ mod table {
     fn a8_anonymous_callers_cannot_use_a_private_bucket() {
         let fixture = AclFixture::new(CannedAcl::Private, None);
         assert_eq!(fixture.get_put_delete(&Caller::anonymous()), [false; 3]);
-        let decision = Caller::anonymous().ask(Action::ListBucket, Resource::Bucket(&fixture.bucket));
+        let decision = Caller::anonymous().ask(Action::ListBucket, AccessedResource::Bucket(&fixture.bucket));
         assert!(matches!(decision, Decision::Deny(_)));
     }
 }
@@ -357,7 +356,8 @@ fn an_acl_has_at_most_a_hundred_grants() {
 
 #[test]
 fn the_acl_format_page_documents_every_field() {
-    let (page, source) = (include_str!("../../../docs/formats/acl.md"), include_str!("../acl/document.rs"));
+    let page = include_str!("../../../docs/formats/acl.md");
+    let source = concat!(include_str!("../acl.rs"), include_str!("../../types/s3/acl.rs"));
     let mut rows = 0;
     for line in source.lines().filter_map(|line| line.trim().strip_suffix(',')) {
         let Some((tag, rest)) = line.split_once(" => ").filter(|(tag, _)| tag.parse::<u32>().is_ok()) else { continue };

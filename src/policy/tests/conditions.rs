@@ -2,7 +2,7 @@
 
 use std::cell::Cell;
 
-use cairn_policy::{Action, NoContext, Principal, Question, RequestContext, Resource, Value, Values, decide};
+use cairn_policy::{AccessedResource, Action, NoContext, Principal, Question, RequestContext, Value, Values, decide};
 use cairn_policy::{BucketAccess, ConditionKey};
 use cairn_types::UnixMillis;
 use serde_json::{Value as Json, json};
@@ -216,7 +216,7 @@ fn typed_values_are_also_compared_as_text() {
             principal: &Principal::Anonymous,
             identity_policies: &[],
             action: Action::GetObject,
-            resource: Resource::Object { bucket: &bucket, key: &key("k"), state },
+            resource: AccessedResource::Object { bucket: &bucket, key: &key("k"), state },
             context: &Typed,
         })
         .is_allowed()
@@ -281,7 +281,7 @@ fn each_condition_key_is_looked_up_once_per_decision() {
         principal: &Principal::Anonymous,
         identity_policies: &[],
         action: Action::GetObject,
-        resource: Resource::Object { bucket: &bucket, key: &key("k"), state },
+        resource: AccessedResource::Object { bucket: &bucket, key: &key("k"), state },
         context: &context,
     });
     assert!(!decision.is_allowed());
@@ -312,7 +312,7 @@ fn all_condition_keys_are_absent_without_a_context() {
         principal: &principal,
         identity_policies: &[policy],
         action: Action::ListBucket,
-        resource: Resource::Bucket(&bucket),
+        resource: AccessedResource::Bucket(&bucket),
         context: &NoContext,
     };
     assert!(decide(&question).is_allowed());

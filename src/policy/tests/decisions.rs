@@ -1,10 +1,10 @@
 //! Tests of each rule of a decision.
 
 use cairn_policy::{
-    Acl, Action, Allowed, BucketAccess, BucketRef, CannedAcl, Decision, Denied, Grant, Group, IdentityPolicy,
-    NoContext, ObjectState, Ownership, Permission, PublicAccessBlock, Question, Resource, decide,
-    denies_trusted_source,
+    AccessedResource, Acl, Action, Allowed, BucketAccess, BucketRef, Decision, Denied, IdentityPolicy, NoContext,
+    ObjectState, Question, decide, denies_trusted_source,
 };
+use cairn_types::s3::{CannedAcl, Grant, Group, ObjectOwnership, Permission, PublicAccessBlock};
 use serde_json::{Value as Json, json};
 
 use crate::support::{
@@ -58,23 +58,23 @@ fn an_action_without_a_rule_is_refused() {
 fn an_account_may_do_everything_with_its_own_resources() {
     let (bucket, owner) = (private_bucket(), Caller::account(OWNER));
     for action in Action::ALL.iter().filter(|action| **action != Action::GetCallerIdentity) {
-        assert_eq!(owner.ask(*action, Resource::Bucket(&bucket)), Decision::Allow(Allowed::Owner));
+        assert_eq!(owner.ask(*action, AccessedResource::Bucket(&bucket)), Decision::Allow(Allowed::Owner));
         assert!(owner.may_on_object(*action, &bucket, "k"));
-        assert_eq!(owner.ask(*action, Resource::OwnAccount), Decision::Allow(Allowed::Owner));
+        assert_eq!(owner.ask(*action, AccessedResource::OwnAccount), Decision::Allow(Allowed::Owner));
     }
     let name = bucket_name(BUCKET);
-    let new = Resource::NewBucket(BucketRef { namespace: "", name: &name });
+    let new = AccessedResource::NewBucket(BucketRef { namespace: "", name: &name });
     assert!(owner.ask(Action::CreateBucket, new).is_allowed());
     assert!(!Caller::anonymous().ask(Action::CreateBucket, new).is_allowed());
-    assert!(!Caller::anonymous().ask(Action::ListAllMyBuckets, Resource::OwnAccount).is_allowed());
+    assert!(!Caller::anonymous().ask(Action::ListAllMyBuckets, AccessedResource::OwnAccount).is_allowed());
 }
 
 #[test]
 fn every_authenticated_caller_may_get_its_identity_even_if_denied() {
     let nothing = identity("Deny", "*", "*");
     let bob = Caller::user(OWNER, "Bob").with(&nothing);
-    assert_eq!(bob.ask(Action::GetCallerIdentity, Resource::OwnAccount), Decision::Allow(Allowed::Anyone));
-    assert!(!Caller::anonymous().ask(Action::GetCallerIdentity, Resource::OwnAccount).is_allowed());
+    assert_eq!(bob.ask(Action::GetCallerIdentity, AccessedResource::OwnAccount), Decision::Allow(Allowed::Anyone));
+    assert!(!Caller::anonymous().ask(Action::GetCallerIdentity, AccessedResource::OwnAccount).is_allowed());
 }
 
 #[test]
@@ -90,14 +90,14 @@ fn a_user_may_do_only_allowed_actions_on_the_named_resources() {
     );
     assert!(!bob.may_on_object(Action::GetObject, &bucket, "b/1"));
     let name = bucket_name("new-bucket");
-    let new = Resource::NewBucket(BucketRef { namespace: "", name: &name });
+    let new = AccessedResource::NewBucket(BucketRef { namespace: "", name: &name });
     let maker = |resource| Caller::user(OWNER, "Bob").with(&identity("Allow", "s3:CreateBucket", resource));
     assert!(maker("arn:aws:s3:::new-*").ask(Action::CreateBucket, new).is_allowed());
     assert!(!maker("arn:aws:s3:::old-*").ask(Action::CreateBucket, new).is_allowed());
     let lister = |resource| Caller::user(OWNER, "Bob").with(&identity("Allow", "s3:ListAllMyBuckets", resource));
     for (resource, may) in [("*", true), ("arn:aws:s3:::*", true), ("arn:aws:s3:::examplebucket", false)] {
         assert_eq!(
-            lister(resource).ask(Action::ListAllMyBuckets, Resource::OwnAccount).is_allowed(),
+            lister(resource).ask(Action::ListAllMyBuckets, AccessedResource::OwnAccount).is_allowed(),
             may,
             "{resource}"
         );
@@ -147,10 +147,10 @@ fn a_policy_is_managed_from_the_buckets_own_account_only() {
     let bucket = allow(json!("*"), "s3:*");
     for action in [Action::GetBucketPolicy, Action::PutBucketPolicy, Action::DeleteBucketPolicy] {
         for caller in [Caller::account(OTHER), Caller::user(OTHER, "Bob").allowed("*"), Caller::anonymous()] {
-            let decision = caller.ask(action, Resource::Bucket(&bucket));
+            let decision = caller.ask(action, AccessedResource::Bucket(&bucket));
             assert_eq!(decision, Decision::Deny(Denied::OtherAccount));
         }
-        let decision = Caller::account(OTHER).ask(action, Resource::Bucket(&private_bucket()));
+        let decision = Caller::account(OTHER).ask(action, AccessedResource::Bucket(&private_bucket()));
         assert_eq!(decision, Decision::Deny(Denied::NoGrant));
         assert!(Caller::user(OWNER, "Bob").may(action, &bucket));
     }
@@ -298,7 +298,7 @@ fn bucket_owner_full_control_lets_the_owner_and_its_users_read() {
 
 #[test]
 fn enforced_ownership_switches_acls_off_and_gives_the_bucket_all_objects() {
-    let enforced = |bucket| BucketAccess { ownership: Ownership::BucketOwnerEnforced, ..bucket };
+    let enforced = |bucket| BucketAccess { ownership: ObjectOwnership::BucketOwnerEnforced, ..bucket };
     let acl = object_acl(CannedAcl::PublicRead, OTHER);
     let state = ObjectState::Present { owner: &canonical(OTHER), acl: Some(&acl) };
     let bucket = enforced(bucket_canned(CannedAcl::PublicReadWrite));
@@ -311,7 +311,7 @@ fn enforced_ownership_switches_acls_off_and_gives_the_bucket_all_objects() {
     // The owner of an object is known without reading the object.
     let owner = Caller::account(OWNER);
     assert!(owner.ask_object(Action::GetObject, &bucket, "k", ObjectState::Unread).is_allowed());
-    let preferred = BucketAccess { ownership: Ownership::BucketOwnerPreferred, ..private_bucket() };
+    let preferred = BucketAccess { ownership: ObjectOwnership::BucketOwnerPreferred, ..private_bucket() };
     assert!(Caller::anonymous().ask_object(Action::GetObject, &preferred, "k", state).is_allowed());
 }
 
@@ -343,7 +343,7 @@ fn a_restricted_public_policy_applies_only_within_the_owning_account() {
     assert_eq!(ask(Caller::account(OTHER)), blocked);
     assert!(ask(Caller::user(OWNER, "Bob")).is_allowed());
     // One public statement makes the whole policy public. So the statement for a named account does not count either.
-    assert_eq!(Caller::account(OTHER).ask(Action::ListBucket, Resource::Bucket(&bucket)), blocked);
+    assert_eq!(Caller::account(OTHER).ask(Action::ListBucket, AccessedResource::Bucket(&bucket)), blocked);
     let tame = about("Allow", json!({"AWS": OTHER_ARN}), "s3:ListBucket");
     let bucket = BucketAccess { public_access_block, ..bucket_with(&tame) };
     assert!(Caller::account(OTHER).may(Action::ListBucket, &bucket));
@@ -369,7 +369,7 @@ fn a_decision_that_depends_on_the_object_asks_for_it() {
             policy_of(json!({"Effect": effect, "Principal": {"AWS": OTHER_ARN}, "Action": "s3:PutObjectTagging",
             "Resource": "arn:aws:s3:::examplebucket/*", "Condition": {"StringEquals":
             {"s3:ExistingObjectTag/team": "x", "s3:x-amz-acl": "1"}}}));
-        let bucket = BucketAccess { ownership: Ownership::BucketOwnerEnforced, ..bucket_with(&document) };
+        let bucket = BucketAccess { ownership: ObjectOwnership::BucketOwnerEnforced, ..bucket_with(&document) };
         let caller = Caller::account(OTHER).says("s3:x-amz-acl", "1");
         assert_eq!(unread(&caller, Action::PutObjectTagging, &bucket), Decision::NeedsObject);
         assert!(unread(&Caller::account(OWNER), Action::PutObjectTagging, &bucket).is_allowed());
@@ -382,7 +382,7 @@ fn a_decision_that_depends_on_the_object_asks_for_it() {
         assert_eq!(tagged.ask_object(Action::PutObjectTagging, &bucket, "k", state).is_allowed(), effect == "Allow");
     }
     // A user's policy with a tag variable also depends on the object.
-    let bucket = BucketAccess { ownership: Ownership::BucketOwnerEnforced, ..private_bucket() };
+    let bucket = BucketAccess { ownership: ObjectOwnership::BucketOwnerEnforced, ..private_bucket() };
     let bob = Caller::user(OWNER, "Bob")
         .with(&policy_of(json!({"Effect": "Allow", "Action": "s3:GetObject", "Resource":
         "arn:aws:s3:::examplebucket/${s3:ExistingObjectTag/place}"})));
@@ -449,7 +449,7 @@ fn a_right_on_all_keys_needs_an_allow_for_every_key_and_a_deny_for_none() {
             principal: &Caller::user(OWNER, "Bob").principal,
             identity_policies: &[policy.into()],
             action: Action::ReplicateObject,
-            resource: Resource::AllKeys(&private_bucket()),
+            resource: AccessedResource::AllKeys(&private_bucket()),
             context: &NoContext,
         };
         decide(&question).is_allowed()
@@ -489,7 +489,7 @@ fn a_deny_that_tests_a_client_stops_a_trusted_source_only_if_it_names_replicatio
             principal: &Caller::account(OWNER).principal,
             identity_policies: &[],
             action: Action::ReplicateObject,
-            resource: Resource::AllKeys(&bucket_with(&document)),
+            resource: AccessedResource::AllKeys(&bucket_with(&document)),
             context: &NoContext,
         })
     };

@@ -1,6 +1,6 @@
 //! Well-known policies from the user guides of S3 and IAM, each with requests that it allows and refuses.
 
-use cairn_policy::{Action, BucketAccess, ObjectState, Resource};
+use cairn_policy::{AccessedResource, Action, BucketAccess, ObjectState};
 use serde_json::{Value as Json, json};
 
 use crate::support;
@@ -236,7 +236,7 @@ fn users_have_their_own_home_folders() {
         !david().may_on_object(Action::GetObject, &bucket, "home/Bob/x")
             && !david().may_on_object(Action::GetObject, &bucket, "x")
     );
-    assert!(david().ask(Action::ListAllMyBuckets, Resource::OwnAccount).is_allowed());
+    assert!(david().ask(Action::ListAllMyBuckets, AccessedResource::OwnAccount).is_allowed());
     assert!(david().may(Action::GetBucketLocation, &bucket) && !david().may(Action::GetBucketAcl, &bucket));
 }
 

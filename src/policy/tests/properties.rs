@@ -4,16 +4,14 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use cairn_policy::{
-    Acl, Action, BucketAccess, BucketPolicy, Decision, Grantee, Group, ObjectState, Ownership, Permission,
-    PublicAccessBlock, Resource,
-};
+use cairn_policy::{AccessedResource, Acl, Action, BucketAccess, BucketPolicy, Decision, ObjectState};
+use cairn_types::s3::{Grant, Grantee, Group, ObjectOwnership, Permission, PublicAccessBlock};
 use proptest::collection::vec;
 use proptest::prelude::{Just, Strategy, any, prop_assert_eq, prop_assert_ne, prop_oneof, proptest};
 use proptest::sample::{select, subsequence};
 use serde_json::json;
 
-use crate::naive::{Bucket, Grant, KeyContent, Not, Request, Requester, Statement, may};
+use crate::naive::{Bucket, GrantText, KeyContent, Not, Request, Requester, Statement, may};
 use crate::support::{Caller, canonical, cases, identity_policy, parse_bucket_policy, private_bucket};
 
 const ACTIONS: &[&str] = &[
@@ -124,7 +122,7 @@ fn document(statements: &[Statement]) -> String {
     json!({"Version": "2012-10-17", "Statement": statements}).to_string()
 }
 
-fn grants() -> impl Strategy<Value = Vec<Grant>> {
+fn grants() -> impl Strategy<Value = Vec<GrantText>> {
     let grantee = select(&["a", "b", "c", "AllUsers", "AuthenticatedUsers", "LogDelivery"][..]);
     vec((grantee, select(&["READ", "WRITE", "READ_ACP", "WRITE_ACP", "FULL_CONTROL"][..])), 0..3)
 }
@@ -169,15 +167,15 @@ fn bucket() -> impl Strategy<Value = Bucket> {
     })
 }
 
-fn acl(grants: &[Grant]) -> Acl {
-    let grant = |(grantee, permission): &Grant| cairn_policy::Grant {
+fn acl(grants: &[GrantText]) -> Acl {
+    let grant = |(grantee, permission): &GrantText| Grant {
         grantee: match *grantee {
             "AllUsers" => Grantee::Group(Group::AllUsers),
             "AuthenticatedUsers" => Grantee::Group(Group::AuthenticatedUsers),
             "LogDelivery" => Grantee::Group(Group::LogDelivery),
             account => Grantee::Account(canonical(account.chars().next().expect("a letter"))),
         },
-        permission: Permission::parse(permission).expect("a permission"),
+        permission: Permission::from_name(permission).expect("a permission"),
     };
     Acl::new(grants.iter().map(grant).collect()).expect("few grants")
 }
@@ -212,7 +210,11 @@ impl Engine {
         let access = BucketAccess {
             policy,
             acl: Some(acl(&bucket.grants)),
-            ownership: if bucket.acls_are_off { Ownership::BucketOwnerEnforced } else { Ownership::ObjectWriter },
+            ownership: if bucket.acls_are_off {
+                ObjectOwnership::BucketOwnerEnforced
+            } else {
+                ObjectOwnership::ObjectWriter
+            },
             public_access_block: PublicAccessBlock {
                 ignore_public_acls: bucket.ignores_public_acls,
                 restrict_public_buckets: bucket.restricts,
@@ -226,7 +228,7 @@ impl Engine {
 
     fn decide(&self, state: ObjectState<'_>) -> Decision {
         match self.key {
-            None => self.caller.ask(self.action, Resource::Bucket(&self.bucket)),
+            None => self.caller.ask(self.action, AccessedResource::Bucket(&self.bucket)),
             Some(key) => self.caller.ask_object(self.action, &self.bucket, key, state),
         }
     }

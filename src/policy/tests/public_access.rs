@@ -1,6 +1,6 @@
 //! Tests which policies and ACLs are public, and what the public access block refuses.
 
-use cairn_policy::{CannedAcl, PublicAccessBlock};
+use cairn_types::s3::{CannedAcl, PublicAccessBlock};
 use serde_json::{Value as Json, json};
 
 use crate::support::{OWNER, bucket_policy, object_acl, policy_of};
@@ -69,11 +69,11 @@ fn public_acls_and_public_policies_have_separate_switches() {
     let tame = bucket_policy(&policy_of(statement("Allow", json!({"AWS": "222222222222"}), json!({}))));
     let (open, closed) = (object_acl(CannedAcl::AuthenticatedRead, OWNER), object_acl(CannedAcl::Private, OWNER));
     let off = PublicAccessBlock::default();
-    assert!(!off.refuses_policy(&public) && !off.refuses_acl(&open));
+    assert!(!public.is_blocked_by(off) && !open.is_blocked_by(off));
     let acls = PublicAccessBlock { block_public_acls: true, ..off };
-    assert!(acls.refuses_acl(&open) && !acls.refuses_acl(&closed) && !acls.refuses_policy(&public));
+    assert!(open.is_blocked_by(acls) && !closed.is_blocked_by(acls) && !public.is_blocked_by(acls));
     let policies = PublicAccessBlock { block_public_policy: true, ..off };
-    assert!(policies.refuses_policy(&public) && !policies.refuses_policy(&tame) && !policies.refuses_acl(&open));
+    assert!(public.is_blocked_by(policies) && !tame.is_blocked_by(policies) && !open.is_blocked_by(policies));
     let reading = PublicAccessBlock { ignore_public_acls: true, restrict_public_buckets: true, ..off };
-    assert!(!reading.refuses_policy(&public) && !reading.refuses_acl(&open));
+    assert!(!public.is_blocked_by(reading) && !open.is_blocked_by(reading));
 }

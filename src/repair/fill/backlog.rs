@@ -85,7 +85,7 @@ impl NodeView<'_> {
 
 #[cfg(test)]
 mod tests {
-    use cairn_placement::{Disk, DiskState, Node};
+    use cairn_placement::{MappedDisk, MappedDiskState, MappedNode};
     use cairn_types::Geometry;
 
     use super::{Backlog, ClusterMap, DiskId, FragmentIndex, GroupCount, NodeId, NodeView, PlacementGroup, name_of};
@@ -98,8 +98,8 @@ mod tests {
     fn map() -> ClusterMap {
         let mut map = ClusterMap::default();
         for number in 1..=7 {
-            map.put_node(Node { id: NodeId(number), ..Node::default() });
-            map.put_disk(Disk { id: DiskId(number), node: NodeId(number), ..Disk::default() });
+            map.put_node(MappedNode { id: NodeId(number), ..MappedNode::default() });
+            map.put_disk(MappedDisk { id: DiskId(number), node: NodeId(number), ..MappedDisk::default() });
         }
         let (geometry, disks) = (Geometry::new(4, 2).unwrap(), (1..=6).map(DiskId).collect());
         map.put_group(PlacementGroup { geometry, disks, ..PlacementGroup::default() });
@@ -130,7 +130,7 @@ mod tests {
         };
         map.groups[0].give_place(index(0), DiskId(7));
         assert_eq!(backlog(&map, 7), None, "the new node receives its share");
-        map.disks[0].state = DiskState::Gone;
+        map.disks[0].state = MappedDiskState::Gone;
         assert_eq!(backlog(&map, 7), Some(Backlog::Filling(DiskId(7))));
         assert_eq!(backlog(&map, 1), Some(Backlog::LostDisk(DiskId(1))));
         map.groups[0].filling.clear();

@@ -5,8 +5,8 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use cairn_storage::{FoundFragment, ListRange, StorageError};
-use cairn_types::{BlobId, DiskId, Epoch, FragmentIndex, Geometry, GroupId, Label};
+use cairn_storage::{ListRange, ListedFragment, StorageError};
+use cairn_types::{BlobId, DiskId, Epoch, FragmentId, FragmentIndex, Geometry, GroupId, Label};
 use futures::future::join_all;
 
 use super::peers::Peers;
@@ -33,21 +33,21 @@ pub(super) struct GroupBlob {
 }
 
 impl GroupBlob {
-    fn of(found: &FoundFragment) -> Self {
+    fn of(found: &ListedFragment) -> Self {
         Self {
             label: found.label.clone(),
-            blob: found.blob,
+            blob: found.id.blob,
             geometry: found.geometry,
             blob_bytes: found.blob_bytes,
-            written: found.group.1,
+            written: found.epoch,
             copies: Vec::new(),
         }
     }
 
-    fn add(&mut self, disk: DiskId, found: &FoundFragment) {
-        self.written = self.written.min(found.group.1);
+    fn add(&mut self, disk: DiskId, found: &ListedFragment) {
+        self.written = self.written.min(found.epoch);
         if !found.is_damaged {
-            self.copies.push(Copy { index: found.index, disk });
+            self.copies.push(Copy { index: found.id.index, disk });
         }
     }
 
@@ -69,8 +69,8 @@ pub(super) struct GroupLists {
 /// Position in the list of one disk.
 struct Cursor {
     disk: DiskId,
-    page: VecDeque<FoundFragment>,
-    after: Option<(BlobId, FragmentIndex)>,
+    page: VecDeque<ListedFragment>,
+    after: Option<FragmentId>,
     is_at_end: bool,
 }
 
@@ -79,7 +79,7 @@ impl Cursor {
     /// fragments in memory belong to at most one blob. A disk lists two fragments of one blob if it still has the old
     /// copies of another place, and a page may end between the two.
     fn needs_page(&self) -> bool {
-        !self.is_at_end && self.page.front().map(|found| found.blob) == self.page.back().map(|found| found.blob)
+        !self.is_at_end && self.page.front().map(|found| found.id.blob) == self.page.back().map(|found| found.id.blob)
     }
 
     /// Reads pages until all fragments of the next blob are in memory.
@@ -97,14 +97,14 @@ impl Cursor {
         };
         let found = peers.call(disk, list).await?;
         self.is_at_end = found.is_empty();
-        self.after = found.last().map(|last| (last.blob, last.index)).or(self.after);
+        self.after = found.last().map(|last| last.id).or(self.after);
         self.page.extend(found);
         Ok(())
     }
 
     /// Moves the fragments of `blob` from the front of the page to `into`.
     fn take(&mut self, blob: BlobId, into: &mut GroupBlob) {
-        while let Some(found) = self.page.pop_front_if(|found| found.blob == blob) {
+        while let Some(found) = self.page.pop_front_if(|found| found.id.blob == blob) {
             into.add(self.disk, &found);
         }
     }
@@ -121,7 +121,7 @@ impl GroupLists {
         let mut blobs = Vec::new();
         while blobs.len() < limit {
             self.fill().await;
-            let first = self.cursors.iter().filter_map(|cursor| cursor.page.front()).min_by_key(|found| found.blob);
+            let first = self.cursors.iter().filter_map(|cursor| cursor.page.front()).min_by_key(|found| found.id.blob);
             let Some(mut blob) = first.map(GroupBlob::of) else { break };
             let id = blob.blob;
             self.cursors.iter_mut().for_each(|cursor| cursor.take(id, &mut blob));
@@ -153,17 +153,17 @@ impl GroupLists {
 mod tests {
     use cairn_types::{BlobSequence, SessionId};
 
-    use super::{BlobId, Cursor, DiskId, Epoch, FoundFragment, Geometry, GroupId, Label};
+    use super::{BlobId, Cursor, DiskId, Epoch, FragmentId, Geometry, GroupId, Label, ListedFragment};
 
     #[test]
     fn the_last_blob_of_a_page_waits_for_the_next_page() {
         let geometry = Geometry::new(4, 2).unwrap();
-        let found = |number| FoundFragment {
+        let found = |number| ListedFragment {
             label: Label::default(),
-            blob: BlobId::new(SessionId(1), BlobSequence(number)),
-            index: geometry.index(0).unwrap(),
+            id: FragmentId::new(BlobId::new(SessionId(1), BlobSequence(number)), geometry.index(0).unwrap()),
             bytes: 1,
-            group: (GroupId(1), Epoch(1)),
+            group: GroupId(1),
+            epoch: Epoch(1),
             geometry,
             blob_bytes: 4,
             is_damaged: false,

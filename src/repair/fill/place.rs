@@ -13,13 +13,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use cairn_catalog::command::{CommandBody, FragmentNote};
-use cairn_catalog::query::{Answer, BlobCheck, BlobState, CheckBlobs, Query};
+use cairn_catalog::command::{ClearDegraded, FragmentNote, MarkDegraded, TypedCommand};
+use cairn_catalog::query::{BlobCheck, BlobState, CheckBlobs};
 use cairn_metadata::{MetadataClient, MetadataError, PlaceName, Route, StuckBlob};
 use cairn_placement::{ClusterMap, PlacementGroup};
 use cairn_storage::StorageError;
 use cairn_types::planted::Bug;
-use cairn_types::{DiskId, Epoch, FragmentIndex, Geometry, GroupId, ShardId};
+use cairn_types::{DiskId, Epoch, FragmentId, FragmentIndex, Geometry, GroupId, ShardId};
 use futures::future::join_all;
 use futures::{FutureExt, StreamExt, TryStreamExt};
 
@@ -191,14 +191,22 @@ impl Place<'_> {
         let disk = self.disk();
         let mut list = GroupLists::new(self.peers.clone(), self.group.id, [disk]);
         loop {
-            let names: Vec<_> =
-                list.next(FRAGMENTS_PER_VERIFY).await.iter().map(|blob| (blob.blob, self.index)).collect();
-            if names.is_empty() {
+            let ids: Vec<_> = list
+                .next(FRAGMENTS_PER_VERIFY)
+                .await
+                .iter()
+                .map(|blob| FragmentId::new(blob.blob, self.index))
+                .collect();
+            if ids.is_empty() {
                 return list.silent.is_empty();
             }
-            let read = self.peers.call(disk, |service, until| async move { service.verify(disk, names, until).await });
+            let read = self.peers.call(disk, |service, until| async move { service.verify(disk, ids, until).await });
             if let Err(error) = read.await {
-                tracing::warn!(%disk, %error, "the disk cannot read rebuilt fragments back: replace it if this goes on");
+                tracing::warn!(
+                    %disk,
+                    %error,
+                    "the disk cannot read rebuilt fragments back: replace it if this goes on"
+                );
                 return false;
             }
         }
@@ -251,7 +259,7 @@ impl Place<'_> {
         let (lost, rest): (Vec<_>, Vec<_>) = lacking.into_iter().partition(is_lost);
         for Lacking { blob, note } in &lost {
             if *note == Note::Present {
-                self.tell_catalog(blob, CommandBody::MarkDegraded).await?;
+                self.tell_catalog(blob, MarkDegraded).await?;
             }
             self.note_stuck(blob, &RestoreError::TooFew { readable: blob.copies.len() as u8, needed }, pass);
         }
@@ -270,8 +278,8 @@ impl Place<'_> {
         if blobs.is_empty() {
             return blobs;
         }
-        let (disk, names) = (self.disk(), blobs.iter().map(|blob| (blob.blob, self.index)).collect());
-        let there = self.peers.call(disk, |service, until| async move { service.contains(disk, names, until).await });
+        let (disk, ids) = (self.disk(), blobs.iter().map(|blob| FragmentId::new(blob.blob, self.index)).collect());
+        let there = self.peers.call(disk, |service, until| async move { service.contains(disk, ids, until).await });
         match there.await {
             Ok(there) => blobs.into_iter().zip(there).filter(|(_, there)| !there).map(|(blob, _)| blob).collect(),
             Err(_) => blobs,
@@ -310,8 +318,7 @@ impl Place<'_> {
     async fn check(&self, shard: ShardId, blobs: &[GroupBlob]) -> Result<Vec<Lacking>, MetadataError> {
         let check = |blob: &GroupBlob| BlobCheck { label: blob.label.clone(), blob: blob.blob, ..BlobCheck::default() };
         let query = CheckBlobs { blobs: blobs.iter().map(check).collect(), ..CheckBlobs::default() };
-        let answer = self.client.query(Route::Shard(shard), Query::CheckBlobs(query), self.deadline()).await?;
-        let Answer::Checked(checked) = answer else { return Err(MetadataError::UnexpectedAnswer { shard }) };
+        let checked = self.client.query(Route::Shard(shard), query, self.deadline()).await?;
         if (checked.states.len(), checked.missing.len()) != (blobs.len(), blobs.len()) {
             return Err(MetadataError::UnexpectedAnswer { shard });
         }
@@ -342,7 +349,7 @@ impl Place<'_> {
                 Ok(()) => {
                     restored += 1;
                     if *note == Note::Missing {
-                        notes.push(self.tell_catalog(blob, CommandBody::ClearDegraded).boxed());
+                        notes.push(self.tell_catalog(blob, ClearDegraded).boxed());
                     }
                 }
                 Err(error) => self.note_failure(blob, &error, pass),
@@ -354,12 +361,12 @@ impl Place<'_> {
 
     /// Restores one fragment. There is no rate limit here, because the disks serve clients before rebuild traffic.
     async fn restore(&self, blob: &GroupBlob) -> Result<(), RestoreError> {
-        let (disk, group) = (self.disk(), (self.group.id, self.group.epoch));
+        let (disk, group, epoch) = (self.disk(), self.group.id, self.group.epoch);
         if self.refuses_writes.load(Ordering::Relaxed) {
             // The write would fail, so skip the reads from the other disks.
             return Err(RestoreError::Disk { disk, source: StorageError::Full });
         }
-        let restored = Restore { peers: self.peers, blob, index: self.index, disk, group }.run().await;
+        let restored = Restore { peers: self.peers, blob, index: self.index, disk, group, epoch }.run().await;
         if matches!(&restored, Err(RestoreError::Disk { source: StorageError::Full | StorageError::Fenced, .. })) {
             self.refuses_writes.store(true, Ordering::Relaxed);
         }
@@ -372,7 +379,13 @@ impl Place<'_> {
     /// Counts a failure. Only the first failure of a comparison is logged: a place may have a million blobs.
     fn note_failure(&self, blob: &GroupBlob, error: &RestoreError, pass: &mut Pass) {
         if pass.failed == 0 {
-            tracing::warn!(blob = %blob.blob, group = %self.group.id, index = %self.index, %error, "a lost fragment could not be rebuilt yet");
+            tracing::warn!(
+                blob = %blob.blob,
+                group = %self.group.id,
+                index = %self.index,
+                %error,
+                "a lost fragment could not be rebuilt yet"
+            );
         }
         pass.failed += 1;
         if matches!(error, RestoreError::TooFew { .. }) {
@@ -395,14 +408,14 @@ impl Place<'_> {
     }
 
     /// Tells the catalog that a fragment is missing, or that it is back.
-    async fn tell_catalog(
+    async fn tell_catalog<C: TypedCommand<Reply = ()>>(
         &self,
         blob: &GroupBlob,
-        command: fn(FragmentNote) -> CommandBody,
+        command: fn(FragmentNote) -> C,
     ) -> Result<(), MetadataError> {
         let (label, index) = (blob.label.clone(), self.index.get());
         let note = FragmentNote { label: label.clone(), blob: blob.blob, index, ..FragmentNote::default() };
-        self.client.submit(Route::of_label(&label), command(note), self.deadline()).await.map(drop)
+        self.client.submit(Route::of_label(&label), command(note), self.deadline()).await
     }
 
     fn deadline(&self) -> cairn_runtime::Instant {

@@ -13,7 +13,7 @@ use cairn_erasure::{BlobLayout, StripeNumber, cell_digest, codec};
 use cairn_runtime::buffers::scratch;
 use cairn_storage::{PutFragment, ReadCells, StorageError, Traffic};
 use cairn_types::planted::Bug;
-use cairn_types::{Digest128, DiskId, Epoch, FragmentIndex, GroupId};
+use cairn_types::{Digest128, DiskId, Epoch, FragmentId, FragmentIndex, GroupId};
 use futures::FutureExt;
 use futures::future::join_all;
 
@@ -29,8 +29,9 @@ pub(super) struct Restore<'a> {
     pub(super) index: FragmentIndex,
     /// Disk to write the fragment to.
     pub(super) disk: DiskId,
-    /// Placement group, and its present epoch.
-    pub(super) group: (GroupId, Epoch),
+    pub(super) group: GroupId,
+    /// The present epoch of the group.
+    pub(super) epoch: Epoch,
 }
 
 /// Why a fragment could not be restored.
@@ -161,7 +162,12 @@ impl Restore<'_> {
             let cell = (end <= sent.payload.len()).then(|| sent.payload.slice(start..end))?;
             let is_good = cell_digest(self.blob.blob, stripe, copy.index, &cell) == *digest;
             if !is_good && !Bug::DamagedCellUsed.is_planted() {
-                tracing::error!(%disk, blob = %self.blob.blob, index = %copy.index, "a disk sent a damaged cell for rebuilding");
+                tracing::error!(
+                    %disk,
+                    blob = %self.blob.blob,
+                    index = %copy.index,
+                    "a disk sent a damaged cell for rebuilding"
+                );
                 return None;
             }
             cells.push(cell);
@@ -178,6 +184,7 @@ impl Restore<'_> {
             index: self.index,
             geometry: self.blob.geometry,
             group: self.group,
+            epoch: self.epoch,
             blob_bytes: self.blob.blob_bytes,
             payload: built.payload,
             digests: built.digests,
@@ -191,9 +198,9 @@ impl Restore<'_> {
     }
 
     async fn read_back(&self) -> Result<(), RestoreError> {
-        let (disk, name) = (self.disk, vec![(self.blob.blob, self.index)]);
+        let (disk, ids) = (self.disk, vec![FragmentId::new(self.blob.blob, self.index)]);
         let verify = |service: std::sync::Arc<dyn cairn_storage::FragmentService>, until| async move {
-            service.verify(disk, name, until).await
+            service.verify(disk, ids, until).await
         };
         let verified = self.peers.call(disk, verify).await;
         match verified.map_err(|source| RestoreError::Disk { disk, source })?.as_slice() {

@@ -2,9 +2,7 @@
 
 use bytes::Bytes;
 use cairn_catalog::command::{BucketScope, KeyScope};
-use cairn_catalog::query::{
-    Answer, FindBucket, ListVersions, LookupVersion, PagedList, Query, RunBlobs, VersionTarget,
-};
+use cairn_catalog::query::{FindBucket, ListVersions, LookupTarget, LookupVersion, PagedList, RunBlobs, TypedQuery};
 use cairn_catalog::rows::{BodyPlace, Holder, VersionRow};
 use cairn_metadata::{MetadataClient, Route, StuckBlob};
 use cairn_runtime::Instant;
@@ -23,8 +21,8 @@ impl Names<'_> {
     /// answer. The next attempt to fill the place asks again.
     pub(super) async fn add_to(&self, stuck: StuckBlob) -> Option<StuckBlob> {
         let label = &stuck.label;
-        let find = Query::FindBucket(FindBucket { bucket: label.bucket, ..FindBucket::default() });
-        let Answer::Bucket(bucket) = self.ask(Route::ROOT, find).await? else { return None };
+        let find = FindBucket { bucket: label.bucket, ..FindBucket::default() };
+        let bucket = self.ask(Route::ROOT, find).await?;
         let scope = KeyScope {
             bucket: label.bucket,
             key: label.key.clone(),
@@ -41,15 +39,15 @@ impl Names<'_> {
     }
 
     async fn holder(&self, label: &Label) -> Option<Holder> {
-        let query = Query::RunBlobs(RunBlobs { label: label.clone(), ..RunBlobs::default() });
-        let Answer::RunPage(page) = self.ask(Route::of_label(label), query).await? else { return None };
+        let query = RunBlobs { label: label.clone(), ..RunBlobs::default() };
+        let page = self.ask(Route::of_label(label), query).await?;
         Some(page.run.holder)
     }
 
     async fn version(&self, scope: &KeyScope, order: VersionOrder) -> Option<VersionRow> {
         let query =
-            LookupVersion { scope: scope.clone(), target: VersionTarget::Exact(order), ..LookupVersion::default() };
-        let Answer::Version(found) = self.ask(route(scope), Query::LookupVersion(query)).await? else { return None };
+            LookupVersion { scope: scope.clone(), target: LookupTarget::Exact(order), ..LookupVersion::default() };
+        let found = self.ask(route(scope), query).await?;
         Some(found.version)
     }
 
@@ -60,8 +58,8 @@ impl Names<'_> {
             max: VERSIONS_SEARCHED_MAX,
             ..PagedList::default()
         };
-        let query = Query::ListVersions(ListVersions { list, ..ListVersions::default() });
-        let Answer::Versions(page) = self.ask(route(scope), query).await? else { return None };
+        let query = ListVersions { list, ..ListVersions::default() };
+        let page = self.ask(route(scope), query).await?;
         for listed in page.entries.iter().filter(|listed| listed.key == scope.key) {
             let version = self.version(scope, listed.order).await?;
             if matches!(&version.body, BodyPlace::Upload(place) if place.upload == upload) {
@@ -71,7 +69,7 @@ impl Names<'_> {
         None
     }
 
-    async fn ask(&self, route: Route<'_>, query: Query) -> Option<Answer> {
+    async fn ask<Q: TypedQuery>(&self, route: Route<'_>, query: Q) -> Option<Q::Answer> {
         self.client.query(route, query, self.deadline).await.ok()
     }
 }

@@ -15,7 +15,6 @@
 //! # Crash
 //! This module stores nothing of its own. A new process begins with the first garbage row.
 
-mod batch;
 mod collect;
 mod readers;
 mod unroll;
@@ -23,7 +22,7 @@ mod unroll;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use cairn_catalog::query::{Answer, GarbagePage, ListGarbage, Query};
+use cairn_catalog::query::{GarbagePage, ListGarbage};
 use cairn_catalog::rows::GarbageId;
 use cairn_runtime::Instant;
 use cairn_types::{Epoch, LogIndex, ShardId};
@@ -33,7 +32,7 @@ use self::readers::PastPositions;
 pub(crate) use self::unroll::unroll;
 use crate::error::{CollectError, ShardStep};
 use crate::limits::GARBAGE_ROWS_PER_PAGE;
-use crate::round::{Round, unexpected_answer};
+use crate::round::Round;
 
 /// The collector's progress in one shard. It is kept only in memory: if it is lost, some work is simply repeated.
 #[derive(Default)]
@@ -67,9 +66,6 @@ async fn list(
 ) -> Result<(GarbagePage, LogIndex), CollectError> {
     let step = ShardStep::ListGarbage;
     let query = ListGarbage { after, before, max: GARBAGE_ROWS_PER_PAGE, ..ListGarbage::default() };
-    let answered = round.ask(shard, step, Query::ListGarbage(query)).await?;
-    match answered.answer {
-        Answer::Garbage(page) => Ok((page, answered.at)),
-        _ => Err(unexpected_answer(shard, step)),
-    }
+    let answered = round.ask(shard, step, query).await?;
+    Ok((answered.answer, answered.at))
 }

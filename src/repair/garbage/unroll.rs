@@ -3,16 +3,15 @@
 //! New rows are always appended to the table, including the rows that unrolling creates. So a single pass in ascending
 //! order visits every row. Unrolling deletes no fragment and therefore does not wait for readers.
 
-use cairn_catalog::command::{CommandBody, UnrollGarbage};
-use cairn_catalog::reply::Reply;
+use cairn_catalog::command::UnrollGarbage;
 use cairn_catalog::rows::{GarbageId, GarbageRow};
 use cairn_types::{LogIndex, ShardId};
 
 use super::{GarbageSnapshot, Progress, list};
-use crate::collected::CollectionReport;
 use crate::error::{CollectError, ShardStep};
 use crate::limits::UNROLL_STEPS_MAX;
-use crate::round::{Round, unexpected_answer};
+use crate::report::CollectionReport;
+use crate::round::Round;
 
 /// Unrolls the garbage rows of every shard. Returns a snapshot of the garbage that exists now.
 pub(crate) async fn unroll(round: &Round, collected: &mut CollectionReport) -> GarbageSnapshot {
@@ -69,11 +68,8 @@ async fn unroll_shard(
 
 async fn unroll_row(round: &Round, shard: ShardId, row: GarbageId) -> Result<(), CollectError> {
     for _ in 0..UNROLL_STEPS_MAX {
-        let body = CommandBody::UnrollGarbage(UnrollGarbage { row });
-        match round.submit(shard, ShardStep::Unroll, body).await? {
-            Reply::Stepped(step) if step.more => {}
-            Reply::Stepped(_) => return Ok(()),
-            _ => return Err(unexpected_answer(shard, ShardStep::Unroll)),
+        if !round.submit(shard, ShardStep::Unroll, UnrollGarbage { row }).await?.more {
+            return Ok(());
         }
     }
     Err(CollectError::Deadline)

@@ -58,7 +58,7 @@ fn with_uncounted(
 
 #[cfg(test)]
 mod tests {
-    use cairn_placement::{Disk, FailureDomain, Node, Target};
+    use cairn_placement::{FailureDomain, MappedDisk, MappedNode, PlacementTarget};
     use cairn_types::Geometry;
 
     use super::{ClusterMap, DiskId, GroupCount, GroupId, PlacementGroup, with_uncounted};
@@ -66,9 +66,9 @@ mod tests {
     #[test]
     fn fragments_that_no_shard_has_counted_are_spread_over_the_groups() {
         let (geometry, domain) = (Geometry::new(1, 2).unwrap(), FailureDomain::Disk);
-        let mut map = ClusterMap { target: Target { geometry, domain }, ..ClusterMap::default() };
-        map.put_node(Node::default());
-        (1..=3).for_each(|id| map.put_disk(Disk { id: DiskId(id), ..Disk::default() }));
+        let mut map = ClusterMap { target: PlacementTarget { geometry, domain }, ..ClusterMap::default() };
+        map.put_node(MappedNode::default());
+        (1..=3).for_each(|id| map.put_disk(MappedDisk { id: DiskId(id), ..MappedDisk::default() }));
         for id in [GroupId(1), GroupId(2)] {
             let disks = (1..=3).map(DiskId).collect();
             map.put_group(PlacementGroup { id, geometry, disks, domain, ..PlacementGroup::default() });

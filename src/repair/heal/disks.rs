@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cairn_catalog::query::{MemberDisk, Members};
-use cairn_catalog::rows::{DiskState, NodeState};
+use cairn_catalog::rows::DiskState;
 use cairn_metadata::{DiskReport, Reports};
 use cairn_placement::DiskLoad;
 use cairn_placement::limits::MISSING_DISKS_MAX_DIVISOR;
 use cairn_runtime::Instant;
-use cairn_types::{DiskId, NodeId, UnixMillis};
+use cairn_types::{DiskId, NodeId, NodeState, UnixMillis};
 
 use crate::limits::WRITES_REFUSED_MAX;
 

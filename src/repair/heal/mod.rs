@@ -17,7 +17,7 @@ mod progress;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cairn_catalog::command::{CommandBody, DiskNote, NoteDisks};
+use cairn_catalog::command::{DiskNote, NoteDisks};
 use cairn_catalog::limits::DISKS_NOTED_MAX;
 use cairn_metadata::{HealthBoard, MetadataClient, MetadataError, Route};
 use cairn_runtime::select::select;
@@ -156,7 +156,7 @@ impl Healer {
         let notes: Vec<DiskNote> = disks.notes().into_iter().map(note).collect();
         for some in notes.chunks(DISKS_NOTED_MAX) {
             let command = NoteDisks { disks: some.to_vec(), ..NoteDisks::default() };
-            self.client.submit(Route::ROOT, CommandBody::NoteDisks(command), deadline).await?;
+            self.client.submit(Route::ROOT, command, deadline).await?;
         }
         Ok(())
     }

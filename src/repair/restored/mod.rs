@@ -18,28 +18,27 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use cairn_catalog::command::{CommandBody, FragmentNote};
-use cairn_catalog::query::{Answer, ListRuns, Query};
+use cairn_catalog::command::{FragmentNote, MarkDegraded};
+use cairn_catalog::query::ListRuns;
 use cairn_catalog::rows::BlobPlace;
 use cairn_metadata::MetadataError;
 use cairn_placement::StrayFragments;
 use cairn_runtime::Instant;
-use cairn_types::{DiskId, GroupId, Label, ShardId};
+use cairn_types::{DiskId, FragmentId, GroupId, Label, ShardId};
 use futures::future::try_join_all;
 
 pub use self::names::LostObject;
-use crate::collected::CollectionReport;
 use crate::collector::Collector;
-use crate::disks::{DiskFailure, Disks, FragmentName};
+use crate::disks::{DiskFailure, Disks};
 use crate::error::{CollectError, ShardStep};
 use crate::garbage;
 use crate::limits::{
     CHECK_STEP_TIME, FRAGMENTS_PER_CALL, RUNS_PER_PAGE, UNREADABLE_BYTES_PER_STEP_MAX, UNREADABLE_PER_STEP_MAX,
 };
 use crate::map::change_map;
-use crate::pace::Pace;
 use crate::places::BlobGroup;
-use crate::round::{Round, unexpected_answer};
+use crate::report::CollectionReport;
+use crate::round::{Pace, Round};
 
 /// Stores blobs for the check after a restore. This crate cannot write blobs itself, so the caller implements this.
 #[async_trait]
@@ -162,10 +161,8 @@ impl Search<'_> {
 
     /// Checks a page of runs. Returns the position of the next page, which is empty at the end of the shard.
     async fn page(&mut self, shard: ShardId, after: Bytes) -> Result<Bytes, CollectError> {
-        let query = Query::ListRuns(ListRuns { after, max: RUNS_PER_PAGE, ..ListRuns::default() });
-        let Answer::Runs(page) = self.round.ask(shard, ShardStep::ListRuns, query).await?.answer else {
-            return Err(unexpected_answer(shard, ShardStep::ListRuns));
-        };
+        let query = ListRuns { after, max: RUNS_PER_PAGE, ..ListRuns::default() };
+        let page = self.round.ask(shard, ShardStep::ListRuns, query).await?.answer;
         let mut blobs = Vec::new();
         for mut run in page.runs {
             for number in 1..=run.pages {
@@ -179,7 +176,7 @@ impl Search<'_> {
         for blob in blobs {
             let BlobPlace { blob: id, geometry, group, .. } = blob.place;
             self.note_losses(shard, &blob, &present).await?;
-            let found = geometry.indexes().filter(|index| present.contains(&(id, *index))).count();
+            let found = geometry.indexes().filter(|index| present.contains(&FragmentId::new(id, *index))).count();
             if found < usize::from(geometry.data()) {
                 self.unreadable.push(blob);
             } else {
@@ -189,18 +186,18 @@ impl Search<'_> {
         Ok(page.next)
     }
 
-    async fn find_in_places(&self, blobs: &[RunBlob]) -> Result<BTreeSet<FragmentName>, CollectError> {
+    async fn find_in_places(&self, blobs: &[RunBlob]) -> Result<BTreeSet<FragmentId>, CollectError> {
         let Round { places, core, .. } = self.round;
-        let mut wanted: BTreeMap<DiskId, Vec<FragmentName>> = BTreeMap::new();
+        let mut wanted: BTreeMap<DiskId, Vec<FragmentId>> = BTreeMap::new();
         for RunBlob { place, .. } in blobs {
             places.ensure_known(core, BlobGroup::from(place), self.round.call_deadline()).await?;
             for (disk, index) in places.holders(BlobGroup::from(place)) {
-                wanted.entry(disk).or_default().push((place.blob, index));
+                wanted.entry(disk).or_default().push(FragmentId::new(place.blob, index));
             }
         }
         let mut present = BTreeSet::new();
-        for (disk, names) in wanted {
-            present.extend(self.find_on(disk, &names).await?);
+        for (disk, ids) in wanted {
+            present.extend(self.find_on(disk, &ids).await?);
         }
         Ok(present)
     }
@@ -209,26 +206,26 @@ impl Search<'_> {
     async fn find_elsewhere(
         &mut self,
         blobs: &[RunBlob],
-        present: &mut BTreeSet<FragmentName>,
+        present: &mut BTreeSet<FragmentId>,
     ) -> Result<(), CollectError> {
         let mut groups = BTreeMap::new();
         for RunBlob { place, .. } in blobs {
-            let names = place.geometry.indexes().map(|index| (place.blob, index));
-            groups.extend(names.filter(|name| !present.contains(name)).map(|name| (name, place.group)));
+            let ids = place.geometry.indexes().map(|index| FragmentId::new(place.blob, index));
+            groups.extend(ids.filter(|id| !present.contains(id)).map(|id| (id, place.group)));
         }
-        let absent: Vec<FragmentName> = groups.keys().copied().collect();
+        let absent: Vec<FragmentId> = groups.keys().copied().collect();
         for disk in self.round.places.all_disks() {
-            for name in self.find_on(disk, &absent).await? {
-                self.strays.add(groups[&name], name.1, disk);
-                self.result.moved_fragments += u64::from(present.insert(name));
+            for id in self.find_on(disk, &absent).await? {
+                self.strays.add(groups[&id], id.index, disk);
+                self.result.moved_fragments += u64::from(present.insert(id));
             }
         }
         Ok(())
     }
 
-    async fn find_on(&self, disk: DiskId, names: &[FragmentName]) -> Result<Vec<FragmentName>, CollectError> {
+    async fn find_on(&self, disk: DiskId, ids: &[FragmentId]) -> Result<Vec<FragmentId>, CollectError> {
         let mut found = Vec::new();
-        for some in names.chunks(FRAGMENTS_PER_CALL) {
+        for some in ids.chunks(FRAGMENTS_PER_CALL) {
             found.extend(empty_if_down(self.disks.contained(disk, some.to_vec()).await)?);
         }
         Ok(found)
@@ -240,20 +237,23 @@ impl Search<'_> {
         &self,
         shard: ShardId,
         RunBlob { label, place }: &RunBlob,
-        present: &BTreeSet<FragmentName>,
+        present: &BTreeSet<FragmentId>,
     ) -> Result<(), CollectError> {
         let (holders, down) = (self.round.places.holders(BlobGroup::from(place)), self.disks.down());
         let is_silent = |index| holders.iter().any(|(disk, held)| *held == index && down.contains(disk));
         let mut notes = Vec::new();
         for index in place.geometry.indexes() {
-            if !(present.contains(&(place.blob, index)) || place.missing.contains(index) || is_silent(index)) {
+            if !(present.contains(&FragmentId::new(place.blob, index))
+                || place.missing.contains(index)
+                || is_silent(index))
+            {
                 let note = FragmentNote {
                     label: label.clone(),
                     blob: place.blob,
                     index: index.get(),
                     ..FragmentNote::default()
                 };
-                notes.push(self.round.submit(shard, ShardStep::MarkDegraded, CommandBody::MarkDegraded(note)));
+                notes.push(self.round.submit(shard, ShardStep::MarkDegraded, MarkDegraded(note)));
             }
         }
         try_join_all(notes).await.map(drop)

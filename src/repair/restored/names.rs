@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use cairn_catalog::command::{BucketScope, KeyScope};
 use cairn_catalog::query::{
-    Answer, BodyRange, FindBucket, GetUpload, ListPosition, ListVersions, ListedVersion, LookupVersion, PagedList,
-    Query, RunBlobs, VersionTarget,
+    BodyRange, FindBucket, GetUpload, ListPosition, ListVersions, ListedVersion, LookupTarget, LookupVersion,
+    PagedList, RunBlobs, TypedQuery,
 };
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::Holder;
@@ -69,8 +69,8 @@ struct BucketSearch<'a> {
 
 impl BucketSearch<'_> {
     async fn run(mut self) -> Result<Vec<LostObject>, CollectError> {
-        let find = Query::FindBucket(FindBucket { bucket: self.bucket, ..FindBucket::default() });
-        let Some(Answer::Bucket(found)) = self.ask(ShardId::ROOT, find).await? else { return Ok(Vec::new()) };
+        let find = FindBucket { bucket: self.bucket, ..FindBucket::default() };
+        let Some(found) = self.ask(ShardId::ROOT, find).await? else { return Ok(Vec::new()) };
         let keys: BTreeSet<ObjectKey> = self.runs.iter().map(|label| label.key.clone()).collect();
         for key in &keys {
             self.search_versions(Some(key)).await?;
@@ -100,8 +100,8 @@ impl BucketSearch<'_> {
                 self.lost.extend(labels.map(renamed));
                 break;
             }
-            let query = Query::ListVersions(ListVersions { list: list.clone(), ..ListVersions::default() });
-            let Some(Answer::Versions(page)) = self.ask_about(&list.first_key(), query).await? else { break };
+            let query = ListVersions { list: list.clone(), ..ListVersions::default() };
+            let Some(page) = self.ask_about(&list.first_key(), query).await? else { break };
             for version in page.entries {
                 if only.is_some_and(|key| *key != version.key) {
                     return Ok(());
@@ -126,14 +126,9 @@ impl BucketSearch<'_> {
         let ListedVersion { key, order, null, reserved_id, .. } = version;
         let (mut offset, mut is_lost) = (0, false);
         loop {
-            let (target, body) = (VersionTarget::Exact(order), BodyRange::From(offset));
-            let query = Query::LookupVersion(LookupVersion {
-                scope: self.scope(&key),
-                target,
-                body,
-                ..LookupVersion::default()
-            });
-            let Some(Answer::Version(found)) = self.ask_about(key.as_bytes(), query).await? else { return Ok(()) };
+            let (target, body) = (LookupTarget::Exact(order), BodyRange::From(offset));
+            let query = LookupVersion { scope: self.scope(&key), target, body, ..LookupVersion::default() };
+            let Some(found) = self.ask_about(key.as_bytes(), query).await? else { return Ok(()) };
             offset = found.stretches.last().map_or(found.stored_length, |last| last.offset + last.length);
             for stretch in found.stretches {
                 if stretch.blobs.iter().any(|place| self.blobs.contains(&place.blob)) {
@@ -156,15 +151,15 @@ impl BucketSearch<'_> {
     /// upload. An open upload is added to `self.lost`.
     async fn check_holder(&mut self, label: Label) -> Result<(), CollectError> {
         let key = label.key.as_bytes();
-        let query = Query::RunBlobs(RunBlobs { label: label.clone(), ..RunBlobs::default() });
-        if let Some(Answer::RunPage(page)) = self.ask_about(key, query).await? {
+        let query = RunBlobs { label: label.clone(), ..RunBlobs::default() };
+        if let Some(page) = self.ask_about(key, query).await? {
             match page.run.holder {
                 Holder::Version(_) => return Ok(()),
                 Holder::Garbage(_) => {}
                 Holder::Part(part) => {
                     let query =
                         GetUpload { scope: self.scope(&label.key), upload: part.upload, ..GetUpload::default() };
-                    if self.ask_about(key, Query::GetUpload(query)).await?.is_none() {
+                    if self.ask_about(key, query).await?.is_none() {
                         return Ok(());
                     }
                     self.lost.push(LostObject {
@@ -183,13 +178,13 @@ impl BucketSearch<'_> {
         KeyScope { bucket: self.bucket, key: key.clone(), config_version: ANY_CONFIGURATION, requester: None }
     }
 
-    async fn ask_about(&self, key: &[u8], query: Query) -> Result<Option<Answer>, CollectError> {
+    async fn ask_about<Q: TypedQuery>(&self, key: &[u8], query: Q) -> Result<Option<Q::Answer>, CollectError> {
         let shard = self.round.core.client.shard_of(Route::Key(self.bucket, key), self.round.call_deadline()).await;
         self.ask(shard.map_err(CollectError::Maps)?, query).await
     }
 
     /// Returns `None` if the bucket, run, version or upload does not exist.
-    async fn ask(&self, shard: ShardId, query: Query) -> Result<Option<Answer>, CollectError> {
+    async fn ask<Q: TypedQuery>(&self, shard: ShardId, query: Q) -> Result<Option<Q::Answer>, CollectError> {
         match self.round.ask(shard, ShardStep::NameObjects, query).await {
             Ok(answered) => Ok(Some(answered.answer)),
             Err(CollectError::Shard { source: MetadataError::Refused(refusal), .. }) if is_gone(&refusal) => Ok(None),
@@ -201,10 +196,10 @@ impl BucketSearch<'_> {
 fn is_gone(refusal: &Refusal) -> bool {
     matches!(
         refusal,
-        Refusal::NoSuchBucket(_)
+        Refusal::NoSuchBucket
             | Refusal::BucketSealed(_)
-            | Refusal::NoSuchKey(_)
-            | Refusal::NoSuchVersion(_)
-            | Refusal::NoSuchUpload(_)
+            | Refusal::NoSuchKey
+            | Refusal::NoSuchVersion
+            | Refusal::NoSuchUpload
     )
 }

@@ -80,13 +80,13 @@ async fn candidates(
         loop {
             let page = empty_if_down(disks.list(disk, range).await)?;
             let Some(last) = page.last() else { break };
-            range.after = Some((last.blob, last.index));
+            range.after = Some(last.id);
             for found in page {
                 if runs.get(&found.label).into_iter().flatten().any(|blob| blob.place.length == found.blob_bytes)
                     && let Ok(layout) = BlobLayout::new(found.geometry, found.blob_bytes)
                 {
-                    let new = Candidate { blob: found.blob, label: found.label, layout, fragments: Vec::new() };
-                    candidates.entry(found.blob).or_insert(new).fragments.push((disk, found.index));
+                    let new = Candidate { blob: found.id.blob, label: found.label, layout, fragments: Vec::new() };
+                    candidates.entry(found.id.blob).or_insert(new).fragments.push((disk, found.id.index));
                 }
             }
         }

@@ -22,16 +22,16 @@ mod own_disks;
 
 use std::collections::BTreeMap;
 
-use cairn_storage::{FoundFragment, ListRange};
+use cairn_storage::{ListRange, ListedFragment};
 use cairn_types::planted::Bug;
-use cairn_types::{DiskId, GroupId};
+use cairn_types::{DiskId, FragmentId, GroupId};
 use futures::future::join_all;
 
 use self::orphan_finder::OrphanFinder;
 pub(crate) use self::own_disks::OwnDisks;
-use crate::collected::CollectionReport;
-use crate::disks::{DiskFailure, Disks, FragmentName};
+use crate::disks::{DiskFailure, Disks};
 use crate::limits::SWEEPS_AT_ONCE;
+use crate::report::CollectionReport;
 use crate::round::Round;
 
 /// Sweeps all disks of the cluster.
@@ -75,12 +75,12 @@ impl<'a> Sweep<'a> {
         loop {
             let found = self.disks.list(self.disk, ListRange { group, after }).await?;
             let Some(last) = found.last() else { return Ok(()) };
-            after = Some(name(last));
+            after = Some(last.id);
             self.page(found).await?;
         }
     }
 
-    async fn page(&mut self, found: Vec<FoundFragment>) -> Result<(), DiskFailure> {
+    async fn page(&mut self, found: Vec<ListedFragment>) -> Result<(), DiskFailure> {
         let count = found.len();
         let mut moved = self.moved_copies(&found).await?;
         let orphans = self.orphan_finder.orphans(found).await;
@@ -93,12 +93,12 @@ impl<'a> Sweep<'a> {
             moved.retain(|found| places.successor(self.disk, found).is_some());
         }
         self.collected.fragments_swept += count as u64;
-        let useless: BTreeMap<FragmentName, u64> =
-            orphans.iter().chain(&moved).map(|found| (name(found), found.bytes)).collect();
+        let useless: BTreeMap<FragmentId, u64> =
+            orphans.iter().chain(&moved).map(|found| (found.id, found.bytes)).collect();
         if !useless.is_empty() {
-            let names: Vec<FragmentName> = useless.keys().copied().collect();
-            self.disks.delete(self.disk, &names).await?;
-            self.collected.orphans_deleted += names.len() as u64;
+            let ids: Vec<FragmentId> = useless.keys().copied().collect();
+            self.disks.delete(self.disk, &ids).await?;
+            self.collected.orphans_deleted += ids.len() as u64;
             self.collected.orphan_bytes += useless.values().sum::<u64>();
         }
         self.round.pace.spend(&self.round.core.context.clock, count).await;
@@ -107,16 +107,16 @@ impl<'a> Sweep<'a> {
 
     /// Returns the fragments that are obsolete copies: their place has moved to another disk, and that disk confirms
     /// that it has the fragment.
-    async fn moved_copies(&self, found: &[FoundFragment]) -> Result<Vec<FoundFragment>, DiskFailure> {
+    async fn moved_copies(&self, found: &[ListedFragment]) -> Result<Vec<ListedFragment>, DiskFailure> {
         let places = &self.round.places;
-        let has_moved = |found: &FoundFragment| places.successor(self.disk, found).is_some();
+        let has_moved = |found: &ListedFragment| places.successor(self.disk, found).is_some();
         if !found.iter().any(has_moved) || Bug::MovedCopiesKept.is_planted() {
             return Ok(Vec::new());
         }
         // Fetch the map again, because a place may have returned to this disk since the sweep began.
         let refreshed = places.refresh(&self.round.core, self.round.call_deadline()).await;
         refreshed.map_err(DiskFailure::Later)?;
-        let mut by_successor: BTreeMap<DiskId, Vec<FoundFragment>> = BTreeMap::new();
+        let mut by_successor: BTreeMap<DiskId, Vec<ListedFragment>> = BTreeMap::new();
         for fragment in found {
             if let Some(successor) = places.successor(self.disk, fragment) {
                 by_successor.entry(successor).or_default().push(fragment.clone());
@@ -124,19 +124,16 @@ impl<'a> Sweep<'a> {
         }
         let mut moved = Vec::new();
         for (successor, fragments) in by_successor {
-            let there = match self.disks.contained(successor, fragments.iter().map(name).collect()).await {
-                Ok(there) => there,
-                // The new disk cannot confirm anything, so keep the old copies until the next sweep.
-                Err(DiskFailure::Down) => continue,
-                Err(error) => return Err(error),
-            };
-            let is_there = |fragment: &FoundFragment| there.contains(&name(fragment));
+            let there =
+                match self.disks.contained(successor, fragments.iter().map(|fragment| fragment.id).collect()).await {
+                    Ok(there) => there,
+                    // The new disk cannot confirm anything, so keep the old copies until the next sweep.
+                    Err(DiskFailure::Down) => continue,
+                    Err(error) => return Err(error),
+                };
+            let is_there = |fragment: &ListedFragment| there.contains(&fragment.id);
             moved.extend(fragments.into_iter().filter(|found| is_there(found) || Bug::OnlyCopySwept.is_planted()));
         }
         Ok(moved)
     }
-}
-
-fn name(found: &FoundFragment) -> FragmentName {
-    (found.blob, found.index)
 }

@@ -3,12 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cairn_catalog::query::{Answer, BlobCheck, BlobState, CheckBlobs, Query};
-use cairn_storage::FoundFragment;
+use cairn_catalog::query::{BlobCheck, BlobState, CheckBlobs};
+use cairn_storage::ListedFragment;
 use cairn_types::{DiskId, ShardId};
 
-use crate::collected::CollectionReport;
 use crate::error::{CollectError, ShardStep};
+use crate::report::CollectionReport;
 use crate::round::{Round, unexpected_answer};
 
 /// Finds the orphans among the fragments of one disk, page by page.
@@ -28,7 +28,7 @@ impl<'a> OrphanFinder<'a> {
 
     /// Takes one page of the disk's listing, and returns the fragments that nothing references and nothing ever will. A
     /// fragment whose state is in doubt is not returned.
-    pub(super) async fn orphans(&mut self, found: Vec<FoundFragment>) -> Vec<FoundFragment> {
+    pub(super) async fn orphans(&mut self, found: Vec<ListedFragment>) -> Vec<ListedFragment> {
         let mut orphans = Vec::new();
         let unowned = self.pass(found, &mut orphans).await;
         if unowned.is_empty() {
@@ -52,7 +52,7 @@ impl<'a> OrphanFinder<'a> {
 
     /// Asks each shard once about the fragments that it owns according to the current shard map, and adds those that
     /// may be deleted to `orphans`. Returns the fragments for which the map names no shard or the wrong shard.
-    async fn pass(&mut self, found: Vec<FoundFragment>, orphans: &mut Vec<FoundFragment>) -> Vec<FoundFragment> {
+    async fn pass(&mut self, found: Vec<ListedFragment>, orphans: &mut Vec<ListedFragment>) -> Vec<ListedFragment> {
         let (owned, mut unowned) = match self.by_owner(found).await {
             Ok(sorted) => sorted,
             Err(error) => {
@@ -85,10 +85,10 @@ impl<'a> OrphanFinder<'a> {
 
     async fn by_owner(
         &self,
-        found: Vec<FoundFragment>,
-    ) -> Result<(BTreeMap<ShardId, Vec<FoundFragment>>, Vec<FoundFragment>), CollectError> {
+        found: Vec<ListedFragment>,
+    ) -> Result<(BTreeMap<ShardId, Vec<ListedFragment>>, Vec<ListedFragment>), CollectError> {
         let map = self.round.core.client.shard_map(self.round.call_deadline()).await.map_err(CollectError::Maps)?;
-        let mut owned: BTreeMap<ShardId, Vec<FoundFragment>> = BTreeMap::new();
+        let mut owned: BTreeMap<ShardId, Vec<ListedFragment>> = BTreeMap::new();
         let mut unowned = Vec::new();
         for fragment in found {
             match map.shard_for(fragment.label.bucket, fragment.label.key.as_bytes()) {
@@ -100,18 +100,16 @@ impl<'a> OrphanFinder<'a> {
     }
 
     /// Returns the state of each fragment, in the same order.
-    async fn ask(&self, shard: ShardId, fragments: &[FoundFragment]) -> Result<Vec<BlobState>, CollectError> {
+    async fn ask(&self, shard: ShardId, fragments: &[ListedFragment]) -> Result<Vec<BlobState>, CollectError> {
         let step = ShardStep::CheckFragments;
-        let check = |fragment: &FoundFragment| BlobCheck {
+        let check = |fragment: &ListedFragment| BlobCheck {
             label: fragment.label.clone(),
-            blob: fragment.blob,
+            blob: fragment.id.blob,
             ..BlobCheck::default()
         };
         let query = CheckBlobs { blobs: fragments.iter().map(check).collect(), ..CheckBlobs::default() };
-        match self.round.ask(shard, step, Query::CheckBlobs(query)).await?.answer {
-            // States and fragments are matched by position, so an answer of the wrong length cannot be used.
-            Answer::Checked(checked) if checked.states.len() == fragments.len() => Ok(checked.states),
-            _ => Err(unexpected_answer(shard, step)),
-        }
+        let states = self.round.ask(shard, step, query).await?.answer.states;
+        // States and fragments are matched by position, so an answer of the wrong length cannot be used.
+        if states.len() == fragments.len() { Ok(states) } else { Err(unexpected_answer(shard, step)) }
     }
 }

@@ -11,7 +11,7 @@ use cairn_types::{DiskId, FragmentIndex, GroupId, NodeId};
 use futures::future::join_all;
 
 use super::Sweep;
-use crate::collected::CollectionReport;
+use crate::report::CollectionReport;
 use crate::round::Round;
 
 pub(crate) struct OwnDisks {

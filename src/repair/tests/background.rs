@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use cairn_runtime::OnExit;
 use cairn_storage::FragmentServices;
+use cairn_test_cluster::set_map;
 use cairn_types::{Epoch, NodeId};
 
 use super::support::{cluster_map, on_cluster};
@@ -31,7 +32,7 @@ fn a_node_sweeps_all_of_its_disks_in_every_round_and_no_others() {
     on_cluster(23, |cluster| async move {
         let mut map = cluster_map();
         map.disks[1].node = NodeId(1);
-        cluster.set_map(Epoch(1), map).await;
+        set_map(&cluster.client, Epoch(1), map).await;
         let settings = CollectorSettings { sweep_interval: Duration::from_secs(60), ..CollectorSettings::default() };
         let services = Arc::clone(&cluster.disks) as Arc<dyn FragmentServices>;
         let collector = Collector::new(cluster.context.clone(), cluster.client.clone(), services, settings);

@@ -7,9 +7,9 @@ use cairn_catalog::rows::BlobPlace;
 use cairn_metadata::{Directory, MetadataClient};
 use cairn_placement::ClusterMap;
 use cairn_storage::{FragmentServices, StorageError};
+use cairn_test_cluster::set_map;
 use cairn_types::{DiskId, Epoch, GroupId, ShardId};
 
-use super::faulty::Behavior;
 use super::support::{cluster_map, on_cluster};
 use crate::{CollectError, Collector, CollectorSettings, DiskStep, ShardStep};
 
@@ -20,14 +20,14 @@ fn a_disk_that_is_down_delays_nothing_and_is_swept_when_it_is_back() {
         cluster.put("gone", 2).await;
         cluster.delete("gone").await;
         cluster.session.raise_floors(cluster.deadline(10)).await.unwrap();
-        cluster.set_behavior(2, Behavior::Down);
+        cluster.faults(2).down = true;
         let collected = cluster.collect().await;
         assert_eq!((collected.runs, collected.fragments_deleted), (1, 4));
         assert_eq!(collected.disks_down, [DiskId(2)].into());
         assert!(collected.is_complete(), "{collected:?}");
         assert_eq!(cluster.garbage().await.0, 0);
 
-        cluster.set_behavior(2, Behavior::Fine);
+        cluster.clear_faults(2);
         assert_eq!(cluster.blobs_on(2).await.len(), 3);
         assert_eq!(cluster.collect().await.orphans_deleted, 2);
         assert_eq!(cluster.fragments().await, 3);
@@ -49,11 +49,11 @@ fn a_replaced_blob_is_collected_also_from_a_disk_that_was_down() {
         cluster.submit("a", CommandBody::ReplaceBlob(Box::new(replace))).await;
         drop((staged.tickets, ticket));
         cluster.session.raise_floors(cluster.deadline(10)).await.unwrap();
-        cluster.set_behavior(2, Behavior::Down);
+        cluster.faults(2).down = true;
         let collected = cluster.collect().await;
         assert_eq!((collected.runs, collected.fragments_deleted, collected.orphans_deleted), (1, 2, 0));
 
-        cluster.set_behavior(2, Behavior::Fine);
+        cluster.clear_faults(2);
         assert_eq!(cluster.collect().await.orphans_deleted, 1);
         assert_eq!(cluster.fragments().await, 2 * 3, "the new blob and the other one stay");
     });
@@ -64,7 +64,7 @@ fn a_disk_that_does_not_answer_counts_as_down() {
     on_cluster(12, |cluster| async move {
         cluster.put("gone", 1).await;
         cluster.delete("gone").await;
-        cluster.set_behavior(3, Behavior::Silent);
+        cluster.faults(3).deletes_hang = true;
         let collected = cluster.collect().await;
         assert_eq!((collected.runs, collected.disks_down), (1, [DiskId(3)].into()));
     });
@@ -75,14 +75,14 @@ fn a_run_keeps_its_row_until_a_busy_disk_has_deleted_its_fragments() {
     on_cluster(13, |cluster| async move {
         cluster.put("gone", 1).await;
         cluster.delete("gone").await;
-        cluster.set_behavior(1, Behavior::Busy);
+        cluster.faults(1).deletes_are_busy = true;
         let collected = cluster.collect().await;
         assert_eq!((collected.runs, collected.runs_kept), (0, 1));
         let busy = CollectError::Disk { disk: DiskId(1), step: DiskStep::Delete, source: StorageError::Busy };
         assert_eq!(collected.failed, [busy]);
         assert_eq!(cluster.garbage().await.0, 1);
 
-        cluster.set_behavior(1, Behavior::Fine);
+        cluster.clear_faults(1);
         assert_eq!(cluster.collect().await.runs, 1);
         assert_eq!((cluster.fragments().await, cluster.garbage().await.0), (0, 0));
     });
@@ -134,9 +134,9 @@ fn a_fenced_disk_and_one_that_is_gone_are_left_alone() {
         drop(staged);
         cluster.session.raise_floors(cluster.deadline(10)).await.unwrap();
         let mut map = ClusterMap { epoch: Epoch(2), ..cluster_map() };
-        map.disks[0].state = cairn_placement::DiskState::Fenced;
-        map.disks[1].state = cairn_placement::DiskState::Gone;
-        cluster.set_map(Epoch(1), map).await;
+        map.disks[0].state = cairn_placement::MappedDiskState::Fenced;
+        map.disks[1].state = cairn_placement::MappedDiskState::Gone;
+        set_map(&cluster.client, Epoch(1), map).await;
         let collected = cluster.collect().await;
         assert_eq!((collected.fragments_swept, collected.orphans_deleted), (1, 1));
         assert_eq!(cluster.fragments().await, 2);

@@ -10,9 +10,9 @@ use cairn_catalog::rows::{DiskState, NodeProfile};
 use cairn_metadata::{EndangeredBlobs, Health, Notice, Redundancy, Route};
 use cairn_placement::PlacementGroup;
 use cairn_storage::{FragmentService, FragmentServices};
-use cairn_types::{ClusterId, DiskId, GroupId, NodeId, UnixMillis};
+use cairn_test_cluster::cluster_id;
+use cairn_types::{DiskId, GroupId, NodeId, UnixMillis};
 
-use super::faulty::Behavior;
 use super::support::{Cluster, on_cluster};
 use crate::{Filler, Healer, HealerSettings};
 
@@ -30,7 +30,7 @@ impl Cluster {
         for number in 1..=4 {
             self.register(number).await;
             let services = Arc::clone(&self.disks) as Arc<dyn FragmentServices>;
-            let local = Arc::clone(&self.disks.0[&DiskId(number)]) as Arc<dyn FragmentService>;
+            let local = Arc::clone(self.node(DiskId(number))) as Arc<dyn FragmentService>;
             Filler::new(self.context.clone(), self.client.clone(), services, node_of(number), local).start();
         }
         let board = self.metadata.health_board();
@@ -40,7 +40,7 @@ impl Cluster {
     }
 
     async fn register(&self, number: u64) {
-        let (cluster, claim) = (ClusterId(*b"a test's cluster"), Bytes::from(format!("storage {number}")));
+        let (cluster, claim) = (cluster_id(1), Bytes::from(format!("storage {number}")));
         let profile = NodeProfile { roles: vec!["storage".into()], ..NodeProfile::default() };
         let node = RegisterNode { cluster, claim, node: node_of(number), profile, ..RegisterNode::default() };
         self.client.submit(Route::ROOT, CommandBody::RegisterNode(Box::new(node)), self.deadline(10)).await.unwrap();
@@ -83,7 +83,7 @@ fn a_disk_that_is_away_for_long_is_rebuilt_on_another_one() {
         let health = cluster.health().await;
         assert_eq!((health.fewest_voters, health.notices), (Some(1), Vec::new()), "there is one metadata node");
 
-        cluster.set_behavior(2, Behavior::Down);
+        cluster.faults(2).down = true;
         cluster.sleep(10).await;
         let after_the_failure = cluster.endangered().await;
         assert_eq!(after_the_failure.by_spare_fragments, [(1, 73)].into(), "each blob can lose one more fragment");
@@ -101,12 +101,12 @@ fn a_disk_that_is_away_for_long_is_rebuilt_on_another_one() {
 fn a_disk_that_returns_catches_up_and_the_catalog_is_told() {
     on_cluster(2, |cluster| async move {
         cluster.heal().await;
-        cluster.set_behavior(2, Behavior::Down);
+        cluster.faults(2).down = true;
         let staged = cluster.stage_but(&cluster.session, "missed", 5, Some(2)).await;
         cluster.publish("missed", &staged.run).await;
         cluster.sleep(MINUTE).await;
         assert_eq!(cluster.degraded().await, 5);
-        cluster.set_behavior(2, Behavior::Fine);
+        cluster.clear_faults(2);
         cluster.sleep(MINUTE).await;
         assert_eq!(cluster.blobs_on(2).await, cluster.blobs_on(1).await);
         assert_eq!(cluster.degraded().await, 0);
@@ -119,9 +119,9 @@ fn only_copies_that_another_disk_took_over_are_deleted() {
     on_cluster(3, |cluster| async move {
         cluster.put("a", 10).await;
         cluster.heal().await;
-        cluster.set_behavior(2, Behavior::Down);
+        cluster.faults(2).down = true;
         cluster.sleep(20 * MINUTE).await;
-        cluster.set_behavior(2, Behavior::Fine);
+        cluster.clear_faults(2);
         assert_eq!(cluster.blobs_on(2).await.len(), 10);
         cluster.collect().await;
         assert_eq!(cluster.blobs_on(2).await.len(), 0, "disk 4 has them");
@@ -136,7 +136,7 @@ fn a_removed_disk_is_rebuilt_at_once() {
     on_cluster(4, |cluster| async move {
         cluster.put("a", 3).await;
         cluster.heal().await;
-        cluster.set_behavior(2, Behavior::Down);
+        cluster.faults(2).down = true;
         let remove = SetDiskState { disk: DiskId(2), state: DiskState::Removed, ..SetDiskState::default() };
         cluster.client.submit(Route::ROOT, CommandBody::SetDiskState(remove), cluster.deadline(10)).await.unwrap();
         cluster.sleep(20).await;
@@ -149,7 +149,7 @@ fn a_missing_disk_is_not_waited_for_if_a_blob_can_lose_no_more() {
     on_cluster(5, |cluster| async move {
         let staged = cluster.stage_but(&cluster.session, "a", 3, Some(3)).await;
         cluster.publish("a", &staged.run).await;
-        cluster.set_behavior(2, Behavior::Down);
+        cluster.faults(2).down = true;
         cluster.heal().await;
         cluster.sleep(30).await;
         assert_eq!(cluster.blobs_on(4).await.len(), 3);
@@ -160,8 +160,8 @@ fn a_missing_disk_is_not_waited_for_if_a_blob_can_lose_no_more() {
 fn nothing_moves_while_more_than_a_third_of_the_disks_are_missing() {
     on_cluster(6, |cluster| async move {
         cluster.put("a", 3).await;
-        cluster.set_behavior(2, Behavior::Down);
-        cluster.set_behavior(3, Behavior::Down);
+        cluster.faults(2).down = true;
+        cluster.faults(3).down = true;
         cluster.heal().await;
         cluster.sleep(MINUTE).await;
         assert_eq!(cluster.endangered().await.by_spare_fragments, [(0, 3)].into());
@@ -176,12 +176,12 @@ fn a_fenced_disk_is_emptied_unless_it_takes_writes_again_in_time() {
     on_cluster(7, |cluster| async move {
         cluster.put("a", 3).await;
         cluster.heal().await;
-        for (behavior, minutes) in [(Behavior::Fenced, 2), (Behavior::Fine, 1), (Behavior::Fenced, 14)] {
-            cluster.set_behavior(2, behavior);
+        for (fenced, minutes) in [(true, 2), (false, 1), (true, 14)] {
+            cluster.faults(2).fenced = fenced;
             cluster.sleep(minutes * MINUTE).await;
             assert_eq!(cluster.group().await.disks, [1, 2, 3].map(DiskId));
             let shown = cluster.health().await.disks.into_iter().find(|disk| disk.disk == DiskId(2)).unwrap().state;
-            assert_eq!(shown, if matches!(behavior, Behavior::Fenced) { DiskState::Fenced } else { DiskState::Active });
+            assert_eq!(shown, if fenced { DiskState::Fenced } else { DiskState::Active });
         }
         assert_eq!(cluster.endangered().await, EndangeredBlobs::default(), "a fenced disk serves reads");
         cluster.sleep(2 * MINUTE).await;
@@ -194,7 +194,7 @@ fn a_device_that_hangs_is_shown_within_ten_seconds() {
     on_cluster(8, |cluster| async move {
         cluster.put("a", 3).await;
         cluster.heal().await;
-        let device = &cluster.disks.0[&DiskId(2)].device;
+        let device = &cluster.node(DiskId(2)).device;
         // The node reports on its disks at fixed intervals. Each hang begins at a different moment of that interval.
         for round in 0..8 {
             cluster.context.clock.sleep(Duration::from_millis(20_000 + 300 * round)).await;
@@ -217,7 +217,7 @@ fn the_disks_of_a_held_node_are_rebuilt_only_after_the_hold() {
         let until = UnixMillis(cluster.context.clock.wall().0 + 20 * MINUTE * 1_000);
         let hold = CommandBody::HoldNode(HoldNode { node: node_of(2), until });
         cluster.client.submit(Route::ROOT, hold, cluster.deadline(10)).await.unwrap();
-        cluster.set_behavior(2, Behavior::Down);
+        cluster.faults(2).down = true;
         cluster.sleep(19 * MINUTE).await;
         assert_eq!(cluster.group().await.disks, [1, 2, 3].map(DiskId));
         cluster.sleep(2 * MINUTE).await;

@@ -3,7 +3,6 @@
 
 mod background;
 mod faults;
-mod faulty;
 mod healing;
 mod moves;
 mod planted;

@@ -12,9 +12,8 @@ use cairn_catalog::rows::{DiskState, FragmentSet, StagedRun};
 use cairn_metadata::{EndangeredBlobs, Route};
 use cairn_runtime::OnExit;
 use cairn_storage::{FragmentService, FragmentServices, ReadCells, StorageError, Traffic};
-use cairn_types::{BlobId, DiskId, FragmentIndex, RunId};
+use cairn_types::{BlobId, DiskId, FragmentId, FragmentIndex, RunId};
 
-use super::faulty::Behavior;
 use super::healing::{MINUTE, node_of};
 use super::support::{Cluster, blob_place, body_of, on_cluster, three_copies};
 use crate::{Collector, CollectorSettings};
@@ -64,14 +63,14 @@ impl Cluster {
     }
 
     pub(super) async fn remove_disk(&self, disk: u64) {
-        self.set_behavior(disk, Behavior::Down);
+        self.faults(disk).down = true;
         let remove = SetDiskState { disk: DiskId(disk), state: DiskState::Removed, ..SetDiskState::default() };
         self.client.submit(Route::ROOT, CommandBody::SetDiskState(remove), self.deadline(10)).await.unwrap();
     }
 
     async fn delete_from(&self, disk: u64, blobs: &[BlobId]) {
-        let names = blobs.iter().map(|blob| (*blob, place())).collect();
-        self.disks.0[&DiskId(disk)].delete(DiskId(disk), names, self.deadline(10)).await.unwrap();
+        let names = blobs.iter().map(|blob| FragmentId::new(*blob, place())).collect();
+        self.node(DiskId(disk)).delete(DiskId(disk), names, self.deadline(10)).await.unwrap();
     }
 }
 
@@ -80,15 +79,15 @@ pub(super) fn a_disk_is_released_only_when_the_new_one_has_read_its_copies_back(
     on_cluster(31, |cluster| async move {
         cluster.put("a", 5).await;
         cluster.heal().await;
-        cluster.set_behavior(4, Behavior::DamagesWrites);
+        cluster.faults(4).corrupts_writes = true;
         cluster.empty_disk_2().await;
         cluster.sleep(MINUTE).await;
         assert!(!cluster.is_whole().await, "disk 4 has only damaged copies");
-        cluster.set_behavior(4, Behavior::Fine);
+        cluster.clear_faults(4);
         cluster.sleep(MINUTE).await;
         assert!(cluster.is_whole().await);
-        let names = cluster.blobs_on(1).await.into_iter().map(|blob| (blob, place())).collect();
-        let good = cluster.disks.0[&DiskId(4)].verify(DiskId(4), names, cluster.deadline(10)).await.unwrap();
+        let names = cluster.blobs_on(1).await.into_iter().map(|blob| FragmentId::new(blob, place())).collect();
+        let good = cluster.node(DiskId(4)).verify(DiskId(4), names, cluster.deadline(10)).await.unwrap();
         assert_eq!(good, [true; 5]);
     });
 }
@@ -113,13 +112,13 @@ pub(super) fn a_place_waits_until_no_blob_can_be_added_under_an_older_epoch() {
         cluster.heal().await;
         // Disks 2 and 3 keep accepting writes under the old epoch. Two of three fragments are enough to publish a blob,
         // so a gateway with the old map can still add one.
-        cluster.set_behavior(2, Behavior::KeepsEpochs);
-        cluster.set_behavior(3, Behavior::KeepsEpochs);
+        cluster.faults(2).keeps_epochs = true;
+        cluster.faults(3).keeps_epochs = true;
         cluster.empty_disk_2().await;
         cluster.sleep(MINUTE).await;
         cluster.put_with_old_map("late").await;
-        cluster.set_behavior(2, Behavior::Fine);
-        cluster.set_behavior(3, Behavior::Fine);
+        cluster.clear_faults(2);
+        cluster.clear_faults(3);
         cluster.sleep(MINUTE).await;
         assert!(cluster.is_whole().await);
         assert_eq!(cluster.blobs_on(4).await.len(), 6, "the blob of the old map came before the last comparison");
@@ -132,13 +131,13 @@ pub(super) fn a_damaged_cell_is_not_copied() {
     on_cluster(34, |cluster| async move {
         cluster.put("a", 5).await;
         cluster.heal().await;
-        cluster.set_behavior(2, Behavior::DamagesReads);
+        cluster.faults(2).corrupts_reads = true;
         cluster.empty_disk_2().await;
         cluster.sleep(MINUTE).await;
         assert!(cluster.is_whole().await);
         for blob in cluster.blobs_on(4).await {
             let cells = ReadCells { blob, index: place(), first_stripe: 0, stripes: 1, traffic: Traffic::Client };
-            let read = cluster.disks.0[&DiskId(4)].read_cells(DiskId(4), cells, cluster.deadline(10)).await.unwrap();
+            let read = cluster.node(DiskId(4)).read_cells(DiskId(4), cells, cluster.deadline(10)).await.unwrap();
             assert_eq!(read.payload, body_of(blob), "the rebuilt fragment has the bytes of its blob");
         }
     });
@@ -212,9 +211,9 @@ fn a_disk_that_gets_another_place_before_its_sweep_loses_only_the_old_copies() {
 #[test]
 fn a_blob_that_cannot_be_rebuilt_is_named_and_holds_up_no_other() {
     on_cluster(37, |cluster| async move {
-        (1..=3).for_each(|disk| cluster.set_behavior(disk, Behavior::DamagesWrites));
+        (1..=3).for_each(|disk| cluster.faults(disk).corrupts_writes = true);
         cluster.put("rotten", 1).await;
-        (1..=3).for_each(|disk| cluster.set_behavior(disk, Behavior::Fine));
+        (1..=3).for_each(|disk| cluster.clear_faults(disk));
         cluster.put("good", 5).await;
         cluster.heal().await;
         cluster.empty_disk_2().await;
@@ -237,7 +236,7 @@ fn bytes_left_are_known_from_the_start_and_the_time_left_after_the_first_tenth()
         cluster.put("a", 200).await;
         cluster.heal().await;
         cluster.sleep(10).await;
-        cluster.set_behavior(4, Behavior::Slow);
+        cluster.faults(4).put_delay = Duration::from_secs(1);
         cluster.empty_disk_2().await;
         while cluster.group().await.filling.is_empty() {
             cluster.sleep(1).await;
@@ -263,11 +262,11 @@ fn copies_that_an_earlier_attempt_could_not_read_back_do_not_count() {
     on_cluster(41, |cluster| async move {
         cluster.put("a", 5).await;
         cluster.heal().await;
-        cluster.set_behavior(4, Behavior::FailsReadBack);
+        cluster.faults(4).verifies_fail = true;
         cluster.empty_disk_2().await;
         cluster.sleep(MINUTE).await;
         assert_eq!((cluster.blobs_on(4).await.len(), cluster.is_whole().await), (5, false));
-        cluster.set_behavior(4, Behavior::Fine);
+        cluster.clear_faults(4);
         cluster.sleep(MINUTE).await;
         assert!(cluster.is_whole().await);
     });
@@ -289,13 +288,13 @@ fn fragments_that_vanished_without_a_trace_are_rebuilt_after_a_verification() {
 #[test]
 fn a_blob_that_is_lost_for_good_is_counted_and_lets_its_place_become_whole() {
     on_cluster(43, |cluster| async move {
-        (1..=3).for_each(|disk| cluster.set_behavior(disk, Behavior::DamagesWrites));
+        (1..=3).for_each(|disk| cluster.faults(disk).corrupts_writes = true);
         cluster.put("rotten", 1).await;
         let rotten = cluster.blobs_on(1).await[0];
         for (disk, index) in (1..).zip(three_copies().indexes()) {
-            cluster.set_behavior(disk, Behavior::Fine);
-            let service = &cluster.disks.0[&DiskId(disk)];
-            service.verify(DiskId(disk), vec![(rotten, index)], cluster.deadline(10)).await.unwrap();
+            cluster.clear_faults(disk);
+            let service = cluster.node(DiskId(disk));
+            service.verify(DiskId(disk), vec![FragmentId::new(rotten, index)], cluster.deadline(10)).await.unwrap();
         }
         cluster.put("good", 5).await;
         cluster.heal().await;
@@ -324,13 +323,13 @@ fn a_place_that_is_being_filled_leaves_its_disk_only_after_a_long_stall() {
     on_cluster(45, |cluster| async move {
         cluster.put("a", 200).await;
         cluster.heal().await;
-        cluster.set_behavior(4, Behavior::Slow);
+        cluster.faults(4).put_delay = Duration::from_secs(1);
         cluster.empty_disk_2().await;
         cluster.sleep(10).await;
         // No other disk could take the place. So as soon as the healer wants to move the place away from disk 4, it
         // shows a notice that asks for more hardware. No notice means that the healer still waits for disk 4.
-        for behavior in [Behavior::Stalled, Behavior::Slow, Behavior::Stalled] {
-            cluster.set_behavior(4, behavior);
+        for stalled in [true, false, true] {
+            cluster.faults(4).stalled = stalled;
             cluster.sleep(40).await;
             assert_eq!(cluster.health().await.notices, []);
         }

@@ -6,12 +6,12 @@ use cairn_catalog::rows::{BlobPlace, DiskState, GarbageId};
 use cairn_metadata::{EndangeredBlobs, MetadataError, Route};
 use cairn_placement::ClusterMap;
 use cairn_storage::FragmentService;
-use cairn_types::{ClusterId, DiskId, Epoch, Label};
+use cairn_test_cluster::{cluster_id, key};
+use cairn_types::{DiskId, Epoch, FragmentId, Label};
 
-use super::faulty::Behavior;
 use super::healing::{MINUTE, node_of};
 use super::rounds::{abort_an_upload, rename};
-use super::support::{Cluster, key, on_cluster, three_copies};
+use super::support::{Cluster, on_cluster, three_copies};
 use crate::{BlobStore, CheckPosition, RestoreCheck, change_map};
 
 /// The disks that had the group at the time of the backup. The disks 1 to 3 have replaced them since.
@@ -48,7 +48,7 @@ impl Cluster {
     async fn go_back_to_old_disks(&self) {
         self.heal().await;
         for (node, disk) in (1..).map(node_of).zip(OLD_DISKS) {
-            let (cluster, claim) = (ClusterId(*b"a test's cluster"), format!("old disk {disk}").into());
+            let (cluster, claim) = (cluster_id(1), format!("old disk {disk}").into());
             let disk = RegisterDisk { cluster, claim, disk, node, capacity: 1 << 40, ..RegisterDisk::default() };
             let register = CommandBody::RegisterDisk(Box::new(disk));
             self.client.submit(Route::ROOT, register, self.deadline(10)).await.unwrap();
@@ -74,8 +74,8 @@ impl Cluster {
     /// Deletes all fragments from the disks 1 to 3.
     async fn lose_all_fragments(&self) {
         for (disk, index) in (1..).zip(three_copies().indexes()) {
-            let names = self.blobs_on(disk).await.into_iter().map(|blob| (blob, index)).collect();
-            self.disks.0[&DiskId(disk)].delete(DiskId(disk), names, self.deadline(10)).await.unwrap();
+            let names = self.blobs_on(disk).await.into_iter().map(|blob| FragmentId::new(blob, index)).collect();
+            self.node(DiskId(disk)).delete(DiskId(disk), names, self.deadline(10)).await.unwrap();
         }
     }
 }
@@ -84,7 +84,7 @@ impl Cluster {
 fn the_check_does_not_record_the_fragments_of_a_silent_disk_as_missing() {
     on_cluster(61, |cluster| async move {
         cluster.put("a", 3).await;
-        cluster.set_behavior(2, Behavior::Down);
+        cluster.faults(2).down = true;
         assert_eq!(cluster.check_restore(60 * MINUTE).await.disks_down, [DiskId(2)].into());
         assert_eq!(cluster.degraded().await, 0);
     });

@@ -3,9 +3,10 @@
 use cairn_catalog::command::{AbortUpload, AppendObject, Body, CommandBody, CreateUpload, PublishPart, RenameObject};
 use cairn_catalog::rows::{BodyFacts, ObjectMeta, VersioningMode};
 use cairn_storage::{LostFragment, LostFragments, Noted};
-use cairn_types::{DiskId, LogIndex, UploadId};
+use cairn_test_cluster::{key, owner};
+use cairn_types::{DiskId, FragmentId, LogIndex, UploadId};
 
-use super::support::{Cluster, facts, key, on_cluster, owner, three_copies};
+use super::support::{Cluster, facts, on_cluster, three_copies};
 use crate::DegradedMarks;
 
 pub(super) async fn abort_an_upload(cluster: &Cluster, name: &str) {
@@ -192,15 +193,19 @@ fn a_damaged_fragment_stays_noted_until_its_disk_can_read_it_back() {
         let staged = cluster.stage_but(&cluster.session, "a", 2, None).await;
         cluster.publish("a", &staged.run).await;
         let (blob, index) = (staged.run.blobs[1].blob, three_copies().index(1).unwrap());
-        let lost = LostFragment { disk: DiskId(2), label: cluster.label("a", staged.run.run.0), blob, index };
+        let lost = LostFragment {
+            disk: DiskId(2),
+            label: cluster.label("a", staged.run.run.0),
+            id: FragmentId::new(blob, index),
+        };
         let marks = DegradedMarks::new(cluster.context.clone(), cluster.client.clone());
         assert_eq!(marks.note(&lost).await, Noted::Yes);
         assert_eq!(marks.note(&lost).await, Noted::Yes);
         assert_eq!(cluster.degraded().await, 1, "noted once");
-        *cluster.disks.0[&DiskId(2)].reads_back.lock() = false;
+        cluster.faults(2).damaged = true;
         assert_eq!(cluster.collect().await.cleared, 0);
         assert_eq!(cluster.degraded().await, 1);
-        *cluster.disks.0[&DiskId(2)].reads_back.lock() = true;
+        cluster.clear_faults(2);
         assert_eq!(cluster.collect().await.cleared, 1, "the fragment is readable again");
         assert_eq!(cluster.degraded().await, 0);
         let gone = LostFragment { label: cluster.label("b", staged.run.run.0), ..lost };

@@ -10,23 +10,23 @@ use cairn_catalog::reply::Reply;
 use cairn_catalog::rows::BucketSettings;
 use cairn_metadata::{
     Answered, AppendAnswer, AppendCall, ChangeMembersCall, Directory, ExportAnswer, ExportCall, Health, HelloAnswer,
-    HelloCall, HostCall, JoinAnswer, JoinCall, MetadataClient, MetadataService, NewBucket, NodeStatus, Redundancy,
-    RenewAnswer, RenewCall, ReportAnswer, ReportCall, ServiceError, SnapshotAnswer, SnapshotCall, TransferCall,
-    VoteAnswer, VoteCall, create_bucket,
+    HelloCall, HostCall, JoinClusterAnswer, JoinClusterCall, MetadataClient, MetadataService, NewBucket, NodeStatus,
+    Redundancy, RenewAnswer, RenewCall, ReportAnswer, ReportCall, ServiceError, SnapshotAnswer, SnapshotCall,
+    TransferCall, VoteAnswer, VoteCall, create_bucket,
 };
 use cairn_runtime::Instant;
+use cairn_test_cluster::owner;
 use cairn_types::{BucketName, DiskId, LogIndex, NodeId, ShardId};
 
-use super::faulty::Behavior;
 use super::healing::MINUTE;
-use super::support::{Cluster, on_cluster, owner};
+use super::support::{Cluster, on_cluster};
 
 impl Cluster {
     /// Cuts `client` off from the shard of the bucket, and returns that shard. Healers and fillers use this client.
     async fn silence_shard(&mut self) -> ShardId {
         let (directory, silent) = (Directory::new(), self.shard().await);
         directory.put(NodeId(1), Arc::new(WithSilentShard { node: self.metadata.service(), silent }));
-        self.client = MetadataClient::new(self.context.clone(), directory);
+        self.base.client = MetadataClient::new(self.context.clone(), directory);
         silent
     }
 
@@ -92,9 +92,9 @@ fn an_outdated_group_that_only_a_silent_shard_uses_is_rebuilt_too() {
 #[test]
 fn a_place_is_not_whole_while_it_lacks_a_blob_of_a_silent_shard() {
     on_cluster(53, |mut cluster| async move {
-        (1..=3).for_each(|disk| cluster.set_behavior(disk, Behavior::DamagesWrites));
+        (1..=3).for_each(|disk| cluster.faults(disk).corrupts_writes = true);
         cluster.put("rotten", 1).await;
-        (1..=3).for_each(|disk| cluster.set_behavior(disk, Behavior::Fine));
+        (1..=3).for_each(|disk| cluster.clear_faults(disk));
         cluster.put("good", 5).await;
         cluster.silence_shard().await;
         cluster.heal().await;
@@ -153,7 +153,7 @@ impl MetadataService for WithSilentShard {
         self.node.hello(call, until).await
     }
 
-    async fn join(&self, call: JoinCall, until: Instant) -> Result<JoinAnswer, ServiceError> {
+    async fn join(&self, call: JoinClusterCall, until: Instant) -> Result<JoinClusterAnswer, ServiceError> {
         self.node.join(call, until).await
     }
 

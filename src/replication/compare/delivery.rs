@@ -15,7 +15,7 @@ use crate::site::SiteError;
 
 /// What a reader has done with the last change of a version.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) enum Delivery {
+pub(crate) enum LastChange {
     /// The reader has not reached the change, or is still sending it.
     InFlight,
     /// The destination has refused the change, and the reader tries again from time to time.
@@ -27,7 +27,7 @@ pub(crate) enum Delivery {
 /// The present state of a version in the bucket that a reader reads.
 pub(crate) struct Tracked {
     pub(crate) state: Exported,
-    pub(crate) delivery: Delivery,
+    pub(crate) delivery: LastChange,
     /// When the reader was added.
     pub(crate) reader_added: UnixMillis,
 }
@@ -108,15 +108,15 @@ impl<'a> Cursors<'a> {
                 }
                 // A removal row has no sequence number, so its time must do.
                 Exported::Removed(removal) => cursor.sequence < *head && cursor.time <= removal.removed,
-                Exported::Absent(_) => false,
+                Exported::Absent => false,
             };
             let delivery = match self.set_aside.get(name) {
                 Some(SetAsideRow { reason: SetAsideReason::Failed(reason), sequence, .. }) => {
-                    Delivery::Failed { reason: reason.clone(), sequence: *sequence }
+                    LastChange::Failed { reason: reason.clone(), sequence: *sequence }
                 }
-                Some(_) => Delivery::InFlight,
-                None if is_ahead => Delivery::InFlight,
-                None => Delivery::Passed,
+                Some(_) => LastChange::InFlight,
+                None if is_ahead => LastChange::InFlight,
+                None => LastChange::Passed,
             };
             Ok(Tracked { state, delivery, reader_added: row.added })
         };

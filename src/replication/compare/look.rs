@@ -9,9 +9,9 @@ use cairn_catalog::rows::VersionName;
 use futures::future::join;
 use futures::{StreamExt, TryStreamExt, stream};
 
-use super::delivery::{Cursors, Delivery, Tracked};
+use super::delivery::{Cursors, LastChange, Tracked};
 use super::scan::Candidate;
-use super::verdict::{Evidence, Remedy, Verdict};
+use super::verdict::{Evidence, Judgement, Remedy};
 use super::{Comparison, DifferenceKind, deadline};
 use crate::limits::BODIES_COMPARED_AT_ONCE;
 use crate::ship::Shipper;
@@ -21,8 +21,8 @@ use crate::site::{SiteError, body_digest};
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Finding {
     pub(super) candidate: Candidate,
-    pub(super) verdict: Verdict,
-    pub(super) delivery: Delivery,
+    pub(super) verdict: Judgement,
+    pub(super) delivery: LastChange,
     /// Why the difference exists or remains, if that is known.
     pub(super) reason: Option<String>,
     pub(super) is_repaired: bool,
@@ -34,7 +34,10 @@ impl Comparison {
     pub(super) async fn look_twice(&self, candidates: Vec<Candidate>) -> Result<Vec<Finding>, SiteError> {
         let mut findings = self.look(candidates).await?;
         let is_doubtful = |finding: &&mut Finding| {
-            matches!(finding.verdict, Verdict::Differs(DifferenceKind::Different | DifferenceKind::RemovedAtSource, _))
+            matches!(
+                finding.verdict,
+                Judgement::Differs(DifferenceKind::Different | DifferenceKind::RemovedAtSource, _)
+            )
         };
         let doubtful: Vec<&mut Finding> = findings.iter_mut().filter(is_doubtful).collect();
         let again = self.look(doubtful.iter().map(|finding| finding.candidate.clone()).collect()).await?;
@@ -63,14 +66,14 @@ impl Comparison {
                 destination_address: &route.destination,
                 source: &own.state,
                 destination: &destination,
-                is_leaving: own.delivery == Delivery::InFlight,
+                is_leaving: own.delivery == LastChange::InFlight,
                 is_returning: returning.contains(&candidate.name),
                 recovered_with_removals_since: self.is_recovered.then_some(added),
                 is_recovering: self.is_recovering,
             };
             let reason = match &own.delivery {
-                Delivery::Failed { reason, .. } => Some(reason.clone()),
-                Delivery::InFlight | Delivery::Passed => None,
+                LastChange::Failed { reason, .. } => Some(reason.clone()),
+                LastChange::InFlight | LastChange::Passed => None,
             };
             Finding { verdict: evidence.verdict(), candidate, delivery: own.delivery, reason, is_repaired: false }
         };
@@ -82,7 +85,7 @@ impl Comparison {
         let is_touched = |replica: &Exported| match replica {
             Exported::Version(version) => version.row.feed.is_some(),
             Exported::Removed(removal) => removal.sent_by.is_none(),
-            Exported::Absent(_) => false,
+            Exported::Absent => false,
         };
         let touched = names.iter().zip(replicas).filter(|(_, replica)| is_touched(replica));
         let touched: Vec<VersionName> = touched.map(|(name, _)| name.clone()).collect();
@@ -92,7 +95,7 @@ impl Comparison {
 
     /// Reads the bodies of the versions that are otherwise the same, and changes the verdict where they differ.
     pub(super) async fn compare_bodies(&self, findings: &mut [Finding]) -> Result<(), SiteError> {
-        let has_body = |finding: &&mut Finding| finding.verdict == Verdict::Same && !finding.candidate.is_marker;
+        let has_body = |finding: &&mut Finding| finding.verdict == Judgement::Same && !finding.candidate.is_marker;
         let checks: Vec<_> = findings.iter_mut().filter(has_body).map(|finding| self.compare_body(finding)).collect();
         stream::iter(checks).buffered(BODIES_COMPARED_AT_ONCE).try_collect().await
     }
@@ -108,7 +111,7 @@ impl Comparison {
             (_, Err(SiteError::Refused(failure))) => Some(format!("at the destination: {}", failure.message)),
             (Err(error), _) | (_, Err(error)) => return Err(error),
         };
-        finding.verdict = Verdict::Differs(DifferenceKind::DifferentBody, Remedy::Keep);
+        finding.verdict = Judgement::Differs(DifferenceKind::DifferentBody, Remedy::Keep);
         Ok(())
     }
 }

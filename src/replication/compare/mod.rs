@@ -17,10 +17,10 @@
 //! # Not here
 //! Digests and fingerprints (`cairn-catalog`), and the choice of when to compare ([`crate::replicator`]).
 
+mod background;
 mod delivery;
 mod janitor;
 mod look;
-mod mend;
 mod repair;
 mod scan;
 mod tally;
@@ -35,9 +35,9 @@ use cairn_runtime::Instant;
 use cairn_types::{BucketId, ShardId, UnixMillis};
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::delivery::{Cursors, Delivery};
+pub use self::background::{is_due, mend_route};
+pub(crate) use self::delivery::{Cursors, LastChange};
 pub use self::janitor::run_janitor;
-pub use self::mend::{is_due, mend_route};
 use self::scan::{Candidate, Stretch};
 pub use self::tally::{Difference, DifferenceKind, Tally};
 use crate::Replication;
@@ -47,7 +47,7 @@ use crate::site::{Counterpart, SiteError};
 use crate::throttle::{Rates, Throttle};
 
 #[derive(Serialize, Deserialize, Clone, Copy, PartialEq, Eq, Default, Debug)]
-pub struct Options {
+pub struct ComparisonOptions {
     /// Whether both sides also read and compare the bodies.
     pub deep: bool,
     /// Whether differences are mended.
@@ -83,7 +83,7 @@ impl Progress {
 pub struct Comparison {
     shipper: Shipper,
     counterpart: Counterpart,
-    options: Options,
+    options: ComparisonOptions,
     /// Whether this cluster may have lost versions in a recovery of its metadata.
     is_recovered: bool,
     /// Whether the background comparison after that recovery has not ended yet.
@@ -98,7 +98,7 @@ impl Comparison {
         replication: &Replication,
         source: &BucketAddress,
         destination: &BucketAddress,
-        options: Options,
+        options: ComparisonOptions,
     ) -> Result<Option<Self>, SiteError> {
         let Some(source) = replication.bucket(source).await? else { return Ok(None) };
         let Some(route) = source.route_to(destination).cloned() else { return Ok(None) };
@@ -117,7 +117,7 @@ impl Comparison {
             if is_recovered {
                 let mut readers = replication.metadata().readers_of(source.view.id, deadline(replication)).await?;
                 readers.retain(|(_, reader)| reader.id == route.reader);
-                is_recovering = readers.iter().any(|(_, reader)| mend::has_lost_versions(&reader.row, mark));
+                is_recovering = readers.iter().any(|(_, reader)| background::has_lost_versions(&reader.row, mark));
             }
         }
         let counterpart = replication.counterpart(&source, destination);
@@ -208,7 +208,7 @@ impl Comparison {
             }
             versions += u64::from(entry.is_at_source);
             if !entry.is_alike || (self.options.deep && !entry.is_marker) {
-                bytes = bytes.saturating_add(if self.options == Options::default() { 0 } else { entry.size });
+                bytes = bytes.saturating_add(if self.options == ComparisonOptions::default() { 0 } else { entry.size });
                 candidates.push(entry);
             }
         }

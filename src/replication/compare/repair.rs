@@ -8,18 +8,18 @@ use cairn_metadata::Route;
 use cairn_types::ShardId;
 use futures::{StreamExt, TryStreamExt, stream};
 
-use super::delivery::Delivery;
+use super::delivery::LastChange;
 use super::look::Finding;
-use super::verdict::{Remedy, Verdict};
+use super::verdict::{Judgement, Remedy};
 use super::{Comparison, DifferenceKind, deadline};
 use crate::limits::{BATCH_CHANGES_MAX, REPAIRS_AT_ONCE};
 use crate::link::empty_body;
-use crate::ship::{Change, ChangeKind, Outcome};
+use crate::ship::{Change, ChangeKind, ShipOutcome};
 use crate::site::SiteError;
 use crate::site::calls::{Batch, Entries, Item, RemovalItem};
 
 /// A version whose present state must go to the destination.
-pub(super) struct Shipment {
+pub(super) struct Resend {
     pub(super) name: VersionName,
     pub(super) event: FeedEvent,
     /// Size in bytes.
@@ -28,16 +28,16 @@ pub(super) struct Shipment {
     pub(super) set_aside: Option<u64>,
 }
 
-impl Shipment {
+impl Resend {
     fn of(finding: &Finding) -> Self {
         let event = match finding.verdict {
-            Verdict::Differs(DifferenceKind::Missing, _) => FeedEvent::Published,
-            Verdict::Differs(DifferenceKind::NotRemoved, _) => FeedEvent::Removed,
+            Judgement::Differs(DifferenceKind::Missing, _) => FeedEvent::Published,
+            Judgement::Differs(DifferenceKind::NotRemoved, _) => FeedEvent::Removed,
             _ => FeedEvent::Changed,
         };
         let set_aside = match finding.delivery {
-            Delivery::Failed { sequence, .. } => Some(sequence),
-            Delivery::InFlight | Delivery::Passed => None,
+            LastChange::Failed { sequence, .. } => Some(sequence),
+            LastChange::InFlight | LastChange::Passed => None,
         };
         Self { name: finding.candidate.name.clone(), event, size: finding.candidate.size, set_aside }
     }
@@ -54,15 +54,17 @@ impl Comparison {
         let (mut to_ship, mut to_fetch) = (Vec::new(), Vec::new());
         for finding in findings {
             match finding.verdict {
-                Verdict::Differs(_, Remedy::Ship) if self.retries_failures || finding.delivery == Delivery::Passed => {
+                Judgement::Differs(_, Remedy::Ship)
+                    if self.retries_failures || finding.delivery == LastChange::Passed =>
+                {
                     to_ship.push(finding);
                 }
-                Verdict::Differs(_, Remedy::FetchBack) => to_fetch.push(finding),
-                Verdict::Differs(_, Remedy::RemoveReplica) => self.remove_replica(&finding.candidate.name).await?,
-                Verdict::Differs(_, Remedy::Ship | Remedy::Keep) | Verdict::Same | Verdict::InFlight => {}
+                Judgement::Differs(_, Remedy::FetchBack) => to_fetch.push(finding),
+                Judgement::Differs(_, Remedy::RemoveReplica) => self.remove_replica(&finding.candidate.name).await?,
+                Judgement::Differs(_, Remedy::Ship | Remedy::Keep) | Judgement::Same | Judgement::InFlight => {}
             }
         }
-        let shipments: Vec<_> = to_ship.iter().map(|finding| Shipment::of(finding)).collect();
+        let shipments: Vec<_> = to_ship.iter().map(|finding| Resend::of(finding)).collect();
         let mut outcomes = self.deliver(&shipments).await?;
         let fetches: Vec<_> = to_fetch.iter().map(|lost| self.shipper.fetch_back(&lost.candidate.name)).collect();
         outcomes.extend(stream::iter(fetches).buffered(REPAIRS_AT_ONCE).try_collect::<Vec<_>>().await?);
@@ -71,38 +73,40 @@ impl Comparison {
         for (finding, outcome) in to_ship.into_iter().chain(to_fetch).zip(outcomes) {
             finding.reason = None;
             match (outcome, finding.verdict) {
-                (Outcome::Refused(failure), _) => finding.reason = Some(failure.to_string()),
-                (Outcome::Delivered { .. }, Verdict::Differs(DifferenceKind::Missing, _)) => finding.is_repaired = true,
+                (ShipOutcome::Refused(failure), _) => finding.reason = Some(failure.to_string()),
+                (ShipOutcome::Delivered { .. }, Judgement::Differs(DifferenceKind::Missing, _)) => {
+                    finding.is_repaired = true
+                }
                 // A merge is acknowledged even if it has changed nothing.
                 _ => unproven.push(finding),
             }
         }
         let again = self.look(unproven.iter().map(|finding| finding.candidate.clone()).collect()).await?;
         for (finding, again) in unproven.into_iter().zip(again) {
-            finding.is_repaired = !matches!(again.verdict, Verdict::Differs(kind, _) if kind.is_unequal());
+            finding.is_repaired = !matches!(again.verdict, Judgement::Differs(kind, _) if kind.is_unequal());
         }
         Ok(())
     }
 
     /// Ships versions, and returns their outcomes in the same order. A version that the destination refuses is set
     /// aside, so that the replicator tries it again.
-    pub(super) async fn deliver(&self, shipments: &[Shipment]) -> Result<Vec<Outcome>, SiteError> {
-        let changes: Vec<_> = shipments.iter().map(Shipment::change).collect();
+    pub(super) async fn deliver(&self, shipments: &[Resend]) -> Result<Vec<ShipOutcome>, SiteError> {
+        let changes: Vec<_> = shipments.iter().map(Resend::change).collect();
         let batches: Vec<_> = changes.chunks(BATCH_CHANGES_MAX).map(|batch| self.shipper.ship(batch)).collect();
-        let mut outcomes: Vec<Outcome> = stream::iter(batches).buffered(REPAIRS_AT_ONCE).try_concat().await?;
-        let large = changes.iter().zip(&mut outcomes).filter(|(_, outcome)| matches!(outcome, Outcome::TooLarge));
+        let mut outcomes: Vec<ShipOutcome> = stream::iter(batches).buffered(REPAIRS_AT_ONCE).try_concat().await?;
+        let large = changes.iter().zip(&mut outcomes).filter(|(_, outcome)| matches!(outcome, ShipOutcome::TooLarge));
         let large: Vec<_> = large.map(|(change, outcome)| self.ship_large(change, outcome)).collect();
         stream::iter(large).buffer_unordered(REPAIRS_AT_ONCE).try_collect::<()>().await?;
         self.update_set_aside(shipments, &outcomes).await?;
         Ok(outcomes)
     }
 
-    async fn ship_large(&self, change: &Change, outcome: &mut Outcome) -> Result<(), SiteError> {
+    async fn ship_large(&self, change: &Change, outcome: &mut ShipOutcome) -> Result<(), SiteError> {
         *outcome = self.shipper.ship_large(change).await?;
         Ok(())
     }
 
-    async fn update_set_aside(&self, shipments: &[Shipment], outcomes: &[Outcome]) -> Result<(), SiteError> {
+    async fn update_set_aside(&self, shipments: &[Resend], outcomes: &[ShipOutcome]) -> Result<(), SiteError> {
         let (replication, bucket) = (self.replication(), self.shipper.source.view.id);
         let (client, now) = (replication.metadata(), replication.context.clock.wall());
         let mut commands: BTreeMap<ShardId, AdvanceReader> = BTreeMap::new();
@@ -110,13 +114,13 @@ impl Comparison {
             let VersionName { key, order } = shipment.name.clone();
             let shard = client.shard_of(Route::Key(bucket, key.as_bytes()), deadline(replication)).await?;
             match (outcome, shipment.set_aside) {
-                (Outcome::Refused(failure), None) => {
-                    let (event, size, reason) = (shipment.event, shipment.size, failure.reason.clone());
-                    let reason = SetAsideReason::Failed(reason);
+                (ShipOutcome::Refused(failure), None) => {
+                    let (event, size) = (shipment.event, shipment.size);
+                    let reason = SetAsideReason::Failed(failure.to_string());
                     let row = SetAsideRow { event, time: now, size, reason, attempts: 1, ..SetAsideRow::default() };
                     commands.entry(shard).or_default().set_aside.push(SetAsideChange { key, order, row });
                 }
-                (Outcome::Delivered { .. }, Some(sequence)) => {
+                (ShipOutcome::Delivered { .. }, Some(sequence)) => {
                     commands.entry(shard).or_default().cleared.push(ClearedChange { key, order, sequence });
                 }
                 _ => {}

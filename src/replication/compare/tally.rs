@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::look::Finding;
-use super::verdict::{Remedy, Verdict};
+use super::verdict::{Judgement, Remedy};
 use crate::limits::{NOTED_VERSIONS_NAMED_MAX, UNEQUAL_VERSIONS_NAMED_MAX};
 
 /// Counts what a comparison has found so far.
@@ -89,9 +89,9 @@ impl Tally {
 
     pub(super) fn count(&mut self, finding: Finding) {
         let (kind, remedy) = match finding.verdict {
-            Verdict::Same => return,
-            Verdict::InFlight => return increase(&mut self.in_flight),
-            Verdict::Differs(kind, remedy) => (kind, remedy),
+            Judgement::Same => return,
+            Judgement::InFlight => return increase(&mut self.in_flight),
+            Judgement::Differs(kind, remedy) => (kind, remedy),
         };
         let is_set_aside = remedy == Remedy::Ship && finding.reason.is_some();
         if kind.is_unequal() && !finding.is_repaired && !is_set_aside {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cairn_catalog::command::{
-    AddReader, AdvanceReader, ComparisonNote, CursorMove, Mended, OpenGap, RemoveReader, Sender, SenderAccess,
+    AddReader, AdvanceReader, ArrivalSender, ComparisonNote, CursorMove, Mended, OpenGap, RemoveReader, SenderAccess,
 };
 use cairn_catalog::limits::LANES;
 use cairn_catalog::query::{ListedReader, VersionCursor};
@@ -14,7 +14,7 @@ use cairn_types::planted::Bug;
 use cairn_types::{ConfigVersion, ShardId, UnixMillis};
 use futures::future::join_all;
 
-use super::{Comparison, DifferenceKind as Kind, Options, Progress, Tally, is_due, mend_route, run_janitor};
+use super::{Comparison, ComparisonOptions, DifferenceKind, Progress, Tally, is_due, mend_route, run_janitor};
 use crate::limits::{BATCHED_BODY_BYTES_MAX, COMPARISON_PERIOD, FETCH_BACK_PAUSE};
 use crate::rules::NewRule;
 use crate::ship::Shipper;
@@ -22,17 +22,17 @@ use crate::site::{LocalBucket, SiteError};
 use crate::status::{RouteState, route_status};
 use crate::tests::support::{Bucket, INLINE, World, body, changed, created, in_two_regions, rule_to};
 
-const REPAIR: Options = Options { deep: false, repair: true };
-const DEEP: Options = Options { deep: true, repair: false };
+const REPAIR: ComparisonOptions = ComparisonOptions { deep: false, repair: true };
+const DEEP: ComparisonOptions = ComparisonOptions { deep: true, repair: false };
 
-async fn comparison(source: &Bucket, destination: &Bucket, options: Options) -> Comparison {
+async fn comparison(source: &Bucket, destination: &Bucket, options: ComparisonOptions) -> Comparison {
     let started = Comparison::start(&source.cluster.replication, &source.address, &destination.address, options).await;
     let comparison = started.unwrap().expect("the source has a rule");
     // No replicator has reported, so the roster's epoch is below the one that the tests ship with.
     Comparison { shipper: source.shipper(destination).await, ..comparison }
 }
 
-async fn compare(source: &Bucket, destination: &Bucket, options: Options) -> Tally {
+async fn compare(source: &Bucket, destination: &Bucket, options: ComparisonOptions) -> Tally {
     let mut progress = Progress::default();
     while !progress.is_done {
         comparison(source, destination, options).await.step(&mut progress).await.unwrap();
@@ -41,14 +41,14 @@ async fn compare(source: &Bucket, destination: &Bucket, options: Options) -> Tal
 }
 
 async fn verify(source: &Bucket, destination: &Bucket) -> Tally {
-    compare(source, destination, Options::default()).await
+    compare(source, destination, ComparisonOptions::default()).await
 }
 
 async fn mend(source: &Bucket, destination: &Bucket) -> Tally {
     mend_route(&source.shipper(destination).await).await.unwrap()
 }
 
-fn named(tally: &Tally) -> Vec<(&str, Kind)> {
+fn named(tally: &Tally) -> Vec<(&str, DifferenceKind)> {
     tally.differences.iter().map(|difference| (difference.key.as_str(), difference.kind)).collect()
 }
 
@@ -122,11 +122,15 @@ fn verify_names_each_difference_and_repair_mends_those_it_may() {
         west.put("h-own", b"not a replica").await;
         pass_changes(&east).await;
 
-        let mendable = [("b-missing", Kind::Missing), ("c-tagged", Kind::Different), ("d-removed", Kind::NotRemoved)];
+        let mendable = [
+            ("b-missing", DifferenceKind::Missing),
+            ("c-tagged", DifferenceKind::Different),
+            ("d-removed", DifferenceKind::NotRemoved),
+        ];
         let kept = [
-            ("e-extra", Kind::Extra),
-            ("f-gone", Kind::RemovedAtDestination),
-            ("g-retagged", Kind::ChangedAtDestination),
+            ("e-extra", DifferenceKind::Extra),
+            ("f-gone", DifferenceKind::RemovedAtDestination),
+            ("g-retagged", DifferenceKind::ChangedAtDestination),
         ];
         for _ in 0..2 {
             let found = verify(&east, &west).await;
@@ -182,7 +186,7 @@ fn a_delete_that_stays_local_is_named_and_leaves_the_buckets_equal() {
         east.remove(&name).await;
         pass_changes(&east).await;
         let found = compare(&east, &west, REPAIR).await;
-        assert_eq!((named(&found), found.is_equal()), (vec![("a", Kind::RemovedAtSource)], true));
+        assert_eq!((named(&found), found.is_equal()), (vec![("a", DifferenceKind::RemovedAtSource)], true));
         assert!(west.row(&name).await.is_some());
     });
 }
@@ -218,7 +222,7 @@ fn a_removal_from_one_destination_reaches_the_other() {
         let found = verify(&east, &third).await;
         assert_eq!((found.in_flight, found.noted), (1, 0));
         let back = east.shipper(&west).await.ship(&[changed(&name)]).await.unwrap();
-        assert_eq!(back, [crate::ship::Outcome::NothingToDo]);
+        assert_eq!(back, [crate::ship::ShipOutcome::NothingToDo]);
         east.shipper(&third).await.ship(&[changed(&name)]).await.unwrap();
         assert!(third.row(&name).await.is_none());
     });
@@ -233,14 +237,15 @@ fn only_the_ranges_that_differ_are_listed() {
         east.shipper(&west).await.ship(&delivered).await.unwrap();
         pass_changes(&east).await;
 
-        let stretches = comparison(&east, &west, Options::default()).await.scan(VersionCursor::start()).await.unwrap();
+        let stretches =
+            comparison(&east, &west, ComparisonOptions::default()).await.scan(VersionCursor::start()).await.unwrap();
         let skipped = stretches.iter().map(|stretch| match stretch {
             super::Stretch::Equal { versions, .. } => *versions,
             super::Stretch::Unknown { .. } => 0,
         });
         assert_eq!(skipped.sum::<u64>(), 2_100 - 512);
         let found = verify(&east, &west).await;
-        assert_eq!((found.versions, named(&found)), (2_100, vec![("01300", Kind::Missing)]));
+        assert_eq!((found.versions, named(&found)), (2_100, vec![("01300", DifferenceKind::Missing)]));
     });
 }
 
@@ -321,7 +326,9 @@ fn refused_versions_are_set_aside_and_a_later_repair_clears_them() {
         let row = reader(&east).await.1.row;
         assert_eq!((row.gap, row.failed), (None, 2));
         let reasons: Vec<_> = verify(&east, &west).await.differences.into_iter().map(|one| one.reason).collect();
-        assert_eq!(reasons, vec![Some("DstPutObjectNotPermitted".to_owned()); 2]);
+        let reason = "DstPutObjectNotPermitted: allow s3:ReplicateObject in the policy of the destination, \
+                      or run `cairn admin replication accept` there";
+        assert_eq!(reasons, vec![Some(reason.to_owned()); 2]);
 
         west.accept(&east).await;
         assert!(compare(&east, &west, REPAIR).await.is_equal());
@@ -361,7 +368,7 @@ fn after_a_recovery_lost_versions_come_back_and_removed_ones_do_not() {
         mend(&east, &west).await;
         assert_eq!(east.get(&lost).await, body(INLINE * 3, 1));
         assert!(east.row(&removed).await.is_none());
-        assert_eq!(named(&verify(&east, &west).await), [("removed", Kind::RemovedAtSource)]);
+        assert_eq!(named(&verify(&east, &west).await), [("removed", DifferenceKind::RemovedAtSource)]);
     });
 }
 
@@ -401,7 +408,7 @@ fn a_repair_long_after_a_recovery_takes_no_change_that_the_destination_made() {
         let repair = Comparison { is_recovered: true, ..comparison(&east, &west, REPAIR).await };
         let mut progress = Progress::default();
         repair.step(&mut progress).await.unwrap();
-        assert_eq!(named(&progress.tally), [("lost", Kind::ChangedAtDestination)]);
+        assert_eq!(named(&progress.tally), [("lost", DifferenceKind::ChangedAtDestination)]);
         assert!(east.row(&lost).await.unwrap().meta.tags.is_empty());
     });
 }
@@ -461,7 +468,7 @@ fn a_repair_that_the_destination_asks_for_fetches_nothing_back() {
         recovered.never_fetch_back();
         let mut progress = Progress::default();
         recovered.step(&mut progress).await.unwrap();
-        assert_eq!(named(&progress.tally), [("invented", Kind::Extra)]);
+        assert_eq!(named(&progress.tally), [("invented", DifferenceKind::Extra)]);
         assert!(east.row(&invented).await.is_none());
     });
 }
@@ -482,7 +489,7 @@ fn a_resync_keeps_a_version_that_the_source_has_not_seen() {
 
 fn arrival(source: &Bucket, name: &VersionName) -> Arrival {
     let sent = source.cluster.replication.context.clock.wall();
-    let sender = Sender { source: source.address.clone(), epoch: 1, sent, ..Sender::default() };
+    let sender = ArrivalSender { source: source.address.clone(), epoch: 1, sent, ..ArrivalSender::default() };
     Arrival { key: name.key.clone(), sender, access: SenderAccess::Replicas }
 }
 
@@ -506,7 +513,7 @@ fn only_a_deep_comparison_sees_another_body() {
 
         assert!(verify(&east, &west).await.is_equal());
         let found = compare(&east, &west, DEEP).await;
-        assert_eq!((found.versions, named(&found)), (3, vec![("swapped", Kind::DifferentBody)]));
+        assert_eq!((found.versions, named(&found)), (3, vec![("swapped", DifferenceKind::DifferentBody)]));
     });
 }
 

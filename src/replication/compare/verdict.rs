@@ -1,8 +1,9 @@
 //! Judges one version from its states in the two buckets. This file has no I/O.
 
 use cairn_catalog::query::Exported;
-use cairn_catalog::rows::{BucketAddress, RemovalRow, RetentionMode, Selection, VersionName, VersionRow, VersionState};
+use cairn_catalog::rows::{BucketAddress, RemovalRow, Selection, VersionName, VersionRow, VersionState};
 use cairn_types::planted::Bug;
+use cairn_types::s3::RetentionMode;
 use cairn_types::{UnixMillis, VersionOrder};
 
 use super::DifferenceKind;
@@ -25,7 +26,7 @@ pub(super) struct Evidence<'a> {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Verdict {
+pub(super) enum Judgement {
     /// Both sides have the version in the same state, or neither has it.
     Same,
     InFlight,
@@ -45,71 +46,71 @@ pub(super) enum Remedy {
 }
 
 impl Evidence<'_> {
-    pub(super) fn verdict(&self) -> Verdict {
+    pub(super) fn verdict(&self) -> Judgement {
         let replica = match self.destination {
             Exported::Version(replica) => Some(&replica.row),
-            Exported::Absent(_) | Exported::Removed(_) => None,
+            Exported::Absent | Exported::Removed(_) => None,
         };
         match (self.source, replica) {
             (Exported::Version(own), _) if self.selection.selects(&self.name.key, &own.row) => match replica {
                 Some(replica) => self.on_both_sides(&own.row, replica),
                 None => self.only_at_source(),
             },
-            (_, None) => Verdict::Same,
-            (Exported::Version(_), Some(_)) => Verdict::Differs(DifferenceKind::NotSelected, Remedy::Keep),
+            (_, None) => Judgement::Same,
+            (Exported::Version(_), Some(_)) => Judgement::Differs(DifferenceKind::NotSelected, Remedy::Keep),
             (Exported::Removed(removal), Some(_)) => self.removed_at_source(removal),
-            (Exported::Absent(_), Some(_)) => self.only_at_destination(),
+            (Exported::Absent, Some(_)) => self.only_at_destination(),
         }
     }
 
-    fn on_both_sides(&self, own: &VersionRow, replica: &VersionRow) -> Verdict {
+    fn on_both_sides(&self, own: &VersionRow, replica: &VersionRow) -> Judgement {
         let is_restored = self.is_recovering && own.feed.is_some_and(|mark| mark.restored);
         let (own, replica) = (VersionState::of(own.clone()), VersionState::of(replica.clone()));
         if own.fingerprint() == replica.fingerprint() {
-            return Verdict::Same;
+            return Judgement::Same;
         }
         let is_replica_newer = own.is_same_version(&replica) && replica.has_newer_change_than(&own);
         // While a version was lost, the changes that the destination sent back for it were dropped.
         let has_lost_change = is_restored || has_change_by_source(&replica, &own);
         if is_replica_newer && has_lost_change && self.recovered_with_removals_since.is_some() {
             // The source's own newer changes need no remedy: after the merge, the feed ships the whole state.
-            return Verdict::Differs(DifferenceKind::Different, Remedy::FetchBack);
+            return Judgement::Differs(DifferenceKind::Different, Remedy::FetchBack);
         }
         match is_replica_newer && !own.has_newer_change_than(&replica) {
-            _ if self.is_leaving => Verdict::InFlight,
-            false => Verdict::Differs(DifferenceKind::Different, Remedy::Ship),
-            true if self.is_returning => Verdict::InFlight,
-            true => Verdict::Differs(DifferenceKind::ChangedAtDestination, Remedy::Keep),
+            _ if self.is_leaving => Judgement::InFlight,
+            false => Judgement::Differs(DifferenceKind::Different, Remedy::Ship),
+            true if self.is_returning => Judgement::InFlight,
+            true => Judgement::Differs(DifferenceKind::ChangedAtDestination, Remedy::Keep),
         }
     }
 
-    fn only_at_source(&self) -> Verdict {
+    fn only_at_source(&self) -> Judgement {
         match self.destination {
-            Exported::Removed(_) if self.is_returning => Verdict::InFlight,
-            Exported::Removed(_) => Verdict::Differs(DifferenceKind::RemovedAtDestination, Remedy::Keep),
-            _ if self.is_leaving => Verdict::InFlight,
-            _ => Verdict::Differs(DifferenceKind::Missing, Remedy::Ship),
+            Exported::Removed(_) if self.is_returning => Judgement::InFlight,
+            Exported::Removed(_) => Judgement::Differs(DifferenceKind::RemovedAtDestination, Remedy::Keep),
+            _ if self.is_leaving => Judgement::InFlight,
+            _ => Judgement::Differs(DifferenceKind::Missing, Remedy::Ship),
         }
     }
 
-    fn removed_at_source(&self, removal: &RemovalRow) -> Verdict {
+    fn removed_at_source(&self, removal: &RemovalRow) -> Judgement {
         let is_own_removal = removal.source.is_none() && removal.sent_by.as_ref() != Some(self.destination_address);
         match is_own_removal && self.selection.selects_removal(&self.name.key, removal) {
-            false => Verdict::Differs(DifferenceKind::RemovedAtSource, Remedy::Keep),
-            true if self.is_leaving => Verdict::InFlight,
-            true => Verdict::Differs(DifferenceKind::NotRemoved, Remedy::Ship),
+            false => Judgement::Differs(DifferenceKind::RemovedAtSource, Remedy::Keep),
+            true if self.is_leaving => Judgement::InFlight,
+            true => Judgement::Differs(DifferenceKind::NotRemoved, Remedy::Ship),
         }
     }
 
     /// Judges a replica of which the source knows nothing. An older version may have been removed while the bucket had
     /// no rule, and so without a removal row. A newer one can only have been lost.
-    fn only_at_destination(&self) -> Verdict {
+    fn only_at_destination(&self) -> Judgement {
         let remedy = match self.recovered_with_removals_since {
             _ if Bug::ResyncRemovesUnsent.is_planted() => Remedy::RemoveReplica,
             Some(since) if self.name.order.time >= since.0 => Remedy::FetchBack,
             Some(_) | None => Remedy::Keep,
         };
-        Verdict::Differs(DifferenceKind::Extra, remedy)
+        Judgement::Differs(DifferenceKind::Extra, remedy)
     }
 }
 
@@ -139,7 +140,7 @@ mod tests {
     use cairn_types::{RegionNumber, VersionOrder};
 
     use super::{
-        DifferenceKind as Kind, Evidence, Exported, Remedy, Selection, UnixMillis, Verdict, VersionName, VersionRow,
+        DifferenceKind, Evidence, Exported, Judgement, Remedy, Selection, UnixMillis, VersionName, VersionRow,
     };
 
     const SOURCE: RegionNumber = RegionNumber(1);
@@ -177,7 +178,7 @@ mod tests {
     }
 
     impl Case {
-        fn verdict(&self, source: &Exported, destination: &Exported) -> Verdict {
+        fn verdict(&self, source: &Exported, destination: &Exported) -> Judgement {
             let filter = RuleFilter { existing: true, removals: self.deletes, ..RuleFilter::default() };
             let evidence = Evidence {
                 name: &VersionName { order: ORDER, ..VersionName::default() },
@@ -197,36 +198,48 @@ mod tests {
     #[test]
     fn a_missing_or_outdated_replica_is_shipped_unless_the_change_is_in_flight() {
         let (quiet, busy) = (Case::default(), Case { is_leaving: true, ..Case::default() });
-        assert_eq!(quiet.verdict(&plain(), &Exported::default()), Verdict::Differs(Kind::Missing, Remedy::Ship));
-        assert_eq!(quiet.verdict(&tagged_in(SOURCE), &plain()), Verdict::Differs(Kind::Different, Remedy::Ship));
-        assert_eq!(busy.verdict(&plain(), &Exported::default()), Verdict::InFlight);
-        assert_eq!(busy.verdict(&tagged_in(SOURCE), &plain()), Verdict::InFlight);
-        assert_eq!(busy.verdict(&plain(), &plain()), Verdict::Same);
+        assert_eq!(
+            quiet.verdict(&plain(), &Exported::default()),
+            Judgement::Differs(DifferenceKind::Missing, Remedy::Ship)
+        );
+        assert_eq!(
+            quiet.verdict(&tagged_in(SOURCE), &plain()),
+            Judgement::Differs(DifferenceKind::Different, Remedy::Ship)
+        );
+        assert_eq!(busy.verdict(&plain(), &Exported::default()), Judgement::InFlight);
+        assert_eq!(busy.verdict(&tagged_in(SOURCE), &plain()), Judgement::InFlight);
+        assert_eq!(busy.verdict(&plain(), &plain()), Judgement::Same);
     }
 
     #[test]
     fn what_a_client_of_the_destination_did_is_kept_and_named() {
         let recovered = Case { recovered: Some(UnixMillis(0)), ..Case::default() };
         for case in [Case::default(), recovered] {
-            assert_eq!(case.verdict(&plain(), &removed()), Verdict::Differs(Kind::RemovedAtDestination, Remedy::Keep));
+            assert_eq!(
+                case.verdict(&plain(), &removed()),
+                Judgement::Differs(DifferenceKind::RemovedAtDestination, Remedy::Keep)
+            );
             let verdict = case.verdict(&plain(), &tagged_in(DESTINATION));
-            assert_eq!(verdict, Verdict::Differs(Kind::ChangedAtDestination, Remedy::Keep));
+            assert_eq!(verdict, Judgement::Differs(DifferenceKind::ChangedAtDestination, Remedy::Keep));
         }
         let returning = Case { is_returning: true, ..Case::default() };
-        assert_eq!(returning.verdict(&plain(), &removed()), Verdict::InFlight);
-        assert_eq!(returning.verdict(&plain(), &tagged_in(DESTINATION)), Verdict::InFlight);
+        assert_eq!(returning.verdict(&plain(), &removed()), Judgement::InFlight);
+        assert_eq!(returning.verdict(&plain(), &tagged_in(DESTINATION)), Judgement::InFlight);
     }
 
     #[test]
     fn a_replica_is_removed_only_with_a_removal_row_and_a_rule_for_deletes() {
         let deletes = Case { deletes: true, ..Case::default() };
-        assert_eq!(deletes.verdict(&removed(), &plain()), Verdict::Differs(Kind::NotRemoved, Remedy::Ship));
-        assert_eq!(deletes.verdict(&Exported::default(), &plain()), Verdict::Differs(Kind::Extra, Remedy::Keep));
+        assert_eq!(deletes.verdict(&removed(), &plain()), Judgement::Differs(DifferenceKind::NotRemoved, Remedy::Ship));
+        assert_eq!(
+            deletes.verdict(&Exported::default(), &plain()),
+            Judgement::Differs(DifferenceKind::Extra, Remedy::Keep)
+        );
         assert_eq!(
             Case::default().verdict(&removed(), &plain()),
-            Verdict::Differs(Kind::RemovedAtSource, Remedy::Keep)
+            Judgement::Differs(DifferenceKind::RemovedAtSource, Remedy::Keep)
         );
-        assert_eq!(deletes.verdict(&removed(), &removed()), Verdict::Same);
+        assert_eq!(deletes.verdict(&removed(), &removed()), Judgement::Same);
     }
 
     #[test]
@@ -234,13 +247,19 @@ mod tests {
         let since = |time| Case { recovered: Some(UnixMillis(time)), ..Case::default() };
         assert_eq!(
             since(100).verdict(&Exported::default(), &plain()),
-            Verdict::Differs(Kind::Extra, Remedy::FetchBack)
+            Judgement::Differs(DifferenceKind::Extra, Remedy::FetchBack)
         );
-        assert_eq!(since(101).verdict(&Exported::default(), &plain()), Verdict::Differs(Kind::Extra, Remedy::Keep));
-        assert_eq!(since(0).verdict(&removed(), &plain()), Verdict::Differs(Kind::RemovedAtSource, Remedy::Keep));
+        assert_eq!(
+            since(101).verdict(&Exported::default(), &plain()),
+            Judgement::Differs(DifferenceKind::Extra, Remedy::Keep)
+        );
+        assert_eq!(
+            since(0).verdict(&removed(), &plain()),
+            Judgement::Differs(DifferenceKind::RemovedAtSource, Remedy::Keep)
+        );
         assert_eq!(
             since(0).verdict(&plain(), &tagged_in(SOURCE)),
-            Verdict::Differs(Kind::Different, Remedy::FetchBack)
+            Judgement::Differs(DifferenceKind::Different, Remedy::FetchBack)
         );
     }
 
@@ -249,17 +268,23 @@ mod tests {
         let busy = Case { is_leaving: true, recovered: Some(UnixMillis(0)), ..Case::default() };
         let acl = VersionOrder { time: 300, region: SOURCE, index: 3 };
         let own = version(|row| row.stamps = Some(Box::new(Stamps { acl, ..Stamps::default() })));
-        assert_eq!(busy.verdict(&own, &tagged_in(SOURCE)), Verdict::Differs(Kind::Different, Remedy::FetchBack));
-        assert_eq!(busy.verdict(&own, &tagged_in(DESTINATION)), Verdict::InFlight);
+        assert_eq!(
+            busy.verdict(&own, &tagged_in(SOURCE)),
+            Judgement::Differs(DifferenceKind::Different, Remedy::FetchBack)
+        );
+        assert_eq!(busy.verdict(&own, &tagged_in(DESTINATION)), Judgement::InFlight);
         let restored = version(|row| row.feed = Some(FeedMark { restored: true, ..FeedMark::default() }));
         let verdict = busy.verdict(&restored, &tagged_in(DESTINATION));
-        assert_eq!(verdict, Verdict::Differs(Kind::Different, Remedy::FetchBack));
+        assert_eq!(verdict, Judgement::Differs(DifferenceKind::Different, Remedy::FetchBack));
     }
 
     #[test]
     fn a_version_that_no_rule_selects_is_never_shipped() {
         let unselected = version(|row| row.unversioned = true);
-        assert_eq!(Case::default().verdict(&unselected, &Exported::default()), Verdict::Same);
-        assert_eq!(Case::default().verdict(&unselected, &plain()), Verdict::Differs(Kind::NotSelected, Remedy::Keep));
+        assert_eq!(Case::default().verdict(&unselected, &Exported::default()), Judgement::Same);
+        assert_eq!(
+            Case::default().verdict(&unselected, &plain()),
+            Judgement::Differs(DifferenceKind::NotSelected, Remedy::Keep)
+        );
     }
 }

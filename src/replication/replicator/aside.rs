@@ -16,7 +16,7 @@ use crate::limits::{
     ASIDE_SCAN_PAUSE_MAX, ASIDE_SCAN_PAUSE_PER_ROW, BATCH_CHANGES_MAX, BATCHED_BODY_BYTES_MAX, BROKEN_RETRY_PAUSES,
     JOB_RETRY_PAUSE, REFUSED_RETRY_PAUSES,
 };
-use crate::ship::{Outcome, Shipper};
+use crate::ship::{ShipOutcome, Shipper};
 use crate::site::SiteError;
 
 /// Reads the reader's set-aside rows once, and starts a transfer for those that are due. Does not wait for the
@@ -111,14 +111,14 @@ impl Transfer {
         }
     }
 
-    async fn ship(&self) -> Result<Vec<Outcome>, SiteError> {
+    async fn ship(&self) -> Result<Vec<ShipOutcome>, SiteError> {
         let (shipper, changes) = (&self.work.shipper, self.changes.iter().map(change_of).collect::<Vec<_>>());
         let mut outcomes = match changes.len() {
-            1 if self.changes[0].row.size > BATCHED_BODY_BYTES_MAX => vec![Outcome::TooLarge],
+            1 if self.changes[0].row.size > BATCHED_BODY_BYTES_MAX => vec![ShipOutcome::TooLarge],
             _ => shipper.ship(&changes).await?,
         };
         for (outcome, change) in outcomes.iter_mut().zip(&changes) {
-            if matches!(outcome, Outcome::TooLarge) {
+            if matches!(outcome, ShipOutcome::TooLarge) {
                 *outcome = shipper.ship_large(change).await?;
             }
         }
@@ -136,20 +136,20 @@ impl Drop for Transfer {
 }
 
 /// Returns the command that removes the rows of delivered versions, and gives refused versions a longer pause.
-fn after_answer(changes: &[SetAsideChange], outcomes: &[Outcome], wall: UnixMillis) -> AdvanceReader {
+fn after_answer(changes: &[SetAsideChange], outcomes: &[ShipOutcome], wall: UnixMillis) -> AdvanceReader {
     let mut progress = AdvanceReader::default();
     for (change, outcome) in changes.iter().zip(outcomes) {
         match outcome {
-            Outcome::Delivered { .. } | Outcome::NothingToDo => {
+            ShipOutcome::Delivered { .. } | ShipOutcome::NothingToDo => {
                 let (key, order, sequence) = (change.key.clone(), change.order, change.row.sequence);
                 progress.cleared.push(ClearedChange { key, order, sequence });
             }
-            Outcome::Refused(failure) => {
+            ShipOutcome::Refused(failure) => {
                 let mut change = postponed(change, &REFUSED_RETRY_PAUSES, wall);
-                change.row.reason = SetAsideReason::Failed(failure.reason.clone());
+                change.row.reason = SetAsideReason::Failed(failure.to_string());
                 progress.set_aside.push(change);
             }
-            Outcome::TooLarge => progress.set_aside.push(postponed(change, &BROKEN_RETRY_PAUSES, wall)),
+            ShipOutcome::TooLarge => progress.set_aside.push(postponed(change, &BROKEN_RETRY_PAUSES, wall)),
         }
     }
     progress
@@ -170,12 +170,12 @@ fn postponed(change: &SetAsideChange, pauses: &std::ops::Range<Duration>, wall: 
 
 #[cfg(test)]
 mod tests {
-    use cairn_catalog::rows::{Nothing, SetAsideRow};
+    use cairn_catalog::rows::SetAsideRow;
 
     use super::{
-        Outcome, SetAsideChange, SetAsideReason, UnixMillis, after_answer, after_break, into_transfers, is_due,
+        SetAsideChange, SetAsideReason, ShipOutcome, UnixMillis, after_answer, after_break, into_transfers, is_due,
     };
-    use crate::site::Failure;
+    use crate::site::SiteRefusal;
 
     fn change(reason: SetAsideReason, size: u64) -> SetAsideChange {
         SetAsideChange {
@@ -185,21 +185,21 @@ mod tests {
     }
 
     fn slow() -> SetAsideReason {
-        SetAsideReason::Slow(Nothing::default())
+        SetAsideReason::Slow
     }
 
     #[test]
     fn the_pause_of_a_refused_version_doubles_up_to_five_minutes() {
         let (mut version, wall, mut pauses) = (change(slow(), 1), UnixMillis(1_000), Vec::new());
         for _ in 0..11 {
-            let refused = Outcome::Refused(Failure::new("DstBucketNotFound", "gone"));
+            let refused = ShipOutcome::Refused(SiteRefusal::new("DstBucketNotFound", "gone"));
             version = after_answer(&[version], &[refused], wall).set_aside.remove(0);
             assert!(!is_due(&version, wall) && is_due(&version, version.row.next_try));
             pauses.push((version.row.next_try.0 - wall.0) / 1_000);
         }
         assert_eq!(pauses, [1, 2, 4, 8, 16, 32, 64, 128, 256, 300, 300]);
-        assert_eq!(version.row.reason, SetAsideReason::Failed("DstBucketNotFound".into()));
-        let progress = after_answer(&[version], &[Outcome::Delivered { bytes: 1 }], wall);
+        assert_eq!(version.row.reason, SetAsideReason::Failed("DstBucketNotFound: gone".into()));
+        let progress = after_answer(&[version], &[ShipOutcome::Delivered { bytes: 1 }], wall);
         assert_eq!((progress.set_aside.len(), progress.cleared[0].sequence), (0, 7));
     }
 

@@ -20,7 +20,7 @@ use super::jobs::Next;
 use super::member::{Job, Member, ShareReader, Work};
 use super::schedule::{BatchId, Schedule, Shipment};
 use crate::limits::{ADVANCE_PAUSE, FEED_PAGE_CHANGES, FEED_TURN, JOB_RETRY_PAUSE};
-use crate::ship::Outcome;
+use crate::ship::ShipOutcome;
 use crate::site::SiteError;
 
 /// Ships the feed until everything is delivered, or until other feeds must get their turn.
@@ -90,7 +90,7 @@ enum Ending {
 /// The end of a call.
 enum Event {
     Read(Result<FeedPage, MetadataError>),
-    Shipped(BatchId, Result<Vec<Outcome>, SiteError>),
+    Shipped(BatchId, Result<Vec<ShipOutcome>, SiteError>),
     Stored(Result<AdvanceReader, MetadataError>),
     Cancelled,
 }
@@ -117,7 +117,7 @@ impl Turn<'_> {
                 Either3::First(event) => match self.handle(event) {
                     Ok(()) => {}
                     // The feed was cut, or another member has moved the cursors. The next turn reads them again.
-                    Err(MetadataError::Refused(Refusal::UnknownFeedPosition(_))) => {
+                    Err(MetadataError::Refused(Refusal::UnknownFeedPosition)) => {
                         return Ok(Next::After(ADVANCE_PAUSE));
                     }
                     Err(error) => return Err(error.into()),
@@ -230,7 +230,7 @@ impl Turn<'_> {
         Ok(())
     }
 
-    fn shipped(&mut self, id: BatchId, result: Result<Vec<Outcome>, SiteError>) {
+    fn shipped(&mut self, id: BatchId, result: Result<Vec<ShipOutcome>, SiteError>) {
         self.sending.remove(&id);
         let (meter, clock) = (&self.member.meter, self.member.clock());
         match result {

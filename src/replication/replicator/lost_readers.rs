@@ -3,17 +3,15 @@
 use std::collections::BTreeSet;
 
 use cairn_catalog::command::AddReader;
-use cairn_catalog::query::{Answer, ListAccounts, ListBuckets, Query};
+use cairn_catalog::query::{ListAccounts, ListBuckets, TypedQuery};
 use cairn_catalog::rows::{GapCause, VersioningMode};
 use cairn_metadata::{MetadataError, Route};
 use cairn_runtime::Instant;
-use cairn_types::{BucketId, ConfigVersion, ShardId};
+use cairn_types::{BucketId, ConfigVersion};
 
 use crate::Replication;
 use crate::limits::{NAMES_PER_QUERY, REPLICATOR_WAIT_MAX};
 use crate::site::SiteError;
-
-const UNEXPECTED: MetadataError = MetadataError::UnexpectedAnswer { shard: ShardId::ROOT };
 
 /// Makes sure that every rule of every bucket has its reader in all shards of the bucket.
 pub(crate) async fn add_lost_readers(replication: &Replication) -> Result<(), SiteError> {
@@ -21,9 +19,7 @@ pub(crate) async fn add_lost_readers(replication: &Replication) -> Result<(), Si
         let mut next = Some(String::new());
         while let Some(after) = next {
             let list = ListBuckets { namespace: namespace.clone(), after, max: NAMES_PER_QUERY, ..Default::default() };
-            let Answer::Buckets(page) = ask(replication, Query::ListBuckets(list)).await? else {
-                return Err(UNEXPECTED.into());
-            };
+            let page = ask(replication, list).await?;
             for listed in page.entries.iter().filter(|listed| listed.row.settings.versioning != VersioningMode::Off) {
                 add_to_bucket(replication, listed.bucket).await?;
             }
@@ -57,7 +53,7 @@ async fn namespaces(replication: &Replication) -> Result<BTreeSet<String>, Metad
     let (mut namespaces, mut after) = (BTreeSet::from([String::new()]), String::new());
     loop {
         let list = ListAccounts { after, max: NAMES_PER_QUERY, ..ListAccounts::default() };
-        let Answer::Accounts(page) = ask(replication, Query::ListAccounts(list)).await? else { return Err(UNEXPECTED) };
+        let page = ask(replication, list).await?;
         namespaces.extend(page.entries.iter().map(|account| account.row.namespace.clone()));
         match page.entries.last() {
             Some(last) if page.more => after = last.row.name.clone(),
@@ -66,7 +62,7 @@ async fn namespaces(replication: &Replication) -> Result<BTreeSet<String>, Metad
     }
 }
 
-async fn ask(replication: &Replication, query: Query) -> Result<Answer, MetadataError> {
+async fn ask<Q: TypedQuery>(replication: &Replication, query: Q) -> Result<Q::Answer, MetadataError> {
     replication.metadata().query(Route::ROOT, query, deadline(replication)).await
 }
 

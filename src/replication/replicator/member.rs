@@ -16,8 +16,8 @@ use tokio::sync::{Notify, Semaphore};
 use super::assignment::Assignment;
 use super::jobs::{Jobs, Next};
 use super::meter::{Backlogs, Meter, RouteName};
-use super::peers::{Peer, THIS_CLUSTER};
-use super::{aside, follow, mend, peers};
+use super::peers::{PeerCluster, THIS_CLUSTER};
+use super::{aside, follow, peers, upkeep};
 use crate::Replication;
 use crate::homes::FollowHomes;
 use crate::limits::{
@@ -37,7 +37,7 @@ pub(super) struct Member {
     pub(super) transfers: Mutex<BTreeSet<(ShareReader, VersionName)>>,
     /// This cluster's recovery mark at the last search for lost readers.
     pub(super) checked_mark: Mutex<u64>,
-    peers: Mutex<BTreeMap<ClusterId, Arc<Peer>>>,
+    peers: Mutex<BTreeMap<ClusterId, Arc<PeerCluster>>>,
     loads: Semaphore,
 }
 
@@ -66,7 +66,7 @@ pub(super) enum Job {
 /// All that a job needs to ship versions for one reader.
 pub(super) struct Work {
     pub(super) shipper: Shipper,
-    pub(super) peer: Arc<Peer>,
+    pub(super) peer: Arc<PeerCluster>,
 }
 
 impl Member {
@@ -87,7 +87,7 @@ impl Member {
         self.jobs.spawn("replication rounds", peers::run_rounds(Arc::clone(&self), backlogs));
         self.wake(Job::DueSearch);
         if self.assignment.is_coordinator() {
-            self.jobs.spawn("replication janitor", mend::run_janitor_daily(Arc::clone(&self)));
+            self.jobs.spawn("replication janitor", upkeep::run_janitor_daily(Arc::clone(&self)));
             if let Some(homes) = homes {
                 self.jobs.spawn("follow homes", Arc::clone(&self).follow_homes(homes));
             }
@@ -113,10 +113,13 @@ impl Member {
     }
 
     /// Returns this member's state about a cluster that holds destinations, which may be this cluster.
-    pub(super) fn peer(&self, cluster: ClusterId) -> Arc<Peer> {
+    pub(super) fn peer(&self, cluster: ClusterId) -> Arc<PeerCluster> {
         let name = || if cluster == self.replication.cluster { THIS_CLUSTER.to_owned() } else { cluster.to_string() };
         Arc::clone(
-            self.peers.lock().entry(cluster).or_insert_with(|| Arc::new(Peer::new(self.clock().clone(), name()))),
+            self.peers
+                .lock()
+                .entry(cluster)
+                .or_insert_with(|| Arc::new(PeerCluster::new(self.clock().clone(), name()))),
         )
     }
 
@@ -165,10 +168,10 @@ impl Member {
                 Job::News(shard) => Ok(self.watch_news(shard).await),
                 Job::Follow(name) => Box::pin(follow::take_turn(&self, name, &woken)).await,
                 Job::Aside(name) => Box::pin(aside::scan(&self, name)).await,
-                Job::Mend(name) => Box::pin(mend::mend(&self, name)).await,
+                Job::Mend(name) => Box::pin(upkeep::mend(&self, name)).await,
                 Job::Unused(name) => Box::pin(self.remove_unused(name)).await,
                 Job::Announce(cluster) => Ok(Box::pin(peers::announce(&self, cluster)).await),
-                Job::DueSearch => Box::pin(mend::search_due(&self)).await,
+                Job::DueSearch => Box::pin(upkeep::search_due(&self)).await,
             };
             result.unwrap_or_else(|error| self.after_failure(job, &error))
         })

@@ -9,10 +9,10 @@ use cairn_runtime::{Clock, Instant, gauges};
 use cairn_types::{BucketId, ClusterId, UnixMillis};
 use parking_lot::Mutex;
 
-use super::peers::{Peer, THIS_CLUSTER};
+use super::peers::{PeerCluster, THIS_CLUSTER};
 use crate::limits::{PROBLEM_SHOWN_FOR, REPORTED_ROUTES_MAX};
 use crate::regions::Region;
-use crate::ship::Outcome;
+use crate::ship::ShipOutcome;
 use crate::site::{SiteError, printable};
 use crate::status::{RouteReport, Undelivered};
 
@@ -55,13 +55,13 @@ impl Meter {
         Self { state: Mutex::new(MeterState { since: clock.now(), routes: BTreeMap::new() }), clock }
     }
 
-    pub(super) fn shipped(&self, route: RouteName, peer: &Peer, outcomes: &[Outcome]) {
+    pub(super) fn shipped(&self, route: RouteName, peer: &PeerCluster, outcomes: &[ShipOutcome]) {
         let (mut versions, mut bytes, mut refused) = (0, 0, 0);
         for outcome in outcomes {
             match outcome {
-                Outcome::Delivered { bytes: size } => (versions, bytes) = (versions + 1, bytes + size),
-                Outcome::Refused(_) => refused += 1,
-                Outcome::NothingToDo | Outcome::TooLarge => {}
+                ShipOutcome::Delivered { bytes: size } => (versions, bytes) = (versions + 1, bytes + size),
+                ShipOutcome::Refused(_) => refused += 1,
+                ShipOutcome::NothingToDo | ShipOutcome::TooLarge => {}
             }
         }
         let region = peer.name();

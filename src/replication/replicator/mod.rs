@@ -6,7 +6,7 @@
 //!
 //! - `follow` ships the changes in the feed, as `schedule` decides.
 //! - `aside` ships the changes that were set aside.
-//! - `mend` compares the two buckets if the feed is not enough.
+//! - `upkeep` starts a comparison of the two buckets if the feed is not enough.
 //!
 //! # Crash
 //! A replicator stores nothing of its own. All progress is in the readers' rows, and every delivery may be repeated. So
@@ -19,10 +19,10 @@ mod follow;
 mod jobs;
 mod lost_readers;
 mod member;
-mod mend;
 mod meter;
 mod peers;
 mod schedule;
+mod upkeep;
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -30,8 +30,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cairn_catalog::command::{ReportReplicator, SetAsideChange};
-use cairn_catalog::query::{Answer, ListReaders, Query};
-use cairn_catalog::rows::{FeedEvent, Nothing};
+use cairn_catalog::query::{GetReplicators, ListReaders};
+use cairn_catalog::rows::FeedEvent;
 use cairn_metadata::{MetadataError, Route};
 use cairn_runtime::select::select;
 use cairn_runtime::{Instant, Tasks};
@@ -101,7 +101,7 @@ impl Replicator {
                 match self.has_work().await {
                     Ok(true) => return,
                     // A recovery may have lost the only reader. If so, the next look finds it again.
-                    Ok(false) => match mend::after_recovery(&self.replication, checked_mark).await {
+                    Ok(false) => match upkeep::after_recovery(&self.replication, checked_mark).await {
                         Ok(mark) if mark == checked_mark => idle_at = Some(index),
                         Ok(mark) => checked_mark = mark,
                         Err(_) => {}
@@ -124,8 +124,8 @@ impl Replicator {
 
     /// Returns the index of the last command that the root shard has applied.
     async fn root_index(&self) -> Result<LogIndex, MetadataError> {
-        let (query, deadline) = (Query::Replicators(Nothing::default()), self.after(REPLICATOR_WAIT_MAX));
-        Ok(self.replication.metadata().query_at(Route::ROOT, query, deadline).await?.at)
+        let deadline = self.after(REPLICATOR_WAIT_MAX);
+        Ok(self.replication.metadata().query_at(Route::ROOT, GetReplicators, deadline).await?.at)
     }
 
     async fn has_work(&self) -> Result<bool, MetadataError> {
@@ -134,11 +134,10 @@ impl Replicator {
             return Ok(true);
         }
         for shard in client.data_shards(deadline).await? {
-            let query = Query::ListReaders(ListReaders { bucket: None, after: Bytes::new() });
-            match client.query(Route::Shard(shard), query, deadline).await? {
-                Answer::Readers(page) if page.readers.is_empty() && page.next.is_none() => {}
-                Answer::Readers(_) => return Ok(true),
-                _ => return Err(MetadataError::UnexpectedAnswer { shard }),
+            let query = ListReaders { bucket: None, after: Bytes::new() };
+            let page = client.query(Route::Shard(shard), query, deadline).await?;
+            if !page.readers.is_empty() || page.next.is_some() {
+                return Ok(true);
             }
         }
         Ok(false)

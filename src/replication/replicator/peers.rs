@@ -4,7 +4,6 @@ use std::num::NonZeroU64;
 use std::sync::Arc;
 
 use cairn_catalog::command::VersionCheck;
-use cairn_catalog::rows::Nothing;
 use cairn_metadata::MetadataError;
 use cairn_runtime::Clock;
 use cairn_runtime::permits::ByteBudget;
@@ -23,7 +22,7 @@ use crate::limits::{
 };
 use crate::link::LinkError;
 use crate::regions::Region;
-use crate::site::Backlog;
+use crate::site::RegionBacklog;
 use crate::status::{RegionMark, RegionProblem, Report, backlogs, report_name};
 use crate::throttle::{Rates, Throttle};
 
@@ -31,7 +30,7 @@ use crate::throttle::{Rates, Throttle};
 pub(super) const THIS_CLUSTER: &str = "(here)";
 
 /// A member's state about one cluster that holds destinations.
-pub(super) struct Peer {
+pub(super) struct PeerCluster {
     pub(super) throttle: Throttle,
     /// Bounds the batches of all feeds together, from the moment at which their versions are read.
     pub(super) batch_memory: ByteBudget,
@@ -46,14 +45,14 @@ pub(super) struct Peer {
 struct PeerState {
     name: String,
     /// The backlog to announce. Only the coordinator has one.
-    backlog: Option<Backlog>,
+    backlog: Option<RegionBacklog>,
     recovery_mark: Option<u64>,
     /// Why the last call failed.
     problem: Option<String>,
 }
 
-impl Peer {
-    /// Creates the state. `name` is used until [`Peer::follow`] finds a better one.
+impl PeerCluster {
+    /// Creates the state. `name` is used until [`PeerCluster::follow`] finds a better one.
     pub(super) fn new(clock: Clock, name: String) -> Self {
         Self {
             throttle: Throttle::unlimited(clock),
@@ -153,7 +152,7 @@ impl Rounds {
             ..Report::default()
         };
         if self.stored.as_ref() != Some(&report) {
-            let (name, check) = (report_name(member.assignment.place), VersionCheck::Any(Nothing::default()));
+            let (name, check) = (report_name(member.assignment.place), VersionCheck::Any);
             member.replication.session().put_region_document(&name, check, report.encode(), member.deadline()).await?;
             // A rule that was stored before this report has begun with an outdated mark.
             if !report.marks.is_empty() && self.stored.as_ref().is_none_or(|stored| stored.marks != report.marks) {

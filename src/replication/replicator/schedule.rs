@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use cairn_catalog::command::{AdvanceReader, CursorMove, SetAsideChange};
 use cairn_catalog::limits::SET_ASIDE_PER_COMMAND_MAX;
 use cairn_catalog::query::{FeedPage, FollowedChange};
-use cairn_catalog::rows::{FeedEvent, FeedPosition, Nothing, ReaderId, SetAsideReason, SetAsideRow, lane_of};
+use cairn_catalog::rows::{FeedEvent, FeedPosition, ReaderId, SetAsideReason, SetAsideRow, lane_of};
 use cairn_runtime::Instant;
 use cairn_types::planted::Bug;
 use cairn_types::{ObjectKey, UnixMillis, VersionOrder};
@@ -26,7 +26,7 @@ use crate::limits::{
     BATCHED_BODY_BYTES_MAX, BATCHES_PER_FEED_MAX, REFUSED_RETRY_PAUSES, VERSION_STATE_BYTES, WINDOW_BYTES_MAX,
     WINDOW_ENTRY_BYTES,
 };
-use crate::ship::{Change, Outcome};
+use crate::ship::{Change, ShipOutcome};
 
 /// The work on some lanes of one feed, for one destination.
 pub(super) struct Schedule {
@@ -179,21 +179,21 @@ impl Schedule {
     }
 
     /// Takes the destination's answer to a batch: one outcome for each change of the shipment.
-    pub(super) fn answered(&mut self, id: BatchId, outcomes: Vec<Outcome>, wall: UnixMillis) {
+    pub(super) fn answered(&mut self, id: BatchId, outcomes: Vec<ShipOutcome>, wall: UnixMillis) {
         let Some(batch) = self.batches.remove(&id) else { return };
         assert_eq!(outcomes.len(), batch.versions.len(), "a batch has one outcome for each change");
         // The other outcomes can be found without a call, so they do not show that the destination works.
-        if outcomes.iter().any(|outcome| matches!(outcome, Outcome::Delivered { .. })) {
+        if outcomes.iter().any(|outcome| matches!(outcome, ShipOutcome::Delivered { .. })) {
             self.answered_attempt = self.answered_attempt.max(batch.attempt);
         }
         self.release_keys(&batch.versions);
         for (mut pending, outcome) in batch.versions.into_iter().zip(outcomes) {
             match outcome {
-                Outcome::Delivered { .. } | Outcome::NothingToDo => self.settle(&pending),
-                Outcome::TooLarge => self.aside.push_back(pending),
-                Outcome::Refused(failure) => {
+                ShipOutcome::Delivered { .. } | ShipOutcome::NothingToDo => self.settle(&pending),
+                ShipOutcome::TooLarge => self.aside.push_back(pending),
+                ShipOutcome::Refused(failure) => {
                     let row = &mut pending.change.row;
-                    row.reason = SetAsideReason::Failed(failure.reason);
+                    row.reason = SetAsideReason::Failed(failure.to_string());
                     row.attempts = 1;
                     row.next_try = UnixMillis(wall.0 + REFUSED_RETRY_PAUSES.start.as_millis() as u64);
                     self.aside.push_back(pending);
@@ -281,7 +281,7 @@ impl Schedule {
             self.ready.push_back(row.key.clone());
         }
         let pending = self.waiting.entry(row.key.clone()).or_default().entry(row.order).or_insert_with(|| {
-            let reason = SetAsideReason::Slow(Nothing::default());
+            let reason = SetAsideReason::Slow;
             let aside = SetAsideRow { event: row.event, time: row.time, reason, ..SetAsideRow::default() };
             Pending { change: SetAsideChange { key: row.key, order: row.order, row: aside }, sequences: Vec::new() }
         });

@@ -8,7 +8,7 @@ use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::{CanonicalId, ClusterId};
 use futures::future::{join_all, try_join_all};
 
-use super::{Options, Rule, Rules};
+use super::{ExtraOptions, Rule, Rules};
 use crate::Replication;
 use crate::limits::DESTINATION_WAIT_MAX;
 use crate::link::LinkError;
@@ -43,7 +43,8 @@ pub async fn resolve(
             .find(|(arn, _)| **arn == s3.destination.bucket)
             .expect("every ARN has been resolved");
         let is_same = |old: &&Rule| old.s3.id == s3.id && old.s3.scope == s3.scope && old.destination == *address;
-        let options = source.rules.rules.iter().find(is_same).map_or_else(Options::default, |old| old.options.clone());
+        let options =
+            source.rules.rules.iter().find(is_same).map_or_else(ExtraOptions::default, |old| old.options.clone());
         let earlier = source.rules.rules.iter().find(|old| old.destination == *address);
         let destination_owner = earlier.and_then(|old| old.destination_owner.clone()).or_else(|| owner.clone());
         Rule { destination_owner, ..Rule::new(s3, address.clone(), options) }

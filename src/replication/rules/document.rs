@@ -25,7 +25,7 @@ impl HasKind for UnreadableRules {
 record! {
     /// The options of a rule that S3's document cannot express.
     #[derive(Eq)]
-    pub struct Options {
+    pub struct ExtraOptions {
         /// If not empty, these prefixes replace the prefix of the S3 rule (OSS's `PrefixSet`).
         1 => pub prefixes: Vec<String>,
         /// Whether deletes by version id are replicated (OSS's action `ALL` instead of `PUT`).
@@ -48,7 +48,7 @@ record! {
 record! {
     pub struct RuleEntry {
         1 => pub destination: BucketAddress,
-        2 => pub options: Options,
+        2 => pub options: ExtraOptions,
         3 => pub filters: Vec<RuleFilter>,
         4 => pub destination_owner: Option<CanonicalId>,
         5 => pub route_added: Option<UnixMillis>,

@@ -20,9 +20,9 @@ use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::{BucketName, CanonicalId, UnixMillis};
 
 pub use destination::{Source, resolve};
-pub use document::{DOCUMENT, Options, UnreadableRules};
-pub use route::{Route, Translation, class_to_store, shown_replication};
-pub use store::{RulesError, Stored, change, check_source, store};
+pub use document::{DOCUMENT, ExtraOptions, UnreadableRules};
+pub use route::{ReplicationRoute, Translation, shown_replication};
+pub use store::{BaseConfiguration, RulesError, change, check_source, store};
 
 use crate::limits::RULE_PREFIXES_MAX;
 
@@ -46,10 +46,10 @@ pub struct Rule {
     pub destination: BucketAddress,
     /// The owner of the destination at that time. Nothing is shipped to a namesake of another owner.
     pub destination_owner: Option<CanonicalId>,
-    pub options: Options,
+    pub options: ExtraOptions,
     /// The rule's own filter, followed by those that it has inherited from earlier rules. Set by [`store`].
     filters: Vec<RuleFilter>,
-    /// See [`Route::added`]. Set by [`store`]; `None` for a disabled rule.
+    /// See [`ReplicationRoute::added`]. Set by [`store`]; `None` for a disabled rule.
     route_added: Option<UnixMillis>,
 }
 
@@ -135,7 +135,7 @@ impl Rules {
 }
 
 impl Rule {
-    pub fn new(s3: ReplicationRule, destination: BucketAddress, options: Options) -> Self {
+    pub fn new(s3: ReplicationRule, destination: BucketAddress, options: ExtraOptions) -> Self {
         Self { s3, destination, destination_owner: None, options, filters: Vec::new(), route_added: None }
     }
 }
@@ -168,7 +168,7 @@ impl NewRule {
             delete_markers: Some(Switch::Enabled),
             destination: Destination::plain(arn),
         };
-        let options = Options { prefixes, removals: self.removals, kms_objects: true, ..Options::default() };
+        let options = ExtraOptions { prefixes, removals: self.removals, kms_objects: true, ..ExtraOptions::default() };
         Ok(Rule::new(s3, self.destination, options))
     }
 }

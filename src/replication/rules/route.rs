@@ -4,17 +4,17 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use cairn_catalog::query::{Delivery, DeliveryState};
-use cairn_catalog::rows::{BucketAddress, ReaderId, Selection, StorageClass, VersionRow};
-use cairn_s3::header::StorageClass as S3Class;
+use cairn_catalog::rows::{BucketAddress, ReaderId, Selection, VersionRow};
 use cairn_s3::replication::{ReplicationStatus, ShownReplication};
 use cairn_types::record::record;
+use cairn_types::s3::StorageClass;
 use cairn_types::{CanonicalId, ObjectKey, UnixMillis};
 
 use super::{Rule, Rules};
 
 /// The enabled rules from one bucket to one destination.
 #[derive(Clone, PartialEq, Debug)]
-pub struct Route {
+pub struct ReplicationRoute {
     pub destination: BucketAddress,
     pub destination_owner: Option<CanonicalId>,
     /// The reader that follows the bucket's feed for this route.
@@ -42,10 +42,10 @@ record! {
 
 impl Rules {
     /// Returns one route for each destination that has an enabled rule, sorted by destination.
-    pub fn routes(&self) -> Vec<Route> {
+    pub fn routes(&self) -> Vec<ReplicationRoute> {
         let mut routes = BTreeMap::new();
         for rule in self.by_priority() {
-            let route = routes.entry(&rule.destination).or_insert_with(|| Route {
+            let route = routes.entry(&rule.destination).or_insert_with(|| ReplicationRoute {
                 destination: rule.destination.clone(),
                 destination_owner: rule.destination_owner.clone(),
                 reader: ReaderId::of(&rule.destination),
@@ -72,7 +72,7 @@ impl Rule {
     fn translation(&self) -> Translation {
         let destination = &self.s3.destination;
         Translation {
-            class: destination.class.map(class_to_store),
+            class: destination.class,
             to_bucket_owner: destination.translates_owner,
             kms_key: destination.kms_key.clone(),
             ..Translation::default()
@@ -80,7 +80,7 @@ impl Rule {
     }
 }
 
-impl Route {
+impl ReplicationRoute {
     /// Returns the translation for a version. Its first tags decide if no rule matches its present ones.
     pub fn translation_of(&self, key: &ObjectKey, version: &VersionRow) -> Translation {
         let is_matched = self.selection.filters.iter().any(|filter| filter.matches(key, &version.meta.tags));
@@ -101,7 +101,7 @@ impl Route {
 /// Returns the replication headers of a version. `deliveries` is the shard's answer for each reader of the bucket. As
 /// on AWS, the status is that of the destination that is worst off.
 pub fn shown_replication(
-    routes: &[Route],
+    routes: &[ReplicationRoute],
     key: &ObjectKey,
     version: &VersionRow,
     deliveries: &[Delivery],
@@ -122,18 +122,4 @@ pub fn shown_replication(
         ReplicationStatus::Failed => 2,
     });
     ShownReplication { status: worst, arrived: None }
-}
-
-/// Converts a storage class of the S3 protocol to its stored form.
-pub fn class_to_store(class: S3Class) -> StorageClass {
-    match class {
-        S3Class::Standard => StorageClass::Standard,
-        S3Class::ReducedRedundancy => StorageClass::ReducedRedundancy,
-        S3Class::StandardIa => StorageClass::StandardIa,
-        S3Class::OneZoneIa => StorageClass::OneZoneIa,
-        S3Class::IntelligentTiering => StorageClass::IntelligentTiering,
-        S3Class::Glacier => StorageClass::Glacier,
-        S3Class::GlacierIr => StorageClass::GlacierIr,
-        S3Class::DeepArchive => StorageClass::DeepArchive,
-    }
 }

@@ -8,14 +8,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use cairn_catalog::command::{AddReader, RemoveReader, SetBucketDocument};
-use cairn_catalog::query::{Answer, BucketFound, FindBucket, Query};
+use cairn_catalog::query::{BucketFound, FindBucket};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{BucketSettings, GapCause, ReaderId, VersioningMode};
 use cairn_metadata::{MetadataClient, MetadataError, WriterSession, set_bucket_document};
 use cairn_runtime::{Instant, OnExit};
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::planted::Bug;
-use cairn_types::{BucketId, ConfigVersion, ErrorKind, HasKind, ShardId};
+use cairn_types::{BucketId, ConfigVersion, ErrorKind, HasKind};
 use futures::future::try_join_all;
 
 use super::{DOCUMENT, Rules, UnreadableRules};
@@ -24,7 +24,7 @@ use crate::status::known_marks;
 
 /// The configuration of a bucket that new rules are based on.
 #[derive(Clone, Copy)]
-pub struct Stored<'a> {
+pub struct BaseConfiguration<'a> {
     pub id: BucketId,
     pub config_version: ConfigVersion,
     pub documents: &'a [(String, Bytes)],
@@ -51,7 +51,7 @@ impl HasKind for RulesError {
     }
 }
 
-impl<'a> Stored<'a> {
+impl<'a> BaseConfiguration<'a> {
     pub fn of(found: &'a BucketFound) -> Self {
         Self { id: found.bucket, config_version: found.row.config_version, documents: &found.documents }
     }
@@ -80,10 +80,8 @@ pub async fn change(
     let mut attempts = 0;
     loop {
         attempts += 1;
-        let query = Query::FindBucket(FindBucket { bucket, ..FindBucket::default() });
-        let Answer::Bucket(found) = session.client().query(cairn_metadata::Route::ROOT, query, deadline).await? else {
-            return Err(MetadataError::UnexpectedAnswer { shard: ShardId::ROOT }.into());
-        };
+        let query = FindBucket { bucket, ..FindBucket::default() };
+        let found = session.client().query(cairn_metadata::Route::ROOT, query, deadline).await?;
         let mut rules = Rules::of_documents(&found.documents)?;
         edit(&mut rules).map_err(RulesError::Invalid)?;
         if !rules.is_empty() {
@@ -91,7 +89,7 @@ pub async fn change(
                 .and_then(|()| rules.configuration().check())
                 .map_err(RulesError::Invalid)?;
         }
-        match store(session, Stored::of(&found), rules, deadline).await {
+        match store(session, BaseConfiguration::of(&found), rules, deadline).await {
             Err(MetadataError::Refused(Refusal::ConfigurationChanged(_))) if attempts < RULES_CHANGE_ATTEMPTS_MAX => {}
             outcome => return Ok(outcome?),
         }
@@ -105,7 +103,7 @@ pub async fn change(
 /// `Refusal::ConfigurationChanged` if `bucket` is outdated.
 pub async fn store(
     session: &WriterSession,
-    bucket: Stored<'_>,
+    bucket: BaseConfiguration<'_>,
     mut rules: Rules,
     deadline: Instant,
 ) -> Result<(), MetadataError> {

@@ -1,11 +1,12 @@
 use bytes::Bytes;
 use cairn_catalog::query::{Delivery, DeliveryState};
-use cairn_catalog::rows::{BucketAddress, FeedMark, Replica, StorageClass, VersionKind, VersionRow};
+use cairn_catalog::rows::{BucketAddress, FeedMark, Replica, VersionKind, VersionRow};
 use cairn_s3::S3ErrorCode;
 use cairn_s3::replication::{ReplicationConfiguration, ReplicationStatus};
+use cairn_types::s3::StorageClass;
 use cairn_types::{ClusterId, ConfigVersion, ObjectKey, UnixMillis};
 
-use super::{NewRule, Options, Rule, Rules, shown_replication};
+use super::{ExtraOptions, NewRule, Rule, Rules, shown_replication};
 use crate::limits::{INHERITED_FILTERS_MAX, RULE_PREFIXES_MAX};
 
 const MARKERS: &str = "<DeleteMarkerReplication><Status>Enabled</Status></DeleteMarkerReplication>";
@@ -37,7 +38,7 @@ fn parse(rules: &str) -> Rules {
     let ReplicationConfiguration { role, rules } = ReplicationConfiguration::parse(document.as_bytes()).expect(rules);
     let rules = rules.into_iter().map(|s3| {
         let destination = address(s3.destination.bucket.bucket.as_str());
-        Rule::new(s3, destination, Options::default())
+        Rule::new(s3, destination, ExtraOptions::default())
     });
     Rules { role, rules: rules.collect(), ..Rules::default() }
 }

@@ -1,13 +1,13 @@
 //! Ships many small versions in one call, so that a distant destination costs one round trip for all of them.
 
 use bytes::Bytes;
-use cairn_catalog::rows::{Nothing, VersionName, VersionRow};
+use cairn_catalog::rows::{VersionName, VersionRow};
 use cairn_types::UnixMillis;
 use cairn_types::record::Record;
 use futures::future::{join_all, try_join_all};
 use futures::{StreamExt, TryStreamExt, stream};
 
-use super::{Change, ChangeKind, Outcome, Planned, Shipper, refusal_as_outcome};
+use super::{Change, ChangeKind, Planned, ShipOutcome, Shipper, refusal_as_outcome};
 use crate::limits::{BATCH_BYTES_MAX, BATCH_READ_WAIT_MAX, BATCHED_BODY_BYTES_MAX, CALL_HEAD_BYTES};
 use crate::site::calls::{Effect, Item, ItemBody, Verdict};
 use crate::site::{SiteError, read_failed};
@@ -21,7 +21,7 @@ struct Pending {
 
 /// The result of one attempt for one change.
 enum Step {
-    Finished(usize, Outcome),
+    Finished(usize, ShipOutcome),
     /// The destination lacks the version, and the attempt had no body.
     NeedsBody(Box<Pending>),
 }
@@ -35,7 +35,7 @@ struct Group {
 }
 
 impl Shipper {
-    pub(super) async fn ship_batch(&self, changes: &[Change]) -> Result<Vec<Outcome>, SiteError> {
+    pub(super) async fn ship_batch(&self, changes: &[Change]) -> Result<Vec<ShipOutcome>, SiteError> {
         let names: Vec<VersionName> = changes.iter().map(Change::name).collect();
         let sent = self.replication.context.clock.wall();
         let exported = self.stored().export(&names, BATCH_BYTES_MAX).await?;
@@ -50,13 +50,13 @@ impl Shipper {
             }
         }
         // There are at most two rounds, because a change that has its body is finished after its round.
-        let mut outcomes = vec![Outcome::NothingToDo; changes.len()];
+        let mut outcomes = vec![ShipOutcome::NothingToDo; changes.len()];
         while !steps.is_empty() || !round.is_empty() {
             for step in steps {
                 match step {
                     Step::Finished(position, outcome) => outcomes[position] = outcome,
                     Step::NeedsBody(pending) if pending.fits_a_batch() => round.push(pending.with_body()),
-                    Step::NeedsBody(pending) => outcomes[pending.position] = Outcome::TooLarge,
+                    Step::NeedsBody(pending) => outcomes[pending.position] = ShipOutcome::TooLarge,
                 }
             }
             let calls = groups_of(std::mem::take(&mut round)).into_iter().map(|group| self.send(sent, group));
@@ -99,9 +99,9 @@ impl Shipper {
 
     /// Adds the data key to an item with an attached body, and returns the body. The inner error is the outcome of a
     /// change that cannot travel in this batch.
-    async fn load(&self, planned: &mut Planned) -> Result<Result<Vec<Bytes>, Outcome>, SiteError> {
+    async fn load(&self, planned: &mut Planned) -> Result<Result<Vec<Bytes>, ShipOutcome>, SiteError> {
         let (Item::Version(item), Some(row)) = (&mut planned.item, &planned.row) else { return Ok(Ok(Vec::new())) };
-        if !matches!(item.body, ItemBody::Attached(_)) {
+        if !matches!(item.body, ItemBody::Attached) {
             return Ok(Ok(Vec::new()));
         }
         item.data_key = self.stored().data_key(row).await?;
@@ -112,9 +112,9 @@ impl Shipper {
         match self.replication.context.clock.within(BATCH_READ_WAIT_MAX, self.read_body(&name, row)).await {
             Ok(Ok(Some(body))) => Ok(Ok(body)),
             // The version was removed a moment ago. Its removal is a change of its own.
-            Ok(Ok(None)) => Ok(Err(Outcome::NothingToDo)),
+            Ok(Ok(None)) => Ok(Err(ShipOutcome::NothingToDo)),
             Ok(Err(error)) => Err(error),
-            Err(_) => Ok(Err(Outcome::TooLarge)),
+            Err(_) => Ok(Err(ShipOutcome::TooLarge)),
         }
     }
 
@@ -132,17 +132,17 @@ impl Pending {
 
     fn with_body(mut self) -> Self {
         if let Item::Version(item) = &mut self.planned.item {
-            item.body = ItemBody::Attached(Nothing::default());
+            item.body = ItemBody::Attached;
         }
         self
     }
 
     fn after(self, verdict: Verdict) -> Result<Step, SiteError> {
         let outcome = match (verdict, &self.planned.item) {
-            (Verdict::Refused(failure), _) => Outcome::Refused(failure),
-            (Verdict::Accepted(Effect::Merged), item) => Outcome::Delivered { bytes: item.attached_bytes() },
-            (Verdict::Accepted(Effect::Missing), _) if self.planned.row.is_none() => Outcome::NothingToDo,
-            (Verdict::Accepted(Effect::Missing), Item::Version(item)) if matches!(item.body, ItemBody::Absent(_)) => {
+            (Verdict::Refused(failure), _) => ShipOutcome::Refused(failure),
+            (Verdict::Accepted(Effect::Merged), item) => ShipOutcome::Delivered { bytes: item.attached_bytes() },
+            (Verdict::Accepted(Effect::Missing), _) if self.planned.row.is_none() => ShipOutcome::NothingToDo,
+            (Verdict::Accepted(Effect::Missing), Item::Version(item)) if matches!(item.body, ItemBody::Absent) => {
                 return Ok(Step::NeedsBody(Box::new(self)));
             }
             (Verdict::Accepted(Effect::Missing), _) => {

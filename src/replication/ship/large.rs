@@ -9,11 +9,11 @@ use std::sync::{Arc, OnceLock};
 
 use cairn_catalog::command::PartState;
 use cairn_catalog::limits::PART_NUMBER_MAX;
-use cairn_catalog::rows::{Nothing, VersionName, VersionState};
+use cairn_catalog::rows::{VersionName, VersionState};
 use cairn_types::{UnixMillis, UploadId};
 use futures::{StreamExt, TryStreamExt, stream};
 
-use super::{Outcome, Planned, Shipper};
+use super::{Planned, ShipOutcome, Shipper};
 use crate::limits::{PACE_WAIT_MAX, PARTS_IN_FLIGHT, PIECE_BYTES};
 use crate::link::{LinkBody, LinkError, empty_body};
 use crate::site::calls::{BeginUpload, DeliverPart, Effect, Item, ItemBody, Verdict};
@@ -58,32 +58,38 @@ impl<'a> Transfer<'a> {
         Self { shipper, name, giver: Giver::Destination(destination), receiver, read_error: Arc::default() }
     }
 
-    pub(super) async fn run(self) -> Result<Outcome, SiteError> {
+    pub(super) async fn run(self) -> Result<ShipOutcome, SiteError> {
         self.transfer().await.map_err(|error| self.read_error.get().cloned().unwrap_or(error))
     }
 
-    async fn transfer(&self) -> Result<Outcome, SiteError> {
-        let Some(first) = self.snapshot().await? else { return Ok(Outcome::NothingToDo) };
+    async fn transfer(&self) -> Result<ShipOutcome, SiteError> {
+        let Some(first) = self.snapshot().await? else { return Ok(ShipOutcome::NothingToDo) };
         if self.deliver(first.taken, first.planned.item.clone(), empty_body()).await? == Effect::Merged {
-            return Ok(Outcome::Delivered { bytes: 0 });
+            return Ok(ShipOutcome::Delivered { bytes: 0 });
         }
         let state = match &first.planned.item {
-            Item::Version(item) if matches!(item.body, ItemBody::Absent(_)) => &item.state,
-            Item::Version(_) | Item::Removal(_) => return Ok(Outcome::NothingToDo),
+            Item::Version(item) if matches!(item.body, ItemBody::Absent) => &item.state,
+            Item::Version(_) | Item::Removal(_) => return Ok(ShipOutcome::NothingToDo),
         };
         if state.parts.is_none() && state.stored_length <= PIECE_BYTES {
             let bytes = state.stored_length;
             let body = self.open(0..bytes).await?;
-            return self.finish(first, ItemBody::Attached(Nothing::default()), body, bytes).await;
+            return self.finish(first, ItemBody::Attached, body, bytes).await;
         }
         let (upload, bytes) = self.upload(self.parts(state, &first.planned).await?).await?;
         // The upload may have taken hours, and the receiver takes only a recent state.
-        let Some(last) = self.snapshot().await? else { return Ok(Outcome::NothingToDo) };
+        let Some(last) = self.snapshot().await? else { return Ok(ShipOutcome::NothingToDo) };
         self.finish(last, ItemBody::Upload(upload), empty_body(), bytes).await
     }
 
     /// Delivers the state. `place` says whether the body is attached to the call or waits in an arriving upload.
-    async fn finish(&self, now: Snapshot, place: ItemBody, body: LinkBody, bytes: u64) -> Result<Outcome, SiteError> {
+    async fn finish(
+        &self,
+        now: Snapshot,
+        place: ItemBody,
+        body: LinkBody,
+        bytes: u64,
+    ) -> Result<ShipOutcome, SiteError> {
         let Planned { mut item, row, .. } = now.planned;
         if let Item::Version(item) = &mut item {
             item.body = place;
@@ -92,7 +98,7 @@ impl<'a> Transfer<'a> {
             }
         }
         match self.deliver(now.taken, item, body).await? {
-            Effect::Merged => Ok(Outcome::Delivered { bytes }),
+            Effect::Merged => Ok(ShipOutcome::Delivered { bytes }),
             Effect::Missing => Err(SiteError::Unavailable("the parts that had arrived are gone".to_owned())),
         }
     }

@@ -21,16 +21,16 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cairn_catalog::query::Exported;
-use cairn_catalog::rows::{BucketAddress, Nothing, VersionName, VersionRow};
+use cairn_catalog::rows::{BucketAddress, VersionName, VersionRow};
 use cairn_types::planted::Bug;
 use cairn_types::{ObjectKey, UnixMillis, VersionOrder};
 
 use self::large::Transfer;
 use crate::Replication;
 use crate::limits::BATCH_CHANGES_MAX;
-use crate::rules::Route;
+use crate::rules::ReplicationRoute;
 use crate::site::calls::{Batch, Entries, Item, ItemBody, RemovalItem, VersionItem};
-use crate::site::{Counterpart, Failure, LocalBucket, SiteError, Stored};
+use crate::site::{Counterpart, LocalBucket, SiteError, SiteRefusal, StoredVersions};
 use crate::throttle::Throttle;
 
 /// Ships from one bucket to one destination.
@@ -38,7 +38,7 @@ use crate::throttle::Throttle;
 pub struct Shipper {
     pub replication: Replication,
     pub source: Arc<LocalBucket>,
-    pub route: Arc<Route>,
+    pub route: Arc<ReplicationRoute>,
     /// Epoch of this cluster's replicators.
     pub epoch: u64,
     pub throttle: Throttle,
@@ -62,7 +62,7 @@ pub enum ChangeKind {
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Outcome {
+pub enum ShipOutcome {
     /// The destination has durably merged the state. `bytes` counts the stored bytes that were sent for it.
     Delivered {
         bytes: u64,
@@ -71,7 +71,7 @@ pub enum Outcome {
     NothingToDo,
     /// The body is too long for a batch, or too slow to read. Use [`Shipper::ship_large`].
     TooLarge,
-    Refused(Failure),
+    Refused(SiteRefusal),
 }
 
 /// The item that brings the destination up to date about one version.
@@ -89,8 +89,8 @@ impl Shipper {
     ///
     /// # Errors
     /// An error says nothing about any of the changes: all of them must be shipped again. If the destination refuses
-    /// the whole bucket, each change has the outcome [`Outcome::Refused`].
-    pub async fn ship(&self, changes: &[Change]) -> Result<Vec<Outcome>, SiteError> {
+    /// the whole bucket, each change has the outcome [`ShipOutcome::Refused`].
+    pub async fn ship(&self, changes: &[Change]) -> Result<Vec<ShipOutcome>, SiteError> {
         let mut outcomes = Vec::with_capacity(changes.len());
         for changes in changes.chunks(BATCH_CHANGES_MAX) {
             outcomes.extend(Box::pin(self.ship_batch(changes)).await?);
@@ -99,17 +99,17 @@ impl Shipper {
     }
 
     /// Ships one change with a body of any length. Parts that an earlier call has delivered are not sent again.
-    pub async fn ship_large(&self, change: &Change) -> Result<Outcome, SiteError> {
+    pub async fn ship_large(&self, change: &Change) -> Result<ShipOutcome, SiteError> {
         Box::pin(Transfer::outgoing(self, change.name()).run()).await.or_else(refusal_as_outcome)
     }
 
     /// Copies a replica from the destination into the source bucket, as a version of the source's own.
-    pub async fn fetch_back(&self, name: &VersionName) -> Result<Outcome, SiteError> {
+    pub async fn fetch_back(&self, name: &VersionName) -> Result<ShipOutcome, SiteError> {
         let fetch = async || Box::pin(Transfer::incoming(self, name.clone()).run()).await.or_else(refusal_as_outcome);
         let outcome = fetch().await?;
         // A client may have changed the replica meanwhile. If that change reached the source before the version did,
         // the source dropped the change. So fetch the state again; the body is not sent twice.
-        if matches!(outcome, Outcome::Delivered { .. }) {
+        if matches!(outcome, ShipOutcome::Delivered { .. }) {
             fetch().await?;
         }
         Ok(outcome)
@@ -120,7 +120,7 @@ impl Shipper {
         let (selection, key) = (&self.route.selection, &name.key);
         let is_destination = |source: &BucketAddress| *source == self.route.destination;
         match exported {
-            Exported::Absent(_) => None,
+            Exported::Absent => None,
             Exported::Removed(row) => {
                 let goes_there = match &row.source {
                     Some(source) => row.sent_by.is_none() && is_destination(source),
@@ -135,14 +135,15 @@ impl Shipper {
                 Some(replica) if !Bug::ReplicaShippedBack.is_planted() => (is_destination(&replica.source)
                     && selection.selects_replica_change(key, &version.row))
                 .then(|| {
-                    let body = ItemBody::ChangeOnly(Nothing::default());
-                    let item = VersionItem { body, ..Stored::item(key, &version.row) };
+                    let body = ItemBody::ChangeOnly;
+                    let item = VersionItem { body, ..StoredVersions::item(key, &version.row) };
                     Planned { item: Item::Version(Box::new(item)), row: None, inline: None }
                 }),
                 None if !selection.selects(key, &version.row) => None,
                 Some(_) | None => {
                     let translation = self.route.translation_of(key, &version.row);
-                    let item = Item::Version(Box::new(VersionItem { translation, ..Stored::item(key, &version.row) }));
+                    let item =
+                        Item::Version(Box::new(VersionItem { translation, ..StoredVersions::item(key, &version.row) }));
                     let row = Some(version.row).filter(|row| !row.is_marker());
                     Some(Planned { item, row, inline: version.inline })
                 }
@@ -154,8 +155,8 @@ impl Shipper {
         Batch { epoch: self.epoch, sent, items: Entries(items), ..Batch::default() }
     }
 
-    fn stored(&self) -> Stored<'_> {
-        Stored { site: self.replication.sites.local(), bucket: &self.source }
+    fn stored(&self) -> StoredVersions<'_> {
+        StoredVersions { site: self.replication.sites.local(), bucket: &self.source }
     }
 
     fn destination(&self) -> Counterpart {
@@ -169,9 +170,9 @@ impl Change {
     }
 }
 
-fn refusal_as_outcome(error: SiteError) -> Result<Outcome, SiteError> {
+fn refusal_as_outcome(error: SiteError) -> Result<ShipOutcome, SiteError> {
     match error {
-        SiteError::Refused(failure) => Ok(Outcome::Refused(failure)),
+        SiteError::Refused(failure) => Ok(ShipOutcome::Refused(failure)),
         error => Err(error),
     }
 }

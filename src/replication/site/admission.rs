@@ -14,7 +14,7 @@ use std::sync::Arc;
 use cairn_catalog::command::SenderAccess;
 use cairn_types::{AccountId, CanonicalId, ObjectKey};
 
-use super::calls::Caller;
+use super::calls::CallingBucket;
 use super::local::is_well_formed;
 use super::{
     Acceptance, LocalBucket, LocalSite, Origin, PolicyAnswer, PolicyQuestion, ReplicationRight, SiteError, reason,
@@ -26,7 +26,7 @@ pub(super) struct Visit<'a> {
     pub(super) site: &'a LocalSite,
     /// The bucket that is called.
     pub(super) bucket: Arc<LocalBucket>,
-    pub(super) caller: Caller,
+    pub(super) caller: CallingBucket,
     pub(super) access: SenderAccess,
     standing: Standing,
 }
@@ -47,7 +47,7 @@ impl<'a> Visit<'a> {
     pub(super) async fn begin(
         site: &'a LocalSite,
         origin: Origin,
-        caller: Caller,
+        caller: CallingBucket,
         bucket: Arc<LocalBucket>,
     ) -> Result<Self, SiteError> {
         let Origin::Cluster(cluster) = origin else {
@@ -138,7 +138,7 @@ fn reason_of(right: ReplicationRight) -> &'static str {
     }
 }
 
-async fn standing_of(site: &LocalSite, caller: &Caller, bucket: &LocalBucket) -> Result<Standing, SiteError> {
+async fn standing_of(site: &LocalSite, caller: &CallingBucket, bucket: &LocalBucket) -> Result<Standing, SiteError> {
     if caller.bucket == bucket.address {
         return Ok(Standing::Stranger);
     }
@@ -159,7 +159,7 @@ async fn standing_of(site: &LocalSite, caller: &Caller, bucket: &LocalBucket) ->
     })
 }
 
-async fn shares_account(site: &LocalSite, caller: &Caller, account: &CanonicalId) -> Result<bool, SiteError> {
+async fn shares_account(site: &LocalSite, caller: &CallingBucket, account: &CanonicalId) -> Result<bool, SiteError> {
     let region = caller.bucket.cluster;
     Ok(region == site.cluster || (is_account_id(account) && site.host.is_carried(account, region).await?))
 }

@@ -1,11 +1,10 @@
 //! Keeps the backlog that a linked region has announced. After the loss of that region, it tells how much is missing.
 
 use cairn_catalog::command::VersionCheck;
-use cairn_catalog::rows::Nothing;
 use cairn_types::record::{Record, record};
 use cairn_types::{ClusterId, UnixMillis};
 
-use super::{Backlog, LocalSite, SiteError};
+use super::{LocalSite, RegionBacklog, SiteError};
 use crate::Replication;
 use crate::limits::ANNOUNCEMENT_PAUSE_MS;
 
@@ -13,7 +12,7 @@ record! {
     /// The region document `announced/CLUSTER`.
     #[derive(Eq)]
     pub struct Announced {
-        1 => pub backlog: Backlog,
+        1 => pub backlog: RegionBacklog,
         /// When the region first announced this backlog, by this cluster's clock.
         2 => pub received: UnixMillis,
     }
@@ -26,7 +25,7 @@ pub async fn announced(replication: &Replication, from: ClusterId) -> Result<Opt
 
 impl LocalSite {
     /// Stores an announcement. A repeated backlog is not stored again, so an idle link costs no Raft commands.
-    pub(super) async fn store_announcement(&self, from: ClusterId, backlog: Backlog) -> Result<(), SiteError> {
+    pub(super) async fn store_announcement(&self, from: ClusterId, backlog: RegionBacklog) -> Result<(), SiteError> {
         let now = self.context.clock.wall();
         let is_good_enough =
             |known: Announced| known.backlog == backlog || now.0.abs_diff(known.received.0) < ANNOUNCEMENT_PAUSE_MS;
@@ -34,7 +33,7 @@ impl LocalSite {
             return Ok(());
         }
         let document = Announced { backlog, received: now, ..Announced::default() }.encode();
-        let any = VersionCheck::Any(Nothing::default());
+        let any = VersionCheck::Any;
         self.objects.session().put_region_document(&document_name(from), any, document, self.deadline()).await?;
         Ok(())
     }

@@ -9,8 +9,8 @@ use cairn_objects::BucketView;
 use cairn_types::record::{Record, record, record_enum};
 use cairn_types::{CanonicalId, ClusterId};
 
-use crate::homes::{WRITER_DOCUMENT, Writer};
-use crate::rules::{Route, Rules};
+use crate::homes::{WRITER_DOCUMENT, WriterDocument};
+use crate::rules::{ReplicationRoute, Rules};
 
 /// Name of the bucket document that holds [`AcceptedSources`].
 pub const SOURCES_DOCUMENT: &str = "replication-sources";
@@ -77,7 +77,7 @@ pub struct LocalBucket {
     /// The configuration documents, each with its name.
     pub documents: Vec<(String, Bytes)>,
     /// The destinations of the bucket's rules. The list is also empty if the rules cannot be read.
-    pub routes: Vec<Arc<Route>>,
+    pub routes: Vec<Arc<ReplicationRoute>>,
 }
 
 impl LocalBucket {
@@ -105,7 +105,7 @@ impl LocalBucket {
         self.documents.iter().find(|(known, _)| known == name).map(|(_, document)| document)
     }
 
-    pub fn route_to(&self, destination: &BucketAddress) -> Option<&Arc<Route>> {
+    pub fn route_to(&self, destination: &BucketAddress) -> Option<&Arc<ReplicationRoute>> {
         self.routes.iter().find(|route| route.destination == *destination)
     }
 
@@ -115,7 +115,7 @@ impl LocalBucket {
 
     /// Returns whether a handover or a takeover has ever moved the client writes between this bucket and `partner`.
     pub(super) fn has_failed_over_with(&self, partner: &BucketAddress) -> bool {
-        let writer = Writer::decode(self.document(WRITER_DOCUMENT).cloned().unwrap_or_default());
+        let writer = WriterDocument::decode(self.document(WRITER_DOCUMENT).cloned().unwrap_or_default());
         writer.is_ok_and(|writer| writer.partner(partner).is_some_and(|partner| partner.is_exclusive))
     }
 }

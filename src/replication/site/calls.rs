@@ -5,20 +5,20 @@ use std::fmt;
 use bytes::Bytes;
 use cairn_catalog::command::PartState;
 use cairn_catalog::query::{Exported, ListedFingerprint, RangeDigest, VersionCursor};
-use cairn_catalog::rows::{BucketAddress, Nothing, PartIndex, RemovalRow, VersionName, VersionState, VersioningMode};
+use cairn_catalog::rows::{BucketAddress, PartIndex, RemovalRow, VersionName, VersionState, VersioningMode};
 use cairn_types::record::{Field, FieldError, Reader, Writer, record, record_choice, record_enum};
 use cairn_types::{AccountId, BucketId, CanonicalId, Digest128, ObjectKey, UnixMillis, UploadId};
 
-use super::Failure;
+use super::SiteRefusal;
 use crate::limits::CALL_ENTRIES_MAX;
 use crate::rules::Translation;
 
 record_choice! {
     /// The head of a call.
-    pub enum Call {
-        1 => RecoveryMark(Nothing),
+    pub enum SiteCall {
+        1 => RecoveryMark,
         /// Answered like `RecoveryMark`.
-        2 => Announce(Backlog),
+        2 => Announce(RegionBacklog),
         3 => Describe(BucketAddress),
         4 => Bucket(Box<BucketCall>),
     }
@@ -27,7 +27,7 @@ record_choice! {
 record! {
     /// The changes that a region has not yet delivered to another region.
     #[derive(Copy, Eq)]
-    pub struct Backlog without unknown {
+    pub struct RegionBacklog without unknown {
         1 => pub versions: u64,
         2 => pub bytes: u64,
         /// Time of the oldest of these changes.
@@ -38,7 +38,7 @@ record! {
 record! {
     /// A call from one bucket to another.
     pub struct BucketCall {
-        1 => pub caller: Caller,
+        1 => pub caller: CallingBucket,
         /// The bucket that is called.
         2 => pub bucket: BucketAddress,
         3 => pub request: Request,
@@ -50,7 +50,7 @@ record! {
 record! {
     /// The bucket that makes a call, and its owner.
     #[derive(Eq)]
-    pub struct Caller {
+    pub struct CallingBucket {
         /// The bucket. Its cluster must be the one whose link key came with the call.
         1 => pub bucket: BucketAddress,
         2 => pub owner: CanonicalId,
@@ -67,7 +67,7 @@ record_choice! {
         /// The body holds the stored bytes of the part.
         3 => DeliverPart(DeliverPart),
         4 => Digests(DigestRanges),
-        5 => List(ListRange),
+        5 => List(FingerprintRange),
         6 => Export(Names),
         7 => Holds(Names),
         8 => BodyDigest(Piece),
@@ -114,11 +114,11 @@ record_choice! {
     /// Where the destination finds the stored bytes of a version that it lacks.
     pub enum ItemBody {
         /// Nowhere. The item can create only a delete marker.
-        1 => Absent(Nothing),
+        1 => Absent,
         /// Nowhere, and the item creates nothing. It carries a change of a replica back to the replica's source.
-        2 => ChangeOnly(Nothing),
+        2 => ChangeOnly,
         /// In the body of the call.
-        3 => Attached(Nothing),
+        3 => Attached,
         /// In this arriving upload.
         4 => Upload(UploadId),
     }
@@ -156,7 +156,7 @@ record! {
 }
 
 record! {
-    pub struct ListRange {
+    pub struct FingerprintRange {
         1 => pub from: VersionCursor,
         2 => pub until: VersionCursor,
     }
@@ -187,15 +187,15 @@ record! {
 
 record_choice! {
     /// The head of an answer.
-    pub enum Answer {
+    pub enum SiteAnswer {
         /// The part is stored, or the stored bytes follow.
-        1 => Done(Nothing),
+        1 => Done,
         /// There is no such bucket or version.
-        2 => NotFound(Nothing),
-        3 => Refused(Failure),
+        2 => NotFound,
+        3 => Refused(SiteRefusal),
         4 => Unavailable(String),
         /// The caller's epoch is outdated.
-        5 => Replaced(Nothing),
+        5 => Replaced,
         /// The call breaks the protocol.
         6 => Malformed(String),
         7 => RecoveryMark(u64),
@@ -233,7 +233,7 @@ record! {
 record_choice! {
     pub enum Verdict {
         1 => Accepted(Effect),
-        2 => Refused(Failure),
+        2 => Refused(SiteRefusal),
     }
 }
 
@@ -298,7 +298,7 @@ impl Item {
     /// Returns the number of bytes that the item has in the body of its call.
     pub(crate) fn attached_bytes(&self) -> u64 {
         match self {
-            Self::Version(item) if matches!(item.body, ItemBody::Attached(_)) => item.state.stored_length,
+            Self::Version(item) if matches!(item.body, ItemBody::Attached) => item.state.stored_length,
             Self::Version(_) | Self::Removal(_) => 0,
         }
     }
@@ -357,21 +357,21 @@ mod tests {
     use cairn_types::record::Record;
 
     use super::{
-        Answer, Batch, BucketCall, Call, Effect, Entries, Failure, Item, ItemBody, Nothing, Request, Secret,
+        Batch, BucketCall, Effect, Entries, Item, ItemBody, Request, Secret, SiteAnswer, SiteCall, SiteRefusal,
         UnixMillis, Verdict, Verdicts, VersionItem, VersionState,
     };
 
-    fn delivery() -> Call {
+    fn delivery() -> SiteCall {
         let item = VersionItem {
             key: ObjectKey::parse(b"k".to_vec()).unwrap(),
             state: VersionState { stored_length: 3, ..VersionState::default() },
-            body: ItemBody::Attached(Nothing::default()),
+            body: ItemBody::Attached,
             data_key: Secret(Bytes::from_static(b"hush")),
             ..VersionItem::default()
         };
         let items = Entries(vec![Item::Version(Box::new(item))]);
         let request = Request::Deliver(Batch { epoch: 5, sent: UnixMillis(6), items, ..Batch::default() });
-        Call::Bucket(Box::new(BucketCall { request, ..BucketCall::default() }))
+        SiteCall::Bucket(Box::new(BucketCall { request, ..BucketCall::default() }))
     }
 
     #[test]
@@ -379,14 +379,14 @@ mod tests {
         let call = b"\x22\x1d\x1a\x1b\x0a\x19\x08\x05\x10\x06\x1a\x13\x0a\x11\
             \x0a\x01k\x12\x02\x40\x03\x1a\x02\x1a\x00\x22\x04hush";
         assert_eq!(delivery().encode(), &call[..]);
-        assert_eq!(Call::decode(&call[..]), Ok(delivery()));
+        assert_eq!(SiteCall::decode(&call[..]), Ok(delivery()));
 
-        let refused = Verdict::Refused(Failure::new("R", "m"));
+        let refused = Verdict::Refused(SiteRefusal::new("R", "m"));
         let verdicts = Entries(vec![Verdict::Accepted(Effect::Missing), Verdict::Accepted(Effect::Merged), refused]);
-        let delivered = Answer::Delivered(Verdicts { verdicts, ..Verdicts::default() });
+        let delivered = SiteAnswer::Delivered(Verdicts { verdicts, ..Verdicts::default() });
         let answer = b"\x4a\x12\x0a\x02\x08\x01\x0a\x02\x08\x02\x0a\x08\x12\x06\x0a\x01R\x12\x01m";
         assert_eq!(delivered.encode(), &answer[..]);
-        assert_eq!(Answer::decode(&answer[..]), Ok(delivered));
+        assert_eq!(SiteAnswer::decode(&answer[..]), Ok(delivered));
     }
 
     #[test]

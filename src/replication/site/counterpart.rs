@@ -9,11 +9,11 @@ use cairn_catalog::rows::{BucketAddress, VersionName};
 use cairn_types::Digest128;
 
 use super::calls::{
-    Answer, Batch, BeginUpload, BegunUpload, BucketCall, Call, Caller, DeliverPart, DigestRanges, Entries, ListRange,
-    Names, PartsFrom, Piece, Request, Verdict, VersionItem,
+    Batch, BeginUpload, BegunUpload, BucketCall, CallingBucket, DeliverPart, DigestRanges, Entries, FingerprintRange,
+    Names, PartsFrom, Piece, Request, SiteAnswer, SiteCall, Verdict, VersionItem,
 };
 use super::stored::digest_by_pieces;
-use super::{Failure, LocalBucket, Site, SiteError, wrong_answer};
+use super::{LocalBucket, Site, SiteError, SiteRefusal, wrong_answer};
 use crate::limits::CALL_ENTRIES_MAX;
 use crate::link::{LinkBody, empty_body};
 
@@ -45,7 +45,7 @@ impl Counterpart {
             let from = digests.last().map_or(from, |last| &last.end).clone();
             let ranges = DigestRanges { from, ends: Entries(ends.to_vec()), ..DigestRanges::default() };
             match self.ask(Request::Digests(ranges)).await? {
-                Answer::Digests(found) if found.ranges.0.iter().map(|range| &range.end).eq(ends) => {
+                SiteAnswer::Digests(found) if found.ranges.0.iter().map(|range| &range.end).eq(ends) => {
                     digests.extend(found.ranges.0);
                 }
                 _ => return Err(wrong_answer()),
@@ -56,10 +56,11 @@ impl Counterpart {
 
     /// Lists the first replicas of a range. The range is complete once the page's `next` is not below its end.
     pub async fn list(&self, range: Range<VersionCursor>) -> Result<FingerprintPage, SiteError> {
-        let list = ListRange { from: range.start.clone(), until: range.end.clone(), ..ListRange::default() };
+        let list =
+            FingerprintRange { from: range.start.clone(), until: range.end.clone(), ..FingerprintRange::default() };
         let is_in_range = |name: &VersionName| range.contains(&VersionCursor::before(&name.key, name.order));
         match self.ask(Request::List(list)).await? {
-            Answer::Listed(page)
+            SiteAnswer::Listed(page)
                 if (page.next > range.start || range.is_empty())
                     && page.entries.0.iter().all(|entry| is_in_range(&entry.name)) =>
             {
@@ -74,7 +75,7 @@ impl Counterpart {
         let mut entries = Vec::with_capacity(names.len());
         while let Some(asked) = names[entries.len()..].chunks(CALL_ENTRIES_MAX).next() {
             match self.ask(Request::Export(names_of(asked))).await? {
-                Answer::Exported(page) if (1..=asked.len()).contains(&page.entries.0.len()) => {
+                SiteAnswer::Exported(page) if (1..=asked.len()).contains(&page.entries.0.len()) => {
                     entries.extend(page.entries.0);
                 }
                 _ => return Err(wrong_answer()),
@@ -98,7 +99,7 @@ impl Counterpart {
         let mut held = Vec::with_capacity(names.len());
         for asked in names.chunks(CALL_ENTRIES_MAX) {
             match self.ask(of(names_of(asked))).await? {
-                Answer::Held(page) if page.held.0.len() == asked.len() => held.extend(page.held.0),
+                SiteAnswer::Held(page) if page.held.0.len() == asked.len() => held.extend(page.held.0),
                 _ => return Err(wrong_answer()),
             }
         }
@@ -109,8 +110,8 @@ impl Counterpart {
     pub async fn body_digest(&self, name: &VersionName) -> Result<Option<Digest128>, SiteError> {
         let digest_of = |range| async move {
             match self.ask(Request::BodyDigest(piece(name, range))).await? {
-                Answer::BodyDigest(digest) => Ok(Some(digest)),
-                Answer::NotFound(_) => Ok(None),
+                SiteAnswer::BodyDigest(digest) => Ok(Some(digest)),
+                SiteAnswer::NotFound => Ok(None),
                 _ => Err(wrong_answer()),
             }
         };
@@ -121,11 +122,11 @@ impl Counterpart {
     pub(crate) async fn deliver(&self, batch: Batch, body: LinkBody) -> Result<Vec<Verdict>, SiteError> {
         let count = batch.items.0.len();
         let checked = |verdict| match verdict {
-            Verdict::Refused(failure) => Verdict::Refused(Failure::new(&failure.reason, failure.message)),
+            Verdict::Refused(failure) => Verdict::Refused(SiteRefusal::new(&failure.reason, failure.message)),
             accepted @ Verdict::Accepted(_) => accepted,
         };
         match self.call(Request::Deliver(batch), body).await?.0 {
-            Answer::Delivered(all) if all.verdicts.0.len() == count => {
+            SiteAnswer::Delivered(all) if all.verdicts.0.len() == count => {
                 Ok(all.verdicts.0.into_iter().map(checked).collect())
             }
             _ => Err(wrong_answer()),
@@ -134,14 +135,14 @@ impl Counterpart {
 
     pub(crate) async fn begin_upload(&self, begin: BeginUpload) -> Result<BegunUpload, SiteError> {
         match self.ask(Request::BeginUpload(begin)).await? {
-            Answer::Upload(begun) => Ok(begun),
+            SiteAnswer::Upload(begun) => Ok(begun),
             _ => Err(wrong_answer()),
         }
     }
 
     pub(crate) async fn deliver_part(&self, part: DeliverPart, body: LinkBody) -> Result<(), SiteError> {
         match self.call(Request::DeliverPart(part), body).await?.0 {
-            Answer::Done(_) => Ok(()),
+            SiteAnswer::Done => Ok(()),
             _ => Err(wrong_answer()),
         }
     }
@@ -149,8 +150,8 @@ impl Counterpart {
     /// Returns the state and the data key of a replica; `None` if there is no such replica.
     pub(crate) async fn offer(&self, name: &VersionName) -> Result<Option<VersionItem>, SiteError> {
         match self.ask(Request::Offer(name.clone())).await? {
-            Answer::Offer(item) if item.key == name.key && item.state.order == name.order => Ok(Some(*item)),
-            Answer::NotFound(_) => Ok(None),
+            SiteAnswer::Offer(item) if item.key == name.key && item.state.order == name.order => Ok(Some(*item)),
+            SiteAnswer::NotFound => Ok(None),
             _ => Err(wrong_answer()),
         }
     }
@@ -162,8 +163,8 @@ impl Counterpart {
             let from = PartsFrom { name: name.clone(), skip: parts.len() as u32, ..PartsFrom::default() };
             let expected = CALL_ENTRIES_MAX.min(count as usize - parts.len());
             match self.ask(Request::Parts(from)).await? {
-                Answer::Parts(page) if page.parts.0.len() == expected => parts.extend(page.parts.0),
-                Answer::NotFound(_) => return Ok(None),
+                SiteAnswer::Parts(page) if page.parts.0.len() == expected => parts.extend(page.parts.0),
+                SiteAnswer::NotFound => return Ok(None),
                 _ => return Err(wrong_answer()),
             }
         }
@@ -173,23 +174,23 @@ impl Counterpart {
     /// Streams a range of the stored bytes of a replica. Returns `None` if there is no such replica.
     pub(crate) async fn fetch(&self, name: &VersionName, range: Range<u64>) -> Result<Option<LinkBody>, SiteError> {
         match self.call(Request::Fetch(piece(name, range)), empty_body()).await? {
-            (Answer::Done(_), body) => Ok(Some(body)),
-            (Answer::NotFound(_), _) => Ok(None),
+            (SiteAnswer::Done, body) => Ok(Some(body)),
+            (SiteAnswer::NotFound, _) => Ok(None),
             _ => Err(wrong_answer()),
         }
     }
 
-    async fn ask(&self, request: Request) -> Result<Answer, SiteError> {
+    async fn ask(&self, request: Request) -> Result<SiteAnswer, SiteError> {
         Ok(self.call(request, empty_body()).await?.0)
     }
 
-    async fn call(&self, request: Request, body: LinkBody) -> Result<(Answer, LinkBody), SiteError> {
+    async fn call(&self, request: Request, body: LinkBody) -> Result<(SiteAnswer, LinkBody), SiteError> {
         let owner = self.own.row.owner.clone();
         let number = self.site.sites.local.host.account_number(&owner).await?.unwrap_or_default();
-        let caller = Caller { bucket: self.caller.clone(), owner, number, ..Caller::default() };
+        let caller = CallingBucket { bucket: self.caller.clone(), owner, number, ..CallingBucket::default() };
         let expected_owner = self.own.route_to(&self.other).and_then(|route| route.destination_owner.clone());
         let call = BucketCall { caller, bucket: self.other.clone(), request, expected_owner, ..BucketCall::default() };
-        self.site.call(Call::Bucket(Box::new(call)), body).await
+        self.site.call(SiteCall::Bucket(Box::new(call)), body).await
     }
 }
 

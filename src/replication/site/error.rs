@@ -4,14 +4,14 @@ use std::error::Error;
 use std::fmt;
 
 use cairn_metadata::MetadataError;
-use cairn_objects::LookupError;
+use cairn_objects::ObjectError;
 use cairn_types::record::record;
 use cairn_types::{ErrorKind, HasKind};
 
 use crate::limits::FAILURE_TEXT_BYTES_MAX;
 use crate::link::LinkError;
 
-/// The reasons of a [`Failure`]. They are S3's replication failure reasons where S3 has one for the case.
+/// The reasons of a [`SiteRefusal`]. They are S3's replication failure reasons where S3 has one for the case.
 pub mod reason {
     pub const DST_BUCKET_NOT_FOUND: &str = "DstBucketNotFound";
     pub const DST_BUCKET_UNVERSIONED: &str = "DstBucketUnversioned";
@@ -43,7 +43,7 @@ pub mod reason {
 record! {
     /// A refusal that lasts: the same request fails again until somebody changes something, or until time has passed.
     #[derive(Eq)]
-    pub struct Failure {
+    pub struct SiteRefusal {
         /// One of [`reason`], or a reason that only a newer release knows.
         1 => pub reason: String,
         /// An explanation for people.
@@ -51,13 +51,13 @@ record! {
     }
 }
 
-impl Failure {
+impl SiteRefusal {
     pub fn new(reason: &str, message: impl fmt::Display) -> Self {
         Self { reason: printable(reason), message: printable(&message.to_string()), ..Self::default() }
     }
 }
 
-impl fmt::Display for Failure {
+impl fmt::Display for SiteRefusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.reason, self.message)
     }
@@ -69,7 +69,7 @@ pub enum SiteError {
     #[error(transparent)]
     Link(#[from] LinkError),
     #[error("{0}")]
-    Refused(Failure),
+    Refused(SiteRefusal),
     /// One of the two sides is busy, full or without a leader. The same call may succeed later.
     #[error("{0}")]
     Unavailable(String),
@@ -86,7 +86,7 @@ pub enum SiteError {
 
 impl SiteError {
     pub fn refused(reason: &str, message: impl fmt::Display) -> Self {
-        Self::Refused(Failure::new(reason, message))
+        Self::Refused(SiteRefusal::new(reason, message))
     }
 
     /// Returns [`SiteError::Unavailable`] with the text of `error` and of its causes.
@@ -101,16 +101,16 @@ impl SiteError {
 
 impl From<MetadataError> for SiteError {
     fn from(error: MetadataError) -> Self {
-        match LookupError::from(error.clone()) {
-            LookupError::Bucket(_) => Self::SourceChanged,
+        match ObjectError::from(error.clone()) {
+            ObjectError::Bucket(_) => Self::SourceChanged,
             _ => Self::unavailable(&error),
         }
     }
 }
 
-impl From<LookupError> for SiteError {
-    fn from(error: LookupError) -> Self {
-        if matches!(error, LookupError::Bucket(_)) { Self::SourceChanged } else { Self::unavailable(&error) }
+impl From<ObjectError> for SiteError {
+    fn from(error: ObjectError) -> Self {
+        if matches!(error, ObjectError::Bucket(_)) { Self::SourceChanged } else { Self::unavailable(&error) }
     }
 }
 

@@ -45,7 +45,7 @@ pub enum PolicyAnswer {
 
 /// Answers questions about the accounts, policies and keys of this cluster.
 #[async_trait]
-pub trait Host: Send + Sync {
+pub trait SiteHost: Send + Sync {
     /// Returns the 12-digit id of an account of this cluster; `None` if there is no such account.
     async fn account_number(&self, account: &CanonicalId) -> Result<Option<AccountId>, SiteError>;
 

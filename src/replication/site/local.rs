@@ -5,21 +5,21 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use cairn_catalog::query::{Answer as CatalogAnswer, FindBucket, Query};
+use cairn_catalog::query::FindBucket;
 use cairn_catalog::reply::Refusal;
-use cairn_catalog::rows::{BucketAddress, BucketState, Nothing};
+use cairn_catalog::rows::{BucketAddress, BucketState};
 use cairn_metadata::{MetadataError, Route};
 use cairn_objects::Objects;
 use cairn_runtime::permits::ByteBudget;
 use cairn_runtime::{Context, Instant};
 use cairn_types::record::Record;
-use cairn_types::{BucketName, ClusterId, ShardId};
+use cairn_types::{BucketName, ClusterId};
 use futures::StreamExt;
 use parking_lot::Mutex;
 
 use super::admission::Visit;
-use super::calls::{Answer, BucketCall, BucketDescription, Call, Request};
-use super::{Host, LocalBucket, SiteError, reason};
+use super::calls::{BucketCall, BucketDescription, Request, SiteAnswer, SiteCall};
+use super::{LocalBucket, SiteError, SiteHost, reason};
 use crate::limits::{BATCH_MEMORY_BYTES, PIECE_BYTES, SITE_CATALOG_WAIT_MAX};
 use crate::link::{LinkBody, LinkError, LinkService, empty_body};
 use crate::regions::Region;
@@ -28,7 +28,7 @@ pub(crate) struct LocalSite {
     pub(super) context: Context,
     pub(super) objects: Objects,
     pub(super) cluster: ClusterId,
-    pub(super) host: Arc<dyn Host>,
+    pub(super) host: Arc<dyn SiteHost>,
     /// Memory for the bodies of batches that arrive.
     pub(super) arriving: Budgets,
     /// Memory for the bodies of batches that this process ships.
@@ -55,38 +55,43 @@ impl Budgets {
 }
 
 impl LocalSite {
-    pub(crate) fn new(context: Context, objects: Objects, cluster: ClusterId, host: Arc<dyn Host>) -> Self {
+    pub(crate) fn new(context: Context, objects: Objects, cluster: ClusterId, host: Arc<dyn SiteHost>) -> Self {
         Self { context, objects, cluster, host, arriving: Budgets::default(), leaving: Budgets::default() }
     }
 
     /// Performs a call. A failure becomes an answer too.
-    pub(super) async fn answer(&self, origin: Origin, call: Call, body: &mut LinkBody) -> (Answer, LinkBody) {
+    pub(super) async fn answer(&self, origin: Origin, call: SiteCall, body: &mut LinkBody) -> (SiteAnswer, LinkBody) {
         // Boxed, so that the futures of callers do not reserve space for the largest kind of call.
         Box::pin(self.perform(origin, call, body)).await.unwrap_or_else(|error| {
             let answer = match error {
-                SiteError::Refused(failure) => Answer::Refused(failure),
-                SiteError::Replaced => Answer::Replaced(Nothing::default()),
-                SiteError::Protocol(text) => Answer::Malformed(text),
+                SiteError::Refused(failure) => SiteAnswer::Refused(failure),
+                SiteError::Replaced => SiteAnswer::Replaced,
+                SiteError::Protocol(text) => SiteAnswer::Malformed(text),
                 // Here `SourceChanged` is about the called bucket, which the next call reads again.
                 error @ (SiteError::Link(_) | SiteError::Unavailable(_) | SiteError::SourceChanged) => {
-                    Answer::Unavailable(format!("at the destination: {error}"))
+                    SiteAnswer::Unavailable(format!("at the destination: {error}"))
                 }
             };
             (answer, empty_body())
         })
     }
 
-    async fn perform(&self, origin: Origin, call: Call, body: &mut LinkBody) -> Result<(Answer, LinkBody), SiteError> {
+    async fn perform(
+        &self,
+        origin: Origin,
+        call: SiteCall,
+        body: &mut LinkBody,
+    ) -> Result<(SiteAnswer, LinkBody), SiteError> {
         let answer = match call {
-            Call::RecoveryMark(_) => self.recovery_mark().await?,
-            Call::Announce(backlog) => {
+            SiteCall::RecoveryMark => self.recovery_mark().await?,
+            SiteCall::Announce(backlog) => {
                 if let Origin::Cluster(from) = origin {
                     self.store_announcement(from, backlog).await?;
                 }
                 self.recovery_mark().await?
             }
-            Call::Describe(address) => self.describe(&address).await?,
-            Call::Bucket(call) => return self.visit(origin, *call, body).await,
+            SiteCall::Describe(address) => self.describe(&address).await?,
+            SiteCall::Bucket(call) => return self.visit(origin, *call, body).await,
         };
         Ok((answer, empty_body()))
     }
@@ -96,7 +101,7 @@ impl LocalSite {
         origin: Origin,
         call: BucketCall,
         body: &mut LinkBody,
-    ) -> Result<(Answer, LinkBody), SiteError> {
+    ) -> Result<(SiteAnswer, LinkBody), SiteError> {
         let Some(bucket) = self.bucket(&call.bucket).await? else {
             let message = format!("the bucket '{}' does not exist", call.bucket.name);
             return Err(SiteError::refused(reason::DST_BUCKET_NOT_FOUND, message));
@@ -123,15 +128,15 @@ impl LocalSite {
         Ok((answer, empty_body()))
     }
 
-    async fn recovery_mark(&self) -> Result<Answer, SiteError> {
-        Ok(Answer::RecoveryMark(self.objects.metadata().recovery_mark(self.deadline()).await?))
+    async fn recovery_mark(&self) -> Result<SiteAnswer, SiteError> {
+        Ok(SiteAnswer::RecoveryMark(self.objects.metadata().recovery_mark(self.deadline()).await?))
     }
 
-    async fn describe(&self, address: &BucketAddress) -> Result<Answer, SiteError> {
-        let Some(bucket) = self.bucket(address).await? else { return Ok(Answer::NotFound(Nothing::default())) };
+    async fn describe(&self, address: &BucketAddress) -> Result<SiteAnswer, SiteError> {
+        let Some(bucket) = self.bucket(address).await? else { return Ok(SiteAnswer::NotFound) };
         let (versioning, object_lock) = (bucket.view.versioning, bucket.view.object_lock);
         let owner = bucket.row.owner.clone();
-        Ok(Answer::Bucket(BucketDescription {
+        Ok(SiteAnswer::Bucket(BucketDescription {
             versioning,
             object_lock,
             id: bucket.view.id,
@@ -149,11 +154,10 @@ impl LocalSite {
     }
 
     pub(crate) async fn find_bucket(&self, find: FindBucket) -> Result<Option<Arc<LocalBucket>>, SiteError> {
-        match self.objects.metadata().query(Route::ROOT, Query::FindBucket(find), self.deadline()).await {
-            Ok(CatalogAnswer::Bucket(found)) if found.row.state == BucketState::Deleting => Ok(None),
-            Ok(CatalogAnswer::Bucket(found)) => Ok(Some(Arc::new(LocalBucket::of(self.cluster, *found)))),
-            Ok(_) => Err(MetadataError::UnexpectedAnswer { shard: ShardId::ROOT }.into()),
-            Err(MetadataError::Refused(Refusal::NoSuchBucket(_))) => Ok(None),
+        match self.objects.metadata().query(Route::ROOT, find, self.deadline()).await {
+            Ok(found) if found.row.state == BucketState::Deleting => Ok(None),
+            Ok(found) => Ok(Some(Arc::new(LocalBucket::of(self.cluster, *found)))),
+            Err(MetadataError::Refused(Refusal::NoSuchBucket)) => Ok(None),
             Err(error) => Err(error.into()),
         }
     }
@@ -174,9 +178,9 @@ impl LinkService for LocalSite {
     async fn serve(&self, from: &Region, head: Bytes, body: LinkBody) -> Result<(Bytes, LinkBody), LinkError> {
         // Fused, because the body may already have ended when its rest is skipped.
         let mut body = body.fuse().boxed();
-        let (answer, answer_body) = match Call::decode(head) {
+        let (answer, answer_body) = match SiteCall::decode(head) {
             Ok(call) => self.answer(Origin::Cluster(from.cluster), call, &mut body).await,
-            Err(error) => (Answer::Malformed(error.to_string()), empty_body()),
+            Err(error) => (SiteAnswer::Malformed(error.to_string()), empty_body()),
         };
         skip_rest(body).await;
         Ok((answer.encode(), answer_body))

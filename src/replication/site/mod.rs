@@ -31,19 +31,19 @@ use std::sync::Arc;
 
 pub use announce::{Announced, announced};
 pub use bucket::{Acceptance, AcceptedSource, AcceptedSources, LocalBucket, SOURCES_DOCUMENT};
+use cairn_catalog::rows::BucketAddress;
 pub use cairn_catalog::rows::VersionName;
-use cairn_catalog::rows::{BucketAddress, Nothing};
 use cairn_types::ClusterId;
 use cairn_types::record::Record;
-use calls::{Answer, Call};
-pub use calls::{Backlog, BucketDescription};
+pub use calls::{BucketDescription, RegionBacklog};
+use calls::{SiteAnswer, SiteCall};
 pub use counterpart::Counterpart;
 pub(crate) use error::printable;
-pub use error::{Failure, SiteError, reason};
-pub use host::{DataKey, Host, PolicyAnswer, PolicyQuestion, ReplicationRight};
+pub use error::{SiteError, SiteRefusal, reason};
+pub use host::{DataKey, PolicyAnswer, PolicyQuestion, ReplicationRight, SiteHost};
 pub(crate) use local::{LocalSite, Origin};
 pub use stored::body_digest;
-pub(crate) use stored::{Stored, read_failed};
+pub(crate) use stored::{StoredVersions, read_failed};
 
 use crate::link::{Link, LinkBody, LinkService, empty_body};
 
@@ -100,44 +100,44 @@ impl Sites {
 impl Site {
     /// Returns the settings of a bucket that a replication rule depends on; `None` if there is no such bucket.
     pub async fn describe(&self, bucket: &BucketAddress) -> Result<Option<BucketDescription>, SiteError> {
-        match self.call(Call::Describe(bucket.clone()), empty_body()).await?.0 {
-            Answer::Bucket(description) => Ok(Some(description)),
-            Answer::NotFound(_) => Ok(None),
+        match self.call(SiteCall::Describe(bucket.clone()), empty_body()).await?.0 {
+            SiteAnswer::Bucket(description) => Ok(Some(description)),
+            SiteAnswer::NotFound => Ok(None),
             _ => Err(wrong_answer()),
         }
     }
 
     /// Tells the site how much this cluster has not yet delivered to it. Returns the site's recovery mark.
-    pub async fn announce(&self, backlog: Backlog) -> Result<u64, SiteError> {
-        self.ask_for_mark(Call::Announce(backlog)).await
+    pub async fn announce(&self, backlog: RegionBacklog) -> Result<u64, SiteError> {
+        self.ask_for_mark(SiteCall::Announce(backlog)).await
     }
 
     /// Returns a number that changes whenever the site's metadata is recovered or restored.
     pub async fn recovery_mark(&self) -> Result<u64, SiteError> {
-        self.ask_for_mark(Call::RecoveryMark(Nothing::default())).await
+        self.ask_for_mark(SiteCall::RecoveryMark).await
     }
 
-    async fn ask_for_mark(&self, call: Call) -> Result<u64, SiteError> {
+    async fn ask_for_mark(&self, call: SiteCall) -> Result<u64, SiteError> {
         match self.call(call, empty_body()).await?.0 {
-            Answer::RecoveryMark(mark) => Ok(mark),
+            SiteAnswer::RecoveryMark(mark) => Ok(mark),
             _ => Err(wrong_answer()),
         }
     }
 
     /// Makes a call. Answers that report a failure become errors.
-    pub(crate) async fn call(&self, call: Call, mut body: LinkBody) -> Result<(Answer, LinkBody), SiteError> {
+    pub(crate) async fn call(&self, call: SiteCall, mut body: LinkBody) -> Result<(SiteAnswer, LinkBody), SiteError> {
         let (answer, body) = match self.way {
             Way::Local(origin) => self.sites.local.answer(origin, call, &mut body).await,
             Way::Remote(region) => {
                 let (head, body) = self.sites.link.call(region, SERVICE, call.encode(), body).await?;
-                (Answer::decode(head).map_err(SiteError::protocol)?, body)
+                (SiteAnswer::decode(head).map_err(SiteError::protocol)?, body)
             }
         };
         match answer {
-            Answer::Refused(failure) => Err(SiteError::refused(&failure.reason, failure.message)),
-            Answer::Unavailable(text) => Err(SiteError::Unavailable(printable(&text))),
-            Answer::Replaced(_) => Err(SiteError::Replaced),
-            Answer::Malformed(text) => Err(SiteError::Protocol(printable(&text))),
+            SiteAnswer::Refused(failure) => Err(SiteError::refused(&failure.reason, failure.message)),
+            SiteAnswer::Unavailable(text) => Err(SiteError::Unavailable(printable(&text))),
+            SiteAnswer::Replaced => Err(SiteError::Replaced),
+            SiteAnswer::Malformed(text) => Err(SiteError::Protocol(printable(&text))),
             answer => Ok((answer, body)),
         }
     }

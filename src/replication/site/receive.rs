@@ -3,13 +3,15 @@
 use std::collections::BTreeMap;
 
 use bytes::{Bytes, BytesMut};
-use cairn_catalog::command::{Replacements, Sender, SenderAccess};
+use cairn_catalog::command::{ArrivalSender, Replacements, SenderAccess};
 use cairn_catalog::reply::Arrived;
-use cairn_catalog::rows::{Encryption, EncryptionMode, Nothing, Ownership, PartIndex, VersionName, VersioningMode};
+use cairn_catalog::rows::{Encryption, EncryptionMode, PartIndex, VersionName, VersioningMode};
 use cairn_objects::{
-    Arrival, ArrivalError, ArrivingBytes, ArrivingPart, ArrivingVersion, BlobError, StageError, Staged, layers_of,
+    Arrival, ArrivalError, ArrivingBytes, ArrivingPart, ArrivingVersion, BlobError, ObjectError, StageError, Staged,
+    layers_of,
 };
 use cairn_types::record::Record;
+use cairn_types::s3::ObjectOwnership;
 use cairn_types::{CanonicalId, HasKind, ObjectKey, UnixMillis, VersionOrder};
 use futures::TryStreamExt;
 use futures::future::join_all;
@@ -17,7 +19,7 @@ use zeroize::Zeroizing;
 
 use super::admission::{Visit, not_permitted};
 use super::calls::{
-    Answer, Batch, BeginUpload, BegunUpload, DeliverPart, Effect, Entries, Item, ItemBody, RemovalItem, Verdict,
+    Batch, BeginUpload, BegunUpload, DeliverPart, Effect, Entries, Item, ItemBody, RemovalItem, SiteAnswer, Verdict,
     Verdicts, VersionItem,
 };
 use super::error::with_causes;
@@ -28,7 +30,7 @@ use crate::link::{LinkBody, whole_body};
 /// What all items of a batch have in common.
 struct Delivery<'a> {
     visit: &'a Visit<'a>,
-    sender: Sender,
+    sender: ArrivalSender,
     /// For each owner in the batch: whether the account means the same in both clusters.
     shared_owners: BTreeMap<CanonicalId, bool>,
 }
@@ -36,7 +38,7 @@ struct Delivery<'a> {
 impl Visit<'_> {
     /// Applies all items of a batch at the same time, so that their commands share syncs. An item that is refused
     /// does not affect the others.
-    pub(super) async fn deliver(&self, batch: Batch, body: &mut LinkBody) -> Result<Answer, SiteError> {
+    pub(super) async fn deliver(&self, batch: Batch, body: &mut LinkBody) -> Result<SiteAnswer, SiteError> {
         let items = batch.items.0;
         if items.len() > BATCH_CHANGES_MAX {
             return Err(SiteError::protocol("the batch has too many items"));
@@ -73,19 +75,23 @@ impl Visit<'_> {
             Err(error) => Err(error),
         };
         let verdicts = results.into_iter().map(verdict).collect::<Result<_, _>>()?;
-        Ok(Answer::Delivered(Verdicts { verdicts: Entries(verdicts), ..Verdicts::default() }))
+        Ok(SiteAnswer::Delivered(Verdicts { verdicts: Entries(verdicts), ..Verdicts::default() }))
     }
 
     /// Begins the arriving upload of a version, or finds the one that an earlier attempt began.
-    pub(super) async fn begin_upload(&self, begin: BeginUpload) -> Result<Answer, SiteError> {
+    pub(super) async fn begin_upload(&self, begin: BeginUpload) -> Result<SiteAnswer, SiteError> {
         let arrival = self.admit_upload(&begin.name, begin.epoch).await?;
         let begun = self.site.objects.begin_arriving_upload(&self.bucket.view, &arrival, begin.name.order).await?;
         let mut parts = PartIndex::default();
         begun.parts.iter().for_each(|part| parts.push(part.number, part.length));
-        Ok(Answer::Upload(BegunUpload { upload: begun.upload, parts, ..BegunUpload::default() }))
+        Ok(SiteAnswer::Upload(BegunUpload { upload: begun.upload, parts, ..BegunUpload::default() }))
     }
 
-    pub(super) async fn deliver_part(&self, deliver: DeliverPart, body: &mut LinkBody) -> Result<Answer, SiteError> {
+    pub(super) async fn deliver_part(
+        &self,
+        deliver: DeliverPart,
+        body: &mut LinkBody,
+    ) -> Result<SiteAnswer, SiteError> {
         let DeliverPart { epoch, name, upload, part, .. } = deliver;
         check_size(&part)?;
         let mut arrival = self.admit_upload(&name, epoch).await?;
@@ -94,7 +100,7 @@ impl Visit<'_> {
         arrival.sender.sent = self.site.context.clock.wall();
         let part = ArrivingPart { order: name.order, upload, part };
         self.site.objects.arrive_part(&self.bucket.view, &arrival, part, &staged).await?;
-        Ok(Answer::Done(Nothing::default()))
+        Ok(SiteAnswer::Done)
     }
 
     async fn admit_upload(&self, name: &VersionName, epoch: u64) -> Result<Arrival, SiteError> {
@@ -112,8 +118,8 @@ impl Visit<'_> {
         }
     }
 
-    fn sender(&self, epoch: u64, sent: UnixMillis) -> Sender {
-        Sender { source: self.caller.bucket.clone(), epoch, sent, ..Sender::default() }
+    fn sender(&self, epoch: u64, sent: UnixMillis) -> ArrivalSender {
+        ArrivalSender { source: self.caller.bucket.clone(), epoch, sent, ..ArrivalSender::default() }
     }
 
     async fn shared_owners(&self, items: &[Item]) -> Result<BTreeMap<CanonicalId, bool>, SiteError> {
@@ -169,9 +175,9 @@ impl Delivery<'_> {
         let replacements = self.replacements(&item).await?;
         let staged;
         let bytes = match item.body {
-            ItemBody::Absent(_) => ArrivingBytes::Absent,
-            ItemBody::ChangeOnly(_) => ArrivingBytes::ChangeOnly,
-            ItemBody::Attached(_) => {
+            ItemBody::Absent => ArrivingBytes::Absent,
+            ItemBody::ChangeOnly => ArrivingBytes::ChangeOnly,
+            ItemBody::Attached => {
                 staged = self.visit.stage(&item.key, item.state.stored_length, body).await?;
                 ArrivingBytes::Staged(&staged)
             }
@@ -181,7 +187,7 @@ impl Delivery<'_> {
         let version = ArrivingVersion { state: item.state, replacements };
         let mut arrival = self.arrival(name.key.clone());
         // `admit` lets any ACL pass on a new replica of a foreign owner. Such an item must not reach an original.
-        let may_create = !matches!(item.body, ItemBody::ChangeOnly(_));
+        let may_create = !matches!(item.body, ItemBody::ChangeOnly);
         if arrival.access == SenderAccess::OwnVersions && may_create && version.state.meta.acl.is_some() {
             arrival.access = SenderAccess::Replicas;
         }
@@ -194,7 +200,7 @@ impl Delivery<'_> {
         }
         let is_restricted = self.visit.access_for_changes() != self.visit.access;
         match (arrived, item.body) {
-            (Err(ArrivalError::Conflict), ItemBody::ChangeOnly(_)) if is_restricted => {
+            (Err(ArrivalError::Conflict), ItemBody::ChangeOnly) if is_restricted => {
                 Err(not_permitted(ReplicationRight::Object))
             }
             (arrived, _) => Ok(arrived?),
@@ -211,7 +217,7 @@ impl Delivery<'_> {
         if !state.meta.tags.is_empty() || state.stamps.tags != VersionOrder::default() {
             visit.require(ReplicationRight::Tags, &item.key).await?;
         }
-        let may_create = !matches!(item.body, ItemBody::ChangeOnly(_));
+        let may_create = !matches!(item.body, ItemBody::ChangeOnly);
         // The ACL of an owner that is unknown here grants nothing, unless it reaches an original.
         let reaches_original = !may_create || visit.access == SenderAccess::Restore;
         let acl = state.meta.acl.as_ref().filter(|_| reaches_original || self.is_shared(&state.meta.owner));
@@ -229,7 +235,7 @@ impl Delivery<'_> {
 
     async fn replacements(&self, item: &VersionItem) -> Result<Replacements, SiteError> {
         let encryption = match (&item.state.meta.encryption, &item.body) {
-            (Some(row), ItemBody::Attached(_) | ItemBody::Upload(_)) => Some(self.wrap_again(item, row).await?),
+            (Some(row), ItemBody::Attached | ItemBody::Upload(_)) => Some(self.wrap_again(item, row).await?),
             _ => None,
         };
         let owner = (!self.keeps_owner(item)).then(|| self.visit.bucket.row.owner.clone());
@@ -240,7 +246,7 @@ impl Delivery<'_> {
     fn keeps_owner(&self, item: &VersionItem) -> bool {
         let (bucket, owner) = (&self.visit.bucket.row, &item.state.meta.owner);
         let goes_to_bucket_owner =
-            item.translation.to_bucket_owner || bucket.settings.ownership == Ownership::BucketOwnerEnforced;
+            item.translation.to_bucket_owner || bucket.settings.ownership == ObjectOwnership::BucketOwnerEnforced;
         let is_shared = self.is_shared(owner);
         self.visit.access == SenderAccess::Restore || (is_shared && (*owner == bucket.owner || !goes_to_bucket_owner))
     }
@@ -288,24 +294,21 @@ async fn read_exactly(body: &mut LinkBody, length: usize) -> Result<Bytes, SiteE
 impl From<ArrivalError> for SiteError {
     fn from(error: ArrivalError) -> Self {
         let reason = match &error {
-            ArrivalError::Bucket(_) => return Self::SourceChanged,
+            ArrivalError::Object(ObjectError::Bucket(_)) => return Self::SourceChanged,
             ArrivalError::OldEpoch => return Self::Replaced,
             ArrivalError::TooOld => reason::TOO_OLD,
             ArrivalError::TooEarly => reason::TOO_EARLY,
             ArrivalError::Conflict => reason::VERSION_CONFLICT,
-            ArrivalError::Locked => reason::DST_OBJECT_LOCKED,
+            ArrivalError::Object(ObjectError::Locked) => reason::DST_OBJECT_LOCKED,
             ArrivalError::ObjectLockOff => reason::DST_OBJECT_LOCK_MISSING,
             ArrivalError::VersioningOff => reason::DST_BUCKET_UNVERSIONED,
-            ArrivalError::Metadata(source) if source.refusal().is_some() && !source.kind().is_retriable() => {
+            ArrivalError::Object(ObjectError::Metadata(source))
+                if source.refusal().is_some() && !source.kind().is_retriable() =>
+            {
                 reason::INVALID_VERSION
             }
             ArrivalError::Invalid | ArrivalError::BodyDamaged | ArrivalError::WrongParts => reason::INVALID_VERSION,
-            ArrivalError::NoSuchUpload
-            | ArrivalError::StagedLost
-            | ArrivalError::Metadata(_)
-            | ArrivalError::Stopped => {
-                return Self::unavailable(&error);
-            }
+            ArrivalError::NoSuchUpload | ArrivalError::Object(_) => return Self::unavailable(&error),
         };
         Self::refused(reason, with_causes(&error))
     }

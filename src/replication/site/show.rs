@@ -6,23 +6,24 @@
 use bytes::Bytes;
 use cairn_catalog::limits::ENTRIES_PER_QUERY_MAX;
 use cairn_catalog::query::{Exported, RangeDigest, VersionCursor, VersionFilter};
-use cairn_catalog::rows::{Nothing, VersionName, VersionRow};
+use cairn_catalog::rows::{VersionName, VersionRow};
 use cairn_types::record::Record;
 use futures::{StreamExt, TryStreamExt};
 
 use super::admission::Visit;
 use super::calls::{
-    Answer, DigestRanges, Digests, Entries, Exports, Held, ListRange, Listed, Parts, PartsFrom, Piece, VersionItem,
+    DigestRanges, Digests, Entries, Exports, FingerprintRange, Held, Listed, Parts, PartsFrom, Piece, SiteAnswer,
+    VersionItem,
 };
 use super::error::with_causes;
-use super::{ReplicationRight, SiteError, Stored};
-use crate::compare::{Cursors, Delivery};
+use super::{ReplicationRight, SiteError, StoredVersions};
+use crate::compare::{Cursors, LastChange};
 use crate::limits::{CALL_ENTRIES_MAX, CALL_HEAD_BYTES, PIECE_BYTES};
 use crate::link::{LinkBody, LinkError, empty_body};
 use crate::rules::{Rules, Translation};
 
 impl Visit<'_> {
-    pub(super) async fn digests(&self, ranges: DigestRanges) -> Result<Answer, SiteError> {
+    pub(super) async fn digests(&self, ranges: DigestRanges) -> Result<SiteAnswer, SiteError> {
         let (from, ends) = (ranges.from, ranges.ends.0);
         if ends.first().is_none_or(|first| *first <= from) || !ends.is_sorted_by(|before, after| before < after) {
             return Err(SiteError::protocol("the ends of the ranges do not ascend"));
@@ -32,15 +33,15 @@ impl Visit<'_> {
         } else {
             ends.into_iter().map(|end| RangeDigest { end, ..RangeDigest::default() }).collect()
         };
-        Ok(Answer::Digests(Digests { ranges: Entries(ranges), ..Digests::default() }))
+        Ok(SiteAnswer::Digests(Digests { ranges: Entries(ranges), ..Digests::default() }))
     }
 
     /// The place at which a query of the catalog stops depends on foreign versions, and a caller could work out their
     /// keys from it. So the scan goes on until the page is full or the range ends.
-    pub(super) async fn list(&self, range: ListRange) -> Result<Answer, SiteError> {
-        let (ListRange { mut from, until, .. }, filter) = (range, self.filter());
+    pub(super) async fn list(&self, range: FingerprintRange) -> Result<SiteAnswer, SiteError> {
+        let (FingerprintRange { mut from, until, .. }, filter) = (range, self.filter());
         if !self.may_have_rights().await? {
-            return Ok(Answer::Listed(Listed { next: until, ..Listed::default() }));
+            return Ok(SiteAnswer::Listed(Listed { next: until, ..Listed::default() }));
         }
         let mut entries = Vec::new();
         while entries.len() < ENTRIES_PER_QUERY_MAX && from < until && !from.is_end() {
@@ -53,11 +54,11 @@ impl Visit<'_> {
             Some(last) if entries.len() == ENTRIES_PER_QUERY_MAX => just_after(&last.name),
             Some(_) | None => until,
         };
-        Ok(Answer::Listed(Listed { entries: Entries(entries), next, ..Listed::default() }))
+        Ok(SiteAnswer::Listed(Listed { entries: Entries(entries), next, ..Listed::default() }))
     }
 
     /// Answers with as many of the versions as fit in one head.
-    pub(super) async fn export(&self, names: &[VersionName]) -> Result<Answer, SiteError> {
+    pub(super) async fn export(&self, names: &[VersionName]) -> Result<SiteAnswer, SiteError> {
         let (mut entries, mut head_bytes) = (Vec::new(), 0);
         for exported in self.stored().export(names, 0).await? {
             let entry = self.shown(exported);
@@ -67,26 +68,26 @@ impl Visit<'_> {
                 break;
             }
         }
-        Ok(Answer::Exported(Exports { entries: Entries(entries), ..Exports::default() }))
+        Ok(SiteAnswer::Exported(Exports { entries: Entries(entries), ..Exports::default() }))
     }
 
     /// Says which of the versions could still travel to the caller or from it. The caller keeps its removal rows for
     /// them.
-    pub(super) async fn holds(&self, names: &[VersionName]) -> Result<Answer, SiteError> {
+    pub(super) async fn holds(&self, names: &[VersionName]) -> Result<SiteAnswer, SiteError> {
         // A disabled rule counts too, because it can be enabled again.
         let rules = Rules::of_documents(&self.bucket.documents).map_err(|error| SiteError::unavailable(&error))?;
         let has_rule = rules.rules.iter().any(|rule| rule.destination == self.caller.bucket);
         let is_held = |exported: Exported| match exported {
             Exported::Version(version) if version.row.replica.is_none() => has_rule,
             Exported::Version(version) => self.is_callers_replica(&version.row),
-            Exported::Absent(_) | Exported::Removed(_) => false,
+            Exported::Absent | Exported::Removed(_) => false,
         };
         let held = self.stored().export(names, 0).await?.into_iter().map(is_held).collect();
-        Ok(Answer::Held(Held { held: Entries(held), ..Held::default() }))
+        Ok(SiteAnswer::Held(Held { held: Entries(held), ..Held::default() }))
     }
 
     /// Says for which of the caller's replicas a change or a removal is on its way back to the caller.
-    pub(super) async fn returning(&self, names: &[VersionName]) -> Result<Answer, SiteError> {
+    pub(super) async fn returning(&self, names: &[VersionName]) -> Result<SiteAnswer, SiteError> {
         let mut held = vec![false; names.len()];
         if let Some(route) = self.bucket.route_to(&self.caller.bucket) {
             let cursors =
@@ -96,42 +97,42 @@ impl Visit<'_> {
                 let goes_back = match self.shown(tracked.state) {
                     Exported::Version(replica) => route.selection.selects_replica_change(&name.key, &replica.row),
                     Exported::Removed(row) => row.sent_by.is_none() && route.selection.selects_removal(&name.key, &row),
-                    Exported::Absent(_) => false,
+                    Exported::Absent => false,
                 };
-                *is_returning = goes_back && tracked.delivery == Delivery::InFlight;
+                *is_returning = goes_back && tracked.delivery == LastChange::InFlight;
             }
         }
-        Ok(Answer::Held(Held { held: Entries(held), ..Held::default() }))
+        Ok(SiteAnswer::Held(Held { held: Entries(held), ..Held::default() }))
     }
 
-    pub(super) async fn body_digest(&self, piece: &Piece) -> Result<Answer, SiteError> {
+    pub(super) async fn body_digest(&self, piece: &Piece) -> Result<SiteAnswer, SiteError> {
         let Some(_) = self.readable_replica(&piece.name).await? else { return Ok(not_found()) };
         let range = piece.offset..piece.offset.saturating_add(piece.length.min(PIECE_BYTES));
-        Ok(self.stored().digest(&piece.name, range).await?.map_or_else(not_found, Answer::BodyDigest))
+        Ok(self.stored().digest(&piece.name, range).await?.map_or_else(not_found, SiteAnswer::BodyDigest))
     }
 
     /// Answers with everything that the caller needs to create the version again, apart from the body.
-    pub(super) async fn offer(&self, name: VersionName) -> Result<Answer, SiteError> {
+    pub(super) async fn offer(&self, name: VersionName) -> Result<SiteAnswer, SiteError> {
         let Some(row) = self.readable_replica(&name).await? else { return Ok(not_found()) };
         let data_key = self.stored().data_key(&row).await?;
         let kms_key = row.replica.as_ref().and_then(|replica| replica.key_id.clone());
         let translation = Translation { kms_key, ..Translation::default() };
-        Ok(Answer::Offer(Box::new(VersionItem { data_key, translation, ..Stored::item(&name.key, &row) })))
+        Ok(SiteAnswer::Offer(Box::new(VersionItem { data_key, translation, ..StoredVersions::item(&name.key, &row) })))
     }
 
-    pub(super) async fn parts(&self, from: &PartsFrom) -> Result<Answer, SiteError> {
+    pub(super) async fn parts(&self, from: &PartsFrom) -> Result<SiteAnswer, SiteError> {
         let Some(row) = self.readable_replica(&from.name).await? else { return Ok(not_found()) };
         let parts = self.stored().parts(&from.name.key, &row).await?;
         let parts = parts.into_iter().skip(from.skip as usize).take(CALL_ENTRIES_MAX).collect();
-        Ok(Answer::Parts(Parts { parts: Entries(parts), ..Parts::default() }))
+        Ok(SiteAnswer::Parts(Parts { parts: Entries(parts), ..Parts::default() }))
     }
 
-    pub(super) async fn fetch(&self, piece: &Piece) -> Result<(Answer, LinkBody), SiteError> {
+    pub(super) async fn fetch(&self, piece: &Piece) -> Result<(SiteAnswer, LinkBody), SiteError> {
         let Some(_) = self.readable_replica(&piece.name).await? else { return Ok((not_found(), empty_body())) };
         let range = piece.offset..piece.offset.saturating_add(piece.length);
         let Some(body) = self.stored().open(&piece.name, range).await? else { return Ok((not_found(), empty_body())) };
         let bytes = body.bytes.map_err(|error| LinkError::Local(with_causes(&error)));
-        Ok((Answer::Done(Nothing::default()), bytes.boxed()))
+        Ok((SiteAnswer::Done, bytes.boxed()))
     }
 
     /// Returns the row of a replica of the caller. Its body and its key are shown only to a caller that may still write
@@ -160,7 +161,7 @@ impl Visit<'_> {
             Exported::Removed(row) if row.source.as_ref() == caller || row.sent_by.as_ref() == caller => {
                 Exported::Removed(row)
             }
-            Exported::Absent(_) | Exported::Version(_) | Exported::Removed(_) => Exported::default(),
+            Exported::Absent | Exported::Version(_) | Exported::Removed(_) => Exported::default(),
         }
     }
 
@@ -172,8 +173,8 @@ impl Visit<'_> {
         VersionFilter::ReplicasOf(self.caller.bucket.clone())
     }
 
-    fn stored(&self) -> Stored<'_> {
-        Stored { site: self.site, bucket: &self.bucket }
+    fn stored(&self) -> StoredVersions<'_> {
+        StoredVersions { site: self.site, bucket: &self.bucket }
     }
 }
 
@@ -181,6 +182,6 @@ fn just_after(name: &VersionName) -> VersionCursor {
     VersionCursor { raw: [&VersionCursor::before(&name.key, name.order).raw[..], &[0]].concat().into() }
 }
 
-fn not_found() -> Answer {
-    Answer::NotFound(Nothing::default())
+fn not_found() -> SiteAnswer {
+    SiteAnswer::NotFound
 }

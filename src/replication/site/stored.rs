@@ -6,7 +6,7 @@ use bytes::Bytes;
 use cairn_catalog::command::PartState;
 use cairn_catalog::query::Exported;
 use cairn_catalog::rows::{EncryptionMode, VersionName, VersionRow, VersionState};
-use cairn_objects::{BodyStream, LookupError, ReadError};
+use cairn_objects::{BodyStream, ObjectError, StreamError};
 use cairn_types::{Digest128, DigestBuilder, ObjectKey};
 use futures::TryStreamExt;
 
@@ -18,12 +18,12 @@ use crate::limits::{DIGESTED_BODY_BYTES_MAX, PIECE_BYTES};
 
 /// The stored versions of one bucket.
 #[derive(Clone, Copy)]
-pub(crate) struct Stored<'a> {
+pub(crate) struct StoredVersions<'a> {
     pub(crate) site: &'a LocalSite,
     pub(crate) bucket: &'a LocalBucket,
 }
 
-impl Stored<'_> {
+impl StoredVersions<'_> {
     /// Returns the present state of each version. Inline bodies are included up to a total of `inline_bytes`.
     pub(crate) async fn export(self, names: &[VersionName], inline_bytes: u64) -> Result<Vec<Exported>, SiteError> {
         Ok(self.site.objects.export(&self.bucket.view, names, inline_bytes).await?)
@@ -63,7 +63,7 @@ impl Stored<'_> {
                 let bytes = read.stream_stored(range.start.min(stored_length)..range.end.min(stored_length));
                 Ok(Some(OpenBody { bytes, stored_length }))
             }
-            Err(LookupError::NoSuchKey | LookupError::NoSuchVersion) => Ok(None),
+            Err(ObjectError::NoSuchKey | ObjectError::NoSuchVersion) => Ok(None),
             Err(error) => Err(error.into()),
         }
     }
@@ -92,7 +92,7 @@ pub async fn body_digest(
     bucket: &LocalBucket,
     name: &VersionName,
 ) -> Result<Option<Digest128>, SiteError> {
-    let stored = Stored { site: replication.sites.local(), bucket };
+    let stored = StoredVersions { site: replication.sites.local(), bucket };
     digest_by_pieces(|range| stored.digest(name, range)).await
 }
 
@@ -113,11 +113,11 @@ where
 }
 
 /// Tells a version whose bytes are lost or damaged apart from a cluster that cannot be asked now.
-pub(crate) fn read_failed(error: &ReadError) -> SiteError {
+pub(crate) fn read_failed(error: &StreamError) -> SiteError {
     match error {
-        ReadError::Metadata(source) => source.clone().into(),
-        ReadError::Stopped | ReadError::VersionGone => SiteError::unavailable(error),
-        ReadError::TooFewFragments { .. } | ReadError::Locked | ReadError::Sealed(_) | ReadError::Manifest => {
+        StreamError::Metadata(source) => source.clone().into(),
+        StreamError::Stopped | StreamError::VersionGone => SiteError::unavailable(error),
+        StreamError::TooFewFragments { .. } | StreamError::Locked | StreamError::Sealed(_) | StreamError::Manifest => {
             SiteError::refused(reason::SRC_OBJECT_UNREADABLE, with_causes(error))
         }
     }

@@ -1,26 +1,26 @@
 //! Who may write to a bucket, what a caller may see, and calls that break the protocol.
 
 use bytes::Bytes;
-use cairn_catalog::command::{DeleteTarget, SetBucketDocument};
+use cairn_catalog::command::SetBucketDocument;
 use cairn_catalog::limits::ROWS_PER_QUERY_MAX;
 use cairn_catalog::query::{Exported, VersionCursor, VersionFilter};
-use cairn_catalog::rows::{
-    BucketSettings, Nothing, ObjectLock, ObjectMeta, Ownership, VersionName, VersionState, VersioningMode,
-};
+use cairn_catalog::rows::{BucketSettings, ObjectLock, ObjectMeta, VersionName, VersionState, VersioningMode};
 use cairn_metadata::set_bucket_document;
 use cairn_objects::DeleteRequest;
+use cairn_test_cluster::key;
 use cairn_types::record::Record;
+use cairn_types::s3::{ObjectOwnership, VersionSelector};
 use cairn_types::{CanonicalId, VersionOrder};
 
-use super::support::{Bucket, World, changed, created, in_two_regions, key, rule_to, shared_account};
-use crate::homes::{Partner, WRITER_DOCUMENT, Writer};
+use super::support::{Bucket, World, changed, created, in_two_regions, rule_to, shared_account};
+use crate::homes::{Partner, WRITER_DOCUMENT, WriterDocument};
 use crate::limits::CALL_ENTRIES_MAX;
 use crate::link::whole_body;
 use crate::rules::{self, NewRule};
-use crate::ship::Outcome;
+use crate::ship::ShipOutcome;
 use crate::site::calls::{
-    Answer, Batch, BucketCall, Call, Caller, DigestRanges, Entries, Item, ItemBody, Names, Request, Verdict,
-    VersionItem,
+    Batch, BucketCall, CallingBucket, DigestRanges, Entries, Item, ItemBody, Names, Request, SiteAnswer, SiteCall,
+    Verdict, VersionItem,
 };
 use crate::site::{Acceptance, SERVICE};
 use crate::testing::BLOCKED_ACL;
@@ -35,7 +35,7 @@ async fn try_to_ship(source: &Bucket, destination: &Bucket, meta: ObjectMeta) ->
     let name = source.put_with(source.target("key").await, meta, b"body").await;
     let shipper = source.shipper(destination).await;
     let outcome = shipper.ship(&[created(&name)]).await.unwrap().remove(0);
-    let Outcome::Refused(failure) = &outcome else { return Ok(destination.row(&name).await.unwrap().meta.owner) };
+    let ShipOutcome::Refused(failure) = &outcome else { return Ok(destination.row(&name).await.unwrap().meta.owner) };
     assert_eq!(shipper.ship_large(&created(&name)).await.unwrap(), outcome);
     Err(failure.reason.clone())
 }
@@ -86,7 +86,7 @@ fn an_account_of_both_regions_needs_no_consent_and_keeps_its_objects_only_if_it_
         west.host.carry(account.clone());
         assert_eq!(try_to_ship(&source, &own, meta.clone()).await, Ok(account.clone()));
         assert_eq!(try_to_ship(&source, &foreign, meta.clone()).await, Ok(account));
-        let settings = BucketSettings { ownership: Ownership::BucketOwnerEnforced, ..versioned() };
+        let settings = BucketSettings { ownership: ObjectOwnership::BucketOwnerEnforced, ..versioned() };
         let enforced = west.bucket_with("enforced", &west.owner, settings).await;
         assert_eq!(try_to_ship(&source, &enforced, meta.clone()).await, refused("DstPutObjectNotPermitted"));
         enforced.accept(&source).await;
@@ -121,7 +121,7 @@ fn a_caller_sees_only_the_replicas_of_its_own_bucket() {
         let everything = || VersionCursor::start()..VersionCursor::end();
 
         let exported = counterpart.export(&names).await.unwrap();
-        assert!(matches!(exported[..], [Exported::Version(_), Exported::Absent(_), Exported::Absent(_)]));
+        assert!(matches!(exported[..], [Exported::Version(_), Exported::Absent, Exported::Absent]));
         let listed = counterpart.list(everything()).await.unwrap().entries;
         assert_eq!(listed.iter().map(|entry| &entry.name).collect::<Vec<_>>(), [&replica]);
         let (from, ends) = (VersionCursor::start(), [VersionCursor::end()]);
@@ -154,7 +154,7 @@ fn a_destination_changes_the_originals_only_if_the_source_accepts_it() {
         east.shipper(&west).await.ship(&[created(&name)]).await.unwrap();
         west.remove(&name).await;
         let outcomes = west.shipper(&east).await.ship(&[changed(&name)]).await.unwrap();
-        assert!(matches!(&outcomes[0], Outcome::Refused(failure) if failure.reason == "DstDelObjNotPermitted"));
+        assert!(matches!(&outcomes[0], ShipOutcome::Refused(failure) if failure.reason == "DstDelObjNotPermitted"));
         assert!(east.row(&name).await.is_some());
     });
 }
@@ -162,7 +162,7 @@ fn a_destination_changes_the_originals_only_if_the_source_accepts_it() {
 /// Ships the present state of a version, and returns the reason of the refusal if there is one.
 async fn refusal_of(from: &Bucket, to: &Bucket, name: &VersionName) -> Option<String> {
     match from.shipper(to).await.ship(&[created(name)]).await.unwrap().remove(0) {
-        Outcome::Refused(failure) => Some(failure.reason),
+        ShipOutcome::Refused(failure) => Some(failure.reason),
         _ => None,
     }
 }
@@ -183,7 +183,7 @@ fn a_standby_adds_versions_after_a_failover_and_touches_no_original_until_it_is_
         let failover = SetBucketDocument {
             bucket: east.local().await.view.id,
             sub_resource: WRITER_DOCUMENT.to_owned(),
-            document: Some(Writer { partners: vec![partner], ..Writer::default() }.encode()),
+            document: Some(WriterDocument { partners: vec![partner], ..WriterDocument::default() }.encode()),
             ..SetBucketDocument::default()
         };
         set_bucket_document(east.objects().session(), failover, east.cluster.deadline()).await.unwrap();
@@ -241,7 +241,7 @@ fn a_listing_never_names_the_key_of_a_foreign_version() {
         // More rows than one query of the catalog reads.
         let (view, owner) = (destination.local().await.view.clone(), world.west.owner.clone());
         let hide = |number| {
-            let (key, target) = (key(&format!("secret-{number}")), DeleteTarget::Latest(Nothing::default()));
+            let (key, target) = (key(&format!("secret-{number}")), VersionSelector::Latest);
             let (conditions, owner) = (Default::default(), owner.clone());
             let delete = DeleteRequest { key, target, conditions, bypass_governance: false, owner };
             destination.objects().delete(&view, delete)
@@ -281,21 +281,22 @@ fn a_version_that_is_fetched_back_brings_no_blocked_acl() {
         let east = east.emptied(std::slice::from_ref(&name)).await;
         east.add_rule(&west).await;
         let outcome = east.shipper(&west).await.fetch_back(&name).await.unwrap();
-        assert!(matches!(&outcome, Outcome::Refused(why) if why.reason == "DstPutAclNotPermitted"), "{outcome:?}");
+        assert!(matches!(&outcome, ShipOutcome::Refused(why) if why.reason == "DstPutAclNotPermitted"), "{outcome:?}");
         assert!(east.row(&name).await.is_none());
     });
 }
 
 /// Calls west's site from east with any bytes.
-async fn call_west(world: &World, head: Bytes, body: &'static [u8]) -> Answer {
+async fn call_west(world: &World, head: Bytes, body: &'static [u8]) -> SiteAnswer {
     let (link, west) = (&world.east.replication.link, world.west.replication.cluster);
-    Answer::decode(link.call(west, SERVICE, head, whole_body(Bytes::from_static(body))).await.unwrap().0).unwrap()
+    SiteAnswer::decode(link.call(west, SERVICE, head, whole_body(Bytes::from_static(body))).await.unwrap().0).unwrap()
 }
 
 async fn head(caller: &Bucket, called: &Bucket, request: Request) -> Bytes {
-    let caller = Caller { bucket: caller.address.clone(), owner: caller.meta().await.owner, ..Caller::default() };
+    let caller =
+        CallingBucket { bucket: caller.address.clone(), owner: caller.meta().await.owner, ..CallingBucket::default() };
     let call = BucketCall { caller, bucket: called.address.clone(), request, ..BucketCall::default() };
-    Call::Bucket(Box::new(call)).encode()
+    SiteCall::Bucket(Box::new(call)).encode()
 }
 
 /// Returns a batch whose items announce bodies of these lengths.
@@ -304,7 +305,7 @@ fn batch_of(world: &World, lengths: &[u64]) -> Request {
     let item = |stored_length: &u64| {
         let order = VersionOrder { time: sent.0, index: 1, ..VersionOrder::default() };
         let state = VersionState { order, stored_length: *stored_length, ..VersionState::default() };
-        let body = ItemBody::Attached(Nothing::default());
+        let body = ItemBody::Attached;
         Item::Version(Box::new(VersionItem { key: key("key"), state, body, ..VersionItem::default() }))
     };
     Request::Deliver(Batch { sent, items: Entries(lengths.iter().map(item).collect()), ..Batch::default() })
@@ -330,12 +331,12 @@ fn calls_that_break_the_protocol_are_refused_and_store_nothing() {
         ];
         for (number, head) in heads.into_iter().enumerate() {
             let answer = call_west(&world, head, b"four").await;
-            assert!(matches!(answer, Answer::Malformed(_)), "{number}: {answer:?}");
+            assert!(matches!(answer, SiteAnswer::Malformed(_)), "{number}: {answer:?}");
         }
         for length in [3, 5, u64::MAX] {
             let answer =
                 call_west(&world, head(&source, &destination, batch_of(&world, &[length])).await, b"four").await;
-            let Answer::Delivered(all) = &answer else { panic!("{answer:?}") };
+            let SiteAnswer::Delivered(all) = &answer else { panic!("{answer:?}") };
             assert!(matches!(all.verdicts.0[..], [Verdict::Refused(_)]), "{answer:?}");
         }
         let counterpart = world.east.replication.counterpart(&source.local().await, &destination.address);

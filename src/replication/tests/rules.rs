@@ -2,18 +2,19 @@
 
 use std::time::Duration;
 
-use cairn_catalog::query::{DeliveryState, VersionTarget};
+use cairn_catalog::query::{DeliveryState, LookupTarget};
 use cairn_catalog::reply::Refusal;
-use cairn_catalog::rows::{BucketAddress, GapCause, Nothing, ReaderRow};
+use cairn_catalog::rows::{BucketAddress, GapCause, ReaderRow};
 use cairn_metadata::MetadataError;
 use cairn_s3::S3ErrorCode;
 use cairn_s3::replication::ReplicationConfiguration;
+use cairn_test_cluster::key;
 use cairn_types::ClusterId;
 use cairn_types::planted::Bug;
 
-use super::support::{Bucket, in_two_regions, key, rule_to};
+use super::support::{Bucket, in_two_regions, rule_to};
 use crate::regions::Region;
-use crate::rules::{self, NewRule, Rules, Source, Stored};
+use crate::rules::{self, BaseConfiguration, NewRule, Rules, Source};
 
 async fn readers(bucket: &Bucket) -> Vec<ReaderRow> {
     let (id, cluster) = (bucket.local().await.view.id, &bucket.cluster);
@@ -46,7 +47,7 @@ fn a_write_right_after_the_rules_are_stored_waits_for_the_reader() {
         let (source, destination) = world.one_way().await;
         source.put("first", b"1").await;
         world.context.clock.sleep(Duration::from_secs(1)).await;
-        let read = source.open(&key("first"), VersionTarget::Latest(Nothing::default())).await;
+        let read = source.open(&key("first"), LookupTarget::Latest).await;
         let route = source.shipper(&destination).await.route;
         assert!(route.selection.selects(&key("first"), read.version()), "the write was missed");
         assert_eq!(
@@ -88,7 +89,8 @@ fn a_removal_that_is_based_on_an_old_configuration_leaves_rule_and_reader() {
         let (source, destination) = world.one_way().await;
         let old = source.local().await;
         source.add_rule(&destination).await;
-        let stored = Stored { id: old.view.id, config_version: old.view.config_version, documents: &old.documents };
+        let stored =
+            BaseConfiguration { id: old.view.id, config_version: old.view.config_version, documents: &old.documents };
         let outcome =
             rules::store(source.objects().session(), stored, Rules::default(), source.cluster.deadline()).await;
         assert!(matches!(outcome, Err(MetadataError::Refused(Refusal::ConfigurationChanged(_)))), "{outcome:?}");
@@ -143,7 +145,7 @@ fn writing_a_configuration_back_keeps_destination_options_and_pause_while_the_re
         world.network.cut(true);
         let (before, bucket) = (rules_of(&source).await, source.local().await);
         let again = resolve(&source, before.configuration()).await.unwrap();
-        let stored = Stored { id, config_version: bucket.view.config_version, documents: &bucket.documents };
+        let stored = BaseConfiguration { id, config_version: bucket.view.config_version, documents: &bucket.documents };
         rules::store(session, stored, again, source.cluster.deadline()).await.unwrap();
         assert_eq!(rules_of(&source).await, before);
     });

@@ -4,29 +4,30 @@ use std::num::NonZeroU64;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cairn_catalog::command::Precondition;
-use cairn_catalog::query::VersionTarget;
+use cairn_catalog::query::LookupTarget;
 use cairn_catalog::rows::{Encryption, EncryptionMode, ObjectMeta, VersionName, VersionState};
 use cairn_encryption::{EncryptionId, PartSalt, SealingKey};
 use cairn_objects::{
     BodySeal, CompleteParts, ListedUploadPart, NewUpload, PutPart, SealedETag, StageTarget, layers_of,
 };
 use cairn_s3::checksum::Md5Digest;
+use cairn_test_cluster::key;
 use cairn_types::MIB;
 use cairn_types::planted::Bug;
+use cairn_types::s3::Precondition;
 
-use super::support::{Bucket, INLINE, body, changed, created, in_two_regions, key, rule_to, whole};
+use super::support::{Bucket, INLINE, body, changed, created, in_two_regions, rule_to, whole};
 use crate::limits::{BATCH_BYTES_MAX, BATCHED_BODY_BYTES_MAX, PIECE_BYTES};
 use crate::rules::NewRule;
-use crate::ship::{Outcome, Shipper};
-use crate::site::{self, Backlog, Host, SiteError, announced};
+use crate::ship::{ShipOutcome, Shipper};
+use crate::site::{self, RegionBacklog, SiteError, SiteHost, announced};
 use crate::throttle::Rates;
 
-const DELIVERED: Outcome = Outcome::Delivered { bytes: 0 };
+const DELIVERED: ShipOutcome = ShipOutcome::Delivered { bytes: 0 };
 const LARGE: usize = BATCHED_BODY_BYTES_MAX as usize + 1;
 
-fn delivered(bytes: usize) -> Outcome {
-    Outcome::Delivered { bytes: bytes as u64 }
+fn delivered(bytes: usize) -> ShipOutcome {
+    ShipOutcome::Delivered { bytes: bytes as u64 }
 }
 
 async fn assert_equal(source: &Bucket, destination: &Bucket, name: &VersionName) {
@@ -69,7 +70,7 @@ async fn put_encrypted(bucket: &Bucket, mode: EncryptionMode, body: &[u8]) -> Ve
 async fn get_encrypted(bucket: &Bucket, keeper: &Bucket, name: &VersionName) -> Vec<u8> {
     let row = bucket.row(name).await.unwrap().meta.encryption.unwrap();
     let secret = keeper.cluster.host.unwrap_key(&*keeper.local().await, &row).await.unwrap();
-    let read = bucket.open(&name.key, VersionTarget::Exact(name.order)).await;
+    let read = bucket.open(&name.key, LookupTarget::Exact(name.order)).await;
     whole(&read.unlocked(Some(sealing_key(row.mode, secret.to_vec()))).unwrap()).await
 }
 
@@ -121,7 +122,7 @@ fn a_changed_version_sends_its_body_only_if_the_destination_lacks_it() {
         let shipper = source.shipper(&destination).await;
         let (small, large) = (source.put("small", &body(5_000, 1)).await, source.put("large", &body(LARGE, 2)).await);
         let changes = [changed(&small), changed(&large)];
-        assert_eq!(shipper.ship(&changes).await.unwrap(), [delivered(5_000), Outcome::TooLarge]);
+        assert_eq!(shipper.ship(&changes).await.unwrap(), [delivered(5_000), ShipOutcome::TooLarge]);
         assert_eq!(shipper.ship_large(&changes[1]).await.unwrap(), delivered(LARGE));
         let before = world.network.traffic().body_bytes;
         source.tag(&small, "red").await;
@@ -150,7 +151,7 @@ fn only_versions_and_removals_that_the_rule_selects_travel() {
         let other = source.put("b/1", b"3").await;
         source.remove(&second).await;
         let outcomes = source.shipper(&destination).await.ship(&[created(&other), changed(&second)]).await.unwrap();
-        assert_eq!(outcomes, [Outcome::NothingToDo, Outcome::NothingToDo]);
+        assert_eq!(outcomes, [ShipOutcome::NothingToDo, ShipOutcome::NothingToDo]);
         assert!(destination.row(&other).await.is_none() && destination.row(&second).await.is_some());
     });
 }
@@ -164,16 +165,16 @@ fn only_the_change_of_a_replica_goes_back() {
         east.shipper(&west).await.ship(&[created(&name)]).await.unwrap();
         west.tag(&name, "blue").await;
         let onward = west.shipper(&third).await.ship(&[changed(&name)]).await.unwrap();
-        assert_eq!(onward, [Outcome::NothingToDo], "a replica was shipped on");
+        assert_eq!(onward, [ShipOutcome::NothingToDo], "a replica was shipped on");
         assert_eq!(west.shipper(&east).await.ship(&[created(&name)]).await.unwrap(), [DELIVERED]);
         assert_equal(&west, &east, &name).await;
         assert!(east.row(&name).await.unwrap().replica.is_none());
 
         west.remove(&name).await;
-        assert_eq!(west.shipper(&third).await.ship(&[changed(&name)]).await.unwrap(), [Outcome::NothingToDo]);
+        assert_eq!(west.shipper(&third).await.ship(&[changed(&name)]).await.unwrap(), [ShipOutcome::NothingToDo]);
         assert_eq!(west.shipper(&east).await.ship(&[changed(&name)]).await.unwrap(), [DELIVERED]);
         assert!(east.row(&name).await.is_none());
-        assert_eq!(east.shipper(&west).await.ship(&[changed(&name)]).await.unwrap(), [Outcome::NothingToDo]);
+        assert_eq!(east.shipper(&west).await.ship(&[changed(&name)]).await.unwrap(), [ShipOutcome::NothingToDo]);
     });
 }
 
@@ -190,7 +191,7 @@ fn a_version_keeps_its_parts_and_their_numbers() {
         let shipper = source.shipper(&destination).await;
         for bodies in [vec![body(5 * MIB as usize, 1), body(10, 2)], vec![body(3, 3)]] {
             let name = put_in_parts(&source, "key", &bodies).await;
-            assert_eq!(shipper.ship(&[created(&name)]).await.unwrap(), [Outcome::TooLarge]);
+            assert_eq!(shipper.ship(&[created(&name)]).await.unwrap(), [ShipOutcome::TooLarge]);
             assert_eq!(shipper.ship_large(&created(&name)).await.unwrap(), delivered(bodies.concat().len()));
             assert_equal(&source, &destination, &name).await;
             assert!(destination.get(&name).await == bodies.concat());
@@ -261,7 +262,7 @@ fn a_version_whose_key_is_unusable_is_refused_alone() {
         let poisoned = source.put_with(source.target("poisoned").await, meta, b"no key").await;
         let good = source.put("good", b"good").await;
         let outcomes = source.shipper(&destination).await.ship(&[created(&poisoned), created(&good)]).await.unwrap();
-        assert!(matches!(&outcomes[0], Outcome::Refused(failure) if failure.reason == "SrcKmsKeyInvalidState"));
+        assert!(matches!(&outcomes[0], ShipOutcome::Refused(failure) if failure.reason == "SrcKmsKeyInvalidState"));
         assert_eq!(outcomes[1], delivered(4));
     });
 }
@@ -275,12 +276,11 @@ fn a_body_that_cannot_be_read_delays_no_other_version() {
         let changes = [created(&small), created(&inline)];
         world.east.disk.set_latency(Duration::from_secs(20)..Duration::from_secs(21));
         world.east.disk.miss_cache_every(1);
-        assert_eq!(shipper.ship(&changes).await.unwrap(), [Outcome::TooLarge, delivered(6)]);
+        assert_eq!(shipper.ship(&changes).await.unwrap(), [ShipOutcome::TooLarge, delivered(6)]);
 
         world.east.disk.set_latency(Duration::ZERO..Duration::from_millis(1));
         world.east.disk.fail_reads(u32::MAX);
-        let is_unreadable =
-            |outcome: &Outcome| matches!(outcome, Outcome::Refused(failure) if failure.reason == "SrcObjectUnreadable");
+        let is_unreadable = |outcome: &ShipOutcome| matches!(outcome, ShipOutcome::Refused(failure) if failure.reason == "SrcObjectUnreadable");
         let outcomes = shipper.ship(&changes).await.unwrap();
         assert!(is_unreadable(&outcomes[0]) && outcomes[1] == delivered(6), "{outcomes:?}");
         assert!(is_unreadable(&shipper.ship_large(&created(&large)).await.unwrap()));
@@ -316,7 +316,7 @@ fn lost_versions_are_fetched_back_as_own_versions() {
         source.add_rule(&destination).await;
         let shipper = source.shipper(&destination).await;
         for name in &names {
-            assert!(matches!(shipper.fetch_back(name).await.unwrap(), Outcome::Delivered { .. }));
+            assert!(matches!(shipper.fetch_back(name).await.unwrap(), ShipOutcome::Delivered { .. }));
             let row = source.row(name).await.unwrap();
             assert!(row.replica.is_none() && row.meta.owner == world.east.owner);
             assert!(row.feed.is_some_and(|mark| mark.sequence > 0), "other destinations must learn of the version");
@@ -325,7 +325,7 @@ fn lost_versions_are_fetched_back_as_own_versions() {
         assert_eq!(get_encrypted(&source, &source, &names[1]).await, b"secret");
         assert!(source.get(&names[2]).await == parts.concat());
         let foreign = destination.put("foreign", b"not a replica").await;
-        assert_eq!(shipper.fetch_back(&foreign).await.unwrap(), Outcome::NothingToDo);
+        assert_eq!(shipper.fetch_back(&foreign).await.unwrap(), ShipOutcome::NothingToDo);
     });
 }
 
@@ -348,7 +348,7 @@ fn an_announcement_is_stored_only_when_it_changes() {
         let (east, west) = (&world.east.replication, &world.west.replication);
         let announce = async |versions| {
             world.context.clock.sleep(Duration::from_secs(2)).await;
-            east.sites.of(west.cluster).announce(Backlog { versions, ..Backlog::default() }).await.unwrap();
+            east.sites.of(west.cluster).announce(RegionBacklog { versions, ..RegionBacklog::default() }).await.unwrap();
             announced(west, east.cluster).await.unwrap().unwrap()
         };
         assert_eq!(announced(west, east.cluster).await.unwrap(), None);

@@ -6,30 +6,26 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cairn_catalog::command::{
-    CommandBody, DeleteConditions, DeleteTarget, InitCluster, MapChange, Precondition, PutAccount, SetBucketDocument,
-    SetMaps, TagSet, UpdateTarget, VersionChange,
-};
-use cairn_catalog::query::{BodyRange, Exported, VersionTarget};
+use cairn_catalog::command::{CommandBody, DeleteConditions, PutAccount, SetBucketDocument, TagsChange, VersionChange};
+use cairn_catalog::query::{BodyRange, Exported, LookupTarget};
 use cairn_catalog::rows::{
-    AccountRow, BucketAddress, BucketSettings, MapKind, NodeProfile, Nothing, ObjectMeta, VersionName, VersionRow,
-    VersioningMode,
+    AccountRow, BucketAddress, BucketSettings, ObjectMeta, VersionName, VersionRow, VersioningMode,
 };
-use cairn_fragments::{FragmentStore, StoreOptions};
 use cairn_metadata::{
-    Directory, Founder, MetadataClient, MetadataNode, NewBucket, NewCluster, NodeParts, NodeSettings, Route,
-    SessionOwner, WriterSession, create_bucket, create_cluster, delete_bucket, set_bucket_document,
+    MetadataClient, NewBucket, Route, SessionOwner, WriterSession, create_bucket, delete_bucket, set_bucket_document,
 };
 use cairn_objects::{
-    DeleteRequest, ObjectRead, Objects, PutObject, ReadRequest, Settings, StageTarget, Staged, UpdateRequest,
+    DeleteRequest, Objects, OpenVersion, PutRequest, ReadRequest, Settings, StageTarget, Staged, UpdateRequest,
 };
-use cairn_placement::{ClusterMap, Disk, DiskState, Node, NodeState, growth};
-use cairn_rpc::{CallError, Message, Method, Peer, Transport};
-use cairn_runtime::sim::{SimDisk, SimKv, SimWorld};
+use cairn_runtime::sim::{SimDisk, SimWorld};
 use cairn_runtime::{Context, Instant};
-use cairn_storage::{FragmentService, MountedDisk, StorageDirectory, StorageNode};
+use cairn_storage::{FragmentService, StorageDirectory};
+use cairn_test_cluster::{
+    NoTransport, StoreSizes, account, cluster_id, key, map_of_nodes, set_map, start_metadata, start_storage,
+};
 use cairn_types::record::Record;
-use cairn_types::{AccountId, BucketName, CanonicalId, ClusterId, DiskId, Epoch, MIB, NodeId, ObjectKey, RegionNumber};
+use cairn_types::s3::{Precondition, VersionSelector};
+use cairn_types::{AccountId, BucketName, CanonicalId, DiskId, Epoch, MIB, NodeId, ObjectKey};
 use futures::{TryStreamExt, stream};
 
 use crate::regions::{Region, Regions};
@@ -104,10 +100,10 @@ impl World {
 impl Cluster {
     async fn start(context: &Context, network: &MemoryNetwork, number: u8) -> Self {
         let deadline = context.clock.now() + Duration::from_secs(60);
-        let (cluster, owner) = (ClusterId([number; 16]), account(number));
-        let client = start_metadata(context, number, deadline).await;
+        let (cluster, owner) = (cluster_id(number), account(number));
+        let (client, _) = start_metadata(context, number).await;
         let disk = SimDisk::new(format!("disk {number}"), number.into());
-        let nodes = BTreeMap::from([(NodeId(1), start_storage(context, &client, &disk, deadline).await)]);
+        let nodes = BTreeMap::from([(NodeId(1), start_only_disk(context, &client, &disk).await)]);
         let services = Arc::new(StorageDirectory::new(context.clone(), Arc::new(NoTransport), nodes));
         let session = WriterSession::open(client.clone(), SessionOwner::new(NodeId(100), "test"), deadline).await;
         let session = session.unwrap();
@@ -159,7 +155,7 @@ impl Bucket {
     pub(crate) async fn emptied(self, versions: &[VersionName]) -> Self {
         for version in versions {
             let id = self.row(version).await.and_then(|row| row.reserved_id).unwrap_or(version.order);
-            self.delete(version.key.clone(), DeleteTarget::Ordered(id)).await;
+            self.delete(version.key.clone(), VersionSelector::Ordered(id)).await;
         }
         delete_bucket(self.objects().session(), self.local().await.view.id, self.cluster.deadline()).await.unwrap();
         self.cluster.bucket(&self.address.name).await
@@ -220,42 +216,42 @@ impl Bucket {
     pub(crate) async fn put_with(&self, target: StageTarget, meta: ObjectMeta, body: &[u8]) -> VersionName {
         let key = target.key.clone();
         let staged = self.stage(target, body).await;
-        let put = PutObject { key: key.clone(), precondition: Precondition::default(), meta, checksum: None };
+        let put = PutRequest { key: key.clone(), precondition: Precondition::default(), meta, checksum: None };
         self.objects().put(&self.local().await.view, put, &staged).await.unwrap();
         self.latest(&key).await
     }
 
     /// Gives a version the single tag `colour`.
     pub(crate) async fn tag(&self, name: &VersionName, colour: &str) {
-        let tags = TagSet { tags: vec![("colour".to_owned(), colour.to_owned())], ..TagSet::default() };
-        let (key, target) = (name.key.clone(), UpdateTarget::Ordered(name.order));
+        let tags = TagsChange { tags: vec![("colour".to_owned(), colour.to_owned())], ..TagsChange::default() };
+        let (key, target) = (name.key.clone(), VersionSelector::Ordered(name.order));
         let update = UpdateRequest { key, target, changes: vec![VersionChange::Tags(tags)], decided: None };
         self.objects().update(&self.local().await.view, update).await.unwrap();
     }
 
     /// Writes a delete marker.
     pub(crate) async fn hide(&self, name: &str) -> VersionName {
-        self.delete(key(name), DeleteTarget::Latest(Nothing::default())).await;
+        self.delete(key(name), VersionSelector::Latest).await;
         self.latest(&key(name)).await
     }
 
     /// Removes a version by its id.
     pub(crate) async fn remove(&self, name: &VersionName) {
-        self.delete(name.key.clone(), DeleteTarget::Ordered(name.order)).await;
+        self.delete(name.key.clone(), VersionSelector::Ordered(name.order)).await;
     }
 
-    async fn delete(&self, key: ObjectKey, target: DeleteTarget) {
+    async fn delete(&self, key: ObjectKey, target: VersionSelector) {
         let (conditions, owner) = (DeleteConditions::default(), self.meta().await.owner);
         let delete = DeleteRequest { key, target, conditions, bypass_governance: false, owner };
         self.objects().delete(&self.local().await.view, delete).await.unwrap();
     }
 
     pub(crate) async fn latest(&self, key: &ObjectKey) -> VersionName {
-        let read = self.open(key, VersionTarget::Latest(Nothing::default())).await;
+        let read = self.open(key, LookupTarget::Latest).await;
         VersionName { key: key.clone(), order: read.version().order }
     }
 
-    pub(crate) async fn open(&self, key: &ObjectKey, target: VersionTarget) -> ObjectRead {
+    pub(crate) async fn open(&self, key: &ObjectKey, target: LookupTarget) -> OpenVersion {
         let request = ReadRequest { key: key.clone(), target, body: BodyRange::From(0) };
         self.objects().open(&self.local().await.view, request).await.unwrap()
     }
@@ -265,13 +261,13 @@ impl Bucket {
         let exported = self.objects().export(&self.local().await.view, std::slice::from_ref(name), 0).await;
         match exported.unwrap().pop()? {
             Exported::Version(version) => Some(version.row),
-            Exported::Absent(_) | Exported::Removed(_) => None,
+            Exported::Absent | Exported::Removed(_) => None,
         }
     }
 
     /// Returns the body of a version that is not encrypted.
     pub(crate) async fn get(&self, name: &VersionName) -> Vec<u8> {
-        whole(&self.open(&name.key, VersionTarget::Exact(name.order)).await).await
+        whole(&self.open(&name.key, LookupTarget::Exact(name.order)).await).await
     }
 }
 
@@ -288,16 +284,8 @@ pub(crate) fn changed(name: &VersionName) -> Change {
     Change { kind: ChangeKind::Changed, ..created(name) }
 }
 
-pub(crate) async fn whole(read: &ObjectRead) -> Vec<u8> {
+pub(crate) async fn whole(read: &OpenVersion) -> Vec<u8> {
     read.stream(0..read.size()).try_collect::<Vec<Bytes>>().await.unwrap().concat()
-}
-
-pub(crate) fn key(name: &str) -> ObjectKey {
-    ObjectKey::parse(name.as_bytes().to_vec()).unwrap()
-}
-
-fn account(number: u8) -> CanonicalId {
-    CanonicalId { digits: format!("{number:02x}").repeat(32) }
 }
 
 /// Returns an account that both clusters have. It counts as carried only after [`SimpleHost::carry`].
@@ -319,59 +307,14 @@ pub(crate) fn body(length: usize, seed: u8) -> Vec<u8> {
     bytes
 }
 
-/// A transport that reaches nobody. All nodes run in this process.
-pub(super) struct NoTransport;
-
-#[async_trait::async_trait]
-impl Transport for NoTransport {
-    async fn call(&self, peer: &Peer, _: Method, _: Message, _: Instant) -> Result<Message, CallError> {
-        Err(CallError::Unreachable { peer: peer.address.clone(), reason: "a test has no network".into() })
-    }
-}
-
-async fn start_metadata(context: &Context, number: u8, deadline: Instant) -> MetadataClient {
-    let directory = Directory::new();
-    let client = MetadataClient::new(context.clone(), directory.clone());
-    let disk = SimDisk::new(format!("meta {number}"), number.into()).mount();
-    let parts = NodeParts { context: context.clone(), disk, kv: SimKv::new().mount(), directory: directory.clone() };
-    let settings = NodeSettings { log_file_bytes: 4 * MIB, ..NodeSettings::default() };
-    directory.put(NodeId(1), MetadataNode::open(parts, settings).await.unwrap().service());
-    found_cluster(&client, number, NodeProfile::default(), deadline).await;
-    client
-}
-
-/// Makes the metadata node 1, which has the given profile, the only member of a new cluster.
-pub(super) async fn found_cluster(client: &MetadataClient, number: u8, profile: NodeProfile, deadline: Instant) {
-    let init = InitCluster {
-        cluster: ClusterId([number; 16]),
-        region: RegionNumber(number.into()),
-        region_name: "test".into(),
-        root_account: account(number),
-        access_key_id: "AKIDTESTTESTTESTTEST".into(),
-        ..InitCluster::default()
-    };
-    let founder = Founder { node: NodeId(1), profile, claim: Bytes::from_static(b"the first") };
-    create_cluster(client, NewCluster { init, founders: vec![founder], data_shards: 2 }, deadline).await.unwrap();
-}
-
-pub(super) async fn start_storage(
+/// Starts the only storage node of a cluster, and puts its disk on the cluster's map.
+pub(super) async fn start_only_disk(
     context: &Context,
     client: &MetadataClient,
     device: &SimDisk,
-    deadline: Instant,
 ) -> Arc<dyn FragmentService> {
-    let (node, id, directory) = (NodeId(1), DiskId(1), device.mount());
-    let options = StoreOptions { segment_bytes: 32 * MIB, index_reserve_bytes: MIB, ..StoreOptions::new(id) };
-    let (kv, entropy) = (SimKv::new().mount(), context.entropy.clone());
-    let (store, _) = FragmentStore::open(Arc::clone(&directory), kv, entropy, &context.tasks, options).await.unwrap();
-    let mut map = ClusterMap::default();
-    map.put_node(Node { id: node, state: NodeState::Active, storage_address: "10.0.0.1:1".into(), ..Node::default() });
-    map.put_disk(Disk { id, node, capacity_bytes: 1 << 40, state: DiskState::Active, ..Disk::default() });
-    map.grow(growth(&map).expect("there is a disk"));
-    let change =
-        MapChange { kind: MapKind::Groups, expected: Epoch(0), document: map.encode(), ..MapChange::default() };
-    let set = CommandBody::SetMaps(SetMaps { maps: vec![change], ..SetMaps::default() });
-    client.submit(Route::ROOT, set, deadline).await.unwrap();
-    let mounted = MountedDisk { id, store: Arc::new(store), directory };
-    Arc::new(StorageNode::new(context.clock.clone(), vec![mounted], 128 * MIB))
+    let sizes = StoreSizes { segment_bytes: 32 * MIB, room_bytes: 128 * MIB };
+    let node = start_storage(context, DiskId(1), device, sizes).await;
+    set_map(client, Epoch(0), map_of_nodes(1)).await;
+    node
 }

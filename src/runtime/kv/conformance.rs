@@ -31,11 +31,11 @@ pub async fn check(kv: &dyn Kv, seed: u64, steps: u32) -> Rows {
 /// Panics if it does not.
 pub async fn compare(kv: &dyn Kv, rows: &Rows) {
     let all = read(kv, |view| rows_of(view, &[]..&[0xff])).await.expect("an engine can be read");
-    assert_eq!(all, rows.iter().map(own).collect::<Vec<_>>());
+    assert_eq!(all, owned(rows.iter()));
 }
 
-fn own((key, value): (&Bytes, &Bytes)) -> KvRow {
-    (key.clone(), value.clone())
+fn owned<'a>(rows: impl Iterator<Item = (&'a Bytes, &'a Bytes)>) -> Vec<KvRow> {
+    rows.map(|(key, value)| (key.clone(), value.clone())).collect()
 }
 
 fn rows_of(view: &dyn KvRead, range: Range<&[u8]>) -> Vec<KvRow> {
@@ -112,7 +112,7 @@ impl Check<'_> {
         let range = self.range();
         let limit = self.random.index(20);
         let is_back = self.random.chance(1, 2);
-        let mut expected: Vec<KvRow> = self.rows.range(range.clone()).map(own).collect();
+        let mut expected: Vec<KvRow> = owned(self.rows.range(range.clone()));
         if is_back {
             expected.reverse();
         }
@@ -153,7 +153,7 @@ impl Check<'_> {
             CachedRead::Missing => assert_eq!(None, rows.get(&key)),
             CachedRead::NotCached => {}
         }
-        assert_eq!(rows_of(&**snapshot, &[]..&[0xff]), rows.iter().map(own).collect::<Vec<_>>());
+        assert_eq!(rows_of(&**snapshot, &[]..&[0xff]), owned(rows.iter()));
     }
 
     async fn replace(&mut self) {

@@ -11,7 +11,6 @@
 
 #[cfg(any(test, feature = "sim"))]
 pub mod conformance;
-mod replace_order;
 
 use std::io;
 use std::iter::Peekable;
@@ -20,8 +19,6 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-
-pub(crate) use self::replace_order::ReplaceOrder;
 
 /// One change in a batch.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -122,4 +119,29 @@ pub async fn read<T: Send + 'static>(
     }))
     .await?;
     receiver.await.map_err(|_| io::Error::other("the engine dropped the work of a read"))
+}
+
+/// Refuses rows that are out of order or outside of the replaced ranges. RocksDB takes the new rows as sorted files,
+/// and could not use a file with such rows.
+pub(crate) struct ReplaceOrder {
+    ranges: Vec<Range<Bytes>>,
+    last: Option<Bytes>,
+}
+
+impl ReplaceOrder {
+    pub(crate) fn new(ranges: Vec<Range<Bytes>>) -> Self {
+        Self { ranges, last: None }
+    }
+
+    /// Checks that `key` may come next.
+    pub(crate) fn check(&mut self, key: &Bytes) -> io::Result<()> {
+        if self.last.as_ref().is_some_and(|last| last >= key) {
+            return Err(io::Error::new(io::ErrorKind::InvalidInput, "rows of a replacement must ascend"));
+        }
+        if !self.ranges.iter().any(|range| range.contains(key)) {
+            return Err(io::Error::new(io::ErrorKind::InvalidInput, "a row lies outside of the replaced ranges"));
+        }
+        self.last = Some(key.clone());
+        Ok(())
+    }
 }

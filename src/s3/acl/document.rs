@@ -1,6 +1,8 @@
 //! Reads an `<AccessControlPolicy>` document.
 
-use super::{AclGroup, Grant, Grantee, Permission};
+use cairn_types::s3::Permission;
+
+use super::{RequestedGrant, RequestedGrantee};
 use crate::error::{S3Error, S3ErrorCode};
 use crate::limits::ACL_GRANTS_MAX;
 use crate::xml::{Document, malformed};
@@ -11,7 +13,7 @@ pub struct AccessControlPolicy {
     /// The canonical id in `<Owner>`. It must match the current owner of the bucket or object.
     pub owner: String,
     /// The grants, in the order of the document.
-    pub grants: Vec<Grant>,
+    pub grants: Vec<RequestedGrant>,
 }
 
 impl AccessControlPolicy {
@@ -57,7 +59,7 @@ fn parse_owner(document: &mut Document<'_>) -> Result<String, S3Error> {
     id.filter(|id| !id.is_empty()).ok_or_else(malformed)
 }
 
-fn parse_grants(document: &mut Document<'_>) -> Result<Vec<Grant>, S3Error> {
+fn parse_grants(document: &mut Document<'_>) -> Result<Vec<RequestedGrant>, S3Error> {
     let mut grants = Vec::new();
     while let Some(name) = document.next_child()? {
         if name != "Grant" {
@@ -71,24 +73,22 @@ fn parse_grants(document: &mut Document<'_>) -> Result<Vec<Grant>, S3Error> {
     Ok(grants)
 }
 
-fn parse_grant(document: &mut Document<'_>) -> Result<Grant, S3Error> {
+fn parse_grant(document: &mut Document<'_>) -> Result<RequestedGrant, S3Error> {
     let (mut grantee, mut permission) = (None, None);
     while let Some(name) = document.next_child()? {
         match name.as_str() {
             "Grantee" if grantee.is_none() => grantee = Some(parse_grantee(document)?),
             "Permission" if permission.is_none() => {
-                let text = document.text()?;
-                let known = Permission::ALL.into_iter().find(|known| known.as_str() == text.trim());
-                permission = Some(known.ok_or_else(malformed)?);
+                permission = Some(Permission::from_name(document.text()?.trim()).ok_or_else(malformed)?);
             }
             _ => return Err(malformed()),
         }
     }
     let (grantee, permission) = grantee.zip(permission).ok_or_else(malformed)?;
-    Ok(Grant { grantee, permission })
+    Ok(RequestedGrant { grantee, permission })
 }
 
-fn parse_grantee(document: &mut Document<'_>) -> Result<Grantee, S3Error> {
+fn parse_grantee(document: &mut Document<'_>) -> Result<RequestedGrantee, S3Error> {
     let mut named: Option<(String, String)> = None;
     while let Some(name) = document.next_child()? {
         match name.as_str() {
@@ -103,8 +103,8 @@ fn parse_grantee(document: &mut Document<'_>) -> Result<Grantee, S3Error> {
     }
     let (name, text) = named.filter(|(_, text)| !text.is_empty()).ok_or_else(malformed)?;
     match name.as_str() {
-        "ID" => Ok(Grantee::Canonical(text)),
-        "EmailAddress" => Ok(Grantee::Email(text)),
-        _ => AclGroup::parse(&text).map(Grantee::Group),
+        "ID" => Ok(RequestedGrantee::Canonical(text)),
+        "EmailAddress" => Ok(RequestedGrantee::Email(text)),
+        _ => RequestedGrantee::group(&text),
     }
 }

@@ -6,18 +6,11 @@
 //! but does not check that they exist. The caller must look up their ids and e-mail addresses, and answer
 //! `InvalidArgument` or `UnresolvableGrantByEmailAddress` for unknown ones.
 
-mod canned;
-mod change;
 mod document;
-mod grant;
-mod grant_header;
 mod requested;
 
-pub use canned::CannedAcl;
-pub use change::AclChange;
 pub use document::AccessControlPolicy;
-pub use grant::{AclGroup, Grant, Grantee, Permission};
-pub use requested::RequestedAcl;
+pub use requested::{ReplacementAcl, RequestedAcl, RequestedGrant, RequestedGrantee};
 
 #[cfg(test)]
 mod tests;

@@ -1,10 +1,11 @@
 //! Tests of ACLs in headers and documents.
 
+use cairn_types::s3::{CannedAcl, Group, Permission};
 use http::HeaderMap;
 use http::header::{HeaderName, HeaderValue};
 use proptest::prelude::proptest;
 
-use super::{AccessControlPolicy, AclChange, AclGroup, CannedAcl, Grant, Grantee, Permission, RequestedAcl};
+use super::{AccessControlPolicy, ReplacementAcl, RequestedAcl, RequestedGrant, RequestedGrantee};
 use crate::error::S3ErrorCode;
 use crate::header::RequestHeaders;
 use crate::query::Query;
@@ -18,8 +19,8 @@ fn of_headers(pairs: &[(&'static str, &str)]) -> Result<RequestedAcl, S3ErrorCod
     RequestedAcl::of_headers(&headers).map_err(|error| error.code)
 }
 
-fn grant(grantee: Grantee, permission: Permission) -> Grant {
-    Grant { grantee, permission }
+fn grant(grantee: RequestedGrantee, permission: Permission) -> RequestedGrant {
+    RequestedGrant { grantee, permission }
 }
 
 #[test]
@@ -35,9 +36,9 @@ fn canned_acls_are_known_by_name() {
 
 #[test]
 fn grants_are_read_from_headers() {
-    let (id, email) = (Grantee::Canonical("a,b".into()), Grantee::Email("x@y".into()));
-    let all = Grantee::Group(AclGroup::AllUsers);
-    let uri = AclGroup::AllUsers.uri();
+    let (id, email) = (RequestedGrantee::Canonical("a,b".into()), RequestedGrantee::Email("x@y".into()));
+    let all = RequestedGrantee::Group(Group::AllUsers);
+    let uri = Group::AllUsers.uri();
     for (text, grantees) in [
         ("id=\"a,b\"".to_owned(), vec![id.clone()]),
         ("id=\"a,b\" , emailAddress=\"x@y\"".to_owned(), vec![id.clone(), email.clone()]),
@@ -50,8 +51,8 @@ fn grants_are_read_from_headers() {
     }
     let two = of_headers(&[("x-amz-grant-write-acp", "id=a"), ("x-amz-grant-full-control", "id=b")]);
     let expected = vec![
-        grant(Grantee::Canonical("a".into()), Permission::WriteAcp),
-        grant(Grantee::Canonical("b".into()), Permission::FullControl),
+        grant(RequestedGrantee::Canonical("a".into()), Permission::WriteAcp),
+        grant(RequestedGrantee::Canonical("b".into()), Permission::FullControl),
     ];
     assert_eq!(two, Ok(RequestedAcl::Grants(expected)));
 }
@@ -99,11 +100,11 @@ fn grant_element(grantee: &str) -> String {
 
 #[test]
 fn documents_name_all_kinds_of_grantees() {
-    let uri = AclGroup::AuthenticatedUsers.uri();
+    let uri = Group::AuthenticatedUsers.uri();
     for (grantee, expected) in [
-        ("<ID>a</ID><DisplayName>n</DisplayName>".to_owned(), Grantee::Canonical("a".into())),
-        ("<EmailAddress>x@y</EmailAddress>".to_owned(), Grantee::Email("x@y".into())),
-        (format!("<URI> {uri} </URI>"), Grantee::Group(AclGroup::AuthenticatedUsers)),
+        ("<ID>a</ID><DisplayName>n</DisplayName>".to_owned(), RequestedGrantee::Canonical("a".into())),
+        ("<EmailAddress>x@y</EmailAddress>".to_owned(), RequestedGrantee::Email("x@y".into())),
+        (format!("<URI> {uri} </URI>"), RequestedGrantee::Group(Group::AuthenticatedUsers)),
     ] {
         let policy = document(&grant_element(&grantee)).expect(&grantee);
         assert_eq!(policy.owner, "o");
@@ -144,11 +145,11 @@ fn faulty_documents_have_exact_codes() {
 #[test]
 fn a_new_acl_comes_from_the_headers_or_the_body() {
     let canned = RequestedAcl::Canned(CannedAcl::PublicRead);
-    assert_eq!(AclChange::new(canned.clone(), b""), Ok(AclChange::Canned(CannedAcl::PublicRead)));
-    assert_eq!(AclChange::new(RequestedAcl::Grants(vec![]), b""), Ok(AclChange::Grants(vec![])));
+    assert_eq!(ReplacementAcl::new(canned.clone(), b""), Ok(ReplacementAcl::Canned(CannedAcl::PublicRead)));
+    assert_eq!(ReplacementAcl::new(RequestedAcl::Grants(vec![]), b""), Ok(ReplacementAcl::Grants(vec![])));
     let body = format!("<AccessControlPolicy>{OWNER}<AccessControlList/></AccessControlPolicy>");
-    assert!(matches!(AclChange::new(RequestedAcl::Unspecified, body.as_bytes()), Ok(AclChange::Policy(_))));
-    let code = |requested, body: &[u8]| AclChange::new(requested, body).expect_err("refused").code;
+    assert!(matches!(ReplacementAcl::new(RequestedAcl::Unspecified, body.as_bytes()), Ok(ReplacementAcl::Policy(_))));
+    let code = |requested, body: &[u8]| ReplacementAcl::new(requested, body).expect_err("refused").code;
     assert_eq!(code(canned, body.as_bytes()), S3ErrorCode::UnexpectedContent);
     assert_eq!(code(RequestedAcl::Grants(vec![]), body.as_bytes()), S3ErrorCode::UnexpectedContent);
     assert_eq!(code(RequestedAcl::Unspecified, b""), S3ErrorCode::MissingSecurityHeader);

@@ -2,7 +2,7 @@
 
 use cairn_types::BucketName;
 
-use super::resource::{Address, Resource, parse_bucket};
+use super::resource::{RequestAddress, Resource, parse_bucket};
 use crate::error::{S3Error, S3ErrorCode};
 use crate::head::RequestHead;
 
@@ -55,7 +55,7 @@ impl Addressing {
     }
 
     /// Returns the bucket and the key that the request addresses.
-    pub fn resolve(&self, head: &RequestHead<'_>) -> Result<Address, S3Error> {
+    pub fn resolve(&self, head: &RequestHead<'_>) -> Result<RequestAddress, S3Error> {
         let Some(bucket) = self.host_bucket(head)? else {
             return self.path_style(head.path);
         };
@@ -63,7 +63,7 @@ impl Addressing {
             return Err(refused("Virtual-hosted style requests are not accepted here: name the bucket in the path"));
         }
         let resource = Resource::in_bucket(bucket, head.path.strip_prefix('/').unwrap_or(head.path))?;
-        Ok(Address { namespace: None, resource })
+        Ok(RequestAddress { namespace: None, resource })
     }
 
     /// Returns the bucket name from the request's host, if the host is a subdomain of a configured domain. SigV2 signs
@@ -80,8 +80,8 @@ impl Addressing {
         }
     }
 
-    fn path_style(&self, path: &str) -> Result<Address, S3Error> {
-        let address = Address::from_path(path)?;
+    fn path_style(&self, path: &str) -> Result<RequestAddress, S3Error> {
+        let address = RequestAddress::from_path(path)?;
         if self.styles == AddressStyles::VirtualHostedOnly && address.resource != Resource::Service {
             return Err(refused("Path style requests are not accepted here: name the bucket in the host"));
         }

@@ -4,8 +4,7 @@ use cairn_types::{BucketName, ObjectKey, VersionId};
 
 use super::Namespace;
 use super::percent::form_decode;
-use super::resource::{parse_key, parse_qualified};
-use super::version::parse_version_id;
+use super::resource::{parse_key, parse_qualified, parse_version_id};
 use crate::error::{S3Error, S3ErrorCode};
 
 /// The object that a copy reads.

@@ -11,15 +11,13 @@ mod host;
 mod namespace;
 mod percent;
 mod resource;
-mod version;
 
 pub use addressing::{AddressStyles, Addressing, AddressingError};
 pub use copy_source::CopySource;
 pub use host::{request_host, request_url};
 pub use namespace::{Namespace, NamespaceError};
 pub use percent::{PercentError, encode_key, percent_decode};
-pub use resource::{Address, Resource};
+pub use resource::{RequestAddress, Resource};
 
 pub(crate) use percent::form_decode;
-pub(crate) use resource::{key_too_long, parse_bucket, parse_key};
-pub(crate) use version::parse_version_id;
+pub(crate) use resource::{key_too_long, parse_bucket, parse_key, parse_version_id};

@@ -7,11 +7,12 @@ pub use tar::{BLOCK_BYTES, Extensions, TarEntry, TarHeader};
 
 use bytes::Bytes;
 use cairn_types::ObjectKey;
+use cairn_types::s3::StandardHeaders;
 
 use self::tar::EntryKind;
 use crate::address::parse_key;
 use crate::error::{S3Error, S3ErrorCode};
-use crate::header::{StandardHeaders, UserMetadata};
+use crate::header::{UserMetadata, read_standard_headers};
 use crate::operation::PutObject;
 
 const EXTRACT: &str = "snowball-auto-extract";
@@ -54,6 +55,7 @@ impl UnpackedObject {
             content_language,
             cache_control,
             expires,
+            ..
         } = &self.headers;
         let headers = [content_type, content_encoding, content_disposition, content_language, cache_control, expires];
         let metadata = self.user_metadata.pairs().iter().map(|pair| size_of_val(pair) + pair.0.len() + pair.1.len());
@@ -94,7 +96,7 @@ impl Unpacking {
         let own = UserMetadata::from_request(&entry.headers)?;
         Ok(Some(UnpackedObject {
             key: parse_key([&self.prefix[..], path, ending].concat())?,
-            headers: StandardHeaders::from_request(&entry.headers),
+            headers: read_standard_headers(&entry.headers),
             user_metadata: if own.is_empty() { self.user_metadata.clone() } else { own },
         }))
     }

@@ -7,7 +7,7 @@ use cairn_types::BucketName;
 use super::encoding::decode_component;
 use super::query_parameters::QueryParameters;
 use crate::head::RequestHead;
-use crate::operation::ListResourceTags;
+use crate::operation::control_path;
 
 /// Query parameters that SigV2 signatures cover.
 const SIGNED: [&str; 40] = [
@@ -154,7 +154,7 @@ impl StringToSign<'_> {
             // Refuse control API paths when the host names a bucket. The string to sign would be `/bucket/v20180820/…`,
             // the same as for an object with that key. A signature for the object would then also be valid for the
             // control API.
-            if ListResourceTags::control_path(self.head.path).is_some() {
+            if control_path(self.head.path).is_some() {
                 return None;
             }
             out.push(b'/');

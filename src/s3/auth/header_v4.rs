@@ -4,12 +4,12 @@ use std::borrow::Cow;
 
 use http::HeaderMap;
 
+use super::canonical::SignedHeaders;
 use super::claim::Proof;
 use super::date::RequestTime;
 use super::query_parameters::QueryParameters;
 use super::refusal::{self, Place};
 use super::scope::Credential;
-use super::signed_headers::SignedHeaders;
 use super::v4_proof::{V4Parts, V4Proof, check_scope_day, parse_credential};
 use super::{AuthScheme, AuthSettings, ClaimContext, Service, SignatureFacts, SignedClaim};
 use crate::error::{S3Error, S3ErrorCode};

@@ -29,7 +29,6 @@ mod claim;
 mod date;
 mod encoding;
 mod header_v4;
-mod key_cache;
 mod mechanism;
 mod post_policy;
 mod query_parameters;
@@ -39,22 +38,18 @@ mod scope;
 mod secret;
 mod settings;
 pub mod sign;
-mod signed_headers;
 mod v2;
 mod v4_proof;
-mod verified;
 
 #[cfg(test)]
 mod tests;
 
 pub use chunk_chain::ChunkChain;
-pub use claim::{AnonymousClaim, Claim, SignedClaim};
+pub use claim::{AnonymousClaim, AuthScheme, Claim, SignatureFacts, SignedClaim, Verified};
 pub use encoding::{uri_encode, uri_encode_path};
-pub use key_cache::SigningKeyCache;
 pub use mechanism::claimed_access_key;
 pub use post_policy::PostPolicyFields;
-pub use secret::{SecretKey, SigningKey};
+pub use secret::{SecretKey, SigningKey, SigningKeyCache};
 
 pub(crate) use secret::equal_in_constant_time;
 pub use settings::{AuthSettings, ClaimContext, Service, SigV2};
-pub use verified::{AuthScheme, SignatureFacts, Verified};

@@ -65,7 +65,7 @@ fn parse_v4(fields: &PostPolicyFields<'_>, settings: &AuthSettings) -> Result<Si
         signature: required(fields.signature, "X-Amz-Signature")?.to_owned(),
         strings_to_sign: vec![policy.to_owned()],
     };
-    Ok(claim(credential.access_key, fields, (AuthScheme::PostV4, Some(time.to_millis())), Proof::V4(proof)))
+    Ok(claim(credential.access_key, fields, AuthScheme::PostV4, Some(time.to_millis()), Proof::V4(proof)))
 }
 
 fn parse_v2(fields: &PostPolicyFields<'_>, settings: &AuthSettings) -> Result<SignedClaim, S3Error> {
@@ -76,13 +76,14 @@ fn parse_v2(fields: &PostPolicyFields<'_>, settings: &AuthSettings) -> Result<Si
     let access_key = required(fields.access_key_v2, "AWSAccessKeyId")?;
     let signature = required(fields.signature_v2, "signature")?;
     let proof = V2Proof { strings_to_sign: vec![policy.as_bytes().to_vec()], signature: signature.to_owned() };
-    Ok(claim(access_key.to_owned(), fields, (AuthScheme::PostV2, None), Proof::V2(proof)))
+    Ok(claim(access_key.to_owned(), fields, AuthScheme::PostV2, None, Proof::V2(proof)))
 }
 
 fn claim(
     access_key: String,
     fields: &PostPolicyFields<'_>,
-    (scheme, signed_at): (AuthScheme, Option<UnixMillis>),
+    scheme: AuthScheme,
+    signed_at: Option<UnixMillis>,
     proof: Proof,
 ) -> SignedClaim {
     SignedClaim {

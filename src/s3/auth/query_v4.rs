@@ -3,13 +3,12 @@
 use cairn_types::UnixMillis;
 use http::HeaderMap;
 
-use super::canonical::ALGORITHM;
+use super::canonical::{ALGORITHM, SignedHeaders};
 use super::claim::Proof;
 use super::date::RequestTime;
 use super::query_parameters::QueryParameters;
 use super::refusal::{self, Place};
 use super::scope::Credential;
-use super::signed_headers::SignedHeaders;
 use super::v4_proof::{V4Parts, V4Proof, check_scope_day, parse_credential};
 use super::{AuthScheme, AuthSettings, ClaimContext, Service, SignatureFacts, SignedClaim, header_v4};
 use crate::error::{S3Error, S3ErrorCode};

@@ -2,12 +2,11 @@
 
 use std::borrow::Cow;
 
-use super::canonical::CanonicalRequest;
+use super::canonical::{CanonicalRequest, SignedHeaders};
 use super::encoding::{canonical_path, canonical_path_of_slashes};
 use super::refusal::{self, Place};
 use super::scope::{Credential, Scope};
 use super::secret::equal_in_constant_time;
-use super::signed_headers::SignedHeaders;
 use super::{AuthSettings, ChunkChain, Service, SigningKey};
 use crate::error::S3Error;
 use crate::head::RequestHead;

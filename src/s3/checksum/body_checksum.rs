@@ -1,9 +1,11 @@
 //! The checksum that a client sends for a body.
 
+use cairn_types::s3::ChecksumAlgorithm;
 use http::HeaderMap;
 
-use super::checksum_type::single;
-use super::{ChecksumAlgorithm, ChecksumValue};
+use super::ChecksumValue;
+use super::choice::single;
+use crate::checksum::parse_checksum_algorithm;
 use crate::error::{S3Error, S3ErrorCode};
 
 /// A checksum that a client sends before or after the body.
@@ -25,7 +27,7 @@ impl BodyChecksum {
     pub fn from_headers(headers: &HeaderMap) -> Result<Option<Self>, S3Error> {
         let found = Self::sent(headers)?;
         let Some(announced) = single(headers, "x-amz-sdk-checksum-algorithm")? else { return Ok(found) };
-        let announced = ChecksumAlgorithm::parse_name(announced)?;
+        let announced = parse_checksum_algorithm(announced)?;
         match found {
             Some(checksum) if checksum.algorithm() == announced => Ok(found),
             Some(_) => Err(invalid("Value for x-amz-sdk-checksum-algorithm header is invalid.")),
@@ -94,10 +96,11 @@ fn invalid(words: &'static str) -> S3Error {
 
 #[cfg(test)]
 mod tests {
+    use cairn_types::s3::ChecksumAlgorithm;
     use http::{HeaderMap, HeaderName, HeaderValue};
 
     use super::BodyChecksum;
-    use crate::checksum::{ChecksumAlgorithm, ChecksumValue};
+    use crate::checksum::ChecksumValue;
     use crate::error::{S3Error, S3ErrorCode};
 
     const CRC32: (&str, &str) = ("x-amz-checksum-crc32", "AAAAAA==");

@@ -1,12 +1,13 @@
 //! Computes a checksum over bytes that arrive in pieces.
 
+use cairn_types::s3::ChecksumAlgorithm;
 use crc_fast::CrcAlgorithm;
 use sha1::{Digest, Sha1};
 use sha2::{Sha256, Sha512};
 use xxhash_rust::xxh3::Xxh3;
 use xxhash_rust::xxh64::Xxh64;
 
-use super::{ChecksumAlgorithm, ChecksumValue};
+use super::ChecksumValue;
 
 pub struct ChecksumHasher {
     algorithm: ChecksumAlgorithm,
@@ -89,10 +90,10 @@ impl State {
 
 #[cfg(test)]
 mod tests {
+    use cairn_types::s3::ChecksumAlgorithm;
     use proptest::prelude::{Strategy, any, prop, prop_assert_eq, proptest};
 
     use super::ChecksumHasher;
-    use crate::checksum::ChecksumAlgorithm;
 
     fn algorithms() -> impl Strategy<Value = ChecksumAlgorithm> {
         (0..ChecksumAlgorithm::ALL.len()).prop_map(|place| ChecksumAlgorithm::ALL[place])

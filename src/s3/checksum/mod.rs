@@ -11,20 +11,18 @@
 //!
 //! One request carries at most one checksum. Values have the fixed length of their algorithm.
 
-mod algorithm;
 mod body_checksum;
-mod checksum_type;
-mod content_md5;
+mod choice;
 mod hasher;
 mod md5;
 mod object_checksum;
 mod value;
 
 pub use self::md5::{Md5, Md5Digest, multipart_etag};
-pub use algorithm::ChecksumAlgorithm;
 pub use body_checksum::BodyChecksum;
-pub use checksum_type::{ChecksumType, UploadChecksum};
-pub use content_md5::ContentMd5;
+pub use choice::UploadChecksum;
+pub(crate) use choice::{parse_checksum_algorithm, parse_checksum_type};
 pub use hasher::ChecksumHasher;
-pub use object_checksum::{ObjectChecksum, PartChecksum};
+pub use md5::ContentMd5;
+pub use object_checksum::{ExpectedChecksum, ObjectChecksum, PartChecksum};
 pub use value::ChecksumValue;

@@ -2,10 +2,11 @@
 
 use std::fmt;
 
+use cairn_types::s3::{ChecksumAlgorithm, ChecksumType};
 use http::HeaderMap;
 
 use super::body_checksum::header_value;
-use super::{ChecksumAlgorithm, ChecksumHasher, ChecksumType, ChecksumValue, UploadChecksum};
+use super::{ChecksumHasher, ChecksumValue, UploadChecksum};
 use crate::error::{S3Error, S3ErrorCode};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -30,6 +31,14 @@ pub enum ObjectChecksum {
     },
 }
 
+/// The checksum that a client expects for a whole object, as CompleteMultipartUpload carries it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct ExpectedChecksum {
+    pub value: ChecksumValue,
+    /// Number of parts, if the client sent it.
+    pub parts: Option<u32>,
+}
+
 impl ObjectChecksum {
     /// Computes the object's checksum from its parts in order. `None` if a part uses a different algorithm from the
     /// upload.
@@ -40,13 +49,12 @@ impl ObjectChecksum {
         }
     }
 
-    /// Reads the checksum of the whole object that CompleteMultipartUpload may carry. Returns the value and, if the
-    /// client sent it, the number of parts.
+    /// Reads the checksum of the whole object that CompleteMultipartUpload may carry.
     ///
     /// # Errors
     ///
     /// `InvalidRequest` for two checksums and for a malformed value.
-    pub fn sent_with_complete(headers: &HeaderMap) -> Result<Option<(ChecksumValue, Option<u32>)>, S3Error> {
+    pub fn sent_with_complete(headers: &HeaderMap) -> Result<Option<ExpectedChecksum>, S3Error> {
         header_value(headers)?.map(|(algorithm, text)| parse_with_count(algorithm, text)).transpose()
     }
 
@@ -55,19 +63,19 @@ impl ObjectChecksum {
     /// # Errors
     ///
     /// `BadDigest` if algorithm, value or number of parts differ.
-    pub fn expect(&self, sent: (ChecksumValue, Option<u32>)) -> Result<(), S3Error> {
-        let count_differs = match (self, sent.1) {
+    pub fn expect(&self, sent: ExpectedChecksum) -> Result<(), S3Error> {
+        let count_differs = match (self, sent.parts) {
             (_, None) => false,
             (Self::Composite { parts, .. }, Some(count)) => *parts != count,
             (Self::FullObject(_), Some(_)) => true,
         };
         if count_differs {
-            let count = sent.1.map(|count| format!("-{count}")).unwrap_or_default();
+            let count = sent.parts.map(|count| format!("-{count}")).unwrap_or_default();
             return Err(S3Error::new(S3ErrorCode::BadDigest)
-                .element("ExpectedDigest", sent.0.to_base64() + &count)
+                .element("ExpectedDigest", sent.value.to_base64() + &count)
                 .element("CalculatedDigest", self.to_string()));
         }
-        self.value().expect(&sent.0)
+        self.value().expect(&sent.value)
     }
 
     /// Returns the value without the number of parts.
@@ -129,13 +137,13 @@ fn composite(algorithm: ChecksumAlgorithm, parts: impl IntoIterator<Item = PartC
     Some(ObjectChecksum::Composite { value: hasher.finish(), parts: count })
 }
 
-fn parse_with_count(algorithm: ChecksumAlgorithm, text: &[u8]) -> Result<(ChecksumValue, Option<u32>), S3Error> {
+fn parse_with_count(algorithm: ChecksumAlgorithm, text: &[u8]) -> Result<ExpectedChecksum, S3Error> {
     // Base64 does not use dashes, so the first dash ends the value.
     let mut halves = text.splitn(2, |byte| *byte == b'-');
     let value = ChecksumValue::parse_header(algorithm, halves.next().unwrap_or_default())?;
-    let Some(count) = halves.next() else { return Ok((value, None)) };
+    let Some(count) = halves.next() else { return Ok(ExpectedChecksum { value, parts: None }) };
     let count = std::str::from_utf8(count).ok().and_then(|count| count.trim_end().parse().ok());
-    count.map(|count| (value, Some(count))).ok_or_else(|| {
+    count.map(|count| ExpectedChecksum { value, parts: Some(count) }).ok_or_else(|| {
         let name = algorithm.header_name();
         S3Error::with_message(S3ErrorCode::InvalidRequest, format!("Value for {name} header is invalid."))
     })
@@ -143,11 +151,12 @@ fn parse_with_count(algorithm: ChecksumAlgorithm, text: &[u8]) -> Result<(Checks
 
 #[cfg(test)]
 mod tests {
+    use cairn_types::s3::{ChecksumAlgorithm, ChecksumType};
     use http::{HeaderMap, HeaderValue};
     use proptest::prelude::{any, prop, prop_assert_eq, proptest};
 
     use super::{ObjectChecksum, PartChecksum};
-    use crate::checksum::{ChecksumAlgorithm, ChecksumHasher, ChecksumType, UploadChecksum};
+    use crate::checksum::{ChecksumHasher, UploadChecksum};
     use crate::error::S3ErrorCode;
 
     fn part(algorithm: ChecksumAlgorithm, bytes: &[u8]) -> PartChecksum {

@@ -4,8 +4,8 @@ use std::fmt;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use cairn_types::s3::ChecksumAlgorithm;
 
-use super::ChecksumAlgorithm;
 use crate::error::{S3Error, S3ErrorCode};
 
 /// Length of the longest checksum (SHA-512).
@@ -101,8 +101,9 @@ impl fmt::Debug for ChecksumValue {
 
 #[cfg(test)]
 mod tests {
+    use cairn_types::s3::ChecksumAlgorithm;
+
     use super::ChecksumValue;
-    use crate::checksum::ChecksumAlgorithm;
     use crate::error::S3ErrorCode;
 
     #[test]

@@ -1,14 +1,15 @@
 //! The conditions of a delete request.
 
 use cairn_types::UnixMillis;
+use cairn_types::s3::ETag;
 
-use super::{ETag, ETagMatch};
+use super::ETagMatch;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::header::{RequestHeaders, parse_date};
 
 /// Conditions that a version must meet to be deleted.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
-pub struct DeleteConditions {
+pub struct DeletePreconditions {
     /// `If-Match` of DeleteObject, or `<ETag>` of one key in DeleteObjects.
     pub etag: Option<ETagMatch>,
     /// `x-amz-if-match-last-modified-time`, or `<LastModifiedTime>`. Fractions of a second are ignored.
@@ -17,7 +18,7 @@ pub struct DeleteConditions {
     pub size: Option<u64>,
 }
 
-impl DeleteConditions {
+impl DeletePreconditions {
     /// Reads the conditions of `DeleteObject`.
     pub(crate) fn of_headers(headers: &RequestHeaders<'_>) -> Result<Self, S3Error> {
         for name in ["if-none-match", "if-modified-since", "if-unmodified-since"] {
@@ -64,18 +65,19 @@ impl DeleteConditions {
 #[cfg(test)]
 mod tests {
     use cairn_types::UnixMillis;
+    use cairn_types::s3::ETag;
     use http::HeaderMap;
     use http::header::HeaderValue;
 
-    use super::{DeleteConditions, ETag, RequestHeaders};
+    use super::{DeletePreconditions, RequestHeaders};
     use crate::error::S3ErrorCode;
     use crate::query::Query;
 
-    fn parse(name: &'static str, value: &'static str) -> Result<DeleteConditions, S3ErrorCode> {
+    fn parse(name: &'static str, value: &'static str) -> Result<DeletePreconditions, S3ErrorCode> {
         let mut headers = HeaderMap::new();
         headers.insert(name, HeaderValue::from_static(value));
         let headers = RequestHeaders::new(&headers, &Query::default()).expect("small");
-        DeleteConditions::of_headers(&headers).map_err(|error| error.code)
+        DeletePreconditions::of_headers(&headers).map_err(|error| error.code)
     }
 
     #[test]

@@ -1,45 +1,9 @@
-//! Entity tags.
+//! The lists of entity tags in conditions.
 
-use std::fmt;
+use cairn_types::s3::ETag;
 
 use crate::error::S3Error;
 use crate::limits::CONDITION_ETAGS_MAX;
-
-/// An entity tag without its quotes. Clients must treat S3's tags as opaque; they are the MD5 of the bytes, or `md5-N`
-/// for a multipart object of N parts.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Debug)]
-pub struct ETag(String);
-
-impl ETag {
-    /// Creates a tag from its text without quotes.
-    pub fn new(unquoted: impl Into<String>) -> Self {
-        Self(unquoted.into())
-    }
-
-    /// Reads a tag as clients write it: with or without quotes, with or without `W/`. `None` for an empty tag.
-    pub fn parse(text: &str) -> Option<Self> {
-        let text = text.trim();
-        let text = text.strip_prefix("W/").unwrap_or(text);
-        let inner = text.strip_prefix('"').and_then(|text| text.strip_suffix('"')).unwrap_or(text);
-        if inner.is_empty() { None } else { Some(Self(inner.to_owned())) }
-    }
-
-    /// Returns the text without quotes.
-    pub fn as_str(&self) -> &str {
-        &self.0
-    }
-
-    /// Returns the text with quotes, as headers and most documents show it.
-    pub fn quoted(&self) -> String {
-        format!("\"{}\"", self.0)
-    }
-}
-
-impl fmt::Display for ETag {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
 
 /// The entity tags in `If-Match` or `If-None-Match`.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -71,14 +35,16 @@ impl ETagMatch {
     pub fn contains(&self, etag: &ETag) -> bool {
         match self {
             Self::Any => true,
-            Self::OneOf(tags) => tags.contains(etag),
+            Self::OneOf(tags) => tags.iter().any(|tag| tag.matches(etag)),
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{ETag, ETagMatch};
+    use cairn_types::s3::ETag;
+
+    use super::ETagMatch;
     use crate::error::S3ErrorCode;
 
     #[test]

@@ -9,11 +9,10 @@
 mod delete;
 mod etag;
 mod read;
-mod rename;
 mod write;
 
-pub use delete::DeleteConditions;
-pub use etag::{ETag, ETagMatch};
+pub use delete::DeletePreconditions;
+pub use etag::ETagMatch;
 pub use read::{ReadConditions, UnmetCondition};
-pub use rename::RenamePreconditions;
-pub use write::WritePrecondition;
+pub(crate) use write::read_precondition;
+pub use write::{RenamePreconditions, precondition_failed};

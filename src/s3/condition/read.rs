@@ -1,8 +1,9 @@
 //! The `If-*` conditions on an object that is being read, copied or renamed.
 
 use cairn_types::UnixMillis;
+use cairn_types::s3::ETag;
 
-use super::{ETag, ETagMatch};
+use super::ETagMatch;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::header::{RequestHeaders, parse_date, parse_http_date};
 
@@ -125,10 +126,11 @@ fn etags(headers: &RequestHeaders<'_>, name: &'static str) -> Result<Option<ETag
 #[cfg(test)]
 mod tests {
     use cairn_types::UnixMillis;
+    use cairn_types::s3::ETag;
     use http::HeaderMap;
     use http::header::HeaderValue;
 
-    use super::{ETag, ReadConditions, RequestHeaders, S3Error, UnmetCondition};
+    use super::{ReadConditions, RequestHeaders, S3Error, UnmetCondition};
     use crate::error::S3ErrorCode;
     use crate::query::Query;
 

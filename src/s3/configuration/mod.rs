@@ -18,8 +18,9 @@ mod request_payment;
 mod versioning;
 
 pub use ownership_controls::OwnershipControls;
+pub(crate) use ownership_controls::parse_ownership_header;
 pub use policy_text::{BucketPolicyText, PolicyStatus};
-pub use public_access_block::PublicAccessBlock;
+pub use public_access_block::{parse_public_access_block, public_access_block_xml};
 pub use request_payment::{Payer, RequestPayment};
 pub use versioning::{VersioningConfiguration, VersioningExclusions, VersioningStatus};
 

@@ -1,7 +1,8 @@
-//! The `?ownershipControls` document of a bucket.
+//! The `?ownershipControls` document of a bucket, and the header that sets the same rule.
+
+use cairn_types::s3::ObjectOwnership;
 
 use crate::error::S3Error;
-use crate::operation::ObjectOwnership;
 use crate::xml::{Document, XmlWriter, malformed};
 
 /// Decides who owns objects that other accounts write.
@@ -48,4 +49,12 @@ fn parse_rule(document: &mut Document<'_>) -> Result<ObjectOwnership, S3Error> {
         }
     }
     ownership.ok_or_else(malformed)
+}
+
+/// Reads the value of `x-amz-object-ownership`.
+pub(crate) fn parse_ownership_header(text: &str) -> Result<ObjectOwnership, S3Error> {
+    ObjectOwnership::from_name(text).ok_or_else(|| {
+        let message = format!("Invalid x-amz-object-ownership header: {text}");
+        S3Error::invalid_argument("x-amz-object-ownership", text, message)
+    })
 }

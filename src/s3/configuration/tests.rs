@@ -1,13 +1,13 @@
 //! Tests of valid and invalid documents.
 
+use cairn_types::s3::{ObjectOwnership, PublicAccessBlock};
 use proptest::prelude::{any, prop_assert_eq, proptest};
 
 use super::{
-    BucketPolicyText, OwnershipControls, Payer, PolicyStatus, PublicAccessBlock, RequestPayment,
-    VersioningConfiguration, VersioningStatus,
+    BucketPolicyText, OwnershipControls, Payer, PolicyStatus, RequestPayment, VersioningConfiguration, VersioningStatus,
 };
+use crate::configuration::{parse_public_access_block, public_access_block_xml};
 use crate::error::{S3Error, S3ErrorCode};
-use crate::operation::ObjectOwnership;
 
 fn refused<T: std::fmt::Debug>(outcome: Result<T, S3Error>, input: &str) -> S3ErrorCode {
     outcome.expect_err(input).code
@@ -97,7 +97,7 @@ fn the_owner_or_the_requester_pays() {
 
 #[test]
 fn faulty_public_access_blocks_are_malformed() {
-    let all_off = PublicAccessBlock::parse(b"<PublicAccessBlockConfiguration/>");
+    let all_off = parse_public_access_block(b"<PublicAccessBlockConfiguration/>");
     assert_eq!(all_off, Ok(PublicAccessBlock::default()));
     for inner in [
         "<BlockPublicAcls>maybe</BlockPublicAcls>",
@@ -105,7 +105,7 @@ fn faulty_public_access_blocks_are_malformed() {
         "<BlockPublicAcls>true</BlockPublicAcls><BlockPublicAcls>false</BlockPublicAcls>",
     ] {
         let document = format!("<PublicAccessBlockConfiguration>{inner}</PublicAccessBlockConfiguration>");
-        assert_eq!(refused(PublicAccessBlock::parse(document.as_bytes()), inner), S3ErrorCode::MalformedXML);
+        assert_eq!(refused(parse_public_access_block(document.as_bytes()), inner), S3ErrorCode::MalformedXML);
     }
 }
 
@@ -137,7 +137,7 @@ proptest! {
         let block = PublicAccessBlock {
             block_public_acls, ignore_public_acls, block_public_policy, restrict_public_buckets,
         };
-        prop_assert_eq!(PublicAccessBlock::parse(block.to_xml().as_bytes()), Ok(block));
+        prop_assert_eq!(parse_public_access_block(public_access_block_xml(block).as_bytes()), Ok(block));
     }
 
     #[test]
@@ -146,7 +146,7 @@ proptest! {
             let document = format!("<{root}>{text}</{root}>");
             let _ = VersioningConfiguration::parse(document.as_bytes());
             let _ = OwnershipControls::parse(document.as_bytes());
-            let _ = PublicAccessBlock::parse(document.as_bytes());
+            let _ = parse_public_access_block(document.as_bytes());
             let _ = RequestPayment::parse(document.as_bytes());
             let _ = BucketPolicyText::parse(document.as_bytes());
         }

@@ -2,7 +2,7 @@
 
 use http::header::HeaderName;
 
-use super::pattern::Pattern;
+use super::rule::Pattern;
 use super::{CorsConfiguration, CorsMethod, CorsRule};
 use crate::error::{S3Error, S3ErrorCode};
 use crate::limits::{CORS_PATTERNS_MAX, CORS_RULES_MAX, RULE_ID_CHARS_MAX};

@@ -9,16 +9,11 @@
 //!
 //! The number of rules and patterns is bounded. A pattern has at most one `*`, so matching takes linear time.
 
-mod answer;
-mod cross_origin;
 mod document;
-mod pattern;
-mod preflight;
+mod request;
 mod rule;
 
-pub use answer::CorsHeaders;
-pub use cross_origin::CrossOriginRequest;
-pub use preflight::Preflight;
+pub use request::{CorsHeaders, CrossOriginRequest, Preflight};
 pub use rule::{CorsConfiguration, CorsMethod, CorsRule};
 
 #[cfg(test)]

@@ -4,12 +4,13 @@ use http::header::{HeaderName, HeaderValue};
 use http::{HeaderMap, Method};
 use proptest::prelude::{prop_assert_eq, proptest};
 
-use super::pattern::Pattern;
+use super::rule::Pattern;
 use super::{CorsConfiguration, CrossOriginRequest, Preflight};
 use crate::error::S3ErrorCode;
 use crate::header::RequestHeaders;
 use crate::limits::CORS_ASKED_HEADERS_MAX;
 use crate::query::Query;
+use crate::response::IntoResponse;
 
 fn parse(inner: &str) -> Result<CorsConfiguration, S3ErrorCode> {
     let body = format!("<CORSConfiguration>{inner}</CORSConfiguration>");

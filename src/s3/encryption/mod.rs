@@ -13,13 +13,11 @@
 
 mod bucket_default;
 mod customer_key;
-mod request;
-mod shown;
+mod headers;
 
 pub use bucket_default::{BlockedEncryption, BucketEncryption, DefaultEncryption};
 pub use customer_key::CustomerKey;
-pub use request::{EncryptionMethod, KeyContext, KmsLayers, RequestedEncryption};
-pub use shown::ShownEncryption;
+pub use headers::{EncryptionMethod, KeyContext, KmsLayers, RequestedEncryption, ShownEncryption};
 
 #[cfg(test)]
 mod tests;

@@ -1,6 +1,10 @@
-//! The table of S3's error codes, with their HTTP status and AWS's message.
+//! The table of S3's error codes, with their HTTP status and AWS's message. Each code also has an [`ErrorKind`], which
+//! tells a caller how to react.
 
+use cairn_types::{ErrorKind, HasKind};
 use http::StatusCode;
+
+use super::S3Error;
 
 macro_rules! error_codes {
     // By default, `<Code>` contains the variant's name. Rust names cannot contain dots, so a code such as
@@ -123,6 +127,7 @@ error_codes! {
     NoSuchKey 404 "The specified key does not exist.";
     NoSuchLifecycleConfiguration 404 "The lifecycle configuration does not exist";
     NoSuchObjectLockConfiguration 404 "The specified object does not have a ObjectLock configuration";
+    NoSuchPart 404 "The specified multipart upload part does not exist.";
     NoSuchPublicAccessBlockConfiguration 404 "The public access block configuration was not found";
     NoSuchTagSet 404 "The TagSet does not exist";
     NoSuchUpload 404 "The specified upload does not exist. The upload ID may be invalid, or the upload may have been aborted or completed.";
@@ -150,9 +155,50 @@ error_codes! {
     XAmzContentSHA256Mismatch 400 "The provided 'x-amz-content-sha256' header does not match what was computed.";
 }
 
+impl From<ErrorKind> for S3ErrorCode {
+    /// Returns a generic code for the kind of error. This is a fallback: operations return specific codes where they
+    /// can.
+    fn from(kind: ErrorKind) -> Self {
+        match kind {
+            ErrorKind::Invalid => Self::InvalidRequest,
+            ErrorKind::Denied => Self::AccessDenied,
+            ErrorKind::NotFound => Self::NoSuchKey,
+            ErrorKind::Conflict => Self::OperationAborted,
+            ErrorKind::Busy => Self::SlowDown,
+            ErrorKind::Unavailable => Self::ServiceUnavailable,
+            ErrorKind::Unknown | ErrorKind::Corrupt | ErrorKind::Bug => Self::InternalError,
+        }
+    }
+}
+
+impl From<ErrorKind> for S3Error {
+    fn from(kind: ErrorKind) -> Self {
+        Self::new(kind.into())
+    }
+}
+
+impl HasKind for S3Error {
+    fn kind(&self) -> ErrorKind {
+        match self.code {
+            S3ErrorCode::SlowDown => ErrorKind::Busy,
+            S3ErrorCode::ServiceUnavailable => ErrorKind::Unavailable,
+            S3ErrorCode::InternalError => ErrorKind::Unknown,
+            code => match code.status().as_u16() {
+                403 => ErrorKind::Denied,
+                404 => ErrorKind::NotFound,
+                304 | 409 | 412 => ErrorKind::Conflict,
+                _ => ErrorKind::Invalid,
+            },
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
-    use super::S3ErrorCode;
+
+    use cairn_types::{ErrorKind, HasKind};
+
+    use super::{S3Error, S3ErrorCode};
 
     #[test]
     fn every_code_has_an_error_status_and_a_message() {
@@ -182,6 +228,25 @@ mod tests {
             (S3ErrorCode::BucketNotEmpty, 409),
         ] {
             assert_eq!(code.status().as_u16(), status, "{code:?}");
+        }
+    }
+
+    #[test]
+    fn each_kind_has_its_code() {
+        for (kind, code) in [
+            (ErrorKind::Invalid, S3ErrorCode::InvalidRequest),
+            (ErrorKind::Denied, S3ErrorCode::AccessDenied),
+            (ErrorKind::NotFound, S3ErrorCode::NoSuchKey),
+            (ErrorKind::Conflict, S3ErrorCode::OperationAborted),
+            (ErrorKind::Busy, S3ErrorCode::SlowDown),
+            (ErrorKind::Unavailable, S3ErrorCode::ServiceUnavailable),
+            (ErrorKind::Unknown, S3ErrorCode::InternalError),
+            (ErrorKind::Corrupt, S3ErrorCode::InternalError),
+            (ErrorKind::Bug, S3ErrorCode::InternalError),
+        ] {
+            let error = S3Error::from(kind);
+            assert_eq!(error.code, code, "{kind:?}");
+            assert_eq!(error.kind().is_retriable(), code.status().is_server_error(), "{kind:?}");
         }
     }
 }

@@ -7,10 +7,7 @@
 //! gets the id only when its body is written.
 
 mod code;
-mod kind;
-mod request_ids;
 mod s3_error;
 
 pub use code::S3ErrorCode;
-pub use request_ids::RequestIds;
-pub use s3_error::S3Error;
+pub use s3_error::{RequestIds, S3Error};

@@ -1,11 +1,11 @@
-//! An error as the client sees it.
+//! An error as the client sees it, with the ids that the client can quote in a report.
 
 use std::borrow::Cow;
 use std::fmt;
 
 use http::header::{ALLOW, HeaderName, HeaderValue};
 
-use super::{RequestIds, S3ErrorCode};
+use super::S3ErrorCode;
 use crate::xml::XmlWriter;
 
 /// The content of `<Error>`, and additional headers of the response.
@@ -133,8 +133,18 @@ impl fmt::Display for S3Error {
 
 impl std::error::Error for S3Error {}
 
+/// The two ids of a request. Every response has them in its headers. Error responses repeat them in the body.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct RequestIds<'a> {
+    /// `x-amz-request-id`: identifies the request.
+    pub request_id: &'a str,
+    /// `x-amz-id-2`: identifies the gateway that answered.
+    pub host_id: &'a str,
+}
+
 #[cfg(test)]
 mod tests {
+
     use super::{RequestIds, S3Error, S3ErrorCode};
 
     #[test]

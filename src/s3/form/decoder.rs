@@ -2,8 +2,7 @@
 
 use bytes::{Buf, Bytes, BytesMut};
 
-use super::file::FileScanner;
-use super::part_head::{PartHead, malformed};
+use super::part::{FileScanner, PartHead, malformed};
 use super::{FormBoundary, FormFields};
 use crate::error::{S3Error, S3ErrorCode};
 use crate::limits::FORM_FIELDS_BYTES_MAX;

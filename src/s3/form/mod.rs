@@ -19,18 +19,16 @@
 //!
 //! The policy's signature is verified in `auth`; see [`crate::auth::PostPolicyFields`].
 
-mod boundary;
 mod decoder;
 mod fields;
-mod file;
-mod part_head;
+mod part;
 mod policy;
 mod posted_object;
 mod success;
 
-pub use boundary::FormBoundary;
 pub use decoder::FormDecoder;
 pub use fields::FormFields;
+pub use part::FormBoundary;
 pub use policy::PostPolicy;
 pub use posted_object::PostedObject;
 pub use success::{CreatedObject, SuccessAction};

@@ -1,11 +1,11 @@
 //! The response to a successful upload by form.
 
+use cairn_types::s3::ETag;
 use http::StatusCode;
 use http::header::{HeaderName, HeaderValue, LOCATION};
 
 use super::FormFields;
 use crate::address::encode_key;
-use crate::condition::ETag;
 use crate::response::Response;
 use crate::xml::XmlWriter;
 

@@ -3,11 +3,11 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
+use cairn_types::s3::ETag;
 use cairn_types::{BucketName, UnixMillis};
 use proptest::prelude::{any, prop_assert_eq, proptest};
 
 use super::{CreatedObject, FormBoundary, FormDecoder, FormFields, PostPolicy, PostedObject, SuccessAction};
-use crate::condition::ETag;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::limits::FORM_FIELDS_BYTES_MAX;
 

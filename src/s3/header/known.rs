@@ -6,8 +6,9 @@
 //! for conditions, object lock, encryption and copy sources get `501 NotImplemented` instead: ignoring them could lead
 //! to data loss (invariant X1 in `docs/architecture.md`).
 
+use cairn_types::s3::ChecksumAlgorithm;
+
 use super::RequestHeaders;
-use crate::checksum::ChecksumAlgorithm;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::names::{HEADER_FAMILIES_NOT_BUILT, HEADERS_HARMLESS, HEADERS_NOT_BUILT, HEADERS_READ, has};
 

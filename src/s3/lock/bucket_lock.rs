@@ -1,9 +1,9 @@
 //! The `?object-lock` document of a bucket.
 
 use cairn_types::UnixMillis;
+use cairn_types::s3::{Retention, RetentionMode};
 use time::{Duration, OffsetDateTime};
 
-use super::{Retention, RetentionMode};
 use crate::error::{S3Error, S3ErrorCode};
 use crate::limits::{RETENTION_DAYS_MAX, RETENTION_YEARS_MAX};
 use crate::xml::{Document, XmlWriter, malformed};

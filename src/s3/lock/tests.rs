@@ -1,16 +1,15 @@
 //! Tests of object lock in headers and documents.
 
 use cairn_types::UnixMillis;
+use cairn_types::s3::{Retention, RetentionMode};
 use http::HeaderMap;
 use http::header::HeaderValue;
 use proptest::prelude::{Just, Strategy, prop_assert_eq, prop_oneof, proptest};
 
-use super::{
-    DefaultRetention, GovernanceBypass, LegalHold, ObjectLockConfiguration, RequestedLock, Retention, RetentionMode,
-    RetentionPeriod,
-};
+use super::{DefaultRetention, GovernanceBypass, LegalHold, ObjectLockConfiguration, RequestedLock, RetentionPeriod};
 use crate::error::S3ErrorCode;
 use crate::header::RequestHeaders;
+use crate::lock::{check_retention_date, no_retention, parse_retention, retention_xml};
 use crate::query::Query;
 
 const MODE: &str = "x-amz-object-lock-mode";
@@ -68,17 +67,16 @@ fn the_bypass_header_is_true_or_false() {
 #[test]
 fn a_date_must_not_have_passed() {
     let retention = Retention { mode: RetentionMode::Compliance, until: UnixMillis(1_000) };
-    assert_eq!(retention.check_future(UnixMillis(999)), Ok(()));
-    let past = retention.check_future(UnixMillis(1_000)).expect_err("the date must be later than now");
+    assert_eq!(check_retention_date(retention, UnixMillis(999)), Ok(()));
+    let past = check_retention_date(retention, UnixMillis(1_000)).expect_err("the date must be later than now");
     assert_eq!(past.code, S3ErrorCode::InvalidArgument);
-    assert_eq!(Retention::absent().code, S3ErrorCode::NoSuchObjectLockConfiguration);
+    assert_eq!(no_retention().code, S3ErrorCode::NoSuchObjectLockConfiguration);
 }
 
 #[test]
 fn a_retention_has_both_mode_and_date_or_neither() {
-    let parse = |inner: &str| {
-        Retention::parse(format!("<Retention>{inner}</Retention>").as_bytes()).map_err(|error| error.code)
-    };
+    let parse =
+        |inner: &str| parse_retention(format!("<Retention>{inner}</Retention>").as_bytes()).map_err(|error| error.code);
     let date = format!("<RetainUntilDate>{DATE}</RetainUntilDate>");
     let whole = parse(&format!("<Mode>COMPLIANCE</Mode>{date}"));
     assert_eq!(whole, Ok(Some(Retention { mode: RetentionMode::Compliance, until: DATE_MILLIS })));
@@ -93,7 +91,7 @@ fn a_retention_has_both_mode_and_date_or_neither() {
     ] {
         assert_eq!(parse(&inner), Err(S3ErrorCode::MalformedXML), "{inner}");
     }
-    assert_eq!(Retention::parse(b"").expect_err("empty").code, S3ErrorCode::MissingRequestBodyError);
+    assert_eq!(parse_retention(b"").expect_err("empty").code, S3ErrorCode::MissingRequestBodyError);
 }
 
 #[test]
@@ -170,7 +168,7 @@ proptest! {
     #[test]
     fn written_retentions_are_read_back(mode in modes(), until in 0u64..253_402_300_799_999) {
         let retention = Retention { mode, until: UnixMillis(until) };
-        prop_assert_eq!(Retention::parse(retention.to_xml().as_bytes()), Ok(Some(retention)));
+        prop_assert_eq!(parse_retention(retention_xml(retention).as_bytes()), Ok(Some(retention)));
     }
 
     #[test]

@@ -2,7 +2,11 @@
 
 use cairn_types::{BucketName, ObjectKey, UploadId};
 
-use super::parameters::RequestParameters;
+use super::arguments::RequestParameters;
+use super::routing::{GuardedHeaders, ObjectName, S3Route};
+use super::{BodyKind, OperationName, S3Operation};
+use crate::error::S3Error;
+use crate::response::NoContent;
 
 /// Cancels an upload and deletes its parts.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -12,8 +16,32 @@ pub struct AbortMultipartUpload {
     pub upload_id: UploadId,
 }
 
-impl AbortMultipartUpload {
-    pub(super) fn parse(request: RequestParameters<'_>, bucket: BucketName, key: ObjectKey) -> Self {
-        Self { bucket, key, upload_id: request.upload_id() }
+impl S3Operation for AbortMultipartUpload {
+    const NAME: OperationName<Self> = OperationName::Api("AbortMultipartUpload");
+    const ROUTE: S3Route = S3Route::DELETE.sub_resource("uploadId");
+    const HEADERS: GuardedHeaders = GuardedHeaders::NONE;
+    const IS_WRITE: bool = true;
+
+    type Resource = ObjectName;
+    type Output = NoContent;
+
+    fn parse(request: RequestParameters<'_>, ObjectName { bucket, key }: ObjectName) -> Result<Self, S3Error> {
+        Ok(Self { bucket, key, upload_id: request.upload_id() })
+    }
+
+    fn bucket(&self) -> Option<&BucketName> {
+        Some(&self.bucket)
+    }
+
+    fn key(&self) -> Option<&ObjectKey> {
+        Some(&self.key)
+    }
+
+    fn body(&self) -> BodyKind {
+        BodyKind::None
+    }
+
+    fn has_customer_key(&self) -> bool {
+        false
     }
 }

@@ -1,15 +1,20 @@
 //! `CompleteMultipartUpload`: `POST /b/k?uploadId`
 
-use cairn_types::{BucketName, ObjectKey, UploadId};
+use cairn_types::s3::{ChecksumAlgorithm, ChecksumType, ETag, Precondition};
+use cairn_types::{BucketName, ObjectKey, UploadId, VersionId};
 
-use super::parameters::RequestParameters;
-use crate::checksum::{ChecksumAlgorithm, ChecksumType, ChecksumValue, ObjectChecksum};
-use crate::condition::{ETag, WritePrecondition};
-use crate::encryption::RequestedEncryption;
+use super::arguments::RequestParameters;
+use super::routing::{Guarded, GuardedHeaders, ObjectName, S3Route};
+use super::{BodyKind, OperationName, S3Operation};
+use crate::checksum::{ChecksumValue, ExpectedChecksum, ObjectChecksum, parse_checksum_type};
+use crate::condition::read_precondition;
+use crate::encryption::{RequestedEncryption, ShownEncryption};
 use crate::error::{S3Error, S3ErrorCode};
-use crate::limits::PART_NUMBER_MAX;
+use crate::limits::{COMPLETE_BODY_BYTES_MAX, PART_NUMBER_MAX};
 use crate::range::PartNumber;
-use crate::xml::{Document, malformed};
+use crate::response::checksum_fields::checksum_elements;
+use crate::response::{IntoResponse, Response};
+use crate::xml::{Document, XmlWriter, malformed};
 
 /// Turns the parts of an upload into an object. The body lists the parts ([`CompletedPart::parse_list`]).
 #[derive(Clone, PartialEq, Debug)]
@@ -18,9 +23,9 @@ pub struct CompleteMultipartUpload {
     pub key: ObjectKey,
     pub upload_id: UploadId,
     /// Conditions on the current version of the key (`If-Match`, `If-None-Match`).
-    pub precondition: WritePrecondition,
+    pub precondition: Precondition,
     /// Expected checksum of the object. A composite checksum may come with the number of its parts.
-    pub checksum: Option<(ChecksumValue, Option<u32>)>,
+    pub checksum: Option<ExpectedChecksum>,
     /// Expected type of the object's checksum.
     pub checksum_type: Option<ChecksumType>,
     /// Expected size of the object in bytes.
@@ -29,8 +34,17 @@ pub struct CompleteMultipartUpload {
     pub encryption: RequestedEncryption,
 }
 
-impl CompleteMultipartUpload {
-    pub(super) fn parse(request: RequestParameters<'_>, bucket: BucketName, key: ObjectKey) -> Result<Self, S3Error> {
+impl S3Operation for CompleteMultipartUpload {
+    const NAME: OperationName<Self> = OperationName::Api("CompleteMultipartUpload");
+    const ROUTE: S3Route = S3Route::POST.sub_resource("uploadId");
+    // Some clients repeat all encryption headers with which they began the upload.
+    const HEADERS: GuardedHeaders = GuardedHeaders::reads(&[Guarded::WriteConditions, Guarded::Encryption]);
+    const IS_WRITE: bool = true;
+
+    type Resource = ObjectName;
+    type Output = CompleteMultipartUploadOutput;
+
+    fn parse(request: RequestParameters<'_>, ObjectName { bucket, key }: ObjectName) -> Result<Self, S3Error> {
         let name = "x-amz-mp-object-size";
         let size = request.headers.nonempty(name)?.map(|text| {
             let message = format!("Value for {name} header is invalid: '{text}'");
@@ -41,12 +55,28 @@ impl CompleteMultipartUpload {
             bucket,
             key,
             upload_id: request.upload_id(),
-            precondition: WritePrecondition::parse(request.headers)?,
+            precondition: read_precondition(request.headers)?,
             checksum: ObjectChecksum::sent_with_complete(request.headers.all())?,
-            checksum_type: kind.map(ChecksumType::parse).transpose()?,
+            checksum_type: kind.map(parse_checksum_type).transpose()?,
             object_size: size.transpose()?,
             encryption: RequestedEncryption::of_headers(request.headers),
         })
+    }
+
+    fn bucket(&self) -> Option<&BucketName> {
+        Some(&self.bucket)
+    }
+
+    fn key(&self) -> Option<&ObjectKey> {
+        Some(&self.key)
+    }
+
+    fn body(&self) -> BodyKind {
+        BodyKind::Document { bytes_max: COMPLETE_BODY_BYTES_MAX }
+    }
+
+    fn has_customer_key(&self) -> bool {
+        self.encryption.customer_key().is_some()
     }
 }
 
@@ -123,15 +153,56 @@ fn parse_number(text: &str) -> Result<PartNumber, S3Error> {
     PartNumber::parse(text)
 }
 
+/// Describes the object that was made from the parts.
+#[derive(Clone, PartialEq, Debug)]
+pub struct CompleteMultipartUploadOutput {
+    pub request: CompleteMultipartUpload,
+    /// URL of the object.
+    pub location: String,
+    pub etag: ETag,
+    pub checksum: Option<ObjectChecksum>,
+    /// `None` in a bucket without versioning.
+    pub version_id: Option<VersionId>,
+    /// `None` if the object is not encrypted.
+    pub encryption: Option<ShownEncryption>,
+}
+
+impl IntoResponse for CompleteMultipartUploadOutput {
+    /// Builds the response. Completing an upload can take a long time, so the gateway may already have sent the head,
+    /// the XML declaration ([`crate::xml::DECLARATION`]) and spaces that keep the connection alive. In that case the
+    /// gateway sends only the rest of this document.
+    fn into_response(self) -> Response {
+        let request = &self.request;
+        let mut xml = XmlWriter::new("CompleteMultipartUploadResult");
+        xml.text("Location", &self.location).text("Bucket", request.bucket.as_str()).text("Key", request.key.as_str());
+        xml.etag(&self.etag);
+        if let Some(checksum) = &self.checksum {
+            checksum_elements(&mut xml, checksum);
+        }
+        let mut response = Response::document(xml);
+        response.head.show_version(self.version_id);
+        response.head.show_encryption(self.encryption.as_ref());
+        response
+    }
+}
+
 #[cfg(test)]
 mod tests {
-    use super::{CompletedPart, PART_NUMBER_MAX};
-    use crate::checksum::ChecksumAlgorithm;
+    use cairn_types::s3::{ChecksumAlgorithm, ETag};
+    use cairn_types::{UploadId, VersionId};
+    use http::Method;
+
+    use super::{CompleteMultipartUploadOutput, CompletedPart};
     use crate::error::S3ErrorCode;
+    use crate::limits::PART_NUMBER_MAX;
+    use crate::operation::Operation;
+    use crate::operation::testing::request;
+    use crate::response::{IntoResponse, checksum_fields};
 
     fn parse(inner: &str) -> Result<Vec<CompletedPart>, S3ErrorCode> {
         let body = format!(
-            "<CompleteMultipartUpload xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">{inner}</CompleteMultipartUpload>"
+            "<CompleteMultipartUpload xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">\
+             {inner}</CompleteMultipartUpload>"
         );
         CompletedPart::parse_list(body.as_bytes()).map_err(|error| error.code)
     }
@@ -143,7 +214,8 @@ mod tests {
     #[test]
     fn lists_are_read_with_gaps_and_checksums() {
         let parts = parse(&format!(
-            "{}<Note/><Part><ETag>&quot;e&quot;</ETag><X><y/></X><ChecksumCRC32>AAAAAA==</ChecksumCRC32><PartNumber> 7 </PartNumber></Part>",
+            "{}<Note/><Part><ETag>&quot;e&quot;</ETag><X><y/></X><ChecksumCRC32>AAAAAA==</ChecksumCRC32>\
+             <PartNumber> 7 </PartNumber></Part>",
             part("2")
         ))
         .expect("good");
@@ -178,5 +250,32 @@ mod tests {
         let all: String = (1..=PART_NUMBER_MAX).map(|number| part(&number.to_string())).collect();
         assert_eq!(parse(&all).map(|parts| parts.len()), Ok(usize::from(PART_NUMBER_MAX)));
         assert_eq!(parse(&(all + &part("10000"))), Err(S3ErrorCode::MalformedXML));
+    }
+
+    #[test]
+    fn a_completed_upload_returns_its_object_as_xml() {
+        let upload_id = UploadId(*b"0123456789abcdef");
+        let target = format!("/bkt/k?uploadId={upload_id}");
+        let Operation::CompleteMultipartUpload(complete) = request(&Method::POST, &target, &[]) else {
+            panic!("complete")
+        };
+        let output = CompleteMultipartUploadOutput {
+            request: complete,
+            location: "http://h/bkt/k".into(),
+            etag: ETag::new("e-2"),
+            checksum: Some(checksum_fields::example()),
+            version_id: Some(VersionId::Null),
+            encryption: None,
+        };
+        let response = output.into_response();
+        assert_eq!(
+            response.bare(),
+            "<CompleteMultipartUploadResult><Location>http://h/bkt/k</Location><Bucket>bkt</Bucket><Key>k</Key>\
+             <ETag>&quot;e-2&quot;</ETag><ChecksumCRC32>AAAAAQ==</ChecksumCRC32>\
+             <ChecksumType>FULL_OBJECT</ChecksumType>\
+             </CompleteMultipartUploadResult>"
+        );
+        assert!(response.document_text().starts_with(crate::xml::DECLARATION));
+        assert_eq!(response.head.headers["x-amz-version-id"], "null");
     }
 }

@@ -1,15 +1,21 @@
 //! `CopyObject`: `PUT /b/k` with `x-amz-copy-source`
 
-use cairn_types::{AccountId, BucketName, ObjectKey};
+use cairn_types::s3::{ChecksumAlgorithm, ETag, Precondition, StandardHeaders};
+use cairn_types::{AccountId, BucketName, ObjectKey, UnixMillis, VersionId};
 
-use super::parameters::RequestParameters;
-use super::{CopyTags, ObjectSettings};
+use super::arguments::{ObjectSettings, RequestParameters};
+use super::routing::{Guarded, GuardedHeaders, ObjectName, S3Route};
+use super::{BodyKind, OperationName, S3Operation};
 use crate::address::CopySource;
-use crate::checksum::ChecksumAlgorithm;
-use crate::condition::{ReadConditions, WritePrecondition};
-use crate::encryption::CustomerKey;
+use crate::checksum::{ObjectChecksum, parse_checksum_algorithm};
+use crate::condition::{ReadConditions, read_precondition};
+use crate::encryption::{CustomerKey, ShownEncryption};
 use crate::error::S3Error;
-use crate::header::{StandardHeaders, UserMetadata};
+use crate::header::{UserMetadata, read_standard_headers};
+use crate::response::checksum_fields::checksum_elements;
+use crate::response::{IntoResponse, Response};
+use crate::tagging::TagSet;
+use crate::xml::XmlWriter;
 
 /// Copies an object to another key or bucket, or onto itself to change its metadata.
 #[derive(Clone, PartialEq, Debug)]
@@ -31,18 +37,61 @@ pub struct CopyObject {
     /// Checksum algorithm for the copy. `None`: use the source's algorithm.
     pub checksum_algorithm: Option<ChecksumAlgorithm>,
     /// Conditions on the current version of the key (`If-Match`, `If-None-Match`).
-    pub precondition: WritePrecondition,
+    pub precondition: Precondition,
 }
 
-/// `x-amz-metadata-directive`.
-// There is only one of these per request, so boxing the large variant would add an allocation for no benefit.
-#[allow(clippy::large_enum_variant)]
-#[derive(Clone, PartialEq, Debug)]
-pub enum CopyMetadata {
-    /// Takes headers and user metadata from the source, and ignores those of the request.
-    Copy,
-    /// Takes all headers and user metadata from the request.
-    Replace { headers: StandardHeaders, user_metadata: UserMetadata },
+impl S3Operation for CopyObject {
+    const NAME: OperationName<Self> = OperationName::Api("CopyObject");
+    const ROUTE: S3Route = S3Route::PUT.if_header("x-amz-copy-source");
+    const HEADERS: GuardedHeaders = GuardedHeaders::reads(&[
+        Guarded::CopySource,
+        Guarded::WriteConditions,
+        Guarded::ObjectLock,
+        Guarded::Encryption,
+    ]);
+    const IS_WRITE: bool = true;
+
+    type Resource = ObjectName;
+    type Output = CopyObjectOutput;
+
+    fn parse(request: RequestParameters<'_>, ObjectName { bucket, key }: ObjectName) -> Result<Self, S3Error> {
+        request.refuse_copy_range()?;
+        let source = CopySource::parse(request.headers.bytes("x-amz-copy-source")?.unwrap_or_default())?;
+        let metadata = CopyMetadata::parse(request)?;
+        let settings = ObjectSettings::parse(request)?;
+        let algorithm = request.headers.nonempty("x-amz-checksum-algorithm")?;
+        let copy = Self {
+            bucket,
+            key,
+            source,
+            source_conditions: ReadConditions::of_copy_source(request.headers)?,
+            expected_source_owner: request.owner("x-amz-source-expected-bucket-owner")?,
+            metadata,
+            tags: CopyTags::parse(request)?,
+            settings,
+            source_customer_key: CustomerKey::of_copy_source(request.headers)?,
+            checksum_algorithm: algorithm.map(parse_checksum_algorithm).transpose()?,
+            precondition: read_precondition(request.headers)?,
+        };
+        refuse_unread_tags(&copy.tags, request)?;
+        Ok(copy)
+    }
+
+    fn bucket(&self) -> Option<&BucketName> {
+        Some(&self.bucket)
+    }
+
+    fn key(&self) -> Option<&ObjectKey> {
+        Some(&self.key)
+    }
+
+    fn body(&self) -> BodyKind {
+        BodyKind::None
+    }
+
+    fn has_customer_key(&self) -> bool {
+        self.settings.encryption.customer_key().is_some() || self.source_customer_key.is_some()
+    }
 }
 
 impl CopyObject {
@@ -59,26 +108,17 @@ impl CopyObject {
             && self.settings.website_redirect.is_none()
             && self.settings.encryption.is_none()
     }
+}
 
-    pub(super) fn parse(request: RequestParameters<'_>, bucket: BucketName, key: ObjectKey) -> Result<Self, S3Error> {
-        let source = CopySource::parse(request.headers.bytes("x-amz-copy-source")?.unwrap_or_default())?;
-        let metadata = CopyMetadata::parse(request)?;
-        let settings = ObjectSettings::parse(request)?;
-        let algorithm = request.headers.nonempty("x-amz-checksum-algorithm")?;
-        Ok(Self {
-            bucket,
-            key,
-            source,
-            source_conditions: ReadConditions::of_copy_source(request.headers)?,
-            expected_source_owner: request.owner("x-amz-source-expected-bucket-owner")?,
-            metadata,
-            tags: CopyTags::parse(request)?,
-            settings,
-            source_customer_key: CustomerKey::of_copy_source(request.headers)?,
-            checksum_algorithm: algorithm.map(ChecksumAlgorithm::parse_name).transpose()?,
-            precondition: WritePrecondition::parse(request.headers)?,
-        })
-    }
+/// `x-amz-metadata-directive`.
+// There is only one of these per request, so boxing the large variant would add an allocation for no benefit.
+#[allow(clippy::large_enum_variant)]
+#[derive(Clone, PartialEq, Debug)]
+pub enum CopyMetadata {
+    /// Takes headers and user metadata from the source, and ignores those of the request.
+    Copy,
+    /// Takes all headers and user metadata from the request.
+    Replace { headers: StandardHeaders, user_metadata: UserMetadata },
 }
 
 impl CopyMetadata {
@@ -86,12 +126,97 @@ impl CopyMetadata {
         match request.headers.nonempty("x-amz-metadata-directive")? {
             None | Some("COPY") => Ok(Self::Copy),
             Some("REPLACE") => Ok(Self::Replace {
-                headers: StandardHeaders::from_request(request.headers.all()),
+                headers: read_standard_headers(request.headers.all()),
                 user_metadata: UserMetadata::from_request(request.headers.all())?,
             }),
             Some(other) => {
                 Err(S3Error::invalid_argument("x-amz-metadata-directive", other, "Unknown metadata directive."))
             }
         }
+    }
+}
+
+/// `x-amz-tagging-directive`.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum CopyTags {
+    /// Takes the tags of the source. A request that also sends tags is refused.
+    Copy,
+    /// Takes the tags of the request.
+    Replace(TagSet),
+}
+
+impl CopyTags {
+    fn parse(request: RequestParameters<'_>) -> Result<Self, S3Error> {
+        let name = "x-amz-tagging-directive";
+        match request.headers.nonempty(name)? {
+            None | Some("COPY") => Ok(Self::Copy),
+            Some("REPLACE") => request.tags().map(Self::Replace),
+            Some(other) => Err(S3Error::invalid_argument(name, other, "Unknown tagging directive.")),
+        }
+    }
+}
+
+/// Refuses a copy that takes the tags of its source but also sends tags, because the sent tags would be lost.
+fn refuse_unread_tags(tags: &CopyTags, request: RequestParameters<'_>) -> Result<(), S3Error> {
+    let name = "x-amz-tagging";
+    if *tags == CopyTags::Copy && request.headers.nonempty(name)?.is_some() {
+        return Err(S3Error::not_implemented_header(name));
+    }
+    Ok(())
+}
+
+#[derive(Clone, PartialEq, Debug)]
+pub struct CopyObjectOutput {
+    pub etag: ETag,
+    pub last_modified: UnixMillis,
+    pub checksum: Option<ObjectChecksum>,
+    /// `None` in a bucket without versioning.
+    pub version_id: Option<VersionId>,
+    /// `None` if the source's bucket has no versioning.
+    pub source_version_id: Option<VersionId>,
+    /// `None` if the copy is not encrypted.
+    pub encryption: Option<ShownEncryption>,
+}
+
+impl IntoResponse for CopyObjectOutput {
+    fn into_response(self) -> Response {
+        let mut xml = XmlWriter::new("CopyObjectResult");
+        xml.etag(&self.etag).value("LastModified", self.last_modified);
+        if let Some(checksum) = &self.checksum {
+            checksum_elements(&mut xml, checksum);
+        }
+        let mut response = Response::document(xml);
+        response.head.show_version(self.version_id);
+        response.head.optional("x-amz-copy-source-version-id", self.source_version_id.map(|id| id.to_string()));
+        response.head.show_encryption(self.encryption.as_ref());
+        response
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_types::s3::ETag;
+    use cairn_types::{UnixMillis, VersionId};
+
+    use super::CopyObjectOutput;
+    use crate::response::{IntoResponse, checksum_fields};
+
+    #[test]
+    fn a_copy_returns_its_result_as_xml() {
+        let copy = CopyObjectOutput {
+            etag: ETag::new("e"),
+            last_modified: UnixMillis(0),
+            checksum: Some(checksum_fields::example()),
+            version_id: None,
+            source_version_id: Some(VersionId::Null),
+            encryption: None,
+        };
+        let response = copy.into_response();
+        assert_eq!(
+            response.bare(),
+            "<CopyObjectResult><ETag>&quot;e&quot;</ETag><LastModified>1970-01-01T00:00:00.000Z</LastModified>\
+             <ChecksumCRC32>AAAAAQ==</ChecksumCRC32><ChecksumType>FULL_OBJECT</ChecksumType></CopyObjectResult>"
+        );
+        assert_eq!(response.head.headers["x-amz-copy-source-version-id"], "null");
     }
 }

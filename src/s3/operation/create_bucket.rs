@@ -1,10 +1,17 @@
 //! `CreateBucket`: `PUT /b`
 
-use cairn_types::BucketName;
+use cairn_types::s3::ObjectOwnership;
+use cairn_types::{BucketName, ObjectKey};
+use http::StatusCode;
 
-use super::parameters::RequestParameters;
+use super::arguments::RequestParameters;
+use super::routing::{GuardedHeaders, S3Route};
+use super::{BodyKind, OperationName, S3Operation};
 use crate::acl::RequestedAcl;
+use crate::configuration::parse_ownership_header;
 use crate::error::{S3Error, S3ErrorCode};
+use crate::limits::CONFIGURATION_BODY_BYTES_MAX;
+use crate::response::{IntoResponse, Response};
 use crate::tagging::{TagHolder, TagSet, parse_tags};
 use crate::xml::{Document, malformed};
 
@@ -19,49 +26,39 @@ pub struct CreateBucket {
     pub object_lock: bool,
 }
 
-/// Decides who owns an object that another account writes into the bucket.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum ObjectOwnership {
-    /// The bucket's owner owns the object if the writer grants full control to that owner. Otherwise the writer owns
-    /// it.
-    BucketOwnerPreferred,
-    ObjectWriter,
-    /// The bucket's owner. ACLs are disabled.
-    BucketOwnerEnforced,
-}
+impl S3Operation for CreateBucket {
+    const NAME: OperationName<Self> = OperationName::Api("CreateBucket");
+    const ROUTE: S3Route = S3Route::PUT;
+    const HEADERS: GuardedHeaders = GuardedHeaders::NONE;
+    const IS_WRITE: bool = true;
 
-impl ObjectOwnership {
-    /// Returns the name used in headers and XML.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::BucketOwnerPreferred => "BucketOwnerPreferred",
-            Self::ObjectWriter => "ObjectWriter",
-            Self::BucketOwnerEnforced => "BucketOwnerEnforced",
-        }
-    }
+    type Resource = BucketName;
+    type Output = CreateBucketOutput;
 
-    pub fn from_name(text: &str) -> Option<Self> {
-        let all = [Self::BucketOwnerPreferred, Self::ObjectWriter, Self::BucketOwnerEnforced];
-        all.into_iter().find(|known| known.as_str() == text)
-    }
-
-    fn parse(text: &str) -> Result<Self, S3Error> {
-        Self::from_name(text).ok_or_else(|| {
-            let message = format!("Invalid x-amz-object-ownership header: {text}");
-            S3Error::invalid_argument("x-amz-object-ownership", text, message)
-        })
-    }
-}
-
-impl CreateBucket {
-    pub(super) fn parse(request: RequestParameters<'_>, bucket: BucketName) -> Result<Self, S3Error> {
+    fn parse(request: RequestParameters<'_>, bucket: BucketName) -> Result<Self, S3Error> {
         let ownership = request.headers.nonempty("x-amz-object-ownership")?;
         Ok(Self {
             bucket,
-            object_ownership: ownership.map(ObjectOwnership::parse).transpose()?,
+            object_ownership: ownership.map(parse_ownership_header).transpose()?,
             acl: RequestedAcl::of_headers(request.headers)?,
             object_lock: object_lock(request)?,
         })
+    }
+
+    fn bucket(&self) -> Option<&BucketName> {
+        Some(&self.bucket)
+    }
+
+    fn key(&self) -> Option<&ObjectKey> {
+        None
+    }
+
+    fn body(&self) -> BodyKind {
+        BodyKind::Document { bytes_max: CONFIGURATION_BODY_BYTES_MAX }
+    }
+
+    fn has_customer_key(&self) -> bool {
+        false
     }
 }
 
@@ -126,14 +123,32 @@ impl CreateBucketConfiguration {
     }
 }
 
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct CreateBucketOutput {
+    pub bucket: BucketName,
+}
+
+impl IntoResponse for CreateBucketOutput {
+    fn into_response(self) -> Response {
+        let mut response = Response::empty(StatusCode::OK);
+        response.head.text("location", &format!("/{}", self.bucket));
+        response.head.text("x-amz-bucket-arn", &format!("arn:aws:s3:::{}", self.bucket));
+        response
+    }
+}
+
 #[cfg(test)]
 mod tests {
-    use super::CreateBucketConfiguration;
+    use cairn_types::BucketName;
+
+    use super::{CreateBucketConfiguration, CreateBucketOutput};
     use crate::error::S3ErrorCode;
+    use crate::response::IntoResponse;
 
     fn body(inner: &str) -> String {
         format!(
-            "<CreateBucketConfiguration xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">{inner}</CreateBucketConfiguration>"
+            "<CreateBucketConfiguration xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">\
+             {inner}</CreateBucketConfiguration>"
         )
     }
 
@@ -173,5 +188,13 @@ mod tests {
         }
         let root = CreateBucketConfiguration::parse(b"<Other/>").expect_err("root");
         assert_eq!(root.code, S3ErrorCode::MalformedXML);
+    }
+
+    #[test]
+    fn the_result_is_in_headers() {
+        let bucket = BucketName::parse("bkt").expect("name");
+        let created = CreateBucketOutput { bucket }.into_response();
+        assert_eq!(created.head.headers["location"], "/bkt");
+        assert_eq!(created.head.headers["x-amz-bucket-arn"], "arn:aws:s3:::bkt");
     }
 }

@@ -2,14 +2,17 @@
 
 use cairn_types::{BucketName, ObjectKey, VersionId};
 
-use super::parameters::{RequestParameters, version_id};
+use super::arguments::{RequestParameters, version_id};
+use super::routing::{GuardedHeaders, S3Route};
+use super::{BodyKind, OperationName, S3Operation};
 use crate::address::parse_key;
 use crate::checksum::{BodyChecksum, ContentMd5};
-use crate::condition::{DeleteConditions, ETagMatch};
+use crate::condition::{DeletePreconditions, ETagMatch};
 use crate::error::{S3Error, S3ErrorCode};
-use crate::limits::DELETE_OBJECTS_MAX;
+use crate::limits::{DELETE_OBJECTS_BODY_BYTES_MAX, DELETE_OBJECTS_MAX};
 use crate::lock::GovernanceBypass;
-use crate::xml::{Document, malformed};
+use crate::response::{IntoResponse, Response};
+use crate::xml::{Document, XmlWriter, malformed};
 
 /// Deletes up to 1,000 objects. The body lists them ([`DeleteTargets::parse`]).
 #[derive(Clone, PartialEq, Debug)]
@@ -23,8 +26,16 @@ pub struct DeleteObjects {
     pub bypass: GovernanceBypass,
 }
 
-impl DeleteObjects {
-    pub(super) fn parse(request: RequestParameters<'_>, bucket: BucketName) -> Result<Self, S3Error> {
+impl S3Operation for DeleteObjects {
+    const NAME: OperationName<Self> = OperationName::Api("DeleteObjects");
+    const ROUTE: S3Route = S3Route::POST.sub_resource("delete");
+    const HEADERS: GuardedHeaders = GuardedHeaders::NONE;
+    const IS_WRITE: bool = true;
+
+    type Resource = BucketName;
+    type Output = DeleteObjectsOutput;
+
+    fn parse(request: RequestParameters<'_>, bucket: BucketName) -> Result<Self, S3Error> {
         let content_md5 = ContentMd5::from_headers(request.headers.all())?;
         let checksum = BodyChecksum::from_headers(request.headers.all())?;
         // Require a checksum, because a flipped bit in this body could delete the wrong object.
@@ -33,6 +44,22 @@ impl DeleteObjects {
             return Err(S3Error::with_message(S3ErrorCode::InvalidRequest, message));
         }
         Ok(Self { bucket, content_md5, checksum, bypass: GovernanceBypass::of_headers(request.headers)? })
+    }
+
+    fn bucket(&self) -> Option<&BucketName> {
+        Some(&self.bucket)
+    }
+
+    fn key(&self) -> Option<&ObjectKey> {
+        None
+    }
+
+    fn body(&self) -> BodyKind {
+        BodyKind::Document { bytes_max: DELETE_OBJECTS_BODY_BYTES_MAX }
+    }
+
+    fn has_customer_key(&self) -> bool {
+        false
     }
 }
 
@@ -63,7 +90,7 @@ pub struct DeleteTarget {
     /// `None`: delete the latest version, or hide it behind a delete marker if the bucket has versioning.
     pub version_id: Option<VersionId>,
     /// Conditions on the version to delete.
-    pub conditions: DeleteConditions,
+    pub conditions: DeletePreconditions,
 }
 
 impl DeleteTargets {
@@ -103,23 +130,90 @@ impl DeleteEntry {
             }
         }
         let key = key.filter(|key| !key.is_empty()).ok_or_else(malformed)?;
-        let target = target(&key, version_id.as_deref(), [etag, time, size]);
+        let conditions = SentConditions { etag, time, size }.parse();
+        let target = conditions.and_then(|conditions| DeleteTarget::parse(&key, version_id.as_deref(), conditions));
         Ok(Self { key, version_id, target })
     }
 }
 
-fn target(key: &str, named: Option<&str>, conditions: [Option<String>; 3]) -> Result<DeleteTarget, S3Error> {
-    let [etag, time, size] = conditions;
-    let conditions = DeleteConditions {
-        etag: etag.map(|text| ETagMatch::parse("ETag", &text)).transpose()?,
-        last_modified: time.map(|text| DeleteConditions::parse_time("LastModifiedTime", &text)).transpose()?,
-        size: size.map(|text| DeleteConditions::parse_size("Size", &text)).transpose()?,
-    };
-    Ok(DeleteTarget {
-        key: parse_key(key.as_bytes().to_vec())?,
-        version_id: named.map(|text| version_id("VersionId", text)).transpose()?,
-        conditions,
-    })
+/// The conditions of an entry, as the texts of their elements.
+struct SentConditions {
+    etag: Option<String>,
+    time: Option<String>,
+    size: Option<String>,
+}
+
+impl SentConditions {
+    fn parse(self) -> Result<DeletePreconditions, S3Error> {
+        let Self { etag, time, size } = self;
+        Ok(DeletePreconditions {
+            etag: etag.map(|text| ETagMatch::parse("ETag", &text)).transpose()?,
+            last_modified: time.map(|text| DeletePreconditions::parse_time("LastModifiedTime", &text)).transpose()?,
+            size: size.map(|text| DeletePreconditions::parse_size("Size", &text)).transpose()?,
+        })
+    }
+}
+
+impl DeleteTarget {
+    fn parse(key: &str, version: Option<&str>, conditions: DeletePreconditions) -> Result<Self, S3Error> {
+        Ok(Self {
+            key: parse_key(key.as_bytes().to_vec())?,
+            version_id: version.map(|text| version_id("VersionId", text)).transpose()?,
+            conditions,
+        })
+    }
+}
+
+/// One result for each object in the request, in the same order.
+#[derive(Clone, PartialEq, Debug)]
+pub struct DeleteObjectsOutput {
+    /// Whether the response lists only failures.
+    pub quiet: bool,
+    pub results: Vec<DeleteResult>,
+}
+
+#[derive(Clone, PartialEq, Debug)]
+pub struct DeleteResult {
+    /// The object key, as sent in the request.
+    pub key: String,
+    /// The version id, as sent in the request.
+    pub version_id: Option<String>,
+    pub outcome: DeleteOutcome,
+}
+
+#[derive(Clone, PartialEq, Debug)]
+pub enum DeleteOutcome {
+    /// The object is deleted, or did not exist.
+    Deleted {
+        /// The delete marker that was created or deleted.
+        marker: Option<VersionId>,
+    },
+    /// The object still exists.
+    Failed(S3Error),
+}
+
+impl IntoResponse for DeleteObjectsOutput {
+    /// Builds the response. Its status is 200 even if deletions failed.
+    fn into_response(self) -> Response {
+        let mut xml = XmlWriter::new("DeleteResult");
+        for result in &self.results {
+            match &result.outcome {
+                DeleteOutcome::Deleted { .. } if self.quiet => {}
+                DeleteOutcome::Deleted { marker } => {
+                    xml.open("Deleted").text("Key", &result.key).optional("VersionId", result.version_id.as_deref());
+                    if let Some(marker) = marker {
+                        xml.text("DeleteMarker", "true").value("DeleteMarkerVersionId", marker);
+                    }
+                    xml.close();
+                }
+                DeleteOutcome::Failed(error) => {
+                    xml.open("Error").text("Key", &result.key).optional("VersionId", result.version_id.as_deref());
+                    xml.text("Code", error.code.as_str()).text("Message", &error.message).close();
+                }
+            }
+        }
+        Response::document(xml)
+    }
 }
 
 #[cfg(test)]
@@ -127,8 +221,10 @@ mod tests {
     use cairn_types::VersionId;
     use proptest::prelude::{prop_assert_eq, proptest};
 
-    use super::{DELETE_OBJECTS_MAX, DeleteTargets};
-    use crate::error::S3ErrorCode;
+    use super::{DeleteObjectsOutput, DeleteOutcome, DeleteResult, DeleteTargets};
+    use crate::error::{S3Error, S3ErrorCode};
+    use crate::limits::DELETE_OBJECTS_MAX;
+    use crate::response::IntoResponse;
 
     fn parse(inner: &str) -> Result<DeleteTargets, S3ErrorCode> {
         DeleteTargets::parse(format!("<Delete>{inner}</Delete>").as_bytes()).map_err(|error| error.code)
@@ -137,8 +233,10 @@ mod tests {
     #[test]
     fn lists_are_read_and_unknown_elements_ignored() {
         let targets = parse(
-            "<Quiet>true</Quiet><Color>red</Color><Object><Key> a&amp;b </Key><VersionId>null</VersionId><Smell><x/></Smell></Object>\
-             <Object><Key>/k</Key><ETag>\"e\"</ETag><Size>7</Size><LastModifiedTime>2026-11-20T12:00:00Z</LastModifiedTime></Object>",
+            "<Quiet>true</Quiet><Color>red</Color><Object><Key> a&amp;b </Key><VersionId>null</VersionId><Smell><x/>\
+             </Smell></Object>\
+             <Object><Key>/k</Key><ETag>\"e\"</ETag><Size>7</Size>\
+             <LastModifiedTime>2026-11-20T12:00:00Z</LastModifiedTime></Object>",
         )
         .expect("good");
         assert!(targets.quiet);
@@ -186,6 +284,29 @@ mod tests {
         let full = parse(&object.repeat(DELETE_OBJECTS_MAX)).expect("a thousand");
         assert_eq!(full.entries.len(), DELETE_OBJECTS_MAX);
         assert_eq!(parse(&object.repeat(DELETE_OBJECTS_MAX + 1)), Err(S3ErrorCode::MalformedXML));
+    }
+
+    #[test]
+    fn quiet_deletes_report_only_failures() {
+        let result = |key: &str, outcome| DeleteResult { key: key.into(), version_id: None, outcome };
+        let denied = DeleteOutcome::Failed(S3Error::new(S3ErrorCode::AccessDenied));
+        let results = vec![
+            result("a&b", DeleteOutcome::Deleted { marker: None }),
+            result("c", DeleteOutcome::Deleted { marker: Some(VersionId::Null) }),
+            result("d", denied),
+        ];
+        let error = "<Error><Key>d</Key><Code>AccessDenied</Code><Message>Access Denied</Message></Error>";
+        let loud = DeleteObjectsOutput { quiet: false, results: results.clone() }.into_response();
+        assert_eq!(
+            loud.bare(),
+            format!(
+                "<DeleteResult><Deleted><Key>a&amp;b</Key></Deleted><Deleted><Key>c</Key>\
+                 <DeleteMarker>true</DeleteMarker>\
+                 <DeleteMarkerVersionId>null</DeleteMarkerVersionId></Deleted>{error}</DeleteResult>"
+            )
+        );
+        let quiet = DeleteObjectsOutput { quiet: true, results }.into_response();
+        assert_eq!(quiet.bare(), format!("<DeleteResult>{error}</DeleteResult>"));
     }
 
     proptest! {

@@ -1,16 +1,58 @@
-//! `GetObject` and `HeadObject`: `GET /b/k`, `HEAD /b/k`
+//! `GetObject`: `GET /b/k`
 
+use cairn_types::s3::ETag;
 use cairn_types::{BucketName, ObjectKey, UnixMillis, VersionId};
-use http::header::{HeaderName, HeaderValue};
+use http::StatusCode;
+use http::header::{ACCEPT_RANGES, CONTENT_LENGTH, CONTENT_RANGE, ETAG, HeaderName, HeaderValue, LAST_MODIFIED};
 
-use super::parameters::RequestParameters;
-use crate::condition::{ETag, ReadConditions};
+use super::arguments::RequestParameters;
+use super::routing::{Guarded, GuardedHeaders, ObjectName, S3Route};
+use super::{BodyKind, OperationName, S3Operation};
+use crate::condition::ReadConditions;
 use crate::encryption::CustomerKey;
 use crate::error::{S3Error, S3ErrorCode};
-use crate::header::parse_http_date;
-use crate::range::{PartNumber, RequestRange};
+use crate::header::{format_http_date, parse_http_date, write_standard_headers};
+use crate::range::{ByteRange, PartNumber, RequestRange};
+use crate::response::checksum_fields::{checksum_headers, part_checksum_header};
+use crate::response::{IntoResponse, ObjectFacts, PartFacts, Response, ResponseBody, ResponseHead};
 
-/// Reads an object. `HEAD` gets the same response without the bytes.
+/// Reads an object, or a range or a part of it.
+#[derive(Clone, PartialEq, Debug)]
+pub struct GetObject {
+    pub read: ObjectRead,
+}
+
+impl S3Operation for GetObject {
+    const NAME: OperationName<Self> = OperationName::Api("GetObject");
+    const ROUTE: S3Route = S3Route::GET;
+    const HEADERS: GuardedHeaders = GuardedHeaders::reads(&[Guarded::CustomerKey]);
+    const IS_WRITE: bool = false;
+
+    type Resource = ObjectName;
+    type Output = GetObjectOutput;
+
+    fn parse(request: RequestParameters<'_>, name: ObjectName) -> Result<Self, S3Error> {
+        Ok(Self { read: ObjectRead::parse(request, name)? })
+    }
+
+    fn bucket(&self) -> Option<&BucketName> {
+        Some(&self.read.bucket)
+    }
+
+    fn key(&self) -> Option<&ObjectKey> {
+        Some(&self.read.key)
+    }
+
+    fn body(&self) -> BodyKind {
+        BodyKind::None
+    }
+
+    fn has_customer_key(&self) -> bool {
+        self.read.customer_key.is_some()
+    }
+}
+
+/// The arguments of `GetObject` and `HeadObject`.
 #[derive(Clone, PartialEq, Debug)]
 pub struct ObjectRead {
     pub bucket: BucketName,
@@ -19,7 +61,7 @@ pub struct ObjectRead {
     pub version_id: Option<VersionId>,
     /// Conditions on the object, such as `If-None-Match`.
     pub conditions: ReadConditions,
-    pub selection: Selection,
+    pub selection: RequestedBytes,
     /// If the object does not meet this condition, the range is ignored and the response is the whole object.
     pub if_range: Option<IfRange>,
     /// Response headers to send instead of the headers stored with the object.
@@ -29,13 +71,46 @@ pub struct ObjectRead {
     pub customer_key: Option<CustomerKey>,
 }
 
+impl ObjectRead {
+    pub(super) fn parse(
+        request: RequestParameters<'_>,
+        ObjectName { bucket, key }: ObjectName,
+    ) -> Result<Self, S3Error> {
+        Ok(Self {
+            bucket,
+            key,
+            version_id: request.version_id()?,
+            conditions: ReadConditions::of_read(request.headers)?,
+            selection: RequestedBytes::parse(request)?,
+            if_range: request.headers.nonempty("if-range")?.and_then(IfRange::parse),
+            overrides: ResponseOverrides::parse(request)?,
+            checksum_mode: ChecksumMode::parse(request)?,
+            customer_key: CustomerKey::of_headers(request.headers)?,
+        })
+    }
+}
+
 /// The bytes of an object that a request asks for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Selection {
+pub enum RequestedBytes {
     Whole,
     Range(RequestRange),
     /// One part of a multipart object. Any other object has just part 1, which is the whole object.
     Part(PartNumber),
+}
+
+impl RequestedBytes {
+    fn parse(request: RequestParameters<'_>) -> Result<Self, S3Error> {
+        let part = request.query.get("partNumber").map(PartNumber::parse).transpose()?;
+        match (part, request.headers.all().get(http::header::RANGE)) {
+            (Some(_), Some(_)) => {
+                let message = "Cannot specify both Range header and partNumber query parameter";
+                Err(S3Error::with_message(S3ErrorCode::InvalidRequest, message))
+            }
+            (Some(part), None) => Ok(Self::Part(part)),
+            (None, _) => Ok(request.range().map_or(Self::Whole, Self::Range)),
+        }
+    }
 }
 
 /// `x-amz-checksum-mode`.
@@ -46,6 +121,19 @@ pub enum ChecksumMode {
     Off,
     /// The response has the object's checksum.
     Enabled,
+}
+
+impl ChecksumMode {
+    pub(super) fn parse(request: RequestParameters<'_>) -> Result<Self, S3Error> {
+        let name = "x-amz-checksum-mode";
+        match request.headers.nonempty(name)? {
+            None => Ok(Self::Off),
+            Some(text) if text.eq_ignore_ascii_case("ENABLED") => Ok(Self::Enabled),
+            Some(text) => {
+                Err(S3Error::invalid_argument(name, text, "Value for x-amz-checksum-mode header is invalid."))
+            }
+        }
+    }
 }
 
 /// `If-Range`.
@@ -65,7 +153,7 @@ impl IfRange {
     /// Returns whether the object meets the condition, so that the range applies.
     pub fn holds(&self, etag: &ETag, last_modified: UnixMillis) -> bool {
         match self {
-            Self::Tag(tag) => tag == etag,
+            Self::Tag(tag) => tag.matches(etag),
             Self::Date(date) => date.seconds() == last_modified.seconds(),
         }
     }
@@ -106,60 +194,149 @@ impl ResponseOverrides {
         &self.0
     }
 
-    /// Refuses header overrides. Call this for anonymous requests: otherwise anyone could make a bucket serve a text
-    /// file as a web page.
-    pub fn refuse_anonymous(&self) -> Result<(), S3Error> {
-        if self.is_empty() {
-            return Ok(());
-        }
+    /// Returns the error for an anonymous request with overrides. If such requests were allowed, anyone could make a
+    /// bucket serve a text file as a web page.
+    pub fn anonymous_refusal() -> S3Error {
         let message = "Request specific response headers cannot be used for anonymous GET requests.";
-        Err(S3Error::with_message(S3ErrorCode::InvalidRequest, message))
+        S3Error::with_message(S3ErrorCode::InvalidRequest, message)
     }
+}
+
+/// The response to a read. `HeadObject` sends only its head.
+#[derive(Clone, PartialEq, Debug)]
+pub struct GetObjectOutput {
+    /// The status and headers, including `Content-Length`.
+    pub head: ResponseHead,
+    /// Bytes of the object that `GET` sends after the headers.
+    pub bytes: ByteRange,
+}
+
+impl IntoResponse for GetObjectOutput {
+    fn into_response(self) -> Response {
+        Response { head: self.head, body: ResponseBody::Object(self.bytes) }
+    }
+}
+
+/// The bytes to send: the requested range or part, resolved against the actual object.
+struct Selected {
+    bytes: ByteRange,
+    is_partial: bool,
+    part: Option<PartFacts>,
 }
 
 impl ObjectRead {
-    pub(super) fn parse(request: RequestParameters<'_>, bucket: BucketName, key: ObjectKey) -> Result<Self, S3Error> {
-        Ok(Self {
-            bucket,
-            key,
-            version_id: request.version_id()?,
-            conditions: ReadConditions::of_read(request.headers)?,
-            selection: Selection::parse(request)?,
-            if_range: request.headers.nonempty("if-range")?.and_then(IfRange::parse),
-            overrides: ResponseOverrides::parse(request)?,
-            checksum_mode: ChecksumMode::parse(request)?,
-            customer_key: CustomerKey::of_headers(request.headers)?,
-        })
-    }
-}
-
-impl Selection {
-    fn parse(request: RequestParameters<'_>) -> Result<Self, S3Error> {
-        let part = request.query.get("partNumber").map(PartNumber::parse).transpose()?;
-        // Several `Range` headers mean several ranges. S3 answers these with the whole object.
-        let mut ranges = request.headers.all().get_all(http::header::RANGE).iter();
-        let range = ranges.next();
-        let only_range = if ranges.next().is_some() { None } else { range.and_then(|text| text.to_str().ok()) };
-        match (part, range) {
-            (Some(_), Some(_)) => {
-                let message = "Cannot specify both Range header and partNumber query parameter";
-                Err(S3Error::with_message(S3ErrorCode::InvalidRequest, message))
+    /// Builds the response to a read of `object`. The conditions are checked first, then the range.
+    ///
+    /// `part` looks up a part by its number. It is called only if the object comes from a multipart upload.
+    ///
+    /// # Errors
+    ///
+    /// `NotModified`, with the headers that a cache needs; `PreconditionFailed`; `InvalidRange`; `InvalidPartNumber`.
+    pub fn answer(
+        &self,
+        object: &ObjectFacts,
+        part: impl FnOnce(PartNumber) -> Option<PartFacts>,
+    ) -> Result<GetObjectOutput, S3Error> {
+        let verdict = self.conditions.evaluate(&object.etag, object.last_modified);
+        verdict.map_err(|unmet| with_validators(unmet.into(), object))?;
+        let selected = self.select(object, part)?;
+        let mut head = ResponseHead::new(StatusCode::OK);
+        write_standard_headers(&object.headers, &mut head.headers);
+        object.user_metadata.write(&mut head.headers);
+        validators(object).into_iter().for_each(|(name, value)| drop(head.headers.insert(name, value)));
+        head.headers.insert(ACCEPT_RANGES, HeaderValue::from_static("bytes"));
+        head.headers.insert(CONTENT_LENGTH, HeaderValue::from(selected.bytes.len));
+        head.show_version(object.version_id);
+        object.settings.write(&mut head);
+        if selected.is_partial {
+            head.status = StatusCode::PARTIAL_CONTENT;
+            if selected.bytes.len > 0 {
+                head.headers.insert(CONTENT_RANGE, selected.bytes.content_range(object.size));
             }
-            (Some(part), None) => Ok(Self::Part(part)),
-            (None, _) => Ok(only_range.and_then(RequestRange::parse).map_or(Self::Whole, Self::Range)),
+        }
+        if let (RequestedBytes::Part(_), Some(count)) = (self.selection, object.parts_count) {
+            head.text("x-amz-mp-parts-count", &count.to_string());
+        }
+        self.write_checksum(&mut head, object, &selected);
+        for (name, value) in self.overrides.headers() {
+            head.headers.insert(name.clone(), value.clone());
+        }
+        Ok(GetObjectOutput { head, bytes: selected.bytes })
+    }
+
+    fn select(
+        &self,
+        object: &ObjectFacts,
+        part: impl FnOnce(PartNumber) -> Option<PartFacts>,
+    ) -> Result<Selected, S3Error> {
+        let whole = ByteRange::whole(object.size);
+        let if_range_holds = |read: &Self| {
+            read.if_range.as_ref().is_none_or(|condition| condition.holds(&object.etag, object.last_modified))
+        };
+        match (self.selection, object.parts_count) {
+            (RequestedBytes::Range(range), _) if if_range_holds(self) => {
+                Ok(Selected { bytes: range.resolve(object.size)?, is_partial: true, part: None })
+            }
+            (RequestedBytes::Whole | RequestedBytes::Range(_), _) => {
+                Ok(Selected { bytes: whole, is_partial: false, part: None })
+            }
+            (RequestedBytes::Part(number), Some(count)) => {
+                let part = part(number).ok_or_else(|| number.not_there(count))?;
+                Ok(Selected { bytes: part.bytes, is_partial: true, part: Some(part) })
+            }
+            (RequestedBytes::Part(number), None) if number.get() == 1 => {
+                Ok(Selected { bytes: whole, is_partial: true, part: None })
+            }
+            (RequestedBytes::Part(number), None) => Err(number.not_there(1)),
+        }
+    }
+
+    /// Adds the checksum of the whole object or of the selected part. The response to a range has no checksum.
+    fn write_checksum(&self, head: &mut ResponseHead, object: &ObjectFacts, selected: &Selected) {
+        let is_range = selected.is_partial && matches!(self.selection, RequestedBytes::Range(_));
+        if self.checksum_mode == ChecksumMode::Off || is_range {
+            return;
+        }
+        match (&selected.part, &object.checksum) {
+            (Some(PartFacts { checksum: Some(value), .. }), checksum) => {
+                part_checksum_header(head, value);
+                head.optional("x-amz-checksum-type", checksum.map(|checksum| checksum.kind().as_str().to_owned()));
+            }
+            (None, Some(checksum)) => checksum_headers(head, checksum),
+            (Some(_), _) | (None, None) => {}
         }
     }
 }
 
-impl ChecksumMode {
-    fn parse(request: RequestParameters<'_>) -> Result<Self, S3Error> {
-        let name = "x-amz-checksum-mode";
-        match request.headers.nonempty(name)? {
-            None => Ok(Self::Off),
-            Some(text) if text.eq_ignore_ascii_case("ENABLED") => Ok(Self::Enabled),
-            Some(text) => {
-                Err(S3Error::invalid_argument(name, text, "Value for x-amz-checksum-mode header is invalid."))
-            }
+fn validators(object: &ObjectFacts) -> Vec<(http::HeaderName, HeaderValue)> {
+    let date = format_http_date(object.last_modified);
+    [(ETAG, object.etag.quoted()), (LAST_MODIFIED, date)]
+        .into_iter()
+        .filter_map(|(name, text)| Some((name, HeaderValue::try_from(text).ok()?)))
+        .collect()
+}
+
+/// Adds the object's entity tag, dates and caching headers to a 304, so that caches can update their copy.
+fn with_validators(mut error: S3Error, object: &ObjectFacts) -> S3Error {
+    if error.code != S3ErrorCode::NotModified {
+        return error;
+    }
+    for (name, value) in validators(object) {
+        error = error.header(name, value);
+    }
+    let mut all = http::HeaderMap::new();
+    write_standard_headers(&object.headers, &mut all);
+    for name in [http::header::CACHE_CONTROL, http::header::EXPIRES] {
+        if let Some(value) = all.remove(&name) {
+            error = error.header(name, value);
         }
     }
+    let id = object.version_id.and_then(|id| HeaderValue::try_from(id.to_string()).ok());
+    match id {
+        Some(id) => error.header(http::HeaderName::from_static("x-amz-version-id"), id),
+        None => error,
+    }
 }
+
+#[cfg(test)]
+mod tests;

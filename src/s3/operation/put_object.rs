@@ -1,15 +1,21 @@
 //! `PutObject`: `PUT /b/k`
 
-use cairn_types::{AccountId, BucketName, ObjectKey};
-use http::HeaderMap;
+use cairn_types::s3::{ETag, Precondition, StandardHeaders};
+use cairn_types::{AccountId, BucketName, ObjectKey, VersionId};
+use http::{HeaderMap, StatusCode};
 
-use super::parameters::RequestParameters;
-use super::{ObjectSettings, Operation, unread};
-use crate::checksum::{BodyChecksum, ContentMd5};
-use crate::condition::WritePrecondition;
+use super::arguments::{ObjectSettings, RequestParameters};
+use super::routing::{Guarded, GuardedHeaders, ObjectName, S3Route};
+use super::{BodyKind, OperationName, S3Operation};
+use crate::checksum::{BodyChecksum, ContentMd5, ObjectChecksum};
+use crate::condition::read_precondition;
+use crate::encryption::ShownEncryption;
 use crate::error::S3Error;
-use crate::header::{RequestHeaders, StandardHeaders, UserMetadata, check_header_names};
+use crate::header::{RequestHeaders, UserMetadata, check_header_names, read_standard_headers};
+use crate::lock::RequestedLock;
 use crate::query::Query;
+use crate::response::checksum_fields::checksum_headers;
+use crate::response::{IntoResponse, Response};
 use crate::tagging::TagSet;
 
 /// Writes an object, or appends to one, with the bytes of one body.
@@ -25,11 +31,47 @@ pub struct PutObject {
     /// `x-amz-write-offset-bytes`: append the body to the existing object, whose size in bytes must be this number.
     pub write_offset: Option<u64>,
     /// Conditions on the current version of the key (`If-Match`, `If-None-Match`).
-    pub precondition: WritePrecondition,
+    pub precondition: Precondition,
     /// `Content-MD5`.
     pub content_md5: Option<ContentMd5>,
     /// Expected checksum of the body, sent in a header or in a trailer after the body.
     pub checksum: Option<BodyChecksum>,
+}
+
+impl S3Operation for PutObject {
+    const NAME: OperationName<Self> = OperationName::Api("PutObject");
+    const ROUTE: S3Route = S3Route::PUT;
+    const HEADERS: GuardedHeaders = GuardedHeaders::reads(&[
+        Guarded::WriteConditions,
+        Guarded::WriteOffset,
+        Guarded::ObjectLock,
+        Guarded::Encryption,
+    ]);
+    const IS_WRITE: bool = true;
+
+    type Resource = ObjectName;
+    type Output = PutObjectOutput;
+
+    fn parse(request: RequestParameters<'_>, ObjectName { bucket, key }: ObjectName) -> Result<Self, S3Error> {
+        request.refuse_copy_range()?;
+        Self::read_headers(request, bucket, key)
+    }
+
+    fn bucket(&self) -> Option<&BucketName> {
+        Some(&self.bucket)
+    }
+
+    fn key(&self) -> Option<&ObjectKey> {
+        Some(&self.key)
+    }
+
+    fn body(&self) -> BodyKind {
+        BodyKind::Payload
+    }
+
+    fn has_customer_key(&self) -> bool {
+        self.settings.encryption.customer_key().is_some()
+    }
 }
 
 impl PutObject {
@@ -37,6 +79,16 @@ impl PutObject {
     /// with a retention or a legal hold.
     pub fn has_body_checksum(&self) -> bool {
         self.content_md5.is_some() || self.checksum.is_some()
+    }
+
+    /// Refuses a request that locks its object but sends no checksum. Otherwise data corrupted in transit could stay
+    /// locked for years.
+    pub(super) fn refuse_lock_without_checksum(&self) -> Result<(), S3Error> {
+        if self.settings.lock.is_none() || self.has_body_checksum() {
+            Ok(())
+        } else {
+            Err(RequestedLock::unproved_body())
+        }
     }
 
     /// Reads the fields of a posted form as if they were headers. `tags` come from the form's `tagging` field. Also
@@ -51,21 +103,17 @@ impl PutObject {
         let headers = RequestHeaders::new(fields, &query)?;
         check_header_names(&headers)?;
         let request = RequestParameters { query: &query, headers: &headers };
-        let mut put = Self::parse(request, bucket, key)?;
+        let mut put = Self::read_headers(request, bucket, key)?;
         let owner = request.owner("x-amz-expected-bucket-owner")?;
         if let Some(tags) = tags {
             put.tags = tags;
         }
-        let operation = Operation::PutObject(put);
-        unread::refuse_unread_headers(&operation, request)?;
-        operation.refuse_lock_without_checksum()?;
-        match operation {
-            Operation::PutObject(put) => Ok((put, owner)),
-            _ => Err(S3Error::not_implemented_operation()),
-        }
+        Self::HEADERS.refuse_unread(&headers, Self::IS_WRITE)?;
+        put.refuse_lock_without_checksum()?;
+        Ok((put, owner))
     }
 
-    pub(super) fn parse(request: RequestParameters<'_>, bucket: BucketName, key: ObjectKey) -> Result<Self, S3Error> {
+    fn read_headers(request: RequestParameters<'_>, bucket: BucketName, key: ObjectKey) -> Result<Self, S3Error> {
         if request.headers.has("content-range") {
             return Err(S3Error::not_implemented_header("Content-Range"));
         }
@@ -73,12 +121,12 @@ impl PutObject {
         Ok(Self {
             bucket,
             key,
-            headers: StandardHeaders::from_request(all),
+            headers: read_standard_headers(all),
             user_metadata: UserMetadata::from_request(all)?,
             tags: request.tags()?,
             settings: ObjectSettings::parse(request)?,
             write_offset: write_offset(request)?,
-            precondition: WritePrecondition::parse(request.headers)?,
+            precondition: read_precondition(request.headers)?,
             content_md5: ContentMd5::from_headers(all)?,
             checksum: BodyChecksum::from_headers(all)?,
         })
@@ -91,4 +139,57 @@ fn write_offset(request: RequestParameters<'_>) -> Result<Option<u64>, S3Error> 
     let is_number = text.bytes().all(|byte| byte.is_ascii_digit());
     let offset = text.parse().ok().filter(|_| is_number);
     offset.map(Some).ok_or_else(|| S3Error::invalid_argument(name, text, format!("{name} is not an offset")))
+}
+
+#[derive(Clone, PartialEq, Debug)]
+pub struct PutObjectOutput {
+    pub etag: ETag,
+    pub checksum: Option<ObjectChecksum>,
+    /// `None` in a bucket without versioning.
+    pub version_id: Option<VersionId>,
+    /// `None` if the object is not encrypted.
+    pub encryption: Option<ShownEncryption>,
+    /// Size in bytes of the whole object. Only an append reports it.
+    pub object_size: Option<u64>,
+}
+
+impl IntoResponse for PutObjectOutput {
+    fn into_response(self) -> Response {
+        let mut response = Response::empty(StatusCode::OK);
+        response.head.text("etag", &self.etag.quoted());
+        response.head.show_version(self.version_id);
+        if let Some(checksum) = &self.checksum {
+            checksum_headers(&mut response.head, checksum);
+        }
+        response.head.show_encryption(self.encryption.as_ref());
+        if let Some(bytes) = self.object_size {
+            response.head.show_object_size(bytes);
+        }
+        response
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_types::VersionId;
+    use cairn_types::s3::ETag;
+
+    use super::PutObjectOutput;
+    use crate::response::{IntoResponse, checksum_fields};
+
+    #[test]
+    fn a_put_answers_in_headers() {
+        let output = PutObjectOutput {
+            etag: ETag::new("e"),
+            checksum: Some(checksum_fields::example()),
+            version_id: Some(VersionId::Null),
+            encryption: None,
+            object_size: None,
+        };
+        let headers = output.into_response().head.headers;
+        assert_eq!(headers["etag"], "\"e\"");
+        assert_eq!(headers["x-amz-checksum-crc32"], "AAAAAQ==");
+        assert_eq!(headers["x-amz-checksum-type"], "FULL_OBJECT");
+        assert_eq!(headers["x-amz-version-id"], "null");
+    }
 }

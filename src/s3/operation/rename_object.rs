@@ -1,15 +1,25 @@
 //! `RenameObject`: `PUT /b/k?renameObject`
 
-use cairn_types::{BucketName, ObjectKey};
+use cairn_types::{BucketName, ObjectKey, VersionId};
+use http::StatusCode;
 
-use super::parameters::RequestParameters;
+use super::arguments::RequestParameters;
+use super::routing::{Guarded, GuardedHeaders, ObjectName, S3Route};
+use super::{BodyKind, OperationName, S3Operation};
 use crate::address::{form_decode, parse_key};
 use crate::condition::{ReadConditions, RenamePreconditions};
 use crate::error::S3Error;
 use crate::limits::CLIENT_TOKEN_BYTES_MAX;
+use crate::response::{IntoResponse, Response};
 
 const SOURCE: &str = "x-amz-rename-source";
 const TOKEN: &str = "x-amz-client-token";
+
+/// Prefixes of the headers that a rename refuses. A renamed object keeps its ACL, tags, storage class and redirect, so
+/// these headers would have no effect. If they were ignored, a client could send one only to satisfy a policy's
+/// condition on `s3:PutObject`.
+const KEPT_SETTINGS: &[&str] =
+    &["x-amz-acl", "x-amz-grant-", "x-amz-tagging", "x-amz-storage-class", "x-amz-website-redirect-location"];
 
 /// Gives an object another key in the same bucket, without copying its bytes.
 #[derive(Clone, PartialEq, Debug)]
@@ -27,8 +37,17 @@ pub struct RenameObject {
     pub client_token: Option<String>,
 }
 
-impl RenameObject {
-    pub(super) fn parse(request: RequestParameters<'_>, bucket: BucketName, key: ObjectKey) -> Result<Self, S3Error> {
+impl S3Operation for RenameObject {
+    const NAME: OperationName<Self> = OperationName::Api("RenameObject");
+    const ROUTE: S3Route = S3Route::PUT.sub_resource("renameObject");
+    const HEADERS: GuardedHeaders =
+        GuardedHeaders::reads(&[Guarded::RenameSource, Guarded::WriteConditions]).refuses(KEPT_SETTINGS);
+    const IS_WRITE: bool = true;
+
+    type Resource = ObjectName;
+    type Output = RenameObjectOutput;
+
+    fn parse(request: RequestParameters<'_>, ObjectName { bucket, key }: ObjectName) -> Result<Self, S3Error> {
         let source = parse_source(&bucket, request.headers.nonempty(SOURCE)?.unwrap_or_default())?;
         let client_token = request.headers.nonempty(TOKEN)?;
         if let Some(text) = client_token.filter(|text| text.len() > CLIENT_TOKEN_BYTES_MAX) {
@@ -42,6 +61,22 @@ impl RenameObject {
             destination_conditions: RenamePreconditions::parse(request.headers)?,
             client_token: client_token.map(str::to_owned),
         })
+    }
+
+    fn bucket(&self) -> Option<&BucketName> {
+        Some(&self.bucket)
+    }
+
+    fn key(&self) -> Option<&ObjectKey> {
+        Some(&self.key)
+    }
+
+    fn body(&self) -> BodyKind {
+        BodyKind::None
+    }
+
+    fn has_customer_key(&self) -> bool {
+        false
     }
 }
 
@@ -61,6 +96,20 @@ fn parse_source(bucket: &BucketName, text: &str) -> Result<ObjectKey, S3Error> {
         }
     };
     parse_key(key.to_vec()).map_err(|_| bad("is invalid"))
+}
+
+#[derive(Clone, PartialEq, Debug)]
+pub struct RenameObjectOutput {
+    /// `None` in a bucket without versioning.
+    pub version_id: Option<VersionId>,
+}
+
+impl IntoResponse for RenameObjectOutput {
+    fn into_response(self) -> Response {
+        let mut response = Response::empty(StatusCode::OK);
+        response.head.show_version(self.version_id);
+        response
+    }
 }
 
 #[cfg(test)]

@@ -1,12 +1,18 @@
 //! `UploadPart`: `PUT /b/k?partNumber&uploadId`
 
+use cairn_types::s3::ETag;
 use cairn_types::{BucketName, ObjectKey, UploadId};
+use http::StatusCode;
 
-use super::parameters::RequestParameters;
-use crate::checksum::{BodyChecksum, ContentMd5};
-use crate::encryption::RequestedEncryption;
+use super::arguments::RequestParameters;
+use super::routing::{Guarded, GuardedHeaders, ObjectName, S3Route};
+use super::{BodyKind, OperationName, S3Operation};
+use crate::checksum::{BodyChecksum, ChecksumValue, ContentMd5};
+use crate::encryption::{RequestedEncryption, ShownEncryption};
 use crate::error::S3Error;
 use crate::range::PartNumber;
+use crate::response::checksum_fields::part_checksum_header;
+use crate::response::{IntoResponse, Response};
 
 /// Uploads one part of a multipart upload.
 #[derive(Clone, PartialEq, Debug)]
@@ -24,8 +30,17 @@ pub struct UploadPart {
     pub encryption: RequestedEncryption,
 }
 
-impl UploadPart {
-    pub(super) fn parse(request: RequestParameters<'_>, bucket: BucketName, key: ObjectKey) -> Result<Self, S3Error> {
+impl S3Operation for UploadPart {
+    const NAME: OperationName<Self> = OperationName::Api("UploadPart");
+    const ROUTE: S3Route = S3Route::PUT.sub_resource("uploadId").parameters(&["partNumber"]);
+    // Some clients repeat all encryption headers with which they began the upload.
+    const HEADERS: GuardedHeaders = GuardedHeaders::reads(&[Guarded::Encryption]);
+    const IS_WRITE: bool = true;
+
+    type Resource = ObjectName;
+    type Output = UploadPartOutput;
+
+    fn parse(request: RequestParameters<'_>, ObjectName { bucket, key }: ObjectName) -> Result<Self, S3Error> {
         Ok(Self {
             bucket,
             key,
@@ -35,5 +50,57 @@ impl UploadPart {
             checksum: BodyChecksum::from_headers(request.headers.all())?,
             encryption: RequestedEncryption::of_headers(request.headers),
         })
+    }
+
+    fn bucket(&self) -> Option<&BucketName> {
+        Some(&self.bucket)
+    }
+
+    fn key(&self) -> Option<&ObjectKey> {
+        Some(&self.key)
+    }
+
+    fn body(&self) -> BodyKind {
+        BodyKind::Payload
+    }
+
+    fn has_customer_key(&self) -> bool {
+        self.encryption.customer_key().is_some()
+    }
+}
+
+#[derive(Clone, PartialEq, Debug)]
+pub struct UploadPartOutput {
+    pub etag: ETag,
+    /// The checksum that the client sent or, if it sent none, one computed with the upload's algorithm.
+    pub checksum: ChecksumValue,
+    /// `None` if the part is not encrypted.
+    pub encryption: Option<ShownEncryption>,
+}
+
+impl IntoResponse for UploadPartOutput {
+    fn into_response(self) -> Response {
+        let mut response = Response::empty(StatusCode::OK);
+        response.head.text("etag", &self.etag.quoted());
+        part_checksum_header(&mut response.head, &self.checksum);
+        response.head.show_encryption(self.encryption.as_ref());
+        response
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_types::s3::ETag;
+
+    use super::UploadPartOutput;
+    use crate::response::{IntoResponse, checksum_fields};
+
+    #[test]
+    fn a_part_response_has_a_checksum_but_no_checksum_type() {
+        let output =
+            UploadPartOutput { etag: ETag::new("e"), checksum: checksum_fields::example().value(), encryption: None };
+        let headers = output.into_response().head.headers;
+        assert_eq!(headers["x-amz-checksum-crc32"], "AAAAAQ==");
+        assert!(!headers.contains_key("x-amz-checksum-type") && !headers.contains_key("x-amz-version-id"));
     }
 }

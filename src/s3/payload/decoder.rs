@@ -1,13 +1,14 @@
-//! Decodes the body of a request.
+//! Decodes the body of a request, and counts and hashes its payload.
 
 use bytes::Bytes;
+use cairn_types::s3::ChecksumAlgorithm;
+use sha2::{Digest, Sha256};
 
 use super::chunked::{ChunkedDecoder, ChunkedEnd};
 use super::plan::{ChecksumPlan, too_large};
-use super::tally::Tally;
 use super::{BodyProof, PayloadPlan};
 use crate::auth::equal_in_constant_time;
-use crate::checksum::{BodyChecksum, ChecksumValue};
+use crate::checksum::{BodyChecksum, ChecksumHasher, ChecksumValue};
 use crate::error::{S3Error, S3ErrorCode};
 use crate::limits::PUT_BYTES_MAX;
 
@@ -70,11 +71,6 @@ impl PayloadDecoder {
             Framing::Chunked(decoder) => decoder.push(input, &mut self.tally, out),
         };
         pushed.inspect_err(|error| self.failed = Some(error.clone()))
-    }
-
-    /// Returns the number of payload bytes so far.
-    pub fn decoded_bytes(&self) -> u64 {
-        self.tally.len
     }
 
     /// Ends the body, and checks its length, hash, signatures and checksum.
@@ -158,4 +154,56 @@ fn finish_chunked(tally: Tally, plan: ChecksumPlan, mut end: ChunkedEnd) -> Resu
         computed.expect(&sent)?;
     }
     Ok(PayloadSummary { len, checksum: computed })
+}
+
+/// The length and the digests of the payload so far. If both the signature and the checksum need the body's SHA-256, it
+/// is computed only once.
+pub(super) struct Tally {
+    pub(super) len: u64,
+    proof: Option<Sha256>,
+    checksum: Option<ChecksumHasher>,
+    proof_is_checksum: bool,
+}
+
+/// The digests of the whole payload.
+pub(super) struct PayloadDigests {
+    pub(super) sha256: Option<[u8; 32]>,
+    pub(super) checksum: Option<ChecksumValue>,
+}
+
+impl Tally {
+    /// Creates the hashers that a body needs. Set `whole_sha256` if the request's signature covers the SHA-256 of the
+    /// whole body.
+    pub(super) fn new(whole_sha256: bool, plan: ChecksumPlan) -> Self {
+        let algorithm = match plan {
+            ChecksumPlan::Nothing => None,
+            ChecksumPlan::Compute(algorithm) => Some(algorithm),
+            ChecksumPlan::Sent(sent) => Some(sent.algorithm()),
+        };
+        let proof_is_checksum = whole_sha256 && algorithm == Some(ChecksumAlgorithm::Sha256);
+        Self {
+            len: 0,
+            proof: whole_sha256.then(Sha256::new),
+            checksum: algorithm.filter(|_| !proof_is_checksum).map(ChecksumHasher::new),
+            proof_is_checksum,
+        }
+    }
+
+    pub(super) fn update(&mut self, bytes: &[u8]) {
+        self.len += bytes.len() as u64;
+        if let Some(hasher) = &mut self.proof {
+            hasher.update(bytes);
+        }
+        if let Some(hasher) = &mut self.checksum {
+            hasher.update(bytes);
+        }
+    }
+
+    pub(super) fn finish(self) -> PayloadDigests {
+        let sha256: Option<[u8; 32]> = self.proof.map(|hasher| hasher.finalize().into());
+        let own = self.checksum.map(ChecksumHasher::finish);
+        let shared = sha256.filter(|_| self.proof_is_checksum);
+        let shared = shared.and_then(|hash| ChecksumValue::from_bytes(ChecksumAlgorithm::Sha256, &hash));
+        PayloadDigests { sha256, checksum: own.or(shared) }
+    }
 }

@@ -21,19 +21,15 @@
 //! `cairn-objects` computes MD5 separately while it stores the body, because MD5 costs more than all the work in this
 //! module.
 
-mod body_proof;
-mod chunk_header;
 mod chunked;
 mod decoder;
 mod mode;
 mod plan;
-mod tally;
 mod trailers;
 
 #[cfg(test)]
 mod tests;
 
-pub use body_proof::BodyProof;
 pub use decoder::{PayloadDecoder, PayloadSummary};
 pub use mode::PayloadMode;
-pub use plan::PayloadPlan;
+pub use plan::{BodyProof, PayloadPlan};

@@ -1,9 +1,10 @@
 //! Reads the trailers after the last chunk of a body.
 
+use cairn_types::s3::ChecksumAlgorithm;
 use sha2::{Digest, Sha256};
 
 use crate::auth::{ChunkChain, equal_in_constant_time};
-use crate::checksum::{ChecksumAlgorithm, ChecksumValue};
+use crate::checksum::ChecksumValue;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::limits::TRAILER_BYTES_MAX;
 

@@ -12,7 +12,6 @@
 //!
 //! This module does not know whether a destination exists. `cairn-replication` stores the rules and applies them.
 
-mod arn;
 mod check;
 mod filter;
 mod read;
@@ -20,9 +19,10 @@ mod rule;
 mod status;
 mod write;
 
-pub use arn::BucketArn;
 pub use filter::{Conditions, Exclusion, Filter, RuleScope, Tag};
-pub use rule::{Destination, ReplicationConfiguration, ReplicationRule, SourceSelection, Switch, TimedSwitch};
+pub use rule::{
+    BucketArn, Destination, ReplicationConfiguration, ReplicationRule, SourceSelection, Switch, TimedSwitch,
+};
 pub use status::{ReplicationStatus, ShownReplication};
 
 #[cfg(test)]

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use cairn_types::s3::StorageClass;
+
 use super::{
     BucketArn, Destination, Filter, ReplicationConfiguration, ReplicationRule, RuleScope, SourceSelection, Switch,
     TimedSwitch,
 };
 use crate::error::{S3Error, S3ErrorCode};
-use crate::header::StorageClass;
 use crate::limits::{REPLICATION_MINUTES, REPLICATION_RULES_MAX};
 use crate::xml::{Document, malformed};
 
@@ -105,7 +106,7 @@ fn read_destination(document: &mut Document<'_>) -> Result<Destination, S3Error>
             "Bucket" if bucket.is_none() => bucket = Some(BucketArn::parse(document.text()?.trim())?),
             "Account" if account.is_none() => account = Some(document.text()?),
             "StorageClass" if class.is_none() => {
-                class = Some(StorageClass::parse(document.text()?.trim()).map_err(|_| malformed())?);
+                class = Some(StorageClass::from_name(document.text()?.trim()).ok_or_else(malformed)?);
             }
             "AccessControlTranslation" if !translates_owner => {
                 if read_only_child(document, "Owner", Document::text)?.trim() != "Destination" {

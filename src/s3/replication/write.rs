@@ -1,7 +1,8 @@
 //! Writes a replication configuration as XML.
 
+use cairn_types::s3::StorageClass;
+
 use super::{Destination, ReplicationConfiguration, ReplicationRule, RuleScope, Switch, TimedSwitch};
-use crate::header::StorageClass;
 use crate::limits::REPLICATION_MINUTES;
 use crate::xml::XmlWriter;
 

@@ -1,7 +1,8 @@
 //! The response to `GetBucketAcl` and `GetObjectAcl`.
 
-use super::{Owner, Response};
-use crate::acl::{AclGroup, Permission};
+use cairn_types::s3::{Group, Permission};
+
+use super::{IntoResponse, Owner, Response};
 use crate::xml::XmlWriter;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -21,7 +22,7 @@ pub struct ShownGrant {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ShownGrantee {
     Account(Owner),
-    Group(AclGroup),
+    Group(Group),
 }
 
 impl AccessControlOutput {
@@ -30,8 +31,10 @@ impl AccessControlOutput {
         let grantee = ShownGrantee::Account(owner.clone());
         Self { owner, grants: vec![ShownGrant { grantee, permission: Permission::FullControl }] }
     }
+}
 
-    pub fn into_response(self) -> Response {
+impl IntoResponse for AccessControlOutput {
+    fn into_response(self) -> Response {
         let mut xml = XmlWriter::new("AccessControlPolicy");
         self.owner.write(&mut xml, "Owner");
         xml.open("AccessControlList");
@@ -62,20 +65,22 @@ impl ShownGrantee {
 
 #[cfg(test)]
 mod tests {
-    use super::{AccessControlOutput, AclGroup, Owner, Permission, ShownGrant, ShownGrantee};
-    use crate::acl::{AccessControlPolicy, Grant, Grantee};
+    use cairn_types::s3::{Group, Permission};
+
+    use super::{AccessControlOutput, IntoResponse, Owner, ShownGrant, ShownGrantee};
+    use crate::acl::{AccessControlPolicy, RequestedGrant, RequestedGrantee};
 
     #[test]
     fn a_written_acl_reads_back() {
         let mut output = AccessControlOutput::owner_only(Owner::example());
-        let grantee = ShownGrantee::Group(AclGroup::AllUsers);
+        let grantee = ShownGrantee::Group(Group::AllUsers);
         output.grants.push(ShownGrant { grantee, permission: Permission::Read });
         let response = output.into_response();
         let policy = AccessControlPolicy::parse(response.document_text().as_bytes()).expect("our own");
         assert_eq!(policy.owner, "abc");
         let expected = [
-            Grant { grantee: Grantee::Canonical("abc".into()), permission: Permission::FullControl },
-            Grant { grantee: Grantee::Group(AclGroup::AllUsers), permission: Permission::Read },
+            RequestedGrant { grantee: RequestedGrantee::Canonical("abc".into()), permission: Permission::FullControl },
+            RequestedGrant { grantee: RequestedGrantee::Group(Group::AllUsers), permission: Permission::Read },
         ];
         assert_eq!(policy.grants, expected);
     }

@@ -4,12 +4,16 @@ use bytes::Bytes;
 use http::header::{CONTENT_TYPE, HeaderName, HeaderValue};
 use http::{HeaderMap, StatusCode};
 
-use crate::encryption::ShownEncryption;
 use crate::error::RequestIds;
 use crate::range::ByteRange;
 use crate::xml::XmlWriter;
 
 const XML: HeaderValue = HeaderValue::from_static("application/xml");
+
+/// Turns the result of an operation into its response.
+pub trait IntoResponse {
+    fn into_response(self) -> Response;
+}
 
 /// Status and headers. The gateway adds the headers that every response has: `Date`, `Server` and the request's ids.
 #[derive(Clone, PartialEq, Debug, Default)]
@@ -79,15 +83,6 @@ impl Response {
         Self { head, body: ResponseBody::Document(document.into()) }
     }
 
-    /// Adds the encryption headers if the object or part is encrypted.
-    #[must_use]
-    pub fn encrypted(mut self, encryption: Option<&ShownEncryption>) -> Self {
-        if let Some(encryption) = encryption {
-            self.head.show_encryption(encryption);
-        }
-        self
-    }
-
     /// Returns the text of the document, or an empty text if there is no document.
     #[cfg(test)]
     pub(crate) fn document_text(&self) -> &str {
@@ -102,5 +97,42 @@ impl Response {
     pub(crate) fn bare(&self) -> String {
         let (_, root) = self.document_text().split_once('\n').expect("a declaration");
         root.replace(" xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"", "")
+    }
+}
+
+impl IntoResponse for Response {
+    fn into_response(self) -> Response {
+        self
+    }
+}
+
+/// Status 200 and nothing else.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct EmptyOk;
+
+impl IntoResponse for EmptyOk {
+    fn into_response(self) -> Response {
+        Response::empty(StatusCode::OK)
+    }
+}
+
+/// Status 204 and nothing else.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct NoContent;
+
+impl IntoResponse for NoContent {
+    fn into_response(self) -> Response {
+        Response::empty(StatusCode::NO_CONTENT)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{EmptyOk, IntoResponse, NoContent};
+
+    #[test]
+    fn empty_responses_have_their_status() {
+        assert_eq!(EmptyOk.into_response().head.status.as_u16(), 200);
+        assert_eq!(NoContent.into_response().head.status.as_u16(), 204);
     }
 }

@@ -1,16 +1,14 @@
 //! Entries that the listings of keys have in common, and their XML.
 
 use cairn_types::UnixMillis;
+use cairn_types::s3::{ChecksumAlgorithm, ChecksumType, ETag, StorageClass};
 
 use super::Owner;
-use crate::checksum::{ChecksumAlgorithm, ChecksumType};
-use crate::condition::ETag;
-use crate::header::StorageClass;
-use crate::operation::{KeyEncoding, ListPosition, ListScope};
+use crate::operation::{KeyEncoding, ListScope, PageStart};
 use crate::xml::XmlWriter;
 
 /// Approximate size of one entry's XML, used to allocate the buffer for a page up front.
-pub(super) const ENTRY_BYTES: usize = 320;
+pub(crate) const ENTRY_BYTES: usize = 320;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ListEntry {
@@ -34,16 +32,16 @@ pub struct ObjectEntry {
 
 impl ListEntry {
     /// Returns the position after this entry, where the next page begins.
-    pub fn position(&self) -> ListPosition {
+    pub fn position(&self) -> PageStart {
         match self {
-            Self::Object(object) => ListPosition::AfterKey(object.key.clone()),
-            Self::CommonPrefix(prefix) => ListPosition::AfterPrefix(prefix.clone()),
+            Self::Object(object) => PageStart::AfterKey(object.key.clone()),
+            Self::CommonPrefix(prefix) => PageStart::AfterPrefix(prefix.clone()),
         }
     }
 }
 
 /// Writes all `<Contents>`, then all `<CommonPrefixes>`, as S3 does.
-pub(super) fn write_entries(xml: &mut XmlWriter, entries: &[ListEntry], encoding: KeyEncoding) {
+pub(crate) fn write_entries(xml: &mut XmlWriter, entries: &[ListEntry], encoding: KeyEncoding) {
     xml.reserve(entries.len() * ENTRY_BYTES);
     for entry in entries {
         if let ListEntry::Object(object) = entry {
@@ -60,7 +58,7 @@ pub(super) fn write_entries(xml: &mut XmlWriter, entries: &[ListEntry], encoding
 }
 
 /// Writes the elements of an object that come after its key and version.
-pub(super) fn write_object(xml: &mut XmlWriter, object: &ObjectEntry) {
+pub(crate) fn write_object(xml: &mut XmlWriter, object: &ObjectEntry) {
     xml.value("LastModified", object.last_modified).etag(&object.etag);
     if let Some((algorithm, kind)) = object.checksum {
         xml.text("ChecksumAlgorithm", algorithm.as_str()).text("ChecksumType", kind.as_str());
@@ -72,12 +70,12 @@ pub(super) fn write_object(xml: &mut XmlWriter, object: &ObjectEntry) {
     xml.text("StorageClass", object.storage_class.as_str());
 }
 
-pub(super) fn write_common_prefix(xml: &mut XmlWriter, prefix: &str, encoding: KeyEncoding) {
+pub(crate) fn write_common_prefix(xml: &mut XmlWriter, prefix: &str, encoding: KeyEncoding) {
     xml.open("CommonPrefixes").key("Prefix", prefix, encoding).close();
 }
 
 /// Writes `<Delimiter>` and `<EncodingType>` if the request has them.
-pub(super) fn write_scope(xml: &mut XmlWriter, scope: &ListScope) {
+pub(crate) fn write_scope(xml: &mut XmlWriter, scope: &ListScope) {
     if let Some(delimiter) = &scope.delimiter {
         xml.key("Delimiter", delimiter, scope.encoding);
     }
@@ -87,7 +85,7 @@ pub(super) fn write_scope(xml: &mut XmlWriter, scope: &ListScope) {
 }
 
 #[cfg(test)]
-pub(super) fn example(key: &str) -> ObjectEntry {
+pub(crate) fn example(key: &str) -> ObjectEntry {
     ObjectEntry {
         key: key.to_owned(),
         size: 7,

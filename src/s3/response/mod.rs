@@ -1,7 +1,7 @@
-//! Turns the results of operations into HTTP responses.
+//! HTTP responses, and the parts of them that several operations share.
 //!
-//! Each operation has an output type, for example [`ListObjectsOutput`]. The gateway fills it with its own data, and
-//! `into_response` writes status, headers and XML.
+//! The output type of each operation is in that operation's file, under [`crate::operation`]. The gateway fills it with
+//! its own data, and [`IntoResponse`] writes status, headers and XML.
 //!
 //! # Invariants
 //!
@@ -10,53 +10,14 @@
 
 mod access_control;
 mod body;
-mod bucket;
-mod checksum_fields;
-mod complete_multipart_upload;
-mod copy;
-mod create_multipart_upload;
-mod delete_object;
-mod delete_objects;
+pub(crate) mod checksum_fields;
 mod error_response;
-mod list_buckets;
-mod list_entries;
-mod list_multipart_uploads;
-mod list_object_versions;
-mod list_objects;
-mod list_objects_v2;
-mod list_parts;
-mod object_attributes;
+pub(crate) mod list_entries;
 mod object_facts;
-mod object_read;
 mod owner;
-mod put_object;
-mod shown_settings;
-mod sts;
 
 pub use access_control::{AccessControlOutput, ShownGrant, ShownGrantee};
-pub use body::{Response, ResponseBody, ResponseHead};
-pub use bucket::{
-    CreateBucketOutput, GetBucketLocationOutput, GetBucketOwnershipControlsOutput, HeadBucketOutput, no_content,
-};
-pub use complete_multipart_upload::CompleteMultipartUploadOutput;
-pub use copy::{CopyObjectOutput, UploadPartCopyOutput};
-pub use create_multipart_upload::CreateMultipartUploadOutput;
-pub use delete_object::DeleteObjectOutput;
-pub use delete_objects::{DeleteObjectsOutput, DeleteOutcome, DeleteResult};
-pub use list_buckets::{BucketEntry, ListBucketsOutput};
+pub use body::{EmptyOk, IntoResponse, NoContent, Response, ResponseBody, ResponseHead};
 pub use list_entries::{ListEntry, ObjectEntry};
-pub use list_multipart_uploads::{ListMultipartUploadsOutput, UploadEntry, UploadListEntry};
-pub use list_object_versions::{ListObjectVersionsOutput, VersionEntry, VersionListEntry};
-pub use list_objects::ListObjectsOutput;
-pub use list_objects_v2::ListObjectsV2Output;
-pub use list_parts::{ListPartsOutput, PartEntry};
-pub use object_attributes::{AttributesPart, GetObjectAttributesOutput};
-pub use object_facts::{ObjectFacts, PartFacts};
-pub use object_read::ReadAnswer;
+pub use object_facts::{ObjectFacts, PartFacts, ShownSettings};
 pub use owner::Owner;
-pub use put_object::{PutObjectOutput, UploadPartOutput};
-pub use shown_settings::ShownSettings;
-pub use sts::{GetCallerIdentityOutput, sts_error_response};
-
-#[cfg(test)]
-mod listing_tests;

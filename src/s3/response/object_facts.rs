@@ -1,12 +1,15 @@
-//! The object metadata that is needed to build responses.
+//! The metadata and the settings of an object, as responses show them.
 
+use cairn_types::s3::{ETag, Retention, StandardHeaders, StorageClass};
 use cairn_types::{UnixMillis, VersionId};
 
-use super::ShownSettings;
+use super::ResponseHead;
 use crate::checksum::{ChecksumValue, ObjectChecksum};
-use crate::condition::ETag;
-use crate::header::{StandardHeaders, UserMetadata};
+use crate::encryption::ShownEncryption;
+use crate::header::{UserMetadata, WebsiteRedirect};
+use crate::lock::LegalHold;
 use crate::range::ByteRange;
+use crate::replication::ShownReplication;
 
 /// Metadata of one version of an object.
 #[derive(Clone, PartialEq, Debug)]
@@ -30,4 +33,117 @@ pub struct PartFacts {
     /// Position of the part in the object.
     pub bytes: ByteRange,
     pub checksum: Option<ChecksumValue>,
+}
+
+/// Settings of a version. No header is sent for a setting that has its default value.
+#[derive(Clone, PartialEq, Eq, Default, Debug)]
+pub struct ShownSettings {
+    /// `Standard` gets no header.
+    pub storage_class: StorageClass,
+    /// Redirect target for website requests to this object.
+    pub website_redirect: Option<WebsiteRedirect>,
+    pub encryption: Option<ShownEncryption>,
+    /// `None` if there is no retention, or if the caller lacks permission to read it.
+    pub retention: Option<Retention>,
+    /// `None` if no legal hold was set, or if the caller lacks permission to read it.
+    pub legal_hold: Option<LegalHold>,
+    /// Number of tags, or 0 if the caller lacks permission to read them. The header is omitted for 0.
+    pub tag_count: usize,
+    pub replication: ShownReplication,
+}
+
+impl ShownSettings {
+    pub(crate) fn write(&self, head: &mut ResponseHead) {
+        if self.storage_class != StorageClass::Standard {
+            head.text("x-amz-storage-class", self.storage_class.as_str());
+        }
+        head.optional(
+            "x-amz-website-redirect-location",
+            self.website_redirect.as_ref().map(|location| location.as_str().to_owned()),
+        );
+        head.show_encryption(self.encryption.as_ref());
+        if let Some(Retention { mode, until }) = self.retention {
+            head.text("x-amz-object-lock-mode", mode.as_str());
+            head.text("x-amz-object-lock-retain-until-date", &until.to_string());
+        }
+        head.optional("x-amz-object-lock-legal-hold", self.legal_hold.map(|hold| hold.as_str().to_owned()));
+        head.optional("x-amz-tagging-count", Some(self.tag_count).filter(|count| *count > 0).map(|n| n.to_string()));
+        head.optional("x-amz-replication-status", self.replication.status.map(|status| status.as_str().to_owned()));
+        head.optional("x-cairn-replicated-at", self.replication.arrived.map(|time| time.to_string()));
+    }
+}
+
+impl ResponseHead {
+    /// Adds the headers that describe the encryption of an object or a part, if it is encrypted.
+    pub(crate) fn show_encryption(&mut self, encryption: Option<&ShownEncryption>) {
+        if let Some(encryption) = encryption {
+            encryption.write(self);
+        }
+    }
+
+    /// Adds the size in bytes that an object has after an append.
+    pub fn show_object_size(&mut self, bytes: u64) {
+        self.text("x-amz-object-size", &bytes.to_string());
+    }
+
+    /// Adds the header that confirms that the sender pays for the request.
+    pub fn show_request_charged(&mut self) {
+        self.text("x-amz-request-charged", "requester");
+    }
+
+    /// Adds the id of the version that the response is about. `None` in a bucket without versioning.
+    pub fn show_version(&mut self, version_id: Option<VersionId>) {
+        self.optional("x-amz-version-id", version_id.map(|id| id.to_string()));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_types::s3::{Retention, RetentionMode, StorageClass};
+    use cairn_types::{UnixMillis, VersionId};
+    use http::StatusCode;
+
+    use super::ShownSettings;
+    use crate::encryption::ShownEncryption;
+    use crate::header::WebsiteRedirect;
+    use crate::lock::LegalHold;
+    use crate::replication::{ReplicationStatus, ShownReplication};
+    use crate::response::ResponseHead;
+
+    #[test]
+    fn only_non_default_settings_get_headers() {
+        let mut plain = ResponseHead::new(StatusCode::OK);
+        ShownSettings::default().write(&mut plain);
+        assert!(plain.headers.is_empty());
+        let mut head = ResponseHead::new(StatusCode::OK);
+        let settings = ShownSettings {
+            storage_class: StorageClass::GlacierIr,
+            website_redirect: Some(WebsiteRedirect::parse("/x").expect("good")),
+            encryption: Some(ShownEncryption::Managed),
+            retention: Some(Retention { mode: RetentionMode::Governance, until: UnixMillis(0) }),
+            legal_hold: Some(LegalHold::Off),
+            tag_count: 2,
+            replication: ShownReplication { status: Some(ReplicationStatus::Replica), arrived: Some(UnixMillis(5)) },
+        };
+        settings.write(&mut head);
+        head.show_object_size(7);
+        head.show_request_charged();
+        head.show_version(Some(VersionId::Null));
+        for (name, value) in [
+            ("x-amz-storage-class", "GLACIER_IR"),
+            ("x-amz-website-redirect-location", "/x"),
+            ("x-amz-server-side-encryption", "AES256"),
+            ("x-amz-object-lock-mode", "GOVERNANCE"),
+            ("x-amz-object-lock-retain-until-date", "1970-01-01T00:00:00.000Z"),
+            ("x-amz-object-lock-legal-hold", "OFF"),
+            ("x-amz-tagging-count", "2"),
+            ("x-amz-replication-status", "REPLICA"),
+            ("x-cairn-replicated-at", "1970-01-01T00:00:00.005Z"),
+            ("x-amz-object-size", "7"),
+            ("x-amz-request-charged", "requester"),
+            ("x-amz-version-id", "null"),
+        ] {
+            assert_eq!(head.headers[name], value, "{name}");
+        }
+    }
 }

@@ -15,12 +15,12 @@ pub struct Owner {
 }
 
 impl Owner {
-    pub(super) fn write(&self, xml: &mut XmlWriter, element: &'static str) {
+    pub(crate) fn write(&self, xml: &mut XmlWriter, element: &'static str) {
         xml.open(element).text("ID", &self.id.digits).optional("DisplayName", self.display_name.as_deref()).close();
     }
 
     #[cfg(test)]
-    pub(super) fn example() -> Self {
+    pub(crate) fn example() -> Self {
         Self { id: CanonicalId { digits: "abc".to_owned() }, display_name: None }
     }
 }

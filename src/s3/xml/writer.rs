@@ -2,6 +2,8 @@
 
 use std::fmt::{Display, Write};
 
+use cairn_types::s3::ETag;
+
 use crate::address::encode_key;
 use crate::operation::KeyEncoding;
 
@@ -109,7 +111,7 @@ impl XmlWriter {
     }
 
     /// Writes `<ETag>`, with quotes around the tag.
-    pub fn etag(&mut self, etag: &crate::condition::ETag) -> &mut Self {
+    pub fn etag(&mut self, etag: &ETag) -> &mut Self {
         self.text("ETag", &etag.quoted())
     }
 

@@ -6,12 +6,12 @@ use cairn_fragments::{FragmentStore, StoreOptions};
 use cairn_journal::FileId;
 use cairn_runtime::sim::{SimDisk, SimKv, SimWorld};
 use cairn_runtime::{Context, OnExit};
-use cairn_types::{BlobId, DiskId, FragmentIndex, MIB};
+use cairn_types::{DiskId, FragmentId, MIB};
 use metrics_exporter_prometheus::PrometheusBuilder;
 
 use super::{DiskCompaction, Maintenance, Turn};
-use crate::lost::{LostFragment, LostFragments, Noted};
 use crate::node::{MountedDisk, fragment_of};
+use crate::scrub::{LostFragment, LostFragments, Noted};
 use crate::tests::fragment;
 
 const DISK: DiskId = DiskId(4);
@@ -23,8 +23,8 @@ async fn open(disk: &SimDisk, kv: &SimKv, segment_bytes: u64) -> Arc<FragmentSto
     Arc::new(opened.unwrap().0)
 }
 
-fn names(sequences: RangeInclusive<u64>) -> Vec<(BlobId, FragmentIndex)> {
-    sequences.map(|sequence| fragment(sequence, 0, 1)).map(|fragment| (fragment.blob, fragment.index)).collect()
+fn names(sequences: RangeInclusive<u64>) -> Vec<FragmentId> {
+    sequences.map(|sequence| fragment(sequence, 0, 1)).map(|fragment| fragment.id()).collect()
 }
 
 struct NothingLost;

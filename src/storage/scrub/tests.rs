@@ -52,7 +52,7 @@ impl LostFragments for Recorder {
             *refused -= 1;
             return Noted::Later;
         }
-        self.noted.lock().push(lost.blob);
+        self.noted.lock().push(lost.id.blob);
         Noted::Yes
     }
 }
@@ -147,7 +147,7 @@ async fn scrub_with_fault(fault: impl FnOnce(&SimDisk)) -> (Vec<BlobId>, Vec<boo
     context.tasks.spawn("scrub", OnExit::Report, scrub.run());
     sleep(900).await;
     assert!(store.scrub_progress().ended > UnixMillis::default());
-    let names: Vec<_> = stored.iter().map(|fragment| (fragment.blob, fragment.index)).collect();
+    let names: Vec<_> = stored.iter().map(|fragment| fragment.id()).collect();
     let reported = recorder.noted.lock().clone();
     (reported, store.contains(&names).await.unwrap())
 }

@@ -1,6 +1,6 @@
 //! Checks invariant E8: the usage counters of a bucket, summed over its shards, equal a recount of its objects.
 
-use cairn_catalog::query::{Answer, BucketUsage, FindBucket, Query};
+use cairn_catalog::query::{BucketUsage, FindBucket};
 use cairn_catalog::rows::Usage;
 use cairn_metadata::Route;
 use cairn_types::BucketId;
@@ -27,20 +27,17 @@ pub(crate) async fn counters_equal_a_recount(
 
 /// Returns the id of a bucket.
 pub(crate) async fn bucket_id(cluster: &SimCluster, name: &str) -> BucketId {
-    let find = Query::FindBucket(FindBucket { name: name.to_owned(), ..FindBucket::default() });
-    match cluster.catalog.query(Route::ROOT, find, deadline()).await.expect("the bucket exists") {
-        Answer::Bucket(found) => found.bucket,
-        other => panic!("not an answer about a bucket: {other:?}"),
-    }
+    let find = FindBucket { name: name.to_owned(), ..FindBucket::default() };
+    let found = cluster.catalog.query(Route::ROOT, find, deadline()).await.expect("the bucket exists");
+    found.bucket
 }
 
 pub(super) async fn usage(cluster: &SimCluster, bucket: BucketId) -> Usage {
     let map = cluster.catalog.shard_map(deadline()).await.expect("there is a map");
     let mut sum = Usage::default();
     for shard in map.shards_of(bucket) {
-        let query = Query::BucketUsage(BucketUsage { bucket });
-        let answer = cluster.catalog.query(Route::Shard(shard.id), query, deadline()).await;
-        let Answer::Share(found) = answer.expect("the shard answers") else { panic!("not a share") };
+        let query = BucketUsage { bucket };
+        let found = cluster.catalog.query(Route::Shard(shard.id), query, deadline()).await.expect("the shard answers");
         let Some(share) = found.share else { continue };
         sum.objects += share.usage.objects;
         sum.versions += share.usage.versions;

@@ -4,16 +4,16 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cairn_catalog::command::{CommandBody, SetDiskState};
-use cairn_catalog::query::{Answer, Query};
-use cairn_catalog::rows::{DiskState, Nothing};
+use cairn_catalog::command::SetDiskState;
+use cairn_catalog::query::GetMembers;
+use cairn_catalog::rows::DiskState;
 use cairn_metadata::{Health, Route};
 use cairn_placement::ClusterMap;
 use cairn_repair::VerifiedRedundancy;
 use cairn_rpc::{HttpTransport, Security, Transport};
 use cairn_runtime::Context;
 use cairn_storage::limits::LIST_FRAGMENTS_MAX;
-use cairn_storage::{FoundFragment, FragmentService, ListRange, RemoteStorage};
+use cairn_storage::{FragmentService, ListRange, ListedFragment, RemoteStorage};
 use cairn_types::DiskId;
 
 use super::{STORAGE_PORT, SimCluster, deadline, storage};
@@ -23,7 +23,7 @@ const LOOK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// A fragment that a storage node has.
 pub(crate) struct StoredFragment {
-    pub(crate) fragment: FoundFragment,
+    pub(crate) fragment: ListedFragment,
     /// Whether the placement map assigns the fragment to this disk. If not, this is an old copy left behind by a move.
     pub(crate) is_in_place: bool,
 }
@@ -39,14 +39,13 @@ impl SimCluster {
     /// Removes a disk from the cluster, as an operator would after discarding it.
     pub(crate) async fn remove_disk(&self, disk: DiskId) {
         let remove = SetDiskState { disk, state: DiskState::Removed, ..SetDiskState::default() };
-        let removed = self.catalog.submit(Route::ROOT, CommandBody::SetDiskState(remove), deadline()).await;
+        let removed = self.catalog.submit(Route::ROOT, remove, deadline()).await;
         removed.expect("the root shard removes a disk");
     }
 
     /// Returns the disk that a storage node registered last.
     pub(crate) async fn disk_of(&self, index: usize) -> DiskId {
-        let answer = self.catalog.query(Route::ROOT, Query::Members(Nothing::default()), deadline()).await;
-        let Answer::Members(members) = answer.expect("the root shard answers") else { panic!("not the members") };
+        let members = self.catalog.query(Route::ROOT, GetMembers, deadline()).await.expect("the root shard answers");
         let name = self.storage[index].name();
         let node = members.nodes.iter().find(|node| node.row.profile.name == name).expect("the node is registered");
         let disks = members.disks.iter().filter(|disk| disk.row.node == node.node);
@@ -91,7 +90,7 @@ impl SimCluster {
 }
 
 /// Returns whether the placement map assigns the fragment to `disk`.
-fn is_in_place(map: &ClusterMap, disk: DiskId, fragment: &FoundFragment) -> bool {
-    let place = usize::from(fragment.index.get());
-    map.group(fragment.group.0).is_some_and(|group| group.disks.get(place) == Some(&disk))
+fn is_in_place(map: &ClusterMap, disk: DiskId, fragment: &ListedFragment) -> bool {
+    let place = usize::from(fragment.id.index.get());
+    map.group(fragment.group).is_some_and(|group| group.disks.get(place) == Some(&disk))
 }

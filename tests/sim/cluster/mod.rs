@@ -13,8 +13,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cairn_catalog::query::{Answer, Query};
-use cairn_catalog::rows::Nothing;
+use cairn_catalog::query::GetOpenSessions;
 use cairn_metadata::{Directory, MetadataClient, MetadataNode, Route, add_member, remove_member};
 use cairn_repair::{Collector, CollectorSettings, grow_map};
 use cairn_rpc::{HttpTransport, Security, Transport};
@@ -204,11 +203,8 @@ impl SimCluster {
 
     /// Returns the ids of the open sessions.
     pub(crate) async fn sessions(&self) -> Vec<SessionId> {
-        let query = Query::OpenSessions(Nothing::default());
-        match self.catalog.query(Route::ROOT, query, deadline()).await.expect("the root shard answers") {
-            Answer::OpenSessions(open) => open.sessions.into_iter().map(|open| open.session).collect(),
-            other => panic!("not the sessions: {other:?}"),
-        }
+        let open = self.catalog.query(Route::ROOT, GetOpenSessions, deadline()).await.expect("the root shard answers");
+        open.sessions.into_iter().map(|open| open.session).collect()
     }
 
     /// Cuts a gateway off from all metadata nodes, or connects it again.

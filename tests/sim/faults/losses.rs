@@ -109,7 +109,7 @@ impl<'a> Losses<'a> {
     async fn kept_blobs_of(&self, index: usize) -> u64 {
         let stored = self.cluster.fragments_of(index).await;
         let kept = stored.iter().filter(|stored| stored.is_in_place && stored.fragment.label.bucket == self.kept);
-        kept.map(|stored| stored.fragment.blob).collect::<BTreeSet<BlobId>>().len() as u64
+        kept.map(|stored| stored.fragment.id.blob).collect::<BTreeSet<BlobId>>().len() as u64
     }
 
     async fn sleep_while_places_move(&mut self) {

@@ -27,7 +27,7 @@ fn a_publish_that_arrives_after_its_session_was_fenced_is_refused_and_collected(
         sleep(5).await;
         breakpoint.release();
         let replies = breakpoint.replies(breakpoint.held()).await;
-        let fenced = |reply: &Reply| matches!(reply, Reply::Refused(Refusal::Fenced(_)));
+        let fenced = |reply: &Reply| matches!(reply, Reply::Refused(Refusal::Fenced));
         assert!(!replies.is_empty() && replies.iter().all(fenced), "{replies:?}");
         let answer = put.await.unwrap();
         assert!(

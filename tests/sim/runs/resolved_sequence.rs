@@ -36,7 +36,7 @@ fn a_publish_that_arrives_after_its_blobs_were_resolved_is_refused() {
         let replies = breakpoint.replies(breakpoint.held()).await;
         // The gateway has also told the shard that it no longer waits for this request number. So the shard refuses the
         // command because of its number, before it looks at the blobs.
-        let refused = |reply: &Reply| matches!(reply, Reply::Refused(Refusal::BelowRequestFloor(_)));
+        let refused = |reply: &Reply| matches!(reply, Reply::Refused(Refusal::BelowRequestFloor));
         assert!(!replies.is_empty() && replies.iter().all(refused), "{replies:?}");
         leaves_no_trace(&fixture).await;
     });

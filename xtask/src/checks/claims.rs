@@ -89,6 +89,7 @@ const OPERATIONS: &[&str] = &[
     "UploadPartCopy",
     "CompleteMultipartUpload",
     "AbortMultipartUpload",
+    "GetPart",
     "ListParts",
     "ListMultipartUploads",
     "ListTagsForResource",

@@ -28,6 +28,7 @@ const LAYERS: &[(&str, u8)] = &[
     ("cairn-rpc", 2),
     ("cairn-metadata", 3),
     ("cairn-storage", 3),
+    ("cairn-test-cluster", 3),
     ("cairn-objects", 4),
     ("cairn-repair", 4),
     ("cairn-gateway", 5),
@@ -40,9 +41,14 @@ const LAYERS: &[(&str, u8)] = &[
 ];
 
 /// Allowed dependencies within one layer. `cairn-fragments` stores its segments as journal files. The gateway
-/// serves the link and the replication settings of buckets.
-const SIDEWAYS: &[(&str, &str)] =
-    &[("cairn-fragments", "cairn-journal"), ("cairn-rpc", "cairn-tls"), ("cairn-gateway", "cairn-replication")];
+/// serves the link and the replication settings of buckets. The test cluster starts metadata and storage nodes.
+const SIDEWAYS: &[(&str, &str)] = &[
+    ("cairn-fragments", "cairn-journal"),
+    ("cairn-rpc", "cairn-tls"),
+    ("cairn-gateway", "cairn-replication"),
+    ("cairn-test-cluster", "cairn-metadata"),
+    ("cairn-test-cluster", "cairn-storage"),
+];
 
 /// Libraries that layer 0 may not use, because they bring async, I/O, a clock or randomness.
 const NOT_IN_LAYER_0: &[&str] = &[

@@ -13,8 +13,8 @@ use serde_json::{Map, Value, json};
 
 use super::location::{Location, Remote};
 use crate::credentials::write_private;
-use crate::dropin::http::{HttpClient, Verification};
-use crate::dropin::s3::{Keys, S3Client};
+use crate::s3_client::connections::{HttpClient, Verification};
+use crate::s3_client::{Keys, S3Client};
 
 const FILE: &str = "config.json";
 

@@ -10,8 +10,8 @@ use super::aliases::Aliases;
 use super::location::{Location, Remote};
 use super::objects::remove_content;
 use super::say;
-use crate::dropin::anonymous::{self, Access, policy_call};
-use crate::dropin::s3::Call;
+use crate::s3_client::Call;
+use crate::s3_client::anonymous::{self, Access, policy_call};
 
 #[derive(Args)]
 pub(super) struct Mb {

@@ -13,7 +13,7 @@ use serde::Deserialize;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-use crate::dropin::s3::{Call, S3Client, bucket_and_key, found};
+use crate::s3_client::{Call, S3Client, bucket_and_key, found};
 
 #[derive(Clone)]
 pub(super) enum Location {

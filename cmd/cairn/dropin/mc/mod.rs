@@ -23,9 +23,9 @@ use self::buckets::{Anonymous, Mb, Rb, Versioning};
 use self::location::{Location, Remote};
 use self::objects::{Cp, Ls, Mirror, Rm};
 use self::transfer::Source;
-use super::http::{HttpClient, Verification};
-use super::s3::{Call, Keys, Refusal, found};
 use crate::roles::run_client;
+use crate::s3_client::connections::{HttpClient, Verification};
+use crate::s3_client::{Call, Keys, Refusal, found};
 
 const READY_PAUSE: Duration = Duration::from_millis(500);
 

@@ -15,7 +15,7 @@ use hyper::body::{Body as _, Incoming};
 use serde::Deserialize;
 
 use super::location::{Location, Remote};
-use crate::dropin::s3::S3Client;
+use crate::s3_client::S3Client;
 
 /// Size of a part, unless the object would need more than [`PARTS_MAX`]. A transfer keeps one part in memory.
 const PART_BYTES: u64 = 16 * MIB;

@@ -1,6 +1,5 @@
 //! `minio server`: translates MinIO's flags and variables, and runs `cairn server`. `CAIRN_*` variables set the rest.
 
-mod buckets;
 mod console;
 mod privileges;
 mod variables;
@@ -14,11 +13,11 @@ use anyhow::{Context as _, Result, bail};
 use cairn_tls::CertificateFiles;
 use clap::Parser;
 
-pub(crate) use self::buckets::DefaultBuckets;
 use self::console::ConsolePage;
 use self::variables::Variables;
-use crate::config::{self, Role, RootPairSource, RootPairUse, Secret, ServerConfig};
-use crate::credentials::{self, RootPair};
+use crate::config::{self, Role, RootPairUse, ServerConfig};
+use crate::credentials::{self, RootPair, RootPairSource, Secret};
+use crate::default_buckets::DefaultBuckets;
 use crate::{directories, roles};
 
 /// MinIO's user and password if none are set.

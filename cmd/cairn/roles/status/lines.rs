@@ -7,9 +7,9 @@ use cairn_catalog::rows;
 use cairn_metadata::{MemberStatus, NodeStatus, ShardStatus};
 use cairn_placement::ClusterMap;
 use cairn_storage::DiskStatus;
-use cairn_types::{DiskId, NodeId, ShardId};
+use cairn_types::{DiskId, NodeId, NodeState, ShardId};
 
-use crate::admin::{DiskLine, GroupCounts, MemberLine, NodeLine, ShardLine, UpgradeLine};
+use crate::admin_listener::{DiskLine, GroupCounts, MemberLine, NodeLine, ShardLine, UpgradeLine};
 use crate::release;
 
 /// The nodes that answered, and those that hold a session.
@@ -71,7 +71,7 @@ impl Responses {
 
 /// Returns a line for every node that was not removed.
 pub(super) fn nodes(members: &Members, responses: &Responses) -> Vec<NodeLine> {
-    let present = members.nodes.iter().filter(|member| member.row.state != rows::NodeState::Removed);
+    let present = members.nodes.iter().filter(|member| member.row.state != NodeState::Removed);
     present
         .map(|member| NodeLine {
             node: member.node.0,
@@ -87,7 +87,7 @@ pub(super) fn nodes(members: &Members, responses: &Responses) -> Vec<NodeLine> {
 pub(super) fn disks(members: &Members, responses: &Responses) -> Vec<DiskLine> {
     let known: BTreeMap<DiskId, &DiskStatus> =
         responses.storage.values().flatten().map(|disk| (disk.disk, disk)).collect();
-    let removed = members.nodes.iter().filter(|member| member.row.state == rows::NodeState::Removed);
+    let removed = members.nodes.iter().filter(|member| member.row.state == NodeState::Removed);
     let removed: BTreeSet<NodeId> = removed.map(|member| member.node).collect();
     let is_present =
         |disk: &&MemberDisk| disk.row.state != rows::DiskState::Removed && !removed.contains(&disk.row.node);
@@ -193,10 +193,9 @@ pub(super) fn upgrade(root: &rows::FormatRow, members: &Members, responses: &Res
 mod tests {
     use cairn_catalog::query::MemberNode;
     use cairn_catalog::rows::{NodeProfile, NodeRow};
-
     use cairn_metadata::DigestAt;
     use cairn_placement::PlacementGroup;
-    use cairn_types::{Digest128, LogIndex};
+    use cairn_types::{Digest128, LogIndex, NodeState};
 
     use super::{
         BTreeSet, ClusterMap, DiskId, DiskLine, GroupCounts, MemberDisk, MemberStatus, Members, NodeId, NodeStatus,
@@ -295,7 +294,7 @@ mod tests {
     #[test]
     fn a_removed_node_is_not_listed() {
         let mut removed = member(3, &["gateway"]);
-        removed.row.state = rows::NodeState::Removed;
+        removed.row.state = NodeState::Removed;
         let responses = Responses { in_session: BTreeSet::from([NodeId(3)]), ..Responses::default() };
         assert_eq!(up(vec![removed], &responses), []);
     }

@@ -13,7 +13,7 @@ use cairn_types::{DiskId, GroupCount, NodeId, ShardId};
 
 use super::ClusterStatus;
 use super::lines::Responses;
-use crate::admin::ClusterVerdict;
+use crate::admin_listener::ClusterVerdict;
 
 /// A node that is silent for this long counts as down.
 const SURVEY_WAIT_MAX: Duration = Duration::from_secs(2);
@@ -129,7 +129,7 @@ impl Survey {
 #[cfg(test)]
 mod tests {
     use cairn_metadata::ShardStatus;
-    use cairn_placement::{ClusterMap, Disk, Node, PlacementGroup};
+    use cairn_placement::{ClusterMap, MappedDisk, MappedNode, PlacementGroup};
     use cairn_types::Geometry;
 
     use super::{
@@ -157,8 +157,8 @@ mod tests {
     #[test]
     fn a_node_that_answers_too_late_is_still_needed() {
         let mut map = ClusterMap::default();
-        map.put_node(Node { id: NodeId(1), ..Node::default() });
-        map.put_disk(Disk { id: DiskId(1), node: NodeId(1), ..Disk::default() });
+        map.put_node(MappedNode { id: NodeId(1), ..MappedNode::default() });
+        map.put_disk(MappedDisk { id: DiskId(1), node: NodeId(1), ..MappedDisk::default() });
         let geometry = Geometry::new(1, 0).unwrap();
         map.put_group(PlacementGroup { geometry, disks: vec![DiskId(1)], ..PlacementGroup::default() });
         let counts = vec![GroupCount { blobs: 5, ..GroupCount::default() }];

@@ -17,21 +17,21 @@ use rustix::param::{clock_ticks_per_second, page_size};
 use rustix::process::{Resource, getrlimit};
 
 use self::page::Labels;
-pub(crate) use self::page::Page;
 use self::recorder::Values;
-pub(crate) use self::reference::reference;
-use crate::config::Role;
 use crate::release;
+
+pub(crate) use self::page::Page;
+pub(crate) use self::reference::reference;
 
 static VALUES: LazyLock<Values> = LazyLock::new(Values::default);
 
 /// Starts recording. Components that were built earlier record nothing.
-pub(crate) fn start(clock: &Clock, role: Role) -> Result<()> {
+pub(crate) fn start(clock: &Clock, role: &'static str) -> Result<()> {
     metrics::set_global_recorder(&*VALUES).map_err(|error| anyhow!("cannot record metrics: {error}"))?;
     gauges::enable();
     let release = release::own().info();
     metrics::gauge!("cairn_release_format").set(release.format.0);
-    metrics::gauge!("cairn_build_info", "release" => release.name, "role" => role.name()).set(1);
+    metrics::gauge!("cairn_build_info", "release" => release.name, "role" => role).set(1);
     metrics::gauge!("process_start_time_seconds").set(clock.wall().seconds() as f64);
     Ok(())
 }

@@ -5,6 +5,7 @@ use cairn_catalog::command::*;
 use cairn_catalog::query::*;
 use cairn_catalog::reply::{Refusal, Reply};
 use cairn_catalog::rows::*;
+use cairn_types::s3::{Retention, RetentionMode, VersionSelector};
 use cairn_types::{UnixMillis, UploadId};
 
 use super::objects::{ExpectedRefusal, agrees, precondition};
@@ -14,7 +15,7 @@ use crate::support::*;
 /// Returns conditions for one key of a rename, and the expected refusal.
 fn http(when: Conditional, present: Option<&Version>) -> (HttpConditions, Option<ExpectedRefusal>) {
     let mut conditions = HttpConditions::default();
-    let any = || Some(ETagCondition::Any(Nothing::default()));
+    let any = || Some(ETagCondition::Any);
     let expected = match when {
         Conditional::None => None,
         Conditional::Absent => {
@@ -47,7 +48,7 @@ impl World {
         let Some(mut version) = self.pick(key, pick) else { return };
         let (precondition, expected) = precondition(when, Some(&version).filter(|version| !version.marker));
         let tags = vec![("n".to_owned(), self.number.to_string())];
-        let mut changes = vec![VersionChange::Tags(TagSet { tags: tags.clone(), ..TagSet::default() })];
+        let mut changes = vec![VersionChange::Tags(TagsChange { tags: tags.clone(), ..TagsChange::default() })];
         let wanted = self.lock(lock);
         let retention = wanted.as_ref().and_then(|lock| lock.retention);
         match lock {
@@ -59,9 +60,9 @@ impl World {
         }
         let object_lock = !self.number.is_multiple_of(8);
         let target = match pick {
-            None => UpdateTarget::Latest(Nothing::default()),
-            Some(_) if version.null => UpdateTarget::Null(Nothing::default()),
-            Some(_) => UpdateTarget::Ordered(version.id()),
+            None => VersionSelector::Latest,
+            Some(_) if version.null => VersionSelector::Null,
+            Some(_) => VersionSelector::Ordered(version.id()),
         };
         let (scope, order) = (scope(KEYS[key]), version.order);
         let command = UpdateVersion { scope, target, precondition, object_lock, changes, ..UpdateVersion::default() };
@@ -76,10 +77,10 @@ impl World {
             Lock::None | Lock::Governance | Lock::Compliance => after.retention = retention,
         }
         match (self.send(CommandBody::UpdateVersion(Box::new(command))), expected) {
-            (Reply::Refused(Refusal::IsDeleteMarker(_)), _) => assert!(version.marker),
+            (Reply::Refused(Refusal::IsDeleteMarker), _) => assert!(version.marker),
             (Reply::Refused(refusal), Some(expected)) if agrees(&refusal, expected) => {}
-            (Reply::Refused(Refusal::ObjectLockOff(_)), None) => assert!(!object_lock),
-            (Reply::Refused(Refusal::Locked(_)), None) => assert!(weaker && lock != Lock::Hold),
+            (Reply::Refused(Refusal::ObjectLockOff), None) => assert!(!object_lock),
+            (Reply::Refused(Refusal::Locked), None) => assert!(weaker && lock != Lock::Hold),
             (Reply::Published(done), None) => {
                 assert!(!version.marker && object_lock && (lock == Lock::Hold || !weaker));
                 assert_eq!(done.order, order, "the version keeps its id");
@@ -124,12 +125,12 @@ impl World {
                 version.body.extend(pieces_of(&body));
                 self.add(key, Version { order: done.order, etag: tag, size, appends, upload: None, ..version });
             }
-            Reply::Refused(Refusal::VersionedBucket(_)) => assert_ne!(self.mode, VersioningMode::Off),
+            Reply::Refused(Refusal::VersionedBucket) => assert_ne!(self.mode, VersioningMode::Off),
             Reply::Refused(Refusal::InvalidWriteOffset(present)) => {
                 assert_eq!((fault, present), (0, source.map_or(0, |version| version.size)));
             }
-            Reply::Refused(Refusal::SourceChanged(_)) => assert!(is_stale),
-            Reply::Refused(Refusal::Locked(_)) => assert!(self.null_is_locked(key)),
+            Reply::Refused(Refusal::SourceChanged) => assert!(is_stale),
+            Reply::Refused(Refusal::Locked) => assert!(self.null_is_locked(key)),
             other => panic!("{other:?}"),
         }
     }
@@ -155,7 +156,7 @@ impl World {
         let missing = before.is_none().then_some(ExpectedRefusal::NoKey);
         let expected = missing.or(because).or(because_target).or_else(|| is_locked.then_some(ExpectedRefusal::Locked));
         match (self.send(CommandBody::RenameObject(Box::new(command))), expected) {
-            (Reply::Refused(Refusal::OutOfBounds(_)), _) => assert_eq!(from, to),
+            (Reply::Refused(Refusal::OutOfBounds), _) => assert_eq!(from, to),
             (Reply::Refused(refusal), Some(expected)) if agrees(&refusal, expected) => {}
             (Reply::Published(done), None) => {
                 let before = before.expect("the source");
@@ -173,7 +174,7 @@ impl World {
     /// Updates the model with the delete marker that a rename wrote under the old key. Asks the shard for the marker's
     /// `VersionOrder`.
     fn left_behind(&mut self, key: usize) {
-        let latest = VersionTarget::Latest(Nothing::default());
+        let latest = LookupTarget::Latest;
         let answer = self.shard.ask(lookup(KEYS[key], latest, BodyRange::default()));
         let Answer::Version(found) = answer else { panic!("{answer:?}") };
         assert!(found.version.is_marker() && found.latest);

@@ -9,6 +9,7 @@ use cairn_catalog::keys::Table;
 use cairn_catalog::query::*;
 use cairn_catalog::reply::{Refusal, Reply};
 use cairn_catalog::rows::*;
+use cairn_types::s3::VersionSelector;
 use cairn_types::{BlobId, Label, VersionOrder};
 
 use super::world::{Conditional, KEYS, Piece, Version, World};
@@ -33,7 +34,7 @@ impl World {
         let Some((label, _, place)) = self.picked_blob(pick) else { return };
         let note = FragmentNote { label, blob: place.blob, index, ..FragmentNote::default() };
         let body = if present { CommandBody::ClearDegraded(note) } else { CommandBody::MarkDegraded(note) };
-        assert_eq!(self.shard.internal(body), Reply::done());
+        assert_eq!(self.shard.internal(body), Reply::Done);
     }
 
     /// Replaces a blob. If `fault` is 0, the replacement is a blob that is already in the run. If it is 1, the
@@ -50,7 +51,7 @@ impl World {
         let is_held = !matches!(holder, Holder::Garbage(_));
         let command = ReplaceBlob { label: label.clone(), old: old.blob, new: new.clone(), ..ReplaceBlob::default() };
         match self.send(CommandBody::ReplaceBlob(Box::new(command))) {
-            Reply::Done(_) => {
+            Reply::Done => {
                 assert!(is_held && fault > 1);
                 self.replace_piece(&Piece::Blob(old.blob), &Piece::Blob(new.blob));
                 assert_eq!(self.checked(&label, old.blob), (BlobState::Garbage, FragmentSet::EMPTY));
@@ -58,7 +59,7 @@ impl World {
             }
             Reply::Refused(Refusal::BlobNotUsed(_)) => assert!(!is_held),
             Reply::Refused(Refusal::BlobNotIntroducible(_)) => assert!(is_held && fault == 0),
-            Reply::Refused(Refusal::OutOfBounds(_)) => assert!(is_held && fault == 1),
+            Reply::Refused(Refusal::OutOfBounds) => assert!(is_held && fault == 1),
             other => panic!("{other:?}"),
         }
     }
@@ -88,7 +89,7 @@ impl World {
                 page.entries.into_iter().partition(|entry| matches!(entry.row, GarbageRow::Run(_)));
             let rows = runs.into_iter().map(|entry| entry.id).collect();
             let done = CommandBody::GarbageDone(GarbageDone { rows, ..GarbageDone::default() });
-            assert_eq!(self.shard.internal(done), Reply::done());
+            assert_eq!(self.shard.internal(done), Reply::Done);
             for entry in others {
                 self.shard.internal(CommandBody::UnrollGarbage(UnrollGarbage { row: entry.id }));
             }
@@ -216,7 +217,7 @@ impl World {
     }
 
     fn found(&self, place: usize, order: VersionOrder, from: u64) -> VersionFound {
-        let answer = self.shard.ask(lookup(KEYS[place], VersionTarget::Exact(order), BodyRange::From(from)));
+        let answer = self.shard.ask(lookup(KEYS[place], LookupTarget::Exact(order), BodyRange::From(from)));
         let Answer::Version(found) = answer else { panic!("{answer:?}") };
         *found
     }
@@ -252,8 +253,8 @@ impl World {
 
     fn lift(&mut self, place: usize, order: VersionOrder, null: bool) {
         let target = match null {
-            true => UpdateTarget::Null(Nothing::default()),
-            false => UpdateTarget::Ordered(order),
+            true => VersionSelector::Null,
+            false => VersionSelector::Ordered(order),
         };
         let command = UpdateVersion {
             scope: scope(KEYS[place]),

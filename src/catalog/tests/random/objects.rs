@@ -5,6 +5,7 @@ use cairn_catalog::command::*;
 use cairn_catalog::reply::{Deleted, Refusal, Reply};
 use cairn_catalog::rows::*;
 use cairn_types::UnixMillis;
+use cairn_types::s3::{Precondition, StorageClass, VersionSelector};
 
 use super::world::{Conditional, KEYS, Lock, Version, World, pieces_of};
 use crate::support::*;
@@ -20,20 +21,19 @@ pub(crate) enum ExpectedRefusal {
 /// Returns whether a refusal is the expected one.
 pub(crate) fn agrees(refusal: &Refusal, expected: ExpectedRefusal) -> bool {
     match expected {
-        ExpectedRefusal::Failed => matches!(refusal, Refusal::PreconditionFailed(_)),
-        ExpectedRefusal::NoKey => matches!(refusal, Refusal::NoSuchKey(_)),
-        ExpectedRefusal::Locked => matches!(refusal, Refusal::Locked(_)),
+        ExpectedRefusal::Failed => matches!(refusal, Refusal::PreconditionFailed),
+        ExpectedRefusal::NoKey => matches!(refusal, Refusal::NoSuchKey),
+        ExpectedRefusal::Locked => matches!(refusal, Refusal::Locked),
     }
 }
 
 /// Returns a precondition of the kind `when`, and the refusal that the shard should answer with, if any. `present` is
 /// the existing version that the precondition is checked against.
 pub(crate) fn precondition(when: Conditional, present: Option<&Version>) -> (Precondition, Option<ExpectedRefusal>) {
-    let nothing = Nothing::default;
     let unless = |there: bool, because| (!there).then_some(because);
     match when {
-        Conditional::Absent => (Precondition::Absent(nothing()), unless(present.is_none(), ExpectedRefusal::Failed)),
-        Conditional::Exists => (Precondition::Exists(nothing()), unless(present.is_some(), ExpectedRefusal::NoKey)),
+        Conditional::Absent => (Precondition::Absent, unless(present.is_none(), ExpectedRefusal::Failed)),
+        Conditional::Exists => (Precondition::Exists, unless(present.is_some(), ExpectedRefusal::NoKey)),
         Conditional::Matches => {
             let asked = present.map_or("none", |version| &version.etag);
             (Precondition::Matches(etag(asked)), unless(present.is_some(), ExpectedRefusal::NoKey))
@@ -42,7 +42,7 @@ pub(crate) fn precondition(when: Conditional, present: Option<&Version>) -> (Pre
             let because = if present.is_some() { ExpectedRefusal::Failed } else { ExpectedRefusal::NoKey };
             (Precondition::Matches(etag("another")), Some(because))
         }
-        Conditional::None => (Precondition::Unconditional(nothing()), None),
+        Conditional::None => (Precondition::Unconditional, None),
     }
 }
 
@@ -50,7 +50,7 @@ fn delete_conditions(when: Conditional, present: Option<&Version>) -> (DeleteCon
     let mut conditions = DeleteConditions::default();
     let expected = match (when, present) {
         (Conditional::Exists, _) => {
-            conditions.etag = Some(ETagCondition::Any(Nothing::default()));
+            conditions.etag = Some(ETagCondition::Any);
             present.is_none().then_some(ExpectedRefusal::NoKey)
         }
         (Conditional::Matches, Some(version)) => {
@@ -111,9 +111,9 @@ impl World {
 
     pub(crate) fn delete(&mut self, key: usize, pick: Option<u8>, (when, bypass): (Conditional, bool)) {
         let target = match (pick, self.pick(key, pick)) {
-            (None, _) => DeleteTarget::Latest(Nothing::default()),
-            (Some(_), Some(version)) if !version.null => DeleteTarget::Ordered(version.id()),
-            (Some(_), _) => DeleteTarget::Null(Nothing::default()),
+            (None, _) => VersionSelector::Latest,
+            (Some(_), Some(version)) if !version.null => VersionSelector::Ordered(version.id()),
+            (Some(_), _) => VersionSelector::Null,
         };
         let marks = pick.is_none() && self.mode != VersioningMode::Off;
         let gone = self.pick(key, pick).filter(|version| !marks && (pick.is_some() || version.null));
@@ -176,8 +176,8 @@ impl World {
                 let version = Version { order: done.order, owner, tags: Vec::new(), lock: None, ..source };
                 self.add(key, version);
             }
-            Reply::Refused(Refusal::SourceChanged(_)) => assert!(!replaceable),
-            Reply::Refused(Refusal::Locked(_)) => assert!(replaceable && source.is_locked(self.shard.now, false)),
+            Reply::Refused(Refusal::SourceChanged) => assert!(!replaceable),
+            Reply::Refused(Refusal::Locked) => assert!(replaceable && source.is_locked(self.shard.now, false)),
             other => panic!("{other:?}"),
         }
     }

@@ -13,7 +13,7 @@ impl World {
     pub(crate) fn create(&mut self, key: usize) {
         let id = UploadId((self.number as u128 + 1).to_be_bytes());
         let command = CreateUpload { scope: scope(KEYS[key]), upload: id, ..CreateUpload::default() };
-        assert_eq!(self.send(CommandBody::CreateUpload(Box::new(command))), Reply::done());
+        assert_eq!(self.send(CommandBody::CreateUpload(Box::new(command))), Reply::Done);
         self.uploads.push((id, Upload { key, ..Upload::default() }));
     }
 
@@ -43,7 +43,7 @@ impl World {
                 assert!(!upload.done);
                 self.uploads[place].1.parts.insert(number, (done.attempt, size, made_of));
             }
-            Reply::Refused(Refusal::NoSuchUpload(_)) => assert!(upload.done),
+            Reply::Refused(Refusal::NoSuchUpload) => assert!(upload.done),
             other => panic!("{other:?}"),
         }
     }
@@ -93,10 +93,10 @@ impl World {
                     Version { order, reserved_id, null, etag: tag, size, body, upload: Some(id), ..Version::default() },
                 );
             }
-            Reply::Refused(Refusal::NoSuchUpload(_)) => assert!(upload.done && made.is_none()),
-            Reply::Refused(Refusal::OutOfBounds(_)) => assert!(chosen.is_empty()),
+            Reply::Refused(Refusal::NoSuchUpload) => assert!(upload.done && made.is_none()),
+            Reply::Refused(Refusal::OutOfBounds) => assert!(chosen.is_empty()),
             Reply::Refused(Refusal::PartChanged(_)) => assert!(late),
-            Reply::Refused(Refusal::Locked(_)) => assert!(!wrong && self.null_is_locked(upload.key)),
+            Reply::Refused(Refusal::Locked) => assert!(!wrong && self.null_is_locked(upload.key)),
             other => panic!("{other:?}"),
         }
     }
@@ -106,8 +106,8 @@ impl World {
         let (id, upload) = self.uploads[place].clone();
         let command = AbortUpload { scope: scope(KEYS[upload.key]), upload: id, ..AbortUpload::default() };
         match self.send(CommandBody::AbortUpload(command)) {
-            Reply::Done(_) => assert!(!upload.done),
-            Reply::Refused(Refusal::NoSuchUpload(_)) => assert!(upload.done),
+            Reply::Done => assert!(!upload.done),
+            Reply::Refused(Refusal::NoSuchUpload) => assert!(upload.done),
             other => panic!("{other:?}"),
         }
         self.uploads[place].1.done = true;

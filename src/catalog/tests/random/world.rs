@@ -7,6 +7,7 @@ use bytes::Bytes;
 use cairn_catalog::command::*;
 use cairn_catalog::reply::Reply;
 use cairn_catalog::rows::*;
+use cairn_types::s3::{Retention, RetentionMode};
 use cairn_types::{BlobId, GroupId, UnixMillis, UploadId, VersionOrder};
 
 use crate::support::*;

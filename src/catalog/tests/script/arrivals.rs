@@ -12,7 +12,7 @@ fn terms(words: &Words<'_>) -> ArrivalTerms {
     ArrivalTerms {
         scope: words.scope(),
         versioning: VersioningMode::Enabled,
-        sender: Sender { source, epoch, sent, ..Sender::default() },
+        sender: ArrivalSender { source, epoch, sent, ..ArrivalSender::default() },
         ..ArrivalTerms::default()
     }
 }

@@ -1,7 +1,7 @@
 //! Script commands that change or move a version: `update`, `append`, `rename`.
 
 use cairn_catalog::command::*;
-use cairn_catalog::rows::*;
+use cairn_types::s3::{Retention, RetentionMode, VersionSelector};
 use cairn_types::{CanonicalId, UnixMillis};
 
 use super::parse::Words;
@@ -22,7 +22,7 @@ fn update(words: &Words<'_>) -> CommandBody {
     if let Some(text) = words.text("tags") {
         let pairs = text.split(',').filter_map(|pair| pair.split_once(':'));
         let tags = pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
-        changes.push(VersionChange::Tags(TagSet { tags, ..TagSet::default() }));
+        changes.push(VersionChange::Tags(TagsChange { tags, ..TagsChange::default() }));
     }
     if words.has("acl") {
         let acl = Some(words.bytes("acl")).filter(|acl| !acl.is_empty());
@@ -42,9 +42,9 @@ fn update(words: &Words<'_>) -> CommandBody {
     CommandBody::UpdateVersion(Box::new(UpdateVersion {
         scope: words.scope(),
         target: match (words.text("id"), words.order("order")) {
-            (Some("null"), _) => UpdateTarget::Null(Nothing::default()),
-            (_, Some(order)) => UpdateTarget::Ordered(order),
-            _ => UpdateTarget::Latest(Nothing::default()),
+            (Some("null"), _) => VersionSelector::Null,
+            (_, Some(order)) => VersionSelector::Ordered(order),
+            _ => VersionSelector::Latest,
         },
         precondition: words.precondition(),
         object_lock: words.has("lock"),
@@ -82,7 +82,7 @@ fn append(words: &Words<'_>) -> CommandBody {
 fn rename(words: &Words<'_>) -> CommandBody {
     let etag = |name: &str| {
         words.text(name).map(|tag| match tag {
-            "any" => ETagCondition::Any(Nothing::default()),
+            "any" => ETagCondition::Any,
             tag => ETagCondition::Is(support::etag(tag)),
         })
     };

@@ -53,9 +53,9 @@ pub(crate) fn command(words: &Words<'_>) -> Option<CommandBody> {
         "region-document" => CommandBody::PutRegionDocument(PutRegionDocument {
             name: words.text("name").unwrap_or("").into(),
             check: match words.number("is") {
-                Some(0) => VersionCheck::Absent(Nothing::default()),
+                Some(0) => VersionCheck::Absent,
                 Some(version) => VersionCheck::Is(version),
-                None => VersionCheck::Any(Nothing::default()),
+                None => VersionCheck::Any,
             },
             document: words.text("text").map(|_| words.bytes("text")),
             ..PutRegionDocument::default()

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use cairn_catalog::command::*;
 use cairn_catalog::query::*;
 use cairn_catalog::rows::*;
+use cairn_types::s3::{Precondition, Retention, RetentionMode, VersionSelector};
 use cairn_types::{
     BlobId, BlobSequence, BucketId, CanonicalId, ConfigVersion, FormatNumber, Generation, Label, LogIndex, NodeId,
     RegionNumber, RequestNumber, RunId, SessionId, UnixMillis, UploadId, VersionOrder,
@@ -75,9 +76,9 @@ impl<'a> Words<'a> {
 
     pub(crate) fn precondition(&self) -> Precondition {
         match self.text("if") {
-            None => Precondition::Unconditional(Nothing::default()),
-            Some("absent") => Precondition::Absent(Nothing::default()),
-            Some("exists") => Precondition::Exists(Nothing::default()),
+            None => Precondition::Unconditional,
+            Some("absent") => Precondition::Absent,
+            Some("exists") => Precondition::Exists,
             Some(text) => match text.strip_prefix("not:") {
                 Some(tag) => Precondition::Differs(support::etag(tag)),
                 None => Precondition::Matches(support::etag(text)),
@@ -174,8 +175,8 @@ impl<'a> Words<'a> {
 
     pub(crate) fn check(&self) -> VersionCheck {
         match self.text("version") {
-            None => VersionCheck::Any(Nothing::default()),
-            Some("absent") => VersionCheck::Absent(Nothing::default()),
+            None => VersionCheck::Any,
+            Some("absent") => VersionCheck::Absent,
             Some(version) => VersionCheck::Is(version.parse().expect("a number")),
         }
     }
@@ -228,13 +229,13 @@ fn of_keys(words: &Words<'_>) -> CommandBody {
             scope,
             versioning,
             target: match (words.text("id"), words.order("order")) {
-                (Some("null"), _) => DeleteTarget::Null(Nothing::default()),
-                (_, Some(order)) => DeleteTarget::Ordered(order),
-                _ => DeleteTarget::Latest(Nothing::default()),
+                (Some("null"), _) => VersionSelector::Null,
+                (_, Some(order)) => VersionSelector::Ordered(order),
+                _ => VersionSelector::Latest,
             },
             conditions: DeleteConditions {
                 etag: words.text("if").map(|tag| match tag {
-                    "any" => ETagCondition::Any(Nothing::default()),
+                    "any" => ETagCondition::Any,
                     tag => ETagCondition::Is(support::etag(tag)),
                 }),
                 last_modified: words.number("if-time").map(UnixMillis),
@@ -298,7 +299,7 @@ fn of_shards(words: &Words<'_>) -> CommandBody {
         ..FragmentNote::default()
     };
     match words.verb {
-        "noop" => CommandBody::Noop(Nothing::default()),
+        "noop" => CommandBody::Noop,
         "fence" => CommandBody::Fence(Fence {
             horizon: SessionId(words.number("horizon").expect("horizon=")),
             live: set("live"),
@@ -362,15 +363,15 @@ pub(crate) fn query(words: &Words<'_>) -> Query {
         "?lookup" => Query::LookupVersion(LookupVersion {
             scope,
             target: match (words.text("id"), words.order("order")) {
-                (Some("null"), _) => VersionTarget::Null(Nothing::default()),
-                (_, Some(order)) => VersionTarget::Ordered(order),
-                _ => VersionTarget::Latest(Nothing::default()),
+                (Some("null"), _) => LookupTarget::Null,
+                (_, Some(order)) => LookupTarget::Ordered(order),
+                _ => LookupTarget::Latest,
             },
             body: match (words.number("from"), words.number("tail"), words.number("part")) {
                 (Some(from), ..) => BodyRange::From(from),
                 (_, Some(tail), _) => BodyRange::Tail(tail),
                 (_, _, Some(part)) => BodyRange::FromPart(part as u32),
-                _ => BodyRange::Nothing(Nothing::default()),
+                _ => BodyRange::Nothing,
             },
             ..LookupVersion::default()
         }),
@@ -393,8 +394,8 @@ pub(crate) fn query(words: &Words<'_>) -> Query {
             Query::FindBucket(FindBucket { name: words.text("name").unwrap_or("").into(), ..Default::default() })
         }
         "?deleted" => Query::DeletedBuckets(ListDeletedBuckets::default()),
-        "?maps" => Query::Maps(Nothing::default()),
-        "?sessions" => Query::OpenSessions(Nothing::default()),
+        "?maps" => Query::Maps,
+        "?sessions" => Query::OpenSessions,
         "?key" => {
             Query::FindAccessKey(FindAccessKey { id: words.text("name").unwrap_or("").into(), ..Default::default() })
         }

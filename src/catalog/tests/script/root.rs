@@ -4,8 +4,8 @@ use cairn_catalog::command::*;
 use cairn_catalog::query::*;
 use cairn_catalog::rows::*;
 use cairn_types::{
-    AccountId, BucketName, CanonicalId, ClusterId, ConfigVersion, DiskId, Epoch, Generation, NodeId, RegionNumber,
-    UnixMillis,
+    AccountId, BucketName, CanonicalId, ClusterId, ConfigVersion, DiskId, Epoch, Generation, NodeId, NodeState,
+    RegionNumber, UnixMillis,
 };
 
 use super::parse::Words;
@@ -41,7 +41,7 @@ pub(crate) fn of_members(words: &Words<'_>) -> CommandBody {
         })),
         "node-state" => CommandBody::SetNodeState(SetNodeState { node, state: NodeState::Removed }),
         "hold" => CommandBody::HoldNode(HoldNode { node, until: UnixMillis(words.number("until").unwrap_or(0)) }),
-        "finish-restore" => CommandBody::FinishRestore(Default::default()),
+        "finish-restore" => CommandBody::FinishRestore,
         "revoke" => CommandBody::RevokeCertificate(RevokeCertificate {
             serial: words.text("serial").unwrap_or("").into(),
             expires: UnixMillis(words.number("expires").unwrap_or(0)),

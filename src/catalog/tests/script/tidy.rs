@@ -35,8 +35,7 @@ const EMPTY: [&str; 25] = [
 ];
 
 /// Pairs of a string and its shorter replacement.
-const SHORT: [(&str, &str); 12] = [
-    ("(Nothing { })", ""),
+const SHORT: [(&str, &str); 11] = [
     ("kind: Md5", ""),
     ("class: Standard", ""),
     ("default_class: Standard", ""),
@@ -222,7 +221,7 @@ fn describe_value(key: &[u8], value: &bytes::Bytes) -> String {
         Table::AccessKey => row::<AccessKeyRow>(value),
         Table::IdentityDocument => row::<IdentityDocumentRow>(value),
         Table::AccountAlias => row::<AccountAliasRow>(value),
-        Table::UserKey | Table::News | Table::StandIn => row::<Nothing>(value),
+        Table::UserKey | Table::News | Table::StandIn => row::<()>(value).replace("()", "Nothing { }"),
         Table::OwnedBucket => row::<BucketNameRow>(value),
     }
 }

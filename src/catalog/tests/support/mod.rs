@@ -17,6 +17,7 @@ use cairn_catalog::reply::{Refusal, Reply};
 use cairn_catalog::rows::*;
 use cairn_catalog::state::{CatalogRead, MemoryState, Overlay, ReadError, RowScan, Rows};
 use cairn_types::record::Record;
+use cairn_types::s3::{ETag, ETagKind, VersionSelector};
 use cairn_types::{
     BlobId, BlobSequence, BucketId, ConfigVersion, Digest128, Epoch, Geometry, GroupId, LogIndex, ObjectKey,
     RegionNumber, RequestNumber, RunId, SessionId, ShardId, UnixMillis, UploadId, VersionOrder,
@@ -51,7 +52,7 @@ impl Shard {
         let scope = BucketScope { bucket: BUCKET, config_version: ConfigVersion(1) };
         let reply =
             shard.send(1, 1, CommandBody::RecordConfiguration(RecordConfiguration { scope, known_at: LogIndex(0) }));
-        assert_eq!(reply, Reply::done());
+        assert_eq!(reply, Reply::Done);
         shard
     }
 
@@ -220,7 +221,7 @@ pub fn publish(command: PublishVersion) -> CommandBody {
     CommandBody::PublishVersion(Box::new(command))
 }
 
-pub fn delete(text: &str, versioning: VersioningMode, target: DeleteTarget) -> CommandBody {
+pub fn delete(text: &str, versioning: VersioningMode, target: VersionSelector) -> CommandBody {
     CommandBody::DeleteObject(Box::new(DeleteObject {
         scope: scope(text),
         versioning,
@@ -233,7 +234,7 @@ pub fn upload(number: u8) -> UploadId {
     UploadId([number; 16])
 }
 
-pub fn lookup(text: &str, target: VersionTarget, body: BodyRange) -> Query {
+pub fn lookup(text: &str, target: LookupTarget, body: BodyRange) -> Query {
     Query::LookupVersion(LookupVersion { scope: scope(text), target, body, ..LookupVersion::default() })
 }
 

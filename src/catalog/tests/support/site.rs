@@ -6,6 +6,7 @@ use cairn_catalog::keys::{ObjectRowKey, Table};
 use cairn_catalog::query::*;
 use cairn_catalog::reply::{Arrived, Reply};
 use cairn_catalog::rows::*;
+use cairn_types::s3::{Retention, RetentionMode, VersionSelector};
 use cairn_types::{ClusterId, ConfigVersion, ObjectKey, RegionNumber, UnixMillis, VersionOrder};
 
 use super::recount::table;
@@ -33,7 +34,7 @@ pub fn address(region: u8) -> BucketAddress {
 }
 
 pub fn tags(value: &str) -> VersionChange {
-    VersionChange::Tags(TagSet { tags: vec![("tag".into(), value.into())], ..TagSet::default() })
+    VersionChange::Tags(TagsChange { tags: vec![("tag".into(), value.into())], ..TagsChange::default() })
 }
 
 pub fn acl(text: &str) -> VersionChange {
@@ -57,7 +58,7 @@ impl Site {
     pub fn new(region: u8) -> Self {
         let mut site = Self::plain(region);
         let reader = AddReader { bucket: BUCKET, destination: address(0), ..AddReader::default() };
-        assert_eq!(site.send(CommandBody::AddReader(Box::new(reader))), Reply::done());
+        assert_eq!(site.send(CommandBody::AddReader(Box::new(reader))), Reply::Done);
         site
     }
 
@@ -77,22 +78,22 @@ impl Site {
 
     /// Writes a delete marker.
     pub fn mark(&mut self, name: &str) -> VersionName {
-        let reply = self.send(delete(name, VersioningMode::Enabled, DeleteTarget::default()));
+        let reply = self.send(delete(name, VersioningMode::Enabled, VersionSelector::default()));
         VersionName { key: key(name), order: order_of(&reply) }
     }
 
     pub fn remove(&mut self, name: &VersionName) -> Reply {
         let target = match self.row(name) {
-            Some(row) if row.null => DeleteTarget::Null(Nothing::default()),
-            _ => DeleteTarget::Ordered(name.order),
+            Some(row) if row.null => VersionSelector::Null,
+            _ => VersionSelector::Ordered(name.order),
         };
         self.send(delete(name.key.as_str(), VersioningMode::Enabled, target))
     }
 
     pub fn change(&mut self, name: &VersionName, change: VersionChange) -> Reply {
         let target = match self.row(name) {
-            Some(row) if row.null => UpdateTarget::Null(Nothing::default()),
-            _ => UpdateTarget::Ordered(name.order),
+            Some(row) if row.null => VersionSelector::Null,
+            _ => VersionSelector::Ordered(name.order),
         };
         let (scope, changes) = (scope(name.key.as_str()), vec![change]);
         let command = UpdateVersion { scope, target, object_lock: true, changes, ..UpdateVersion::default() };
@@ -109,7 +110,7 @@ impl Site {
     pub fn row(&self, name: &VersionName) -> Option<VersionRow> {
         match self.export(name).content {
             Exported::Version(version) => Some(version.row),
-            Exported::Absent(_) | Exported::Removed(_) => None,
+            Exported::Absent | Exported::Removed(_) => None,
         }
     }
 
@@ -124,7 +125,7 @@ impl Site {
             scope: scope(message.name.key.as_str()),
             versioning: VersioningMode::Enabled,
             object_lock: true,
-            sender: Sender { source, epoch: 1, sent, ..Sender::default() },
+            sender: ArrivalSender { source, epoch: 1, sent, ..ArrivalSender::default() },
             access: SenderAccess::OwnVersions,
             ..ArrivalTerms::default()
         }
@@ -134,7 +135,7 @@ impl Site {
     pub fn arrival(&self, message: &Message) -> Arrive {
         let Exported::Version(version) = &message.content else { panic!("no version in {message:?}") };
         let body = match &version.inline {
-            _ if version.row.replica.is_some() => ArrivingBody::ChangeOnly(Nothing::default()),
+            _ if version.row.replica.is_some() => ArrivingBody::ChangeOnly,
             Some(bytes) => ArrivingBody::Whole(Body::Inline(bytes.clone())),
             None => ArrivingBody::default(),
         };
@@ -168,7 +169,7 @@ impl Site {
     }
 
     pub fn latest(&self, name: &str) -> VersionOrder {
-        match self.shard.ask(super::lookup(name, VersionTarget::default(), BodyRange::default())) {
+        match self.shard.ask(super::lookup(name, LookupTarget::default(), BodyRange::default())) {
             Answer::Version(found) => found.version.order,
             other => panic!("{other:?}"),
         }

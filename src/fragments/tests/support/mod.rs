@@ -5,11 +5,12 @@ pub mod hooked_kv;
 
 use bytes::Bytes;
 use cairn_erasure::{BlobLayout, cell_digest};
-use cairn_fragments::{Fragment, FragmentStore, OpenError, StoreOptions, StoreRecovered};
+use cairn_fragments::{Fragment, FragmentStore, OpenStoreError, StoreOptions, StoreRecovered};
 use cairn_runtime::sim::{SimDisk, SimKv, SimWorld};
 use cairn_runtime::{Clock, Context};
 use cairn_types::{
-    BlobId, BlobSequence, BucketId, DiskId, Epoch, FragmentIndex, Geometry, GroupId, Label, ObjectKey, RunId, SessionId,
+    BlobId, BlobSequence, BucketId, DiskId, Epoch, FragmentId, FragmentIndex, Geometry, GroupId, Label, ObjectKey,
+    RunId, SessionId,
 };
 
 pub fn clock() -> Clock {
@@ -26,6 +27,10 @@ pub fn index() -> FragmentIndex {
 
 pub fn blob(session: u64, sequence: u64) -> BlobId {
     BlobId::new(SessionId(session), BlobSequence(sequence))
+}
+
+pub fn fragment_id(session: u64, sequence: u64) -> FragmentId {
+    FragmentId::new(blob(session, sequence), index())
 }
 
 /// Builds a fragment with a payload of length `bytes`. The content is derived from the blob id.
@@ -56,7 +61,7 @@ pub fn options() -> StoreOptions {
     StoreOptions { segment_bytes: 192 * 1_024, index_reserve_bytes: 0, spares_max: 1, ..StoreOptions::new(DiskId(5)) }
 }
 
-pub async fn try_open(disk: &SimDisk, kv: &SimKv) -> Result<(FragmentStore, StoreRecovered), OpenError> {
+pub async fn try_open(disk: &SimDisk, kv: &SimKv) -> Result<(FragmentStore, StoreRecovered), OpenStoreError> {
     open_with(disk, kv, options()).await
 }
 
@@ -64,7 +69,7 @@ pub async fn open_with(
     disk: &SimDisk,
     kv: &SimKv,
     options: StoreOptions,
-) -> Result<(FragmentStore, StoreRecovered), OpenError> {
+) -> Result<(FragmentStore, StoreRecovered), OpenStoreError> {
     let context = Context::current();
     FragmentStore::open(disk.mount(), kv.mount(), context.entropy.clone(), &context.tasks, options).await
 }
@@ -80,7 +85,7 @@ pub fn sim<T, F: Future<Output = T>>(seed: u64, main: impl FnOnce() -> F) -> T {
 /// Panics unless the store returns exactly the bytes of `expected`.
 pub async fn assert_reads(store: &FragmentStore, expected: &Fragment) {
     let layout = expected.layout().expect("sound");
-    let cells = store.get_cells(expected.blob, expected.index, cairn_erasure::StripeNumber(0), layout.stripe_count());
+    let cells = store.get_cells(expected.id(), cairn_erasure::StripeNumber(0), layout.stripe_count());
     let cells = cells.await.unwrap_or_else(|error| panic!("blob {}: {error:?}", expected.blob));
     assert!(cells.payload == expected.payload.concat(), "wrong bytes for blob {}", expected.blob);
     assert_eq!(cells.digests, expected.digests);

@@ -10,7 +10,7 @@
 
 use cairn_catalog::command::{SetBucketDocument, VersionCheck};
 use cairn_catalog::reply::Refusal;
-use cairn_catalog::rows::{BucketAddress, Nothing};
+use cairn_catalog::rows::BucketAddress;
 use cairn_metadata::MetadataError;
 use cairn_replication::rules::Rules;
 use cairn_replication::site::{Acceptance, AcceptedSource, AcceptedSources, LocalBucket, SOURCES_DOCUMENT};
@@ -22,11 +22,11 @@ use super::enable::{change_bucket, change_rules, other_address};
 use super::peer::Pair;
 use super::places::{bucket_text, deadline, named_bucket};
 use crate::admin::administrator::Administrator;
-use crate::admin::api::Perform;
 use crate::admin::error::{AdminError, Entity};
 use crate::admin::operation;
+use crate::admin::operation::Perform;
+use crate::failover;
 use crate::gateway::Gateway;
-use crate::home;
 use crate::limits::{ACCEPTED_BUCKETS_MAX, CREATED_BUCKETS_MAX, CREATION_COUNTED_MIN};
 
 /// The bucket document that holds [`Consents`].
@@ -43,7 +43,7 @@ impl Perform for AcceptReplication {
         format!("{}: {}", self.route, if self.allow { "accepted" } else { "revoked" })
     }
 
-    async fn perform(self, by: &Administrator) -> Result<operation::Nothing, AdminError> {
+    async fn perform(self, by: &Administrator) -> Result<operation::Done, AdminError> {
         let gateway = &by.gateway;
         let bucket = named_bucket(gateway, &self.route.bucket).await?;
         let there = other_address(gateway, &bucket, &self.route).await?;
@@ -64,10 +64,10 @@ impl Perform for AcceptReplication {
                 change_rules(gateway, &bucket, remove).await?;
             }
             change_source(gateway, pair, |_| None).await?;
-            home::unpair_bucket(gateway, pair.here, pair.there).await?;
+            failover::unpair_bucket(gateway, pair.here, pair.there).await?;
         }
         free_creation(gateway, pair).await?;
-        Ok(operation::Nothing {})
+        Ok(operation::Done {})
     }
 }
 
@@ -166,7 +166,7 @@ fn stored_list(name: &str, list: &impl Record, length: usize) -> Result<SetBucke
 /// The region has created too many buckets that no administrator has accepted.
 pub(super) async fn count_creation(gateway: &Gateway, pair: Pair<'_>) -> Result<(), AdminError> {
     require_room(gateway, pair).await?;
-    let (session, any) = (gateway.objects().session(), VersionCheck::Any(Nothing::default()));
+    let (session, any) = (gateway.objects().session(), VersionCheck::Any);
     let stored = session.put_region_document(&creation_name(pair), any, pair.here.encode(), deadline(gateway)).await;
     stored.map_err(AdminError::Catalog)?;
     // Of two creations that run at the same time, at least one sees the other now.
@@ -193,7 +193,7 @@ async fn require_room(gateway: &Gateway, pair: Pair<'_>) -> Result<(), AdminErro
         let unchanged = VersionCheck::Is(entry.row.version);
         match session.delete_region_document(&entry.name, unchanged, deadline(gateway)).await {
             Ok(()) => count -= 1,
-            Err(MetadataError::Refused(Refusal::NoSuchEntity(_) | Refusal::VersionDiffers(_))) => {}
+            Err(MetadataError::Refused(Refusal::NoSuchEntity | Refusal::VersionDiffers(_))) => {}
             Err(error) => return Err(AdminError::Catalog(error)),
         }
     }
@@ -208,9 +208,9 @@ async fn require_room(gateway: &Gateway, pair: Pair<'_>) -> Result<(), AdminErro
 
 /// Takes `pair.here` out of the count of [`count_creation`].
 async fn free_creation(gateway: &Gateway, pair: Pair<'_>) -> Result<(), AdminError> {
-    let (session, any) = (gateway.objects().session(), VersionCheck::Any(Nothing::default()));
+    let (session, any) = (gateway.objects().session(), VersionCheck::Any);
     match session.delete_region_document(&creation_name(pair), any, deadline(gateway)).await {
-        Ok(()) | Err(MetadataError::Refused(Refusal::NoSuchEntity(_))) => Ok(()),
+        Ok(()) | Err(MetadataError::Refused(Refusal::NoSuchEntity)) => Ok(()),
         Err(error) => Err(AdminError::Catalog(error)),
     }
 }

@@ -3,18 +3,17 @@
 
 use std::sync::Arc;
 
-use cairn_catalog::query::{Answer, ListBuckets, NamedAccount, Query};
+use cairn_catalog::query::{ListBuckets, NamedAccount};
 use cairn_catalog::rows::{BucketAddress, RuleFilter, Selection};
 use cairn_replication::homes::is_carried;
 use cairn_replication::site::LocalBucket;
 use cairn_types::ClusterId;
 
-use super::Place;
+use super::BucketReference;
 use super::enable::find_account;
 use super::peer::{Pair, Task, ask};
 use super::places::{bucket_text, deadline};
 use crate::admin::administrator::Administrator;
-use crate::admin::catalog::UNEXPECTED;
 use crate::admin::error::AdminError;
 use crate::gateway::Gateway;
 use crate::limits::BUCKETS_PER_QUERY;
@@ -47,9 +46,7 @@ pub(in crate::admin) async fn buckets_of(
     while let Some(after) = next {
         let (namespace, owner) = (account.row.namespace.clone(), Some(account.id.clone()));
         let list = ListBuckets { namespace, owner, after, max: BUCKETS_PER_QUERY, ..ListBuckets::default() };
-        let Answer::Buckets(page) = by.ask(Query::ListBuckets(list)).await? else {
-            return Err(AdminError::Catalog(UNEXPECTED));
-        };
+        let page = by.ask(list).await?;
         for listed in &page.entries {
             buckets.extend(by.gateway.replication().bucket_by_id(listed.bucket).await?);
         }
@@ -125,7 +122,7 @@ pub(super) async fn carried_owner(gateway: &Gateway, pair: Pair<'_>) -> Result<O
 }
 
 async fn explain_other_owner(gateway: &Gateway, pair: Pair<'_>, owner: &str) -> Result<String, AdminError> {
-    let (name, there) = (bucket_text(pair.here), Place::of(gateway, pair.there).await?);
+    let (name, there) = (bucket_text(pair.here), BucketReference::of(gateway, pair.there).await?);
     let region = there.region.as_deref().unwrap_or_default();
     Ok(format!(
         "bucket '{name}' belongs to account '{owner}', but {there} does not, so '{owner}' could not use it after a \

@@ -4,16 +4,17 @@
 //! Every step can be repeated, and rules are written last. So an interrupted `enable` is finished by running it again.
 
 use cairn_catalog::command::SetBucketDocument;
-use cairn_catalog::query::{Answer, NamedAccount, Query};
+use cairn_catalog::query::NamedAccount;
 use cairn_catalog::reply::Refusal;
-use cairn_catalog::rows::{BucketAddress, BucketSettings, Ownership, VersioningMode};
+use cairn_catalog::rows::{BucketAddress, BucketSettings, VersioningMode};
 use cairn_metadata::{MetadataError, NewBucket, Route, create_bucket, record_configuration, set_bucket_document};
 use cairn_replication::homes::is_carried;
-use cairn_replication::rules::{self, NewRule, Rules, RulesError, Stored};
+use cairn_replication::rules::{self, BaseConfiguration, NewRule, Rules, RulesError};
 use cairn_replication::site::{Acceptance, AcceptedSource, AcceptedSources, LocalBucket, SOURCES_DOCUMENT};
 use cairn_s3::S3Error;
 use cairn_s3::operation::BucketConfiguration;
 use cairn_types::record::Record;
+use cairn_types::s3::ObjectOwnership;
 use cairn_types::{BucketName, CanonicalId};
 use serde::{Deserialize, Serialize};
 
@@ -21,14 +22,13 @@ use super::consent::{CONSENTS_DOCUMENT, Consents, count_creation, has_consent, l
 use super::coverage::carried_owner_problem;
 use super::peer::{Pair, Task, ask};
 use super::places::{bucket_text, cluster_of, deadline, existing_bucket, named_bucket, parse_address};
-use super::{EnableReplication, Place, ReplicationEnabled, ReplicationMode, RouteChoice, RuleOptions};
+use super::{BucketReference, EnableReplication, ReplicationEnabled, ReplicationMode, RouteChoice, RuleOptions};
 use crate::admin::administrator::Administrator;
-use crate::admin::api::Perform;
-use crate::admin::catalog::UNEXPECTED;
 use crate::admin::error::{AdminError, Entity};
 use crate::admin::names::AccountReference;
+use crate::admin::operation::Perform;
+use crate::failover::{self, Writers};
 use crate::gateway::Gateway;
-use crate::home::{self, Writers};
 use crate::kms::ROOT_ACCOUNT;
 use crate::limits::BUCKET_CHANGE_ATTEMPTS_MAX;
 
@@ -66,21 +66,21 @@ impl Perform for EnableReplication {
         let preparation = Preparation {
             owner: source.row.owner.digits.clone(),
             object_lock: source.row.settings.object_lock,
-            owner_enforced: source.row.settings.ownership == Ownership::BucketOwnerEnforced,
+            owner_enforced: source.row.settings.ownership == ObjectOwnership::BucketOwnerEnforced,
             two_way,
         };
         let created = ask(gateway, pair, Task::Prepare(preparation)).await?;
-        let destination = Place::of(gateway, &there).await?;
+        let destination = BucketReference::of(gateway, &there).await?;
         let paired = pair_prepared(gateway, pair, mode, &options).await;
         paired.map_err(|error| error.after(format!("bucket {destination} is ready to receive")))?;
         if is_remote && is_shared_with(gateway, &source.row.owner, &there).await? {
             // Copy the bucket's configuration now, or an immediate `verify` would find a difference. If this fails,
             // the replicator's next round copies it.
-            let _ = home::repair_identities(gateway, there.cluster).await;
+            let _ = failover::repair_identities(gateway, there.cluster).await;
         }
         let owner_problem = carried_owner_problem(gateway, &source, &there).await;
         let owner_problem = owner_problem.map_err(|error| error.after("the rules are written".to_owned()))?;
-        let (source, one_writer) = (Place::of(gateway, here).await?, mode == ReplicationMode::OneWriter);
+        let (source, one_writer) = (BucketReference::of(gateway, here).await?, mode == ReplicationMode::OneWriter);
         Ok(ReplicationEnabled {
             source,
             destination,
@@ -112,7 +112,7 @@ async fn pair_prepared(
             ReplicationMode::TwoWay => Writers::Both,
             ReplicationMode::OneWriter => Writers::OneWriter,
         };
-        home::pair_bucket(gateway, pair.here, pair.there, writers).await?;
+        failover::pair_bucket(gateway, pair.here, pair.there, writers).await?;
     }
     let rule = new_rule(gateway, pair.there, options).await?;
     add_rule(gateway, &*existing_bucket(gateway, pair.here).await?, rule).await?;
@@ -202,7 +202,8 @@ pub(super) async fn withdraw_consent(gateway: &Gateway, pair: Pair<'_>) -> Resul
 
 /// Returns the refusal that tells the other region's administrator what to ask for.
 async fn consent_needed(gateway: &Gateway, pair: Pair<'_>) -> Result<AdminError, AdminError> {
-    let (name, Place { region, bucket }) = (bucket_text(pair.here), Place::of(gateway, pair.there).await?);
+    let (name, BucketReference { region, bucket }) =
+        (bucket_text(pair.here), BucketReference::of(gateway, pair.there).await?);
     Ok(AdminError::Refused(format!(
         "bucket '{name}' exists already. Its administrator must agree with `cairn admin replication accept {name} \
          --from {} --bucket {bucket}`",
@@ -242,7 +243,11 @@ async fn create(
         settings: BucketSettings {
             versioning: VersioningMode::Enabled,
             object_lock: source.object_lock,
-            ownership: if source.owner_enforced { Ownership::BucketOwnerEnforced } else { Ownership::ObjectWriter },
+            ownership: if source.owner_enforced {
+                ObjectOwnership::BucketOwnerEnforced
+            } else {
+                ObjectOwnership::ObjectWriter
+            },
             ..BucketSettings::default()
         },
         documents: vec![
@@ -262,11 +267,12 @@ async fn create(
 pub(super) async fn find_account(gateway: &Gateway, reference: &str) -> Result<NamedAccount, AdminError> {
     let entity = || Entity::Account(reference.to_owned());
     let query = AccountReference::parse(reference).map_err(|_| AdminError::NotFound(entity()))?.query();
-    match gateway.metadata().query(Route::ROOT, Query::FindAccount(query), deadline(gateway)).await {
-        Ok(Answer::Account(found)) => Ok(*found),
-        Ok(_) => Err(AdminError::Catalog(UNEXPECTED)),
-        Err(error) => Err(AdminError::of(error, entity())),
-    }
+    let found = gateway
+        .metadata()
+        .query(Route::ROOT, query, deadline(gateway))
+        .await
+        .map_err(|error| AdminError::of(error, entity()))?;
+    Ok(*found)
 }
 
 /// Writes the rule from `pair.here` to `pair.there`, because the administrator of `pair.there` has asked for it.
@@ -316,7 +322,7 @@ async fn add_rule_with_consent(gateway: &Gateway, pair: Pair<'_>, options: &Rule
             .and_then(|()| new.configuration().check())
             .map_err(|error| AdminError::Refused(error.message.to_string()))?;
         let (id, config_version) = (bucket.view.id, bucket.view.config_version);
-        let checked = Stored { id, config_version, documents: &bucket.documents };
+        let checked = BaseConfiguration { id, config_version, documents: &bucket.documents };
         match rules::store(gateway.objects().session(), checked, new, deadline(gateway)).await {
             Err(MetadataError::Refused(Refusal::ConfigurationChanged(_))) => {}
             result => return result.map(|()| true).map_err(AdminError::Catalog),
@@ -332,7 +338,7 @@ async fn new_rule(
 ) -> Result<NewRule, AdminError> {
     Ok(NewRule {
         destination: destination.clone(),
-        region: Place::of(gateway, destination).await?.region,
+        region: BucketReference::of(gateway, destination).await?.region,
         existing: options.existing,
         prefixes: options.prefixes.clone(),
         removals: options.deletes,

@@ -9,7 +9,7 @@
 use async_trait::async_trait;
 use bytes::Bytes;
 use cairn_catalog::rows::BucketAddress;
-use cairn_replication::compare::{Options, Progress};
+use cairn_replication::compare::{ComparisonOptions, Progress};
 use cairn_replication::link::{LinkBody, LinkError, LinkService, empty_body};
 use cairn_replication::regions::Region;
 use cairn_runtime::select::{Either, select};
@@ -46,7 +46,7 @@ pub(super) enum Task {
     AddRule(RuleOptions),
     /// Do one step of comparing the bucket with its replicas in the caller's bucket. The answer is the new progress, or
     /// `null` if there is no such rule.
-    Compare { options: Options, progress: Progress },
+    Compare { options: ComparisonOptions, progress: Progress },
     /// The answer is the canonical id of the bucket's owner, or `null` unless that account is carried over the link.
     CarriedOwner,
 }

@@ -9,7 +9,7 @@ use cairn_runtime::Instant;
 use cairn_s3::address::Namespace;
 use cairn_types::{BucketName, ClusterId};
 
-use super::{Place, RouteChoice};
+use super::{BucketReference, RouteChoice};
 use crate::admin::error::{AdminError, Entity};
 use crate::gateway::Gateway;
 use crate::limits::CATALOG_WAIT_MAX;
@@ -69,7 +69,7 @@ pub(super) async fn named_bucket(gateway: &Gateway, text: &str) -> Result<Arc<Lo
     existing_bucket(gateway, &parse_address(gateway.replication().cluster, text)?).await
 }
 
-impl Place {
+impl BucketReference {
     /// Names a bucket. A region that is no longer linked is named by its cluster id.
     pub(super) async fn of(gateway: &Gateway, address: &BucketAddress) -> Result<Self, AdminError> {
         let (replication, bucket) = (gateway.replication(), bucket_text(address));
@@ -95,7 +95,7 @@ impl RouteChoice {
     ) -> Result<Vec<BucketAddress>, AdminError> {
         let mut chosen = Vec::new();
         for other in others {
-            let place = Place::of(gateway, &other).await?;
+            let place = BucketReference::of(gateway, &other).await?;
             let is_other_bucket = |name: &String| *name == place.bucket || *name == other.name;
             if (self.region.is_none() || self.region == place.region)
                 && self.other_bucket.as_ref().is_none_or(is_other_bucket)

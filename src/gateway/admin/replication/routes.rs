@@ -14,15 +14,15 @@ use super::enable::{change_rules, withdraw_consent};
 use super::peer::Pair;
 use super::places::{deadline, existing_bucket, named_bucket};
 use super::{
-    ChangeReplication, FailurePosition, ListReplicationFailures, Place, ReplicationFailure, ReplicationFailureList,
-    RouteAction, RouteInfo, RouteList, ShowReplication,
+    BucketReference, ChangeReplication, FailurePosition, ListReplicationFailures, ReplicationFailure,
+    ReplicationFailureList, RouteAction, RouteInfo, RouteList, ShowReplication,
 };
 use crate::admin::LISTED_MAX;
 use crate::admin::administrator::Administrator;
-use crate::admin::api::Perform;
 use crate::admin::error::AdminError;
+use crate::admin::operation::Perform;
+use crate::failover;
 use crate::gateway::Gateway;
-use crate::home;
 
 impl Perform for ShowReplication {
     fn about(&self) -> String {
@@ -57,11 +57,11 @@ async fn buckets_with_readers(gateway: &Gateway) -> Result<BTreeSet<BucketId>, A
 }
 
 async fn routes_of(gateway: &Gateway, bucket: &LocalBucket) -> Result<RouteList, AdminError> {
-    let source = Place::of(gateway, &bucket.address).await?;
+    let source = BucketReference::of(gateway, &bucket.address).await?;
     let mut routes = Vec::new();
     for route in &bucket.routes {
         let status = route_status(gateway.replication(), bucket, route).await;
-        let destination = Place::of(gateway, &route.destination).await?;
+        let destination = BucketReference::of(gateway, &route.destination).await?;
         routes.push(RouteInfo { source: source.clone(), destination, status: status.map_err(AdminError::Catalog)? });
     }
     Ok(RouteList { routes, next: None })
@@ -108,10 +108,10 @@ async fn act(
         RouteAction::Disable => {
             // The rule goes late: while it exists, the command can be repeated.
             withdraw_consent(gateway, Pair { here: &bucket.address, there: destination }).await?;
-            home::unpair_bucket(gateway, &bucket.address, destination).await?;
+            failover::unpair_bucket(gateway, &bucket.address, destination).await?;
             change_rules(gateway, bucket, edit).await?;
             // While the rule existed, the other region could pair the buckets again.
-            Ok(home::unpair_bucket(gateway, &bucket.address, destination).await?)
+            Ok(failover::unpair_bucket(gateway, &bucket.address, destination).await?)
         }
         RouteAction::Resync => {
             let Some(route) = bucket.route_to(destination) else { return Ok(()) };
@@ -155,7 +155,7 @@ impl Perform for ListReplicationFailures {
         let query = ListSetAside { bucket: bucket.view.id, reader: reader.id, after: after.into(), max: LISTED_MAX };
         let page = gateway.metadata().set_aside(*shard, query, deadline(gateway)).await?;
         let next = page.next.map(|after| FailurePosition { after: after.into(), ..first }).or_else(|| positions.next());
-        let destination = Place::of(gateway, &reader.row.destination).await?;
+        let destination = BucketReference::of(gateway, &reader.row.destination).await?;
         Ok(ReplicationFailureList { failures: described(gateway, &bucket, &destination, page.changes).await?, next })
     }
 }
@@ -163,25 +163,29 @@ impl Perform for ListReplicationFailures {
 async fn described(
     gateway: &Gateway,
     bucket: &LocalBucket,
-    destination: &Place,
+    destination: &BucketReference,
     changes: Vec<SetAsideChange>,
 ) -> Result<Vec<ReplicationFailure>, AdminError> {
     let name = |change: &SetAsideChange| VersionName { key: change.key.clone(), order: change.order };
     let names: Vec<_> = changes.iter().map(name).collect();
     let states = gateway.objects().export(&bucket.view, &names, 0).await;
     let states = states.map_err(|error| SiteError::unavailable(&error))?;
-    let describe = |(SetAsideChange { key, order, row }, state)| ReplicationFailure {
-        destination: destination.clone(),
-        key: key.as_str().to_owned(),
-        version_id: version_id(order, &state).to_string(),
-        reason: match row.reason {
-            SetAsideReason::Slow(_) => "slow".to_owned(),
-            SetAsideReason::Failed(reason) => reason,
-        },
-        attempts: row.attempts,
-        since: row.time.to_string(),
-        next_try: row.next_try.max(row.time).to_string(),
-        bytes: row.size,
+    let describe = |(SetAsideChange { key, order, row }, state)| {
+        let (reason, explanation) = match &row.reason {
+            SetAsideReason::Slow => ("slow", "the version is still on its way"),
+            SetAsideReason::Failed(text) => text.split_once(": ").unwrap_or((text, "")),
+        };
+        ReplicationFailure {
+            destination: destination.clone(),
+            key: key.as_str().to_owned(),
+            version_id: version_id(order, &state).to_string(),
+            reason: reason.to_owned(),
+            explanation: explanation.to_owned(),
+            attempts: row.attempts,
+            since: row.time.to_string(),
+            next_try: row.next_try.max(row.time).to_string(),
+            bytes: row.size,
+        }
     };
     Ok(changes.into_iter().zip(states).map(describe).collect())
 }
@@ -190,6 +194,6 @@ fn version_id(order: VersionOrder, state: &Exported) -> VersionId {
     match state {
         Exported::Version(version) => version.row.id(),
         Exported::Removed(removal) => VersionId::of(order, removal.null, removal.reserved_id),
-        Exported::Absent(_) => VersionId::Ordered(order),
+        Exported::Absent => VersionId::Ordered(order),
     }
 }

@@ -4,19 +4,19 @@
 use std::collections::BTreeSet;
 
 use cairn_catalog::rows::BucketAddress;
-use cairn_replication::compare::{Comparison, Options, Progress, Tally};
+use cairn_replication::compare::{Comparison, ComparisonOptions, Progress, Tally};
 use cairn_replication::limits::UNEQUAL_VERSIONS_NAMED_MAX;
 use cairn_replication::site::{LocalBucket, SiteError};
 
 use super::coverage::{carried_owner_problem, enabled_destinations, left_out};
 use super::peer::{Pair, Task, ask};
 use super::places::named_bucket;
-use super::{Direction, ListDirections, ListedDirection, Place, VerifyIdentities, VerifyReplication};
+use super::{BucketReference, Direction, ListDirections, ListedDirection, VerifyIdentities, VerifyReplication};
 use crate::admin::administrator::Administrator;
-use crate::admin::api::Perform;
 use crate::admin::error::AdminError;
+use crate::admin::operation::Perform;
+use crate::failover;
 use crate::gateway::Gateway;
-use crate::home;
 use crate::limits::BUCKET_CHANGE_ATTEMPTS_MAX;
 
 fn destinations(bucket: &LocalBucket) -> Vec<BucketAddress> {
@@ -36,10 +36,10 @@ impl Perform for ListDirections {
     async fn perform(self, by: &Administrator) -> Result<Vec<ListedDirection>, AdminError> {
         let gateway = &by.gateway;
         let bucket = named_bucket(gateway, &self.routes.bucket).await?;
-        let here = Place::of(gateway, &bucket.address).await?;
+        let here = BucketReference::of(gateway, &bucket.address).await?;
         let mut directions = Vec::new();
         for other in self.routes.among(gateway, possible_sources(&bucket)).await? {
-            let there = Place::of(gateway, &other).await?;
+            let there = BucketReference::of(gateway, &other).await?;
             if let Some(route) = bucket.route_to(&other) {
                 let direction = Direction { source: here.clone(), destination: there.clone() };
                 directions.push(ListedDirection { direction, left_out: left_out(&route.selection) });
@@ -81,7 +81,7 @@ pub(crate) async fn verify_direction(
 ) -> Result<Tally, AdminError> {
     let (mut progress, mut differences) = (Progress::default(), Vec::new());
     while !progress.is_done {
-        let next = step_at_source(gateway, source, destination, Options::default(), progress).await?;
+        let next = step_at_source(gateway, source, destination, ComparisonOptions::default(), progress).await?;
         let no_rule = || format!("bucket '{}' has no rule that replicates to '{}'", source.name, destination.name);
         progress = next.ok_or_else(|| AdminError::Refused(no_rule()))?;
         differences.append(&mut progress.tally.differences);
@@ -94,7 +94,7 @@ async fn step_at_source(
     gateway: &Gateway,
     source: &BucketAddress,
     destination: &BucketAddress,
-    options: Options,
+    options: ComparisonOptions,
     progress: Progress,
 ) -> Result<Option<Progress>, AdminError> {
     let cluster = gateway.replication().cluster;
@@ -118,7 +118,7 @@ pub(super) async fn step(
     gateway: &Gateway,
     pair: Pair<'_>,
     asker: Asker,
-    options: Options,
+    options: ComparisonOptions,
     mut progress: Progress,
 ) -> Result<Option<Progress>, AdminError> {
     let mut attempts = 0;
@@ -159,10 +159,10 @@ impl Perform for VerifyIdentities {
         }
         let mut differences = Vec::new();
         for region in regions {
-            let mut found = home::identity_differences(gateway, &bucket.row.owner, region).await?;
+            let mut found = failover::identity_differences(gateway, &bucket.row.owner, region).await?;
             if self.repair && !found.is_empty() {
-                home::repair_identities(gateway, region).await?;
-                found = home::identity_differences(gateway, &bucket.row.owner, region).await?;
+                failover::repair_identities(gateway, region).await?;
+                found = failover::identity_differences(gateway, &bucket.row.owner, region).await?;
             }
             differences.extend(found);
             for there in self.routes.among(gateway, enabled_destinations(&bucket, region)).await? {

@@ -1,6 +1,5 @@
 use cairn_catalog::query::{Answer, BucketFound, Query};
 use cairn_catalog::reply::Refusal;
-use cairn_catalog::rows::Nothing;
 use cairn_metadata::ServiceError;
 use cairn_runtime::{Context, sim};
 use cairn_s3::address::Namespace;
@@ -14,7 +13,7 @@ fn has(id: u64) -> impl FnMut(&Query) -> Result<Answer, ServiceError> + Send + '
 }
 
 fn has_none(_: &Query) -> Result<Answer, ServiceError> {
-    Ok(Answer::Refused(Refusal::NoSuchBucket(Nothing::default())))
+    Ok(Answer::Refused(Refusal::NoSuchBucket))
 }
 
 async fn find(buckets: &Buckets, context: &Context, since: Moment) -> Option<u64> {

@@ -10,16 +10,16 @@ use http::{Request, Response, StatusCode};
 use hyper::body::Incoming;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
 
-use super::{Link, serve_connection};
+use super::{ConnectionState, serve_connection};
 use crate::http1::{RequestBody, ResponseBody};
 
 /// A test handler. Returns the gate's error if the request head was refused. Otherwise `/refuse` gets 403, `/slow`
 /// waits 5 seconds before reading the body, and any other path reads the body at once.
-async fn handler(context: Context, link: Arc<Link>, request: Request<Incoming>) -> Response<ResponseBody> {
-    let number = link.next();
+async fn handler(context: Context, shared: Arc<ConnectionState>, request: Request<Incoming>) -> Response<ResponseBody> {
+    let number = shared.next();
     let path = request.uri().path().to_owned();
     let mut body = RequestBody::new(request.into_body(), None);
-    let (status, text) = match link.refusal(number) {
+    let (status, text) = match shared.refusal(number) {
         Some(error) => (error.code.status(), error.code.as_str().to_owned()),
         None if path == "/refuse" => (StatusCode::FORBIDDEN, "refused".to_owned()),
         None => {
@@ -32,9 +32,9 @@ async fn handler(context: Context, link: Arc<Link>, request: Request<Incoming>) 
     let mut response = Response::new(ResponseBody::Whole(Bytes::from(text)));
     *response.status_mut() = status;
     if !body.is_finished() {
-        link.linger();
+        shared.linger();
     }
-    if !body.is_finished() || link.is_last(number) {
+    if !body.is_finished() || shared.is_last(number) {
         response.headers_mut().insert("connection", http::HeaderValue::from_static("close"));
     }
     response
@@ -57,7 +57,7 @@ fn connect(context: &Context) -> (DuplexStream, watch::Sender<bool>) {
     let served = context.clone();
     context.tasks.spawn("connection", OnExit::Ignore, async move {
         let clock = served.clock.clone();
-        let handler = move |link, request| handler(served.clone(), link, request);
+        let handler = move |shared, request| handler(served.clone(), shared, request);
         let stopped = async move {
             let _ = stopped.wait_for(|stop| *stop).await;
         };

@@ -6,16 +6,16 @@ use cairn_runtime::{Context, sim};
 use cairn_s3::S3ErrorCode;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
 
-use super::{ClientLimits, Gate, Link, SUBSTITUTE_GET};
+use super::{ClientLimits, ConnectionState, Gate, SUBSTITUTE_GET};
 
 const GOOD: &[u8] =
     b"PUT /b/k HTTP/1.1\r\nhost: h\r\ncontent-length: 5\r\n\r\n12345GET /b/k HTTP/1.1\r\nhost: h\r\n\r\n";
 const BAD: &[u8] = b"GET /b/k HTTP/1.1\r\nhost: h\r\ncontent-length: x\r\n\r\nGET / HTTP/1.1\r\n\r\n";
 
 /// Sends `pieces` one by one and returns the bytes that pass the gate.
-async fn passed(context: &Context, pieces: Vec<Vec<u8>>, link: &Arc<Link>) -> Vec<u8> {
+async fn passed(context: &Context, pieces: Vec<Vec<u8>>, shared: &Arc<ConnectionState>) -> Vec<u8> {
     let (mut client, server) = duplex(1 << 16);
-    let mut gate = Gate::new(server, Arc::clone(link), context.clock.clone(), ClientLimits::default());
+    let mut gate = Gate::new(server, Arc::clone(shared), context.clock.clone(), ClientLimits::default());
     let sender = context.clone();
     context.tasks.spawn("client", cairn_runtime::OnExit::Ignore, async move {
         for piece in pieces {
@@ -49,14 +49,14 @@ fn valid_requests_pass_however_they_are_split_into_reads() {
 fn a_refused_head_is_replaced_and_nothing_after_it_passes() {
     sim::run(2, |context| async move {
         for size in [1, 3, 40, 1_000] {
-            let link = Arc::<Link>::default();
+            let shared = Arc::<ConnectionState>::default();
             let bytes = [GOOD, BAD].concat();
             let pieces = bytes.chunks(size).map(<[u8]>::to_vec).collect();
-            let seen = passed(&context, pieces, &link).await;
+            let seen = passed(&context, pieces, &shared).await;
             assert_eq!(seen, [GOOD, SUBSTITUTE_GET].concat(), "pieces of {size}");
-            assert!(link.refusal(2).is_none());
-            assert_eq!(link.refusal(3).map(|error| error.code), Some(S3ErrorCode::InvalidArgument));
-            assert!(link.is_last(3) && link.lingers());
+            assert!(shared.refusal(2).is_none());
+            assert_eq!(shared.refusal(3).map(|error| error.code), Some(S3ErrorCode::InvalidArgument));
+            assert!(shared.is_last(3) && shared.lingers());
         }
     });
 }
@@ -64,19 +64,19 @@ fn a_refused_head_is_replaced_and_nothing_after_it_passes() {
 #[test]
 fn a_chunked_request_is_the_last_one() {
     sim::run(3, |context| async move {
-        let link = Arc::<Link>::default();
+        let shared = Arc::<ConnectionState>::default();
         let bytes = b"PUT /b/k HTTP/1.1\r\nhost: h\r\ntransfer-encoding: chunked\r\n\r\n1\r\na\r\n0\r\n\r\n".to_vec();
-        assert_eq!(passed(&context, vec![bytes.clone()], &link).await, bytes);
-        assert!(link.is_last(1) && !link.lingers());
+        assert_eq!(passed(&context, vec![bytes.clone()], &shared).await, bytes);
+        assert!(shared.is_last(1) && !shared.lingers());
     });
 }
 
 #[test]
 fn a_head_that_arrives_too_slowly_times_out() {
     sim::run(4, |context| async move {
-        let link = Arc::<Link>::default();
+        let shared = Arc::<ConnectionState>::default();
         let (mut client, server) = duplex(64);
-        let mut gate = Gate::new(server, Arc::clone(&link), context.clock.clone(), ClientLimits::default());
+        let mut gate = Gate::new(server, Arc::clone(&shared), context.clock.clone(), ClientLimits::default());
         let sender = context.clone();
         context.tasks.spawn("client", cairn_runtime::OnExit::Ignore, async move {
             while client.write_all(b"a").await.is_ok() {
@@ -87,7 +87,7 @@ fn a_head_that_arrives_too_slowly_times_out() {
         let mut buffer = [0; 512];
         let count = gate.read(&mut buffer).await.unwrap();
         assert_eq!(&buffer[..count], SUBSTITUTE_GET);
-        assert_eq!(link.refusal(1).map(|error| error.code), Some(S3ErrorCode::RequestTimeout));
+        assert_eq!(shared.refusal(1).map(|error| error.code), Some(S3ErrorCode::RequestTimeout));
         let took = context.clock.now() - began;
         assert!((29..=32).contains(&took.as_secs()), "{took:?}");
     });
@@ -97,9 +97,9 @@ fn a_head_that_arrives_too_slowly_times_out() {
 fn a_body_that_stops_or_trickles_times_out() {
     for pause in [1, 1_000_000] {
         sim::run(5, move |context| async move {
-            let link = Arc::<Link>::default();
+            let shared = Arc::<ConnectionState>::default();
             let (mut client, server) = duplex(1 << 16);
-            let mut gate = Gate::new(server, Arc::clone(&link), context.clock.clone(), ClientLimits::default());
+            let mut gate = Gate::new(server, Arc::clone(&shared), context.clock.clone(), ClientLimits::default());
             let sender = context.clone();
             context.tasks.spawn("client", cairn_runtime::OnExit::Ignore, async move {
                 client.write_all(b"PUT /b/k HTTP/1.1\r\ncontent-length: 100000\r\n\r\n").await.unwrap();

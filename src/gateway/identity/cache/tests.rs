@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cairn_catalog::query::{AccessKeyFound, Answer, Query};
 use cairn_catalog::reply::Refusal;
-use cairn_catalog::rows::{AccessKeyRow, AccessKeyState, Nothing};
+use cairn_catalog::rows::{AccessKeyRow, AccessKeyState};
 use cairn_metadata::ServiceError;
 use cairn_runtime::{Context, sim};
 use cairn_s3::S3ErrorCode;
@@ -33,12 +33,12 @@ fn knows(row: AccessKeyRow) -> impl FnMut(&Query) -> Result<Answer, ServiceError
         Query::FindAccessKey(find) if find.id == "AK" => {
             Ok(Answer::AccessKey(Box::new(AccessKeyFound { key: row.clone(), ..AccessKeyFound::default() })))
         }
-        _ => Ok(Answer::Refused(Refusal::NoSuchEntity(Nothing::default()))),
+        _ => Ok(Answer::Refused(Refusal::NoSuchEntity)),
     }
 }
 
 fn knows_nobody(_: &Query) -> Result<Answer, ServiceError> {
-    Ok(Answer::Refused(Refusal::NoSuchEntity(Nothing::default())))
+    Ok(Answer::Refused(Refusal::NoSuchEntity))
 }
 
 fn silent(_: &Query) -> Result<Answer, ServiceError> {

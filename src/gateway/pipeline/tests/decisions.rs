@@ -6,25 +6,24 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cairn_catalog::query::AccessKeyFound;
 use cairn_catalog::rows::{AccessKeyRow, ObjectMeta, Requester, UserRow, VersionRow};
-use cairn_policy::{AclTarget, CannedAcl};
+use cairn_policy::{Acl, AclTarget};
 use cairn_runtime::{Context, sim};
 use cairn_s3::auth::SecretKey;
 use cairn_s3::operation::{Operation, S3Request};
 use cairn_s3::{RequestHead, S3Error, S3ErrorCode};
 use cairn_types::ObjectKey;
 use cairn_types::record::Record;
+use cairn_types::s3::CannedAcl;
 use http::{HeaderMap, HeaderValue, Method, Request, Uri};
 
-use super::super::authorised_bucket::AuthorisedBucket;
-use super::super::circumstances::{BodyConditionValues, Circumstances};
-use super::super::dispatch::authorise;
-use super::super::exchange::{Caller, Exchange};
 use super::{Photos, owner, version};
+use crate::access::{Access, AuthorisedBucket};
 use crate::cluster_key::SecretOwner;
 use crate::entrance::Client;
 use crate::gateway::Gateway;
-use crate::handlers;
 use crate::limits::CATALOG_WAIT_MAX;
+use crate::operations::{Serve, create_bucket};
+use crate::request::{BodyConditionValues, Caller, Circumstances, Exchange};
 
 /// A policy that does not match anybody in these tests.
 const SILENT: &str = r#"{"Statement":{"Effect":"Allow","Principal":{"CanonicalUser":"bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb"},"Action":"s3:GetObject","Resource":"arn:aws:s3:::photos/none"}}"#;
@@ -83,8 +82,14 @@ async fn known(context: &Context, photos: Photos, policy: Option<&'static str>) 
 }
 
 async fn decide(exchange: &Exchange, method: &Method, target: &'static str) -> Result<AuthorisedBucket, S3Error> {
-    let bucket = authorise(exchange, &operation(method, target), None).await?;
-    Ok(bucket.expect("the operation has a bucket"))
+    match operation(method, target) {
+        Operation::GetObject(get) => get.access().authorise(exchange, None).await,
+        Operation::PutObject(put) => put.access().authorise(exchange, None).await,
+        Operation::DeleteObject(delete) => delete.access().authorise(exchange, None).await,
+        Operation::DeleteObjectTagging(delete) => delete.access().authorise(exchange, None).await,
+        Operation::CompleteMultipartUpload(complete) => complete.access().authorise(exchange, None).await,
+        other => panic!("no test needs {}", other.name()),
+    }
 }
 
 fn code<T>(result: Result<T, S3Error>) -> Option<S3ErrorCode> {
@@ -98,7 +103,7 @@ fn each_version_that_a_request_reads_needs_its_own_decision() {
         let exchange = exchange(&gateway, Caller::Anonymous);
         let mut bucket = decide(&exchange, &Method::GET, "/photos/k").await.expect("it depends on the object");
         let private = version(("a", "b"));
-        let acl = CannedAcl::PublicRead.acl(AclTarget::Object { owner: &owner(), bucket_owner: &owner() });
+        let acl = Acl::canned(CannedAcl::PublicRead, AclTarget::Object { owner: &owner(), bucket_owner: &owner() });
         let acl = Some(acl.expect("an ACL of objects").encode());
         let public = VersionRow { meta: ObjectMeta { acl, ..private.meta.clone() }, ..private.clone() };
         assert_eq!(code(bucket.admit(&public)), None);
@@ -147,7 +152,7 @@ fn tags_of_a_new_bucket_need_a_right_of_their_own() {
             let exchange = known(&context, Photos::under(SILENT), Some(policy)).await;
             let Operation::CreateBucket(create) = operation(&Method::PUT, "/new") else { panic!("another operation") };
             // The fake root shard creates no buckets, so an allowed request fails with another error.
-            let answered = code(handlers::create_bucket(&exchange, create, document).await);
+            let answered = code(create_bucket(&exchange, create, document).await);
             assert_eq!(answered == Some(S3ErrorCode::AccessDenied), is_refused, "{policy} {answered:?}");
         }
     });

@@ -64,13 +64,13 @@ pub(crate) struct Request {
 }
 
 /// Grantee and permission.
-pub(crate) type Grant = (&'static str, &'static str);
+pub(crate) type GrantText = (&'static str, &'static str);
 
 /// The object or upload that is stored under the request's object key, if any.
 #[derive(Clone, Debug)]
 pub(crate) enum KeyContent {
     Nothing,
-    Object { owner: char, grants: Option<Vec<Grant>>, tag: Option<&'static str> },
+    Object { owner: char, grants: Option<Vec<GrantText>>, tag: Option<&'static str> },
     Upload { initiator: Option<char> },
 }
 
@@ -78,7 +78,7 @@ pub(crate) enum KeyContent {
 #[derive(Clone, Debug)]
 pub(crate) struct Bucket {
     pub(crate) policy: Vec<Statement>,
-    pub(crate) grants: Vec<Grant>,
+    pub(crate) grants: Vec<GrantText>,
     pub(crate) acls_are_off: bool,
     pub(crate) ignores_public_acls: bool,
     pub(crate) restricts: bool,
@@ -173,7 +173,7 @@ fn permission_on_object(action: &str) -> &'static str {
     }
 }
 
-fn granted(request: &Request, grants: &[Grant], bucket: &Bucket, wanted: &str) -> Vec<u8> {
+fn granted(request: &Request, grants: &[GrantText], bucket: &Bucket, wanted: &str) -> Vec<u8> {
     if wanted == "none" {
         return Vec::new();
     }

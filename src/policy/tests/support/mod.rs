@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cairn_policy::{
-    Acl, AclTarget, Action, BucketAccess, BucketPolicy, BucketRef, CannedAcl, ConditionKey, Decision, IdentityPolicy,
-    ObjectState, PolicyError, Principal, Question, RequestContext, Resource, Values, decide,
+    AccessedResource, Acl, AclTarget, Action, BucketAccess, BucketPolicy, BucketRef, ConditionKey, Decision,
+    IdentityPolicy, ObjectState, PolicyError, Principal, Question, RequestContext, Values, decide,
 };
+use cairn_types::s3::CannedAcl;
 use cairn_types::{AccountId, BucketName, CanonicalId, ObjectKey};
 use serde_json::Value as Json;
 
@@ -85,14 +86,14 @@ pub(crate) fn bucket_with(document: &Json) -> BucketAccess {
 
 /// Returns a bucket with this canned ACL.
 pub(crate) fn bucket_canned(canned: CannedAcl) -> BucketAccess {
-    let acl = canned.acl(AclTarget::Bucket { owner: &canonical(OWNER) }).expect("an ACL of buckets");
+    let acl = Acl::canned(canned, AclTarget::Bucket { owner: &canonical(OWNER) }).expect("an ACL of buckets");
     BucketAccess { acl: Some(acl), ..private_bucket() }
 }
 
 /// Returns the canned ACL for an object of `owner` in a bucket of `OWNER`.
 pub(crate) fn object_acl(canned: CannedAcl, owner: char) -> Acl {
     let target = AclTarget::Object { owner: &canonical(owner), bucket_owner: &canonical(OWNER) };
-    canned.acl(target).expect("an ACL of objects")
+    Acl::canned(canned, target).expect("an ACL of objects")
 }
 
 /// The values of condition keys in a request. The names are in lower case, except for a tag's key after `/`.
@@ -153,7 +154,7 @@ impl Caller {
         self
     }
 
-    pub(crate) fn ask(&self, action: Action, resource: Resource<'_>) -> Decision {
+    pub(crate) fn ask(&self, action: Action, resource: AccessedResource<'_>) -> Decision {
         decide(&Question {
             principal: &self.principal,
             identity_policies: &self.policies,
@@ -165,7 +166,7 @@ impl Caller {
 
     /// Returns whether the caller may do `action` on the bucket.
     pub(crate) fn may(&self, action: Action, bucket: &BucketAccess) -> bool {
-        self.ask(action, Resource::Bucket(bucket)).is_allowed()
+        self.ask(action, AccessedResource::Bucket(bucket)).is_allowed()
     }
 
     /// Returns whether the caller may do `action` on an object that `OWNER` owns and that has no ACL of its own.
@@ -181,7 +182,7 @@ impl Caller {
         name: &str,
         state: ObjectState<'_>,
     ) -> Decision {
-        self.ask(action, Resource::Object { bucket, key: &key(name), state })
+        self.ask(action, AccessedResource::Object { bucket, key: &key(name), state })
     }
 }
 

@@ -14,10 +14,10 @@ use super::{Schedule, Shipment};
 use crate::limits::{
     BATCH_BYTES_WANTED, BATCH_CHANGES_MAX, BATCH_FAILURES_MAX, BATCH_SLOW_AFTER, BATCHES_PER_FEED_MAX,
 };
-use crate::ship::{ChangeKind, Outcome};
-use crate::site::Failure;
+use crate::ship::{ChangeKind, ShipOutcome};
+use crate::site::SiteRefusal;
 
-const DELIVERED: Outcome = Outcome::Delivered { bytes: 1 };
+const DELIVERED: ShipOutcome = ShipOutcome::Delivered { bytes: 1 };
 
 /// A schedule for all lanes, with a feed, a shard that stores progress at once, and a time that the test moves.
 struct Bench {
@@ -74,7 +74,7 @@ impl Bench {
         self.next().unwrap()
     }
 
-    fn answer(&mut self, shipment: &Shipment, outcome: &Outcome) {
+    fn answer(&mut self, shipment: &Shipment, outcome: &ShipOutcome) {
         self.schedule.answered(shipment.id, vec![outcome.clone(); shipment.changes.len()], UnixMillis(0));
     }
 
@@ -99,7 +99,7 @@ fn the_cursor_waits_for_the_oldest_unanswered_change() {
                 [("a", 1), ("b", 2), ("c", 3)].map(|(name, version)| bench.send(put(name, version)));
             bench.answer(&second, &DELIVERED);
             assert_eq!(bench.stored_cursor(), 0, "the cursor has passed an unanswered change");
-            bench.answer(&first, &Outcome::NothingToDo);
+            bench.answer(&first, &ShipOutcome::NothingToDo);
             assert_eq!(bench.stored_cursor(), 2);
             bench.answer(&third, &DELIVERED);
             assert_eq!(bench.stored_cursor(), 3);
@@ -178,15 +178,15 @@ fn a_lane_that_is_ahead_repeats_nothing_and_other_lanes_are_left_alone() {
 fn the_cursor_passes_a_refused_or_large_version_only_after_its_row_is_stored() {
     with_bench(1, |mut bench| {
         let (refused, large) = (bench.send(put("a", 1)), bench.send(put("b", 2)));
-        bench.answer(&refused, &Outcome::Refused(Failure::new("DstBucketNotFound", "gone")));
-        bench.answer(&large, &Outcome::TooLarge);
+        bench.answer(&refused, &ShipOutcome::Refused(SiteRefusal::new("DstBucketNotFound", "gone")));
+        bench.answer(&large, &ShipOutcome::TooLarge);
         assert_eq!(bench.schedule.progress(), bench.schedule.progress(), "a lost command is sent again");
         let progress = bench.store();
         assert_eq!(bench.cursor, 0);
         let [refused, large] = [0, 1].map(|index| &progress.set_aside[index].row);
         assert_eq!(
             (&refused.reason, refused.next_try),
-            (&SetAsideReason::Failed("DstBucketNotFound".into()), UnixMillis(1_000))
+            (&SetAsideReason::Failed("DstBucketNotFound: gone".into()), UnixMillis(1_000))
         );
         assert_eq!((large.has_failed(), large.sequence, large.next_try), (false, 2, UnixMillis(0)));
         assert_eq!(bench.stored_cursor(), 2);
@@ -288,7 +288,7 @@ fn with_random_answers_no_change_is_lost_and_no_key_travels_twice_at_once() {
                     let shipment = travelling.swap_remove(entropy.below(travelling.len() as u64) as usize);
                     match entropy.below(4) {
                         0 => bench.schedule.failed(shipment.id, bench.now),
-                        1 => bench.answer(&shipment, &Outcome::TooLarge),
+                        1 => bench.answer(&shipment, &ShipOutcome::TooLarge),
                         _ => {
                             safe.extend(versions(&shipment));
                             bench.answer(&shipment, &DELIVERED);

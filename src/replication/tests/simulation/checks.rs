@@ -6,15 +6,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use cairn_catalog::query::{BodyRange, Exported, ListSetAside, VersionTarget};
-use cairn_catalog::rows::{Nothing, ReaderId, VersionName, VersionRow, VersionState, lane_of};
+use cairn_catalog::query::{BodyRange, Exported, ListSetAside, LookupTarget};
+use cairn_catalog::rows::{ReaderId, VersionName, VersionRow, VersionState, lane_of};
 use cairn_objects::{BucketView, ListRequest, ReadRequest};
+use cairn_test_cluster::key;
 
 use super::Stage;
 use super::clients::{Failure, KEYS, view_of};
 use super::history::{SharedHistory, region_of};
 use super::region::deadline;
-use crate::tests::support::{Bucket, key};
+use crate::tests::support::Bucket;
 
 /// More versions than a run writes.
 const VERSIONS_MAX: u32 = 1_000;
@@ -40,7 +41,7 @@ pub(super) async fn audit_bucket(bucket: &Bucket, history: &SharedHistory) -> Re
     // Reading the latest version costs a query, so ask only for the keys that have got a version.
     let changed: BTreeSet<_> = rows.keys().filter(|name| !before.held.contains(name)).map(|name| &name.key).collect();
     for key in changed {
-        let (target, body) = (VersionTarget::Latest(Nothing::default()), BodyRange::From(0));
+        let (target, body) = (LookupTarget::Latest, BodyRange::From(0));
         let latest =
             bucket.objects().open(&view, ReadRequest { key: key.clone(), target, body }).await?.version().order;
         let history = history.lock();
@@ -154,7 +155,7 @@ async fn read_rows(
     let exported = bucket.objects().export(view, &names, 0).await?;
     let held = |(name, exported)| match exported {
         Exported::Version(version) => Some((name, version.row)),
-        Exported::Absent(_) | Exported::Removed(_) => None,
+        Exported::Absent | Exported::Removed(_) => None,
     };
     Ok(names.into_iter().zip(exported).filter_map(held).collect())
 }

@@ -5,24 +5,24 @@ use std::error::Error;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cairn_catalog::command::{
-    AclChange, DeleteConditions, DeleteTarget, Precondition, RetentionChange, TagSet, UpdateTarget, VersionChange,
-};
+use cairn_catalog::command::{AclChange, DeleteConditions, RetentionChange, TagsChange, VersionChange};
 use cairn_catalog::query::Exported;
 use cairn_catalog::reply::Published;
-use cairn_catalog::rows::{Nothing, ObjectMeta, Retention, RetentionMode, VersionName, VersionRow};
+use cairn_catalog::rows::{ObjectMeta, VersionName, VersionRow};
 use cairn_objects::{
-    BucketView, CompleteParts, DeleteRequest, ListedUploadPart, NewUpload, PutObject, PutPart, StageTarget, Staged,
+    BucketView, CompleteParts, DeleteRequest, ListedUploadPart, NewUpload, PutPart, PutRequest, StageTarget, Staged,
     UpdateRequest,
 };
 use cairn_runtime::sim::{Random, log};
 use cairn_runtime::{Context, Instant};
 use cairn_s3::checksum::Md5Digest;
+use cairn_test_cluster::key;
+use cairn_types::s3::{Precondition, Retention, RetentionMode, VersionSelector};
 use cairn_types::{ObjectKey, UnixMillis};
 use futures::stream;
 
 use super::history::{SharedHistory, Written};
-use crate::tests::support::{Bucket, INLINE, key};
+use crate::tests::support::{Bucket, INLINE};
 
 pub(super) const KEYS: [&str; 6] = [KEY_WITH_HOLDS, "b", "c", "d", "e", "f"];
 
@@ -73,7 +73,7 @@ impl Client<'_> {
         let (key, address) = (key(KEYS[self.random.index(KEYS.len())]), &self.bucket.address);
         let before = self.history.lock().of(address).clone();
         let (version, body) = match self.random.below(6) {
-            0 => (self.delete(view, &key, DeleteTarget::Latest(Nothing::default())).await?.ok_or("no marker")?, None),
+            0 => (self.delete(view, &key, VersionSelector::Latest).await?.ok_or("no marker")?, None),
             1 => self.put_in_parts(view, &key).await.map(|(version, body)| (version, Some(body)))?,
             _ => self.put(view, &key).await.map(|(version, body)| (version, Some(body)))?,
         };
@@ -90,7 +90,7 @@ impl Client<'_> {
     async fn put(&mut self, view: &BucketView, key: &ObjectKey) -> Result<(Published, Vec<u8>), Failure> {
         let (staged, body) = self.stage(view, key).await?;
         let put =
-            PutObject { key: key.clone(), precondition: Precondition::default(), meta: self.meta(), checksum: None };
+            PutRequest { key: key.clone(), precondition: Precondition::default(), meta: self.meta(), checksum: None };
         Ok((self.bucket.objects().put(view, put, &staged).await?, body))
     }
 
@@ -126,10 +126,10 @@ impl Client<'_> {
             0 => VersionChange::Acl(AclChange { acl: Some(unique.into()), ..AclChange::default() }),
             1 if name.key == key(KEY_WITH_HOLDS) => VersionChange::LegalHold(self.random.chance(1, 2)),
             1 | 2 => VersionChange::Retention(self.retention()),
-            _ => VersionChange::Tags(TagSet { tags: vec![("id".to_owned(), unique)], ..TagSet::default() }),
+            _ => VersionChange::Tags(TagsChange { tags: vec![("id".to_owned(), unique)], ..TagsChange::default() }),
         };
         self.history.lock().of(&self.bucket.address).touched.insert(name.clone());
-        let (target, changes) = (UpdateTarget::Ordered(row.reserved_id.unwrap_or(row.order)), vec![change.clone()]);
+        let (target, changes) = (VersionSelector::Ordered(row.reserved_id.unwrap_or(row.order)), vec![change.clone()]);
         self.bucket
             .objects()
             .update(view, UpdateRequest { key: name.key.clone(), target, changes, decided: None })
@@ -153,7 +153,8 @@ impl Client<'_> {
         let Some((name, row)) = chosen.filter(|(name, _)| name.key != key(KEY_WITH_HOLDS)) else { return Ok(()) };
         self.history.lock().doomed.insert(name.clone());
         self.history.lock().of(&self.bucket.address).touched.insert(name.clone());
-        let deleted = self.delete(view, &name.key, DeleteTarget::Ordered(row.reserved_id.unwrap_or(row.order))).await?;
+        let deleted =
+            self.delete(view, &name.key, VersionSelector::Ordered(row.reserved_id.unwrap_or(row.order))).await?;
         self.history.lock().of(&self.bucket.address).deleted.extend(deleted.map(|_| name.clone()));
         log(format!("removes {name:?}"));
         self.history.lock().of(&self.bucket.address).removed.insert(name);
@@ -164,7 +165,7 @@ impl Client<'_> {
         &self,
         view: &BucketView,
         key: &ObjectKey,
-        target: DeleteTarget,
+        target: VersionSelector,
     ) -> Result<Option<Published>, Failure> {
         let (key, conditions, owner) = (key.clone(), DeleteConditions::default(), self.meta().owner);
         let delete = DeleteRequest { key, target, conditions, bypass_governance: true, owner };

@@ -63,7 +63,7 @@ impl History {
                 Item::Removal(item) => (item.name.clone(), false),
                 Item::Version(item) => {
                     let name = VersionName { key: item.key.clone(), order: item.state.order };
-                    (name, !matches!(item.body, ItemBody::ChangeOnly(_)))
+                    (name, !matches!(item.body, ItemBody::ChangeOnly))
                 }
             };
             // A bucket may speak about a replica only to its source, and only if a client has changed the replica.

@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use super::history::SharedHistory;
 use crate::link::{Link, LinkBody, LinkError, LinkService, whole_body};
 use crate::regions::Region;
-use crate::site::calls::{Answer, Call, Request, Verdict};
+use crate::site::calls::{Request, SiteAnswer, SiteCall, Verdict};
 
 /// Longest time for which a late call is held back.
 pub(super) const LATE_MAX: Duration = Duration::from_secs(4);
@@ -124,7 +124,7 @@ impl Wan {
     }
 
     async fn round_trip(&self, packet: Packet) -> Reply {
-        let Call::Bucket(call) = Call::decode(packet.head.clone()).unwrap() else {
+        let SiteCall::Bucket(call) = SiteCall::decode(packet.head.clone()).unwrap() else {
             self.cross().await?;
             let reply = self.answer(packet).await;
             return self.cross().await.and(reply);
@@ -141,7 +141,7 @@ impl Wan {
         let (source, destination) = (&call.caller.bucket, &call.bucket);
         let newest_epoch = self.history.lock().note_batch(source, destination, batch);
         let (head, body) = self.answer(packet).await?;
-        if let Answer::Delivered(answer) = Answer::decode(head.clone()).unwrap()
+        if let SiteAnswer::Delivered(answer) = SiteAnswer::decode(head.clone()).unwrap()
             && answer.verdicts.0.iter().any(|verdict| matches!(verdict, Verdict::Accepted(_)))
         {
             log(format!("{} accepts {} items of epoch {}", destination.name, batch.items.0.len(), batch.epoch));

@@ -19,15 +19,14 @@ use cairn_rpc::{HttpTransport, Router, Security, Transport, serve_http};
 use cairn_runtime::sim::{SimDisk, SimKv, SimNode, SimWorld};
 use cairn_runtime::{Context, Instant, OnExit};
 use cairn_storage::{FragmentService, StorageDirectory};
+use cairn_test_cluster::{NoTransport, cluster_id, found_cluster};
 use cairn_types::{ClusterId, MIB, NodeId};
 
 use super::link::Wan;
 use crate::regions::Regions;
 use crate::replicator::Replicator;
 use crate::testing::SimpleHost;
-use crate::tests::support::{
-    Cluster, INLINE, NoTransport, add_shared_account, found_cluster, shared_account, start_storage,
-};
+use crate::tests::support::{Cluster, INLINE, add_shared_account, shared_account, start_only_disk};
 use crate::{Replication, ReplicationParts};
 
 const METADATA_PORT: u16 = 7001;
@@ -59,15 +58,15 @@ struct Wiring {
 impl SimRegion {
     /// Founds a region. `number` becomes its region number, and each byte of its cluster id.
     pub(super) async fn start(world: &SimWorld, wan: &Wan, name: &str, number: u8) -> Self {
-        let (context, cluster) = (Context::current(), ClusterId([number; 16]));
+        let (context, cluster) = (Context::current(), cluster_id(number));
         let metadata = world.add_node(&format!("{name} metadata"));
         start_metadata(&metadata).await;
         let address = SocketAddr::new(metadata.address(), METADATA_PORT);
         let client = MetadataClient::new(context.clone(), directory(&context, address));
         let profile = NodeProfile { address: address.to_string(), ..NodeProfile::default() };
-        found_cluster(&client, number, profile, deadline()).await;
+        found_cluster(&client, number, profile).await;
         let disk = world.add_node(&format!("{name} storage")).disk("fragments");
-        let storage = start_storage(&context, &client, &disk, deadline()).await;
+        let storage = start_only_disk(&context, &client, &disk).await;
         // Both regions know the owner, so that ACLs are replicated too.
         let host = Arc::new(SimpleHost::new(cluster, vec![shared_account()]));
         host.carry(shared_account());

@@ -11,7 +11,6 @@
 
 mod direct;
 mod file;
-mod open_error;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -22,12 +21,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use cairn_types::{ErrorKind, HasKind};
 use metrics::Counter;
 use parking_lot::Mutex;
 use rustix::fs::{FlockOperation, Mode, OFlags};
 
 use self::file::RealFile;
-pub use self::open_error::OpenDiskError;
 use crate::buffers::BufferPool;
 use crate::disk::{Disk, File, Space, check_name};
 use crate::limits::{DISK_POOL_BYTES, DISK_QUEUE_MAX, DISK_THREADS, DISK_WRITE_THREADS};
@@ -314,3 +313,29 @@ impl Disk for RealDisk {
 
 #[cfg(test)]
 mod tests;
+
+/// The directory cannot be used as a disk.
+#[derive(Debug, thiserror::Error)]
+pub enum OpenDiskError {
+    /// Another process, or another part of this one, uses the directory.
+    #[error("directory {path} is already in use by another process")]
+    InUse { path: PathBuf },
+    #[error("{path} is not a directory")]
+    NotADirectory { path: PathBuf },
+    #[error("cannot open the directory {path}")]
+    Io {
+        path: PathBuf,
+        #[source]
+        source: io::Error,
+    },
+}
+
+impl HasKind for OpenDiskError {
+    fn kind(&self) -> ErrorKind {
+        match self {
+            Self::InUse { .. } => ErrorKind::Conflict,
+            Self::NotADirectory { .. } => ErrorKind::Invalid,
+            Self::Io { .. } => ErrorKind::Unavailable,
+        }
+    }
+}

@@ -1,13 +1,14 @@
 //! The key-value engine used in production: RocksDB with one column family and without a write-ahead log.
 //!
-//! # Invariants Each batch lies in one memtable, and memtables are flushed in order. So the data on disk always equals
-//! the state after some batch. A replacement of whole key ranges (`Kv::begin_replace`) flushes all earlier batches
-//! first, and locks out writers while its files are added. So a replacement never becomes durable before an earlier
-//! batch.
+//! # Invariants
+//! Each batch lies in one memtable, and memtables are flushed in order. So the data on disk always equals the state
+//! after some batch. A replacement of whole key ranges (`Kv::begin_replace`) flushes all earlier batches first, and
+//! locks out writers while its files are added. So a replacement never becomes durable before an earlier batch.
 //!
-//! # Crash See [`crate::kv`]. Opening an engine removes the files of unfinished replacements. The data of an engine
-//! with [`KvProfile::Index`] can be rebuilt. If such an engine is damaged, or `condemn` has marked it as damaged,
-//! opening it also deletes all its data.
+//! # Crash
+//! See [`crate::kv`]. Opening an engine removes the files of unfinished replacements. The data of an engine with
+//! [`KvProfile::Index`] can be rebuilt. If such an engine is damaged, or `condemn` has marked it as damaged, opening it
+//! also deletes all its data.
 //!
 //! If the device is full, the engine stops writing until there is space again. It checks this every five seconds.
 //!
@@ -15,26 +16,22 @@
 //! [`KV_READ_THREADS`], [`KV_WRITE_THREADS`], [`KV_QUEUE_MAX`]. One [`KvBudget`] limits the memory of all engines of a
 //! process.
 
-mod budget;
-mod open_error;
 mod options;
 mod replace;
 mod view;
 
-use std::fs;
-use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::{fs, io};
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use cairn_types::{ErrorKind, HasKind};
 use parking_lot::RwLock;
 use rocksdb::{DB, DBPinnableSlice, FlushOptions, Options, ReadOptions, ReadTier, WriteBatch, WriteOptions};
 
-pub use self::budget::KvBudget;
-pub use self::open_error::OpenKvError;
-pub use self::options::KvProfile;
+pub use self::options::{KvBudget, KvProfile};
 use self::replace::RocksReplace;
 use self::view::View;
 use crate::kv::{CachedRead, Kv, KvRead, KvWrite, ReadWork, Replace};
@@ -116,7 +113,10 @@ fn open_or_recreate(options: &Options, path: &Path) -> Result<DB, OpenKvError> {
     if !path.join(CONDEMNED_NAME).exists() {
         match open_db(options, path) {
             Err(error) if error.is_damage() => {
-                tracing::warn!(path = %path.display(), error = &error as &dyn std::error::Error, "the key-value engine is damaged: starting with an empty one");
+                tracing::warn!(
+                    path = %path.display(), error = &error as &dyn std::error::Error,
+                    "the key-value engine is damaged: starting with an empty one"
+                );
             }
             opened => return opened,
         }
@@ -287,3 +287,41 @@ impl Kv for RocksKv {
 
 #[cfg(test)]
 mod tests;
+
+/// The key-value engine could not be opened.
+#[derive(Debug, thiserror::Error)]
+pub enum OpenKvError {
+    /// Creating or cleaning the folder failed.
+    #[error("cannot prepare the folder {path} of the key-value engine")]
+    Folder {
+        path: PathBuf,
+        #[source]
+        source: io::Error,
+    },
+    /// RocksDB could not open its files: they are in use, damaged or unreadable.
+    #[error("cannot open the key-value engine in {path}")]
+    Engine {
+        path: PathBuf,
+        #[source]
+        source: rocksdb::Error,
+    },
+}
+
+impl OpenKvError {
+    /// Returns whether files of the engine are missing, unreadable or damaged.
+    fn is_damage(&self) -> bool {
+        let Self::Engine { source, .. } = self else { return false };
+        // Other failures, such as a full device or a lock held by another process, do not mean damage.
+        let texts = ["No such file or directory", "Input/output error"];
+        source.kind() == rocksdb::ErrorKind::Corruption || texts.iter().any(|text| source.as_ref().contains(text))
+    }
+}
+
+impl HasKind for OpenKvError {
+    fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Engine { source, .. } if source.kind() == rocksdb::ErrorKind::Corruption => ErrorKind::Corrupt,
+            Self::Folder { .. } | Self::Engine { .. } => ErrorKind::Unavailable,
+        }
+    }
+}

@@ -66,11 +66,6 @@ impl SimDisk {
         self.0.lock().cut_at = Some(step);
     }
 
-    /// Cuts the power now. All calls fail until [`SimDisk::crash`].
-    pub fn cut_power(&self) {
-        self.0.lock().has_power = false;
-    }
-
     pub fn has_power(&self) -> bool {
         self.0.lock().has_power
     }

@@ -11,7 +11,6 @@
 mod connection;
 mod fabric;
 mod faults;
-mod listener;
 mod network;
 mod stream;
 

@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use cairn_types::{Address, Host};
+use tokio::sync::{Mutex, mpsc};
 
-use super::fabric::{Connecting, Fabric};
-use super::listener::SimListener;
+use super::fabric::{Connecting, Fabric, Incoming};
 use crate::net::{BoxStream, Listener, Network};
 
 pub(in crate::sim) struct NodeNetwork {
@@ -55,6 +55,24 @@ impl Network for NodeNetwork {
     async fn listen(&self, address: SocketAddr) -> io::Result<Arc<dyn Listener>> {
         let asked = if address.ip().is_loopback() { SocketAddr::new(self.host, address.port()) } else { address };
         let (address, incoming) = self.fabric.listen(self.host, asked)?;
-        Ok(Arc::new(SimListener::new(address, incoming)))
+        Ok(Arc::new(SimListener { address, incoming: Mutex::new(incoming) }))
+    }
+}
+
+/// A simulated listener. Dropping it closes the port.
+struct SimListener {
+    address: SocketAddr,
+    incoming: Mutex<mpsc::Receiver<Incoming>>,
+}
+
+#[async_trait]
+impl Listener for SimListener {
+    async fn accept(&self) -> io::Result<(BoxStream, SocketAddr)> {
+        let (stream, peer) = self.incoming.lock().await.recv().await.ok_or(io::ErrorKind::NotConnected)?;
+        Ok((Box::new(stream), peer))
+    }
+
+    fn local_address(&self) -> io::Result<SocketAddr> {
+        Ok(self.address)
     }
 }

@@ -8,7 +8,6 @@
 //! `docs/decisions/300-simulation-on-tokios-paused-clock.md` explains why runs are deterministic.
 
 mod event_log;
-mod hook;
 mod node;
 
 use std::collections::BTreeMap;
@@ -96,11 +95,6 @@ impl SimWorld {
 
     pub fn seed(&self) -> u64 {
         self.0.seed
-    }
-
-    /// Returns a random number for decisions of the test. It depends on the seed.
-    pub fn random_u64(&self) -> u64 {
-        self.0.random.lock().u64()
     }
 
     /// Returns a random number generator for decisions of the test. It depends on the seed.

@@ -10,12 +10,12 @@ use cairn_types::UnixMillis;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 
-use super::hook::WorldHook;
+use super::event_log::on_node;
 use super::{EventLog, World};
 use crate::clock::WallClock;
 use crate::sim::net::NodeNetwork;
 use crate::sim::{CrashPolicy, KvCrash, SeededEntropy, SimDisk, SimKv};
-use crate::tasks::{NodeParts, OnExit, Owner, TaskHandle};
+use crate::tasks::{BoxFuture, ExitHook, NodeParts, OnExit, Owner, TaskHandle};
 use crate::{Clock, Context, Entropy};
 
 /// Wall-clock time at the start of every run: 2026-01-01T00:00:00Z.
@@ -242,5 +242,38 @@ impl WallClock for SimWall {
     fn wall(&self) -> UnixMillis {
         let elapsed = u64::try_from(self.log.elapsed().as_millis()).unwrap_or(u64::MAX);
         UnixMillis((EPOCH_MS + elapsed).saturating_add_signed(self.skew_ms.load(Ordering::Relaxed)))
+    }
+}
+
+/// Tells the simulated world when a task of one process starts, panics or ends early.
+struct WorldHook {
+    world: Weak<World>,
+    node: Arc<str>,
+    incarnation: u64,
+}
+
+impl ExitHook for WorldHook {
+    fn begins(&self, name: &'static str, future: BoxFuture) -> BoxFuture {
+        if let Some(world) = self.world.upgrade() {
+            world.log.fold(format_args!("{} spawns {name}", self.node));
+        }
+        Box::pin(on_node(&self.node, future))
+    }
+
+    fn panicked(&self, name: &'static str, _on_exit: OnExit, message: &str) {
+        if let Some(world) = self.world.upgrade() {
+            world.fail(format!("task {name} of {} panicked: {message}", self.node));
+        }
+    }
+
+    fn ended_early(&self, name: &'static str, on_exit: OnExit) {
+        let Some(world) = self.world.upgrade() else { return };
+        world.log.note(&self.node, format!("task {name} ended early"));
+        if on_exit == OnExit::Abort {
+            let node: Option<SimNode> = world.nodes.lock().get(&*self.node).cloned();
+            if let Some(node) = node {
+                node.die_of(name, self.incarnation);
+            }
+        }
     }
 }

@@ -4,13 +4,12 @@ use cairn_types::{BucketName, UnixMillis};
 use http::header::AUTHORIZATION;
 use http::{HeaderMap, HeaderName, HeaderValue, Method};
 
-use crate::auth::canonical::{ALGORITHM, CanonicalRequest};
+use crate::auth::canonical::{ALGORITHM, CanonicalRequest, SignedHeaders};
 use crate::auth::canonical_v2::StringToSign;
 use crate::auth::date::RequestTime;
 use crate::auth::encoding::{canonical_path, uri_encode};
 use crate::auth::query_parameters::QueryParameters;
 use crate::auth::scope::Scope;
-use crate::auth::signed_headers::SignedHeaders;
 use crate::auth::{ChunkChain, SecretKey, SigningKeyCache, v2};
 use crate::error::{S3Error, S3ErrorCode};
 use crate::head::RequestHead;

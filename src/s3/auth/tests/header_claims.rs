@@ -3,10 +3,9 @@
 use http::Method;
 
 use super::support::{ACCESS_KEY, NOW, Request, earlier, later, secret, settings, signed_claim, signer};
-use crate::auth::canonical::CanonicalRequest;
+use crate::auth::canonical::{CanonicalRequest, SignedHeaders};
 use crate::auth::scope::Scope;
 use crate::auth::sign::Signer;
-use crate::auth::signed_headers::SignedHeaders;
 use crate::auth::{AuthScheme, Claim, ClaimContext, SecretKey, Service, SigningKey, SigningKeyCache};
 use crate::error::S3ErrorCode;
 use crate::payload::PayloadMode;

@@ -1,10 +1,11 @@
 //! Bodies without framing.
 
 use bytes::Bytes;
+use cairn_types::s3::ChecksumAlgorithm;
 use sha2::{Digest, Sha256};
 
 use super::support::{decode, headers, plan_of};
-use crate::checksum::{ChecksumAlgorithm, ChecksumHasher};
+use crate::checksum::ChecksumHasher;
 use crate::error::S3ErrorCode;
 use crate::payload::{BodyProof, PayloadDecoder, PayloadPlan};
 

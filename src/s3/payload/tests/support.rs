@@ -1,11 +1,12 @@
 //! Bodies framed by our own client.
 
 use bytes::Bytes;
+use cairn_types::s3::ChecksumAlgorithm;
 use http::{HeaderMap, HeaderName, HeaderValue, Method};
 
 use crate::auth::sign::{ChunkFramer, Signer, UnsignedRequest};
 use crate::auth::{ChunkChain, SecretKey};
-use crate::checksum::{BodyChecksum, ChecksumAlgorithm, ChecksumHasher};
+use crate::checksum::{BodyChecksum, ChecksumHasher};
 use crate::error::{S3Error, S3ErrorCode};
 use crate::payload::{BodyProof, PayloadDecoder, PayloadMode, PayloadPlan, PayloadSummary};
 

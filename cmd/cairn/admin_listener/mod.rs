@@ -1,0 +1,16 @@
+//! The admin listener that every process has, and the pages that it serves. The commands in `admin` read these pages.
+
+mod exposition;
+mod heal_page;
+mod health;
+mod listener;
+mod problems;
+mod status;
+
+pub(crate) use heal_page::{DiskSummary, HealPage, NodeSummary, StuckLine};
+pub(crate) use health::{HealthCheck, Readiness};
+pub(crate) use listener::{AdminListener, Job};
+pub(crate) use problems::problems;
+pub(crate) use status::{
+    ClusterVerdict, DiskLine, GroupCounts, MemberLine, NodeLine, ShardLine, StatusPage, StatusSource, UpgradeLine,
+};

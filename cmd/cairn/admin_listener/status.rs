@@ -1,0 +1,176 @@
+//! The status page of a cluster.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use cairn_metadata::MetadataError;
+use cairn_runtime::{Context, Instant, OnExit};
+use cairn_types::NodeId;
+use serde::{Deserialize, Serialize};
+use tokio::sync::Mutex;
+
+use super::heal_page::HealPage;
+
+#[async_trait]
+pub(crate) trait StatusSource: Send + Sync + 'static {
+    /// Collects the status of all nodes. A node that does not answer in time is reported as down.
+    async fn status(&self) -> StatusPage;
+
+    /// Returns the healer's summary.
+    async fn heal(&self) -> Result<HealPage, MetadataError>;
+
+    /// Surveys all nodes to find out whether the cluster accepts writes. If `leaving` is set, also checks whether that
+    /// node may stop now.
+    async fn verdict(&self, leaving: Option<NodeId>) -> ClusterVerdict;
+}
+
+/// The answer to a health check. The strings are reasons for operators.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) enum ClusterVerdict {
+    Fine,
+    Unavailable(String),
+    /// The cluster accepts writes, but the node that was asked about must not stop now.
+    NodeNeeded(String),
+}
+
+/// The status of a cluster. A count is `None` if it is unknown because a shard did not answer.
+#[derive(Serialize, Deserialize, Default, Debug)]
+pub(crate) struct StatusPage {
+    /// The id of the cluster. `None` before the cluster is created.
+    pub(crate) cluster: Option<String>,
+    pub(crate) region: Option<String>,
+    pub(crate) nodes: Vec<NodeLine>,
+    pub(crate) disks: Vec<DiskLine>,
+    pub(crate) shards: Vec<ShardLine>,
+    /// The numbers of placement groups. `None` while the cluster map cannot be read.
+    pub(crate) groups: Option<GroupCounts>,
+    /// Number of versions and parts whose rows list a fragment as missing, counted exactly.
+    pub(crate) degraded_versions: Option<u64>,
+    /// Number of blobs below full redundancy, including those with a fragment on a missing disk. The number comes from
+    /// the healer's summary.
+    pub(crate) degraded_blobs: Option<u64>,
+    /// Deleted objects and parts whose space is still to be freed.
+    pub(crate) garbage_rows: Option<u64>,
+    /// While a restore is unfinished: the time at which its backup was taken.
+    pub(crate) unfinished_restore: Option<String>,
+    /// Shards whose members have written different rows for the same commands.
+    #[serde(default)]
+    pub(crate) diverged_shards: Vec<u32>,
+    /// The upgrade to a new release that is under way. `None` if there is none.
+    pub(crate) upgrade: Option<UpgradeLine>,
+}
+
+#[derive(Serialize, Deserialize, Default, Debug)]
+pub(crate) struct NodeLine {
+    pub(crate) node: u64,
+    pub(crate) name: String,
+    /// The roles, separated by spaces.
+    pub(crate) role: String,
+    /// The node's network address. Empty for a metadata member inside `cairn server`, which has none.
+    pub(crate) address: String,
+    pub(crate) up: bool,
+}
+
+#[derive(Serialize, Deserialize, Default, Debug)]
+pub(crate) struct DiskLine {
+    pub(crate) disk: u64,
+    pub(crate) node: u64,
+    /// `active`, `fenced` (only serves reads) or `draining`; `failed` if the disk cannot be read; `missing` if its node
+    /// has started without it; `down` if its node does not answer.
+    pub(crate) state: String,
+    /// The directory where the disk was mounted last.
+    pub(crate) directory: String,
+    /// Size of the device.
+    pub(crate) capacity_bytes: u64,
+    /// Free space of the device; 0 if the disk is full.
+    #[serde(default)]
+    pub(crate) free_bytes: u64,
+    /// Bytes occupied by fragments, including deleted fragments whose space is not yet reclaimed.
+    pub(crate) used_bytes: u64,
+    /// Payload bytes of the fragments that are not deleted.
+    pub(crate) live_bytes: u64,
+    pub(crate) fragments: u64,
+    /// Bytes that must become free before a full disk takes new data; 0 if the disk is not full.
+    #[serde(default)]
+    pub(crate) missing_bytes: u64,
+}
+
+#[derive(Serialize, Deserialize, Debug, PartialEq, Eq)]
+pub(crate) struct GroupCounts {
+    pub(crate) all: u64,
+    /// Groups with a disk that is down or gone. Their objects stay readable, with less redundancy.
+    pub(crate) impaired: u64,
+}
+
+#[derive(Serialize, Deserialize, Debug)]
+pub(crate) struct ShardLine {
+    /// The id of the shard; 0 is the root shard.
+    pub(crate) shard: u32,
+    pub(crate) leader: Option<u64>,
+    pub(crate) members: Vec<MemberLine>,
+}
+
+#[derive(Serialize, Deserialize, Default, Debug)]
+pub(crate) struct MemberLine {
+    pub(crate) node: u64,
+    /// Number of log entries by which the member lags behind the leader. `None` if the shard has no leader.
+    pub(crate) lag_entries: Option<u64>,
+    /// Why the member has failed; `None` if it is healthy. A failed member still counts when the size of a majority is
+    /// calculated.
+    #[serde(default)]
+    pub(crate) failure: Option<String>,
+    /// Whether the member is still starting, or lags many log entries behind its leader. If so, its node fails the
+    /// health check `ready`.
+    #[serde(default)]
+    pub(crate) is_catching_up: bool,
+}
+
+#[derive(Serialize, Deserialize, Debug)]
+pub(crate) struct UpgradeLine {
+    /// The new release.
+    pub(crate) release: String,
+    /// Whether the cluster can still return to the old release. False once `cairn cluster upgrade finish` has begun.
+    pub(crate) can_roll_back: bool,
+}
+
+/// Lets callers share the result of one survey, which asks every node for its state. A survey is expensive, and anybody
+/// may request the health checks and metrics that need one.
+///
+/// Holds the last result and its time. The lock is held during a survey, so concurrent callers share that survey.
+pub(super) struct SurveyCache<T>(Arc<Mutex<Option<(Instant, T)>>>);
+
+impl<T> Default for SurveyCache<T> {
+    fn default() -> Self {
+        Self(Arc::default())
+    }
+}
+
+impl<T: Clone + Send + 'static> SurveyCache<T> {
+    /// Returns the last result if it is younger than `age_max`, and otherwise runs `survey`. Returns `None` if the
+    /// process stops.
+    ///
+    /// # Cancel safety
+    /// The survey runs in its own task, so it goes on if the caller is dropped. Otherwise a client could start any
+    /// number of surveys by hanging up after each request.
+    pub(super) async fn get(
+        &self,
+        context: &Context,
+        age_max: Duration,
+        survey: impl Future<Output = T> + Send + 'static,
+    ) -> Option<T> {
+        let clock = context.clock.clone();
+        let mut last = Arc::clone(&self.0).lock_owned().await;
+        if let Some((made, result)) = &*last
+            && clock.now() < *made + age_max
+        {
+            return Some(result.clone());
+        }
+        let task = context.tasks.spawn("cluster survey", OnExit::Ignore, async move {
+            let result = survey.await;
+            *last = Some((clock.now(), result.clone()));
+            result
+        });
+        task.await.ok()
+    }
+}

@@ -1,0 +1,185 @@
+//! The values that policy conditions test, such as the source address or the new tags.
+//!
+//! A value is computed only when a policy asks for it, because most requests never evaluate a condition.
+
+use std::cell::OnceCell;
+
+use cairn_policy::{ConditionKey, Fact, RequestContext, Value, Values};
+use cairn_s3::RequestHead;
+use cairn_s3::address::{CopySource, Namespace};
+use cairn_s3::auth::AuthScheme;
+use cairn_s3::header::parse_iso_date;
+use cairn_s3::tagging::TagSet;
+use cairn_types::{AccountId, UnixMillis, VersionId};
+
+use crate::kms::KeyId;
+use crate::request::Circumstances;
+
+const DAY_MS: u64 = 86_400_000;
+
+/// Everything that policy conditions can test in one access check: facts about the request, the caller, and the bucket
+/// or object.
+pub(super) struct Context<'a> {
+    pub(super) request: &'a Circumstances,
+    pub(super) user_tags: &'a [(String, String)],
+    /// The caller's namespace. It applies to a copy source without a namespace.
+    pub(super) own_namespace: Namespace,
+    /// The caller's account, used to resolve a KMS key name that is not an ARN. `None` for anonymous callers.
+    pub(super) own_account: Option<AccountId>,
+    /// The region of the cluster, which is part of the ARN of each KMS key.
+    pub(super) region: &'a str,
+    /// The namespace of the bucket that the decision is about.
+    pub(super) namespace: &'a str,
+    pub(super) version: Option<VersionId>,
+    /// Overrides the condition key `s3:prefix`. For example, a GET of a missing object checks whether the caller may
+    /// list that key, and passes the key as the prefix.
+    pub(super) prefix: Option<&'a str>,
+    /// The present tags of the object, if it was read.
+    pub(super) object_tags: &'a [(String, String)],
+    /// The tags that the request sets. They are parsed only once, because a policy may ask for hundreds of tags by
+    /// name.
+    pub(super) new_tags: OnceCell<Option<TagSet>>,
+}
+
+impl Circumstances {
+    /// Returns a header as the operation reads it: for a posted form, from the form's fields.
+    fn header(&self, name: &'static str) -> Option<String> {
+        if self.body.ignored_headers.iter().any(|start| name.starts_with(start)) {
+            return None;
+        }
+        if let Some((_, value)) = self.body.stored_headers.iter().find(|(stored, _)| *stored == name) {
+            return Some(value.clone());
+        }
+        match &self.body.form {
+            Some(headers) if name.starts_with("x-amz-") => {
+                RequestHead { headers, query: None, ..self.head() }.header(name)
+            }
+            Some(_) | None => self.head().header(name),
+        }
+    }
+
+    fn tags(&self) -> Option<TagSet> {
+        let of_header = || TagSet::parse_header(&self.header("x-amz-tagging")?).ok();
+        self.body.tags.clone().or_else(of_header)
+    }
+
+    fn lock_mode(&self) -> Option<String> {
+        let of_body = self.body.retention.map(|retention| retention.mode.as_str().to_owned());
+        of_body.or_else(|| self.header("x-amz-object-lock-mode"))
+    }
+
+    fn retain_until(&self) -> Option<UnixMillis> {
+        let of_header = || parse_iso_date(&self.header("x-amz-object-lock-retain-until-date")?);
+        self.body.retention.map(|retention| retention.until).or_else(of_header)
+    }
+
+    fn legal_hold(&self) -> Option<String> {
+        let of_body = self.body.legal_hold.map(|hold| hold.as_str().to_owned());
+        of_body.or_else(|| self.header("x-amz-object-lock-legal-hold"))
+    }
+
+    fn signature_version(&self) -> Option<&'static str> {
+        Some(match self.signature?.scheme {
+            AuthScheme::HeaderV4 | AuthScheme::QueryV4 | AuthScheme::PostV4 => "AWS4-HMAC-SHA256",
+            AuthScheme::HeaderV2 | AuthScheme::QueryV2 | AuthScheme::PostV2 => "AWS",
+        })
+    }
+
+    fn auth_type(&self) -> Option<&'static str> {
+        Some(match self.signature?.scheme {
+            AuthScheme::HeaderV4 | AuthScheme::HeaderV2 => "REST-HEADER",
+            AuthScheme::QueryV4 | AuthScheme::QueryV2 => "REST-QUERY-STRING",
+            AuthScheme::PostV4 | AuthScheme::PostV2 => "POST",
+        })
+    }
+
+    /// Returns the value of `x-amz-content-sha256` that was signed. For a presigned URL without this header, the value
+    /// is `UNSIGNED-PAYLOAD`.
+    fn content_sha256(&self) -> Option<String> {
+        let signed = self.signature.map(|signature| signature.payload.to_text());
+        signed.or_else(|| self.header("x-amz-content-sha256"))
+    }
+}
+
+impl Context<'_> {
+    /// Returns the copy source as `bucket/key`, however the request spells it. The prefix `namespace:` is added only if
+    /// the source's namespace differs from the namespace of the target bucket.
+    fn copy_source(&self) -> Option<String> {
+        let source = CopySource::parse(self.request.header("x-amz-copy-source")?.as_bytes()).ok()?;
+        let namespace = source.namespace.as_ref().unwrap_or(&self.own_namespace);
+        let before = if namespace.as_str() == self.namespace { String::new() } else { format!("{namespace}:") };
+        Some(format!("{before}{}/{}", source.bucket.as_str(), source.key))
+    }
+
+    /// Returns the ARN of a KMS key, however the request names the key. Text that names no valid key is returned as it
+    /// is; the request is refused later.
+    fn kms_key(&self) -> Option<String> {
+        let text = self.request.header("x-amz-server-side-encryption-aws-kms-key-id")?;
+        let key = self.own_account.and_then(|account| KeyId::of_request(&text, account));
+        Some(key.map_or(text, |key| key.arn(self.region)))
+    }
+
+    fn tag_keys(&self) -> Values<'_> {
+        let Some(tags) = self.new_tags() else { return Values::Absent };
+        Values::Many(tags.iter().map(|(key, _)| key.as_str().into()).collect())
+    }
+
+    fn new_tags(&self) -> Option<&[(String, String)]> {
+        self.new_tags.get_or_init(|| self.request.tags()).as_ref().map(TagSet::pairs)
+    }
+}
+
+impl RequestContext for Context<'_> {
+    fn values(&self, key: &ConditionKey) -> Values<'_> {
+        let (request, tag) = (self.request, key.tag().unwrap_or_default());
+        match key.fact() {
+            Fact::PrincipalTag => Values::of(value_of(self.user_tags, tag)),
+            Fact::ExistingObjectTag => Values::of(value_of(self.object_tags, tag)),
+            Fact::RequestObjectTag => Values::of(self.new_tags().and_then(|tags| value_of(tags, tag))),
+            Fact::RequestObjectTagKeys => self.tag_keys(),
+            Fact::SourceIp => Values::One(Value::Address(request.client.address)),
+            Fact::SecureTransport => Values::One(Value::Bool(request.client.uses_tls())),
+            Fact::TlsVersion => Values::of(request.client.tls_version().map(|version| version.as_str())),
+            Fact::IsService => Values::One(Value::Bool(false)),
+            Fact::CurrentTime => Values::One(Value::Time(request.now)),
+            Fact::EpochTime => Values::One(Value::Number(request.now.0 / 1_000)),
+            Fact::Prefix => Values::of(self.prefix.map(str::to_owned).or_else(|| request.head().parameter("prefix"))),
+            // Listings treat an empty delimiter as missing.
+            Fact::Delimiter => Values::of(request.head().parameter("delimiter").filter(|text| !text.is_empty())),
+            Fact::MaxKeys => {
+                let count = request.head().parameter("max-keys").and_then(|text| text.parse().ok());
+                Values::of(count.map(Value::Number))
+            }
+            Fact::VersionId => Values::of(self.version.map(|version| version.to_string())),
+            Fact::SignatureVersion => Values::of(request.signature_version()),
+            Fact::AuthType => Values::of(request.auth_type()),
+            Fact::SignatureAge => {
+                let age = request.signature.and_then(|signature| signature.presigned_age_ms(request.now));
+                Values::of(age.map(Value::Number))
+            }
+            Fact::ContentSha256 => Values::of(request.content_sha256()),
+            Fact::CopySource => Values::of(self.copy_source()),
+            Fact::LockMode => Values::of(request.lock_mode()),
+            Fact::LockRetainUntil => Values::of(request.retain_until().map(Value::Time)),
+            Fact::LockRemainingDays => {
+                let left = request.retain_until().map(|until| until.0.saturating_sub(request.now.0));
+                Values::of(left.map(|left| Value::Number(left.div_ceil(DAY_MS))))
+            }
+            Fact::LegalHold => Values::of(request.legal_hold()),
+            Fact::KmsKey => Values::of(self.kms_key()),
+            Fact::Header(name) => Values::of(request.header(name)),
+            // `cairn-policy` gets these values from the principal itself, so they are not needed here.
+            Fact::UserName | Fact::UserId | Fact::PrincipalArn | Fact::PrincipalAccount | Fact::PrincipalType => {
+                Values::Absent
+            }
+            Fact::AlwaysAbsent => Values::Absent,
+        }
+    }
+}
+
+fn value_of<'a>(tags: &'a [(String, String)], wanted: &str) -> Option<&'a str> {
+    tags.iter().find(|(key, _)| key == wanted).map(|(_, value)| value.as_str())
+}
+
+#[cfg(test)]
+mod tests;

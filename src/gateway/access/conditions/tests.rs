@@ -1,0 +1,199 @@
+use std::cell::OnceCell;
+use std::sync::Arc;
+
+use cairn_policy::{ConditionKey, RequestContext, Value, Values};
+use cairn_s3::address::Namespace;
+use cairn_s3::auth::{AuthScheme, SignatureFacts};
+use cairn_s3::payload::PayloadMode;
+use cairn_s3::tagging::{TagHolder, TagSet};
+use cairn_types::s3::{Retention, RetentionMode};
+use cairn_types::{AccountId, UnixMillis, VersionId};
+use http::Request;
+
+use super::Context;
+use crate::entrance::Client;
+use crate::request::{BodyConditionValues, Circumstances};
+
+const NOW: UnixMillis = UnixMillis(1_795_132_800_000);
+
+fn circumstances(target: &str, headers: &[(&str, &str)]) -> Circumstances {
+    let builder = Request::builder().uri(target);
+    let builder = headers.iter().fold(builder, |builder, (name, value)| builder.header(*name, *value));
+    let (parts, ()) = builder.body(()).expect("a request").into_parts();
+    Circumstances {
+        parts: Arc::new(parts),
+        client: Client::plain([192, 0, 2, 7].into()),
+        now: NOW,
+        signature: Some(SignatureFacts {
+            scheme: AuthScheme::QueryV4,
+            signed_at: Some(UnixMillis(NOW.0 - 100)),
+            payload: PayloadMode::Unsigned,
+        }),
+        body: BodyConditionValues::default(),
+    }
+}
+
+fn asked(request: &Circumstances, key: &str) -> Values<'static> {
+    let tags = [("team".to_owned(), "red".to_owned())];
+    let context = Context {
+        request,
+        user_tags: &tags,
+        own_namespace: Namespace::parse("team").expect("a namespace"),
+        own_account: Some(AccountId { number: 7 }),
+        region: "eu-1",
+        namespace: "",
+        version: Some(VersionId::Null),
+        prefix: None,
+        object_tags: &tags,
+        new_tags: OnceCell::new(),
+    };
+    let values = context.values(&ConditionKey::parse(key).expect("a key"));
+    match values {
+        Values::Absent => Values::Absent,
+        Values::One(value) => Values::One(owned(&value)),
+        Values::Many(values) => Values::Many(values.iter().map(owned).collect()),
+    }
+}
+
+fn owned(value: &Value<'_>) -> Value<'static> {
+    match value {
+        Value::Text(text) => Value::from(text.clone().into_owned()),
+        Value::Number(number) => Value::Number(*number),
+        Value::Bool(truth) => Value::Bool(*truth),
+        Value::Time(time) => Value::Time(*time),
+        Value::Address(address) => Value::Address(*address),
+    }
+}
+
+fn one(value: impl Into<Value<'static>>) -> Values<'static> {
+    Values::One(value.into())
+}
+
+#[test]
+fn condition_keys_have_the_values_that_the_operation_uses() {
+    let request = circumstances(
+        "/b/k?prefix=a%2Fb&delimiter=/&max-keys=5&X-Amz-Acl=public-read",
+        &[
+            ("referer", "http://a/"),
+            ("user-agent", "x/1"),
+            ("x-forwarded-for", "10.0.0.1"),
+            ("x-amz-copy-source", "/:src/a%20b?versionId=null"),
+            ("x-amz-tagging", "team=blue&n=1"),
+            ("x-amz-server-side-encryption", "aws:kms"),
+            ("x-amz-object-lock-mode", "GOVERNANCE"),
+            ("x-amz-object-lock-retain-until-date", "2026-11-23T00:00:00Z"),
+        ],
+    );
+    for (key, wanted) in [
+        ("aws:SourceIp", Values::One(Value::Address([192, 0, 2, 7].into()))),
+        ("aws:SecureTransport", Values::One(Value::Bool(false))),
+        ("aws:CurrentTime", Values::One(Value::Time(NOW))),
+        ("aws:EpochTime", Values::One(Value::Number(1_795_132_800))),
+        ("aws:Referer", one("http://a/")),
+        ("aws:UserAgent", one("x/1")),
+        ("aws:PrincipalTag/team", one("red")),
+        ("s3:prefix", one("a/b")),
+        ("s3:delimiter", one("/")),
+        ("s3:max-keys", Values::One(Value::Number(5))),
+        ("s3:x-amz-acl", one("public-read")),
+        ("s3:x-amz-copy-source", one("src/a b")),
+        ("s3:x-amz-server-side-encryption", one("aws:kms")),
+        ("s3:x-amz-metadata-directive", Values::Absent),
+        ("s3:ExistingObjectTag/team", one("red")),
+        ("s3:ExistingObjectTag/other", Values::Absent),
+        ("s3:RequestObjectTag/team", one("blue")),
+        ("s3:RequestObjectTagKeys", Values::Many(vec!["team".into(), "n".into()])),
+        ("s3:VersionId", one("null")),
+        ("s3:signatureversion", one("AWS4-HMAC-SHA256")),
+        ("s3:authType", one("REST-QUERY-STRING")),
+        ("s3:object-lock-mode", one("GOVERNANCE")),
+        ("s3:object-lock-remaining-retention-days", Values::One(Value::Number(3))),
+        ("s3:object-lock-legal-hold", Values::Absent),
+        ("s3:signatureAge", Values::One(Value::Number(100))),
+        ("s3:x-amz-content-sha256", one("UNSIGNED-PAYLOAD")),
+        ("aws:SourceVpc", Values::Absent),
+    ] {
+        assert_eq!(asked(&request, key), wanted, "{key}");
+    }
+}
+
+#[test]
+fn values_in_a_document_replace_those_in_headers() {
+    let mut request = circumstances("/b/k?tagging", &[("x-amz-tagging", "ignored=1")]);
+    let pairs = vec![("team".to_owned(), "green".to_owned())];
+    request.body.tags = Some(TagSet::new(TagHolder::Object, pairs).expect("tags"));
+    request.body.retention = Some(Retention { mode: RetentionMode::Compliance, until: UnixMillis(NOW.0 + 1) });
+    assert_eq!(asked(&request, "s3:RequestObjectTag/team"), one("green"));
+    assert_eq!(asked(&request, "s3:RequestObjectTag/ignored"), Values::Absent);
+    assert_eq!(asked(&request, "s3:object-lock-mode"), one("COMPLIANCE"));
+    assert_eq!(asked(&request, "s3:object-lock-remaining-retention-days"), Values::One(Value::Number(1)));
+}
+
+#[test]
+fn a_form_has_its_amz_values_in_fields_and_not_in_headers() {
+    let mut request = circumstances("/b", &[("x-amz-acl", "public-read"), ("referer", "http://a/")]);
+    let field = ("x-amz-storage-class".parse().expect("a name"), "STANDARD_IA".parse().expect("a value"));
+    request.body.form = Some([field].into_iter().collect());
+    assert_eq!(asked(&request, "s3:x-amz-acl"), Values::Absent);
+    assert_eq!(asked(&request, "s3:x-amz-storage-class"), one("STANDARD_IA"));
+    assert_eq!(asked(&request, "aws:Referer"), one("http://a/"));
+}
+
+#[test]
+fn an_unsigned_request_has_no_signature_version() {
+    let request = Circumstances { signature: None, ..circumstances("/b", &[]) };
+    assert_eq!(asked(&request, "s3:signatureversion"), Values::Absent);
+    assert_eq!(asked(&request, "s3:authType"), Values::Absent);
+}
+
+#[test]
+fn all_spellings_of_a_copy_source_give_the_same_value() {
+    for (spelt, seen) in [
+        (":src/a+b", "src/a b"),
+        ("/:src/a%20b", "src/a b"),
+        ("%3Asrc%2Fa%20b?versionId=null", "src/a b"),
+        ("src/a%20b", "team:src/a b"),
+        ("team:src/a%20b", "team:src/a b"),
+    ] {
+        let request = circumstances("/b/k", &[("x-amz-copy-source", spelt)]);
+        assert_eq!(asked(&request, "s3:x-amz-copy-source"), one(seen), "{spelt}");
+    }
+}
+
+#[test]
+fn all_spellings_of_a_kms_key_give_its_arn() {
+    let own = "arn:aws:kms:eu-1:000000000007:key/old";
+    for (spelt, seen) in [
+        ("old", own),
+        ("alias/old", own),
+        ("arn:aws:kms:us-east-1:000000000007:key/old", own),
+        ("arn:aws:kms:eu-1:000000000007:alias/old", own),
+        ("arn:aws:kms:eu-1:123456789012:key/old", "arn:aws:kms:eu-1:123456789012:key/old"),
+        ("no key", "no key"),
+    ] {
+        let request = circumstances("/b/k", &[("x-amz-server-side-encryption-aws-kms-key-id", spelt)]);
+        assert_eq!(asked(&request, "s3:x-amz-server-side-encryption-aws-kms-key-id"), one(seen), "{spelt}");
+    }
+}
+
+#[test]
+fn empty_values_count_as_absent() {
+    let request = circumstances("/b?delimiter=&x-amz-acl=", &[("x-amz-server-side-encryption", " ")]);
+    for key in ["s3:delimiter", "s3:x-amz-acl", "s3:x-amz-server-side-encryption"] {
+        assert_eq!(asked(&request, key), Values::Absent, "{key}");
+    }
+}
+
+#[test]
+fn only_presigned_urls_and_forms_have_a_signature_age() {
+    let mut request = circumstances("/b/k", &[]);
+    for (scheme, signed_at, age) in [
+        (AuthScheme::PostV4, Some(UnixMillis(NOW.0 - 5)), Values::One(Value::Number(5))),
+        (AuthScheme::QueryV4, Some(UnixMillis(NOW.0 + 5)), Values::One(Value::Number(0))),
+        (AuthScheme::QueryV2, None, Values::One(Value::Number(0))),
+        (AuthScheme::HeaderV4, Some(NOW), Values::Absent),
+    ] {
+        request.signature = Some(SignatureFacts { scheme, signed_at, payload: PayloadMode::Unsigned });
+        assert_eq!(asked(&request, "s3:signatureAge"), age, "{scheme:?}");
+    }
+}

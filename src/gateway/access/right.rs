@@ -1,0 +1,73 @@
+//! The rights that a request needs.
+
+use cairn_policy::Action;
+use cairn_types::{ObjectKey, UploadId, VersionId};
+
+/// The actions for reading an object.
+pub(crate) const READ: VersionActions = VersionActions { latest: Action::GetObject, by_id: Action::GetObjectVersion };
+/// The actions for reading an object's tags.
+pub(crate) const READ_TAGS: VersionActions =
+    VersionActions { latest: Action::GetObjectTagging, by_id: Action::GetObjectVersionTagging };
+/// The actions for deleting an object.
+pub(crate) const DELETE: VersionActions =
+    VersionActions { latest: Action::DeleteObject, by_id: Action::DeleteObjectVersion };
+
+/// One action that must be allowed, and the resource that it applies to.
+#[derive(Clone, PartialEq, Debug)]
+pub(crate) struct Right {
+    pub(crate) action: Action,
+    pub(crate) target: RightTarget,
+}
+
+/// The resource that an action applies to: a bucket, or something in it.
+#[derive(Clone, PartialEq, Debug)]
+pub(crate) enum RightTarget {
+    Bucket,
+    /// The listing of the bucket's keys that begin with the given prefix.
+    Listing(ObjectKey),
+    /// A version of an object, or the latest version if the id is `None`. The object may not exist; if it does, its ACL
+    /// or tags may matter.
+    Object(ObjectKey, Option<VersionId>),
+    /// The object that this request creates.
+    NewObject(ObjectKey),
+    /// A multipart upload. The id is `None` for the request that creates the upload.
+    Upload(ObjectKey, Option<UploadId>),
+}
+
+/// The two names that policies have for one action on an object, such as `s3:GetObject` and `s3:GetObjectVersion`.
+#[derive(Clone, Copy)]
+pub(crate) struct VersionActions {
+    /// The action of a request without a version id.
+    pub(crate) latest: Action,
+    /// The action of a request with a version id.
+    pub(crate) by_id: Action,
+}
+
+/// Says whether a request changes objects. Only a bucket's writing region takes such a request.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Effect {
+    ChangesObjects,
+    KeepsObjects,
+}
+
+impl Right {
+    pub(crate) fn on_bucket(action: Action) -> Self {
+        Self { action, target: RightTarget::Bucket }
+    }
+
+    pub(crate) fn on_object(action: Action, key: &ObjectKey, version: Option<VersionId>) -> Self {
+        Self { action, target: RightTarget::Object(key.clone(), version) }
+    }
+
+    pub(crate) fn on_version(actions: VersionActions, key: &ObjectKey, version: Option<VersionId>) -> Self {
+        Self::on_object(if version.is_some() { actions.by_id } else { actions.latest }, key, version)
+    }
+
+    pub(crate) fn on_new_object(action: Action, key: &ObjectKey) -> Self {
+        Self { action, target: RightTarget::NewObject(key.clone()) }
+    }
+
+    pub(crate) fn on_upload(action: Action, key: &ObjectKey, upload: Option<UploadId>) -> Self {
+        Self { action, target: RightTarget::Upload(key.clone(), upload) }
+    }
+}

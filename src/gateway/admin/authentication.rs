@@ -1,0 +1,108 @@
+//! Checks that a request comes from an administrator. The proof is an operator's certificate or a signature.
+
+use cairn_policy::Principal;
+use cairn_s3::auth::{AuthScheme, Claim, ClaimContext, Service};
+use cairn_s3::payload::BodyProof;
+use cairn_s3::{RequestHead, S3Error, S3ErrorCode};
+use cairn_tls::ClientCertificate;
+use http::HeaderMap;
+use http::header::{AUTHORIZATION, ORIGIN};
+use http::request::Parts;
+use sha2::{Digest, Sha256};
+
+use super::SERVICE;
+use super::error::AdminError;
+use super::names::AccountReference;
+use crate::gateway::Gateway;
+use crate::kms::ROOT_ACCOUNT;
+
+/// The result of checking a client's certificate. `AdminPort` stores it in the request's extensions.
+#[derive(Clone)]
+pub(super) enum ShownCertificate {
+    Operator { name: String },
+    Refused { reason: String },
+}
+
+impl ShownCertificate {
+    pub(super) fn check(certificate: &ClientCertificate, headers: &HeaderMap) -> Self {
+        // Refuse requests of web pages, which have an `Origin` header. A browser that holds the certificate would
+        // present it for any page, even a malicious one.
+        if headers.contains_key(ORIGIN) {
+            return Self::Refused { reason: "a certificate does not count for requests of web pages".to_owned() };
+        }
+        match certificate.verify_operator() {
+            Ok(identity) => Self::Operator { name: identity.to_string() },
+            Err(error) => Self::Refused { reason: error.to_string() },
+        }
+    }
+}
+
+/// The proven sender of a request.
+pub(super) struct ProvenSender {
+    pub(super) account: AccountReference,
+    /// Names the access key or the certificate that came with the request, for the log.
+    pub(super) credential: String,
+}
+
+impl ProvenSender {
+    fn new(account: &str, credential: String) -> Self {
+        let account = AccountReference::parse(account).expect("the name or id of an existing account is valid");
+        Self { account, credential }
+    }
+}
+
+/// Verifies that a request came with an operator's certificate or with an administrator's signature.
+pub(super) async fn authenticate(gateway: &Gateway, parts: &Parts, body: &[u8]) -> Result<ProvenSender, AdminError> {
+    match parts.extensions.get() {
+        Some(ShownCertificate::Operator { name }) => {
+            Ok(ProvenSender::new(ROOT_ACCOUNT, format!("the certificate of {name}")))
+        }
+        Some(ShownCertificate::Refused { reason }) if !parts.headers.contains_key(AUTHORIZATION) => Err(denied(reason)),
+        Some(ShownCertificate::Refused { .. }) | None => verify_signature(gateway, parts, body).await,
+    }
+}
+
+/// Verifies that a request, including its body, is signed with an access key of an account that may administer the
+/// cluster.
+async fn verify_signature(gateway: &Gateway, parts: &Parts, body: &[u8]) -> Result<ProvenSender, AdminError> {
+    let head = RequestHead::new(&parts.method, &parts.uri, &parts.headers);
+    let body_sha256: [u8; 32] = Sha256::digest(body).into();
+    let now = gateway.context().clock.wall();
+    let service = Service::Query { names: &[SERVICE], body_sha256 };
+    let context = ClaimContext { service, addressing: &gateway.settings().addressing, now };
+    let claim = match Claim::parse(&head, &gateway.settings().auth, &context) {
+        Ok(Claim::Signed(claim)) => claim,
+        Ok(Claim::Anonymous(_)) => return Err(denied("the request is not signed")),
+        Err(error) => return Err(refused(error)),
+    };
+    if claim.scheme() != AuthScheme::HeaderV4 {
+        return Err(denied("only signatures of version 4 in the Authorization header are taken"));
+    }
+    let identity = gateway.identities().find(claim.access_key()).await.map_err(refused)?;
+    identity.admit(claim.session_token(), now).map_err(refused)?;
+    let verified = claim.verify(identity.secret(), gateway.signing_keys()).map_err(refused)?;
+    let access_key = verified.access_key().to_owned();
+    // The signature must cover the body. Otherwise a man in the middle could replace the body.
+    if !matches!(verified.into_body(), BodyProof::Sha256(signed) if signed == body_sha256) {
+        return Err(denied("the signature does not cover the body"));
+    }
+    match identity.principal() {
+        Principal::Account { id, .. } if identity.administers() => {
+            Ok(ProvenSender::new(&id.digits, format!("access key {access_key}")))
+        }
+        _ => Err(denied("the access key is not an administrator's")),
+    }
+}
+
+fn denied(reason: &str) -> AdminError {
+    AdminError::Denied(reason.to_owned())
+}
+
+/// Converts an authentication error: `KeyLookupFailed` if the server could not look up the access key, otherwise
+/// `Denied`.
+fn refused(error: S3Error) -> AdminError {
+    match error.code {
+        S3ErrorCode::ServiceUnavailable | S3ErrorCode::InternalError => AdminError::KeyLookupFailed(error),
+        _ => AdminError::Denied(error.to_string()),
+    }
+}

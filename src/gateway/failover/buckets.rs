@@ -1,0 +1,383 @@
+//! Pairs of buckets, one in each region, that a handover or a takeover moves.
+//!
+//! Each bucket of a pair names the other in its [`WriterDocument`]. An index of region documents lists the pairs of a
+//! link. An index entry is written before the bucket's document and removed after it, so the index misses no pair.
+//!
+//! A bucket has at most one partner in a linked region. Two partners could both be made its writer, and they have no
+//! link on which to agree.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cairn_catalog::command::{SetBucketDocument, VersionCheck};
+use cairn_catalog::reply::Refusal;
+use cairn_catalog::rows::BucketAddress;
+use cairn_metadata::{MetadataError, record_configuration, set_bucket_document};
+use cairn_replication::homes::{Homes, Partner, WRITER_DOCUMENT, WriterDocument};
+use cairn_replication::site::LocalBucket;
+use cairn_types::record::{Record, record};
+
+use super::calls::HomeCall;
+use super::configuration::BucketImage;
+use super::{HomeError, PeerRegion, run_all, run_each};
+use crate::admin::replication::{add_return_rule, may_pair};
+use crate::gateway::Gateway;
+use crate::limits::SETTLE_CALL_MAX;
+
+/// The regions that take client writes to a replicated bucket.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Writers {
+    /// Both do, but only this region's writes are replicated. The first move leaves one writer. `deletes` says whether
+    /// deletes by version id are replicated.
+    OneWay { deletes: bool },
+    /// Only this region does.
+    OneWriter,
+    /// Both do, so there is nothing to move.
+    Both,
+}
+
+record! {
+    /// The two buckets of a pair, as the region of `here` sees them.
+    pub struct PairAddress {
+        1 => pub here: BucketAddress,
+        2 => pub there: BucketAddress,
+    }
+}
+
+record! {
+    pub struct NewPair {
+        /// The pair as the called region sees it.
+        1 => pub address: PairAddress,
+        /// The entry that names the caller's bucket. Absent if the pair ends.
+        2 => pub partner: Option<Partner>,
+        /// The configuration of the caller's bucket, if the called region is the home of the bucket's owner.
+        3 => pub configuration: Option<BucketImage>,
+    }
+}
+
+record! {
+    pub struct Paired {
+        1 => pub is_paired: bool,
+    }
+}
+
+record! {
+    pub struct Settled {
+        1 => pub is_settled: bool,
+    }
+}
+
+/// A bucket of this region with the entry for its partner.
+pub(crate) struct PairedBucket {
+    pub(crate) bucket: Arc<LocalBucket>,
+    pub(crate) partner: Partner,
+}
+
+/// Records in both regions which of them takes the writes to a bucket. A pair that has one writer keeps that writer, so
+/// repeating `replication enable` after a failover moves nothing. One-way buckets stay unpaired if either of them has
+/// another partner.
+pub(crate) async fn pair_bucket(
+    gateway: &Gateway,
+    here: &BucketAddress,
+    there: &BucketAddress,
+    writers: Writers,
+) -> Result<(), HomeError> {
+    let peer = PeerRegion::new(gateway, there.cluster);
+    let homes = peer.exchange_moves().await?;
+    if homes.handover.is_some() {
+        return Err(HomeError::Refused("a handover is running: try again when it has ended".to_owned()));
+    }
+    let bucket = peer.existing_bucket(here).await?;
+    let known = writer_of(&bucket)?.partner(there).filter(|known| known.is_exclusive).cloned();
+    let partner = (writers != Writers::Both).then(|| {
+        let (writer, is_exclusive) = (homes.claim(here.cluster), writers == Writers::OneWriter);
+        let returns_removals = writers == Writers::OneWay { deletes: true };
+        known.unwrap_or_else(|| Partner {
+            bucket: there.clone(),
+            writer,
+            is_exclusive,
+            returns_removals,
+            ..Partner::default()
+        })
+    });
+    let partner = peer.as_only_partner(&bucket, partner).await?;
+    let is_copy = homes.home_of(&bucket.row.owner) == Some(there.cluster);
+    let new = NewPair {
+        address: PairAddress::new(there, here),
+        partner: partner.clone().map(|partner| Partner { bucket: here.clone(), ..partner }),
+        configuration: is_copy.then(|| BucketImage::of(&bucket.row.settings, &bucket.documents)),
+        ..NewPair::default()
+    };
+    let Paired { is_paired, .. } = peer.call(HomeCall::Pair(new)).await?;
+    peer.set_partner(&PairAddress::new(here, there), partner.filter(|_| is_paired)).await
+}
+
+/// Ends a pair: the bucket takes client writes again. So does the other bucket, if its region can be reached.
+pub(crate) async fn unpair_bucket(
+    gateway: &Gateway,
+    here: &BucketAddress,
+    there: &BucketAddress,
+) -> Result<(), HomeError> {
+    let peer = PeerRegion::new(gateway, there.cluster);
+    let Some(bucket) = gateway.replication().bucket(here).await? else { return Ok(()) };
+    if writer_of(&bucket)?.partner(there).is_none() {
+        return Ok(());
+    }
+    let end = NewPair { address: PairAddress::new(there, here), ..NewPair::default() };
+    let told = gateway.context().clock.within(SETTLE_CALL_MAX, peer.call::<Paired>(HomeCall::Pair(end))).await;
+    if !matches!(told, Ok(Ok(_))) {
+        let bucket = here.name.as_str();
+        tracing::warn!(bucket, "the other region was not told that replication has ended; disable it there as well");
+    }
+    peer.set_partner(&PairAddress::new(here, there), None).await
+}
+
+impl PairAddress {
+    fn new(here: &BucketAddress, there: &BucketAddress) -> Self {
+        Self { here: here.clone(), there: there.clone(), ..Self::default() }
+    }
+
+    /// Returns the name of the pair's entry in the index.
+    fn entry_name(&self) -> String {
+        let Self { here, there, .. } = self;
+        format!("pairs/{}/{}:{}/{}:{}", there.cluster, here.namespace, here.name, there.namespace, there.name)
+    }
+}
+
+impl PairedBucket {
+    /// Returns a name by which the pairs of a link are sorted.
+    pub(super) fn sort_key(&self) -> String {
+        PairAddress::new(&self.bucket.address, &self.partner.bucket).entry_name()
+    }
+}
+
+impl PeerRegion {
+    /// Returns the pairs of this link, sorted by [`PairedBucket::sort_key`].
+    pub(crate) async fn pairs(&self) -> Result<Vec<PairedBucket>, HomeError> {
+        let addresses = self.index().await?;
+        let found = run_all(addresses.iter().map(|address| self.find_pair(address)).collect()).await?;
+        Ok(found.into_iter().flatten().collect())
+    }
+
+    /// Brings the documents of all paired buckets in line with the stored state of the link. When this returns, every
+    /// shard refuses the writes that were authorised under an older document.
+    pub(crate) async fn settle_buckets(&self) -> Result<(), HomeError> {
+        let before = self.homes().await?;
+        if !before.is_unsettled {
+            return Ok(());
+        }
+        let addresses = self.index().await?;
+        run_each(addresses.iter().map(|address| self.settle_bucket(address)).collect()).await?;
+        let note = |homes: &mut Homes| {
+            if homes.last_move == before.last_move && homes.handover == before.handover {
+                homes.is_unsettled = false;
+            }
+            Ok(())
+        };
+        self.change_homes(note).await.map(drop)
+    }
+
+    /// Asks the other region to settle its buckets, and returns whether it has finished.
+    pub(crate) async fn ask_to_settle(&self) -> Result<bool, HomeError> {
+        Ok(self.call::<Settled>(HomeCall::Settle).await?.is_settled)
+    }
+
+    /// Settles as many buckets as fit into one call. The replicator goes on meanwhile, without a time limit.
+    pub(super) async fn settle_for_a_while(&self) -> Result<Settled, HomeError> {
+        self.gateway.context().clock.within(SETTLE_CALL_MAX, self.settle_buckets()).await.unwrap_or(Ok(()))?;
+        Ok(Settled { is_settled: !self.homes().await?.is_unsettled, ..Settled::default() })
+    }
+
+    /// Pairs a bucket of this region with the caller's, if the bucket's administrator has agreed.
+    pub(super) async fn receive_pair(&self, new: NewPair) -> Result<Paired, HomeError> {
+        let NewPair { address, partner, configuration, .. } = new;
+        let (ends, homes) = (self.ends(), self.homes().await?);
+        let names_others = partner.as_ref().is_some_and(|partner| {
+            let writer = &partner.writer;
+            partner.bucket != address.there || !ends.contains(writer.region) || writer.term > homes.last_move.term
+        });
+        if address.here.cluster != ends.here || address.there.cluster != ends.peer || names_others {
+            return Err(HomeError::Refused("the pair does not belong to this link".to_owned()));
+        }
+        let Some(bucket) = self.gateway.replication().bucket(&address.here).await? else {
+            return Ok(Paired::default());
+        };
+        let is_accepted = may_pair(&bucket, &address.there);
+        if !is_accepted && (partner.is_some() || configuration.is_some()) {
+            return Err(HomeError::Refused(format!(
+                "bucket '{}' does not accept this source: run `cairn admin replication accept` in its region",
+                address.here.name
+            )));
+        }
+        if let Some(configuration) = configuration.filter(|_| homes.home_of(&bucket.row.owner) == Some(ends.here)) {
+            self.fill_blank_configuration(&bucket, &address.there, &configuration).await?;
+        }
+        // Two one-way rules in opposite directions make a bucket that both regions write.
+        let partner = partner.filter(|partner| partner.is_exclusive || bucket.route_to(&address.there).is_none());
+        let partner = self.as_only_partner(&bucket, partner).await?;
+        let is_paired = partner.is_some();
+        self.set_partner(&address, partner).await?;
+        Ok(Paired { is_paired, ..Paired::default() })
+    }
+
+    /// Returns `partner`, unless `bucket` has another partner. In that case an exclusive partner is refused.
+    async fn as_only_partner(
+        &self,
+        bucket: &LocalBucket,
+        partner: Option<Partner>,
+    ) -> Result<Option<Partner>, HomeError> {
+        match partner {
+            Some(partner) if self.has_other_partner(bucket, &partner.bucket).await? => {
+                if partner.is_exclusive {
+                    Err(second_partner(bucket))
+                } else {
+                    Ok(None)
+                }
+            }
+            partner => Ok(partner),
+        }
+    }
+
+    /// A partner in a region that was removed does not count.
+    async fn has_other_partner(&self, bucket: &LocalBucket, there: &BucketAddress) -> Result<bool, HomeError> {
+        for other in writer_of(bucket)?.partners.iter().filter(|other| other.bucket != *there) {
+            if self.gateway.replication().regions.find(other.bucket.cluster).await?.is_some() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    async fn index(&self) -> Result<Vec<PairAddress>, HomeError> {
+        let prefix = format!("pairs/{}/", self.cluster);
+        let entries = self.gateway.metadata().region_documents(&prefix, self.deadline()).await?;
+        let decoded = entries.into_iter().map(|entry| PairAddress::decode(entry.row.document));
+        decoded.collect::<Result<_, _>>().map_err(|_| HomeError::Unreadable("the index of paired buckets".to_owned()))
+    }
+
+    async fn find_pair(&self, address: &PairAddress) -> Result<Option<PairedBucket>, HomeError> {
+        let Some(bucket) = self.gateway.replication().bucket(&address.here).await? else { return Ok(None) };
+        let partner = writer_of(&bucket)?.partner(&address.there).cloned();
+        Ok(partner.map(|partner| PairedBucket { bucket, partner }))
+    }
+
+    pub(super) async fn existing_bucket(&self, address: &BucketAddress) -> Result<Arc<LocalBucket>, HomeError> {
+        let found = self.gateway.replication().bucket(address).await?;
+        found.ok_or_else(|| HomeError::Refused(format!("there is no bucket '{}'", address.name)))
+    }
+
+    async fn set_partner(&self, address: &PairAddress, partner: Option<Partner>) -> Result<(), HomeError> {
+        let (session, name) = (self.gateway.objects().session(), address.entry_name());
+        let any = || VersionCheck::Any;
+        let is_paired = partner.is_some();
+        if is_paired {
+            session.put_region_document(&name, any(), address.encode(), self.deadline()).await?;
+        }
+        loop {
+            let bucket = self.existing_bucket(&address.here).await?;
+            if self.store_partner(&bucket, &address.there, partner.clone()).await? {
+                break;
+            }
+        }
+        if is_paired {
+            // A move may have been stored, and the other buckets settled, since the caller made the entry.
+            return self.settle_bucket(address).await;
+        }
+        self.remove_from_index(address).await
+    }
+
+    async fn remove_from_index(&self, address: &PairAddress) -> Result<(), HomeError> {
+        let (session, any) = (self.gateway.objects().session(), VersionCheck::Any);
+        match session.delete_region_document(&address.entry_name(), any, self.deadline()).await {
+            Ok(()) | Err(MetadataError::Refused(Refusal::NoSuchEntity)) => Ok(()),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    async fn settle_bucket(&self, address: &PairAddress) -> Result<(), HomeError> {
+        loop {
+            // The bucket is read before the link's state. If somebody stores the result of a newer state meanwhile, our
+            // own change is refused.
+            let Some(bucket) = self.gateway.replication().bucket(&address.here).await? else {
+                return self.remove_from_index(address).await;
+            };
+            let Some(partner) = writer_of(&bucket)?.partner(&address.there).cloned() else { return Ok(()) };
+            let here = address.here.cluster;
+            let settled = partner.settled(&self.homes().await?, here);
+            let opens = settled.writer.region == here && partner.writer.region != here;
+            if opens {
+                let added =
+                    add_return_rule(&self.gateway, &address.here, &address.there, settled.returns_removals).await;
+                let name = &address.here.name;
+                let has_rule = added.map_err(|error| {
+                    HomeError::Refused(format!("bucket '{name}' gets no rule for the way back: {error}"))
+                })?;
+                if !has_rule {
+                    if !self.store_partner(&bucket, &address.there, None).await? {
+                        continue;
+                    }
+                    let (bucket, region) = (name.as_str(), self.cluster.to_string());
+                    tracing::warn!(bucket, region, "the bucket has no rule to the region, and stops failing over");
+                    return self.remove_from_index(address).await;
+                }
+            }
+            // A handover may have ended since we read the state. Its settling found nothing to change in this bucket,
+            // so our freeze is not refused, and we must lift it ourselves.
+            if self.store_partner(&bucket, &address.there, Some(settled.clone())).await?
+                && settled.settled(&self.homes().await?, here) == settled
+            {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Changes one entry of a bucket's [`WriterDocument`]. Returns `false` if `bucket` is outdated.
+    async fn store_partner(
+        &self,
+        bucket: &LocalBucket,
+        there: &BucketAddress,
+        partner: Option<Partner>,
+    ) -> Result<bool, HomeError> {
+        let session = self.gateway.objects().session();
+        let before = writer_of(bucket)?;
+        let mut writer = before.clone();
+        if partner.is_some() && before.partner(there).is_none() {
+            if self.has_other_partner(bucket, there).await? {
+                return Err(second_partner(bucket));
+            }
+            // The entry of a removed region must not count again if that region is linked anew.
+            writer.partners.clear();
+        }
+        writer.set_partner(there, partner);
+        if writer == before {
+            // An earlier attempt may have ended before every shard knew the document.
+            record_configuration(session, bucket.view.id, self.deadline()).await?;
+            return Ok(true);
+        }
+        let change = SetBucketDocument {
+            bucket: bucket.view.id,
+            expected: bucket.row.config_version,
+            sub_resource: WRITER_DOCUMENT.to_owned(),
+            document: (!writer.partners.is_empty()).then(|| writer.encode()),
+            ..SetBucketDocument::default()
+        };
+        match set_bucket_document(session, change, self.deadline()).await {
+            Ok(_) => Ok(true),
+            Err(MetadataError::Refused(Refusal::ConfigurationChanged(_))) => Ok(false),
+            Err(error) => Err(error.into()),
+        }
+    }
+}
+
+fn second_partner(bucket: &LocalBucket) -> HomeError {
+    HomeError::Refused(format!(
+        "bucket '{}' can fail over to only one other bucket, and has one already: see `cairn admin region homes`",
+        bucket.row.name
+    ))
+}
+
+fn writer_of(bucket: &LocalBucket) -> Result<WriterDocument, HomeError> {
+    let document = bucket.document(WRITER_DOCUMENT).cloned().unwrap_or_else(Bytes::new);
+    WriterDocument::decode(document)
+        .map_err(|_| HomeError::Unreadable(format!("the writer of bucket '{}'", bucket.row.name)))
+}

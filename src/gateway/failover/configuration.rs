@@ -1,0 +1,158 @@
+//! Copies the configuration of a carried account's replicated buckets: policy, ACL, CORS rules and so on.
+//!
+//! The configuration travels from the account's home to the bucket of the same name and owner in the other region.
+//! Versioning and the rules of replication belong to each region, and do not travel.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use cairn_catalog::command::SetBucketDocument;
+use cairn_catalog::rows::{BucketAddress, BucketSettings, VersioningMode};
+use cairn_metadata::set_bucket_document;
+use cairn_replication::homes::WRITER_DOCUMENT;
+use cairn_replication::rules::{self, Rules};
+use cairn_replication::site::LocalBucket;
+use cairn_s3::operation::BucketConfiguration;
+use cairn_s3::{S3Error, S3ErrorCode};
+use cairn_types::record::record;
+
+use super::writes::retry_later;
+use super::{HomeError, PeerRegion, Standing, standing};
+use crate::buckets::Bucket;
+use crate::gateway::Gateway;
+use crate::request::catalog_failed;
+
+/// A bucket has a document of this name while its configuration is a copy. The content has no meaning.
+const COPY_DOCUMENT: &str = "replication-configured";
+
+/// The documents that travel, in the order in which they are copied: those that restrict access come first.
+const CARRIED: [BucketConfiguration; 8] = [
+    BucketConfiguration::PublicAccessBlock,
+    BucketConfiguration::Policy,
+    BucketConfiguration::OwnershipControls,
+    BucketConfiguration::Encryption,
+    BucketConfiguration::ObjectLock,
+    BucketConfiguration::Cors,
+    BucketConfiguration::RequestPayment,
+    BucketConfiguration::Tagging,
+];
+
+record! {
+    /// The part of a bucket's configuration that travels.
+    pub struct BucketImage {
+        /// Its field `versioning` has no meaning.
+        1 => pub settings: BucketSettings,
+        2 => pub documents: BTreeMap<String, Bytes>,
+    }
+}
+
+impl BucketImage {
+    pub(super) fn of(settings: &BucketSettings, documents: &[(String, Bytes)]) -> Self {
+        let travels = |name: &str| CARRIED.iter().any(|kind| kind.parameter() == name);
+        Self {
+            settings: BucketSettings { versioning: VersioningMode::default(), ..settings.clone() },
+            documents: documents.iter().filter(|(name, _)| travels(name)).cloned().collect(),
+            ..Self::default()
+        }
+    }
+
+    /// Returns the configuration that `copy` must get. Object lock can never be turned off.
+    pub(super) fn wanted_for(mut self, copy: &Self) -> Self {
+        self.settings.object_lock |= copy.settings.object_lock;
+        self
+    }
+}
+
+/// Returns whether a bucket's configuration is a copy from its owner's home.
+pub(super) fn is_copy(bucket: &Bucket) -> bool {
+    bucket.document(COPY_DOCUMENT).is_some()
+}
+
+/// Returns whether a bucket replicates to `twin`, or is paired with it.
+pub(super) fn is_tied_to(bucket: &Bucket, twin: &BucketAddress) -> bool {
+    bucket.writer.as_ref().is_ok_and(|writer| writer.partner(twin).is_some())
+        || Rules::of_documents(&bucket.documents).is_ok_and(|rules| rules.has_destination(twin))
+}
+
+/// Checks that clients may change the configuration of `bucket` in this region.
+///
+/// # Errors
+/// `AccessDenied` if the configuration is a copy; `ServiceUnavailable` during a handover.
+pub(crate) async fn require_configurable(gateway: &Gateway, bucket: &Bucket) -> Result<(), S3Error> {
+    if [COPY_DOCUMENT, WRITER_DOCUMENT, rules::DOCUMENT].iter().all(|name| bucket.document(name).is_none()) {
+        return Ok(());
+    }
+    match standing(gateway, &bucket.access.owner).await.map_err(|error| catalog_failed(&error))? {
+        Standing::Copy { .. } if is_copy(bucket) => Err(S3Error::with_message(
+            S3ErrorCode::AccessDenied,
+            "The configuration of this bucket is copied from the home region of its owner. Change it there.",
+        )),
+        Standing::Leaving { .. } => Err(retry_later("The bucket's owner is being handed over to another region.")),
+        Standing::Copy { .. } | Standing::AtHome => Ok(()),
+    }
+}
+
+impl PeerRegion {
+    /// Gives `bucket` the configuration from the account's home. If `wanted` is `None`, stops marking the present
+    /// configuration as a copy, so that clients may change it again.
+    pub(super) async fn copy_configuration(
+        &self,
+        bucket: &LocalBucket,
+        wanted: Option<&BucketImage>,
+    ) -> Result<(), HomeError> {
+        let mut changes = Vec::new();
+        if wanted.is_some() != bucket.document(COPY_DOCUMENT).is_some() {
+            changes.push(document_change(COPY_DOCUMENT, wanted.map(|_| Bytes::from_static(b"copy"))));
+        }
+        changes.extend(wanted.map(|wanted| changes_towards(bucket, wanted)).unwrap_or_default());
+        self.apply_in_order(bucket, changes).await
+    }
+
+    /// Gives a new bucket in the account's home the configuration of its source. Otherwise the empty configuration
+    /// would travel back and replace the source's.
+    pub(super) async fn fill_blank_configuration(
+        &self,
+        bucket: &LocalBucket,
+        source: &BucketAddress,
+        wanted: &BucketImage,
+    ) -> Result<(), HomeError> {
+        let present = BucketImage::of(&bucket.row.settings, &bucket.documents);
+        let is_blank = present.documents.is_empty() && present.settings.acl.is_none();
+        let is_new = bucket.routes.is_empty() && bucket.document(WRITER_DOCUMENT).is_none();
+        if !is_blank || !is_new || source.name != bucket.address.name {
+            return Ok(());
+        }
+        self.apply_in_order(bucket, changes_towards(bucket, &wanted.clone().wanted_for(&present))).await
+    }
+
+    /// Fails if somebody else changes the bucket's configuration meanwhile.
+    async fn apply_in_order(&self, bucket: &LocalBucket, changes: Vec<SetBucketDocument>) -> Result<(), HomeError> {
+        let mut expected = bucket.row.config_version;
+        for change in changes {
+            let change = SetBucketDocument { bucket: bucket.view.id, expected, ..change };
+            let session = self.gateway.objects().session();
+            expected = set_bucket_document(session, change, self.deadline()).await?.config_version;
+        }
+        Ok(())
+    }
+}
+
+fn changes_towards(bucket: &LocalBucket, wanted: &BucketImage) -> Vec<SetBucketDocument> {
+    let mut changes = Vec::new();
+    for name in CARRIED.map(BucketConfiguration::parameter) {
+        if wanted.documents.get(name) != bucket.document(name) {
+            changes.push(document_change(name, wanted.documents.get(name).cloned()));
+        }
+    }
+    let present = &bucket.row.settings;
+    let object_lock = present.object_lock || wanted.settings.object_lock;
+    let settings = BucketSettings { versioning: present.versioning, object_lock, ..wanted.settings.clone() };
+    if settings != *present {
+        changes.push(SetBucketDocument { settings: Some(settings), ..SetBucketDocument::default() });
+    }
+    changes
+}
+
+fn document_change(name: &str, document: Option<Bytes>) -> SetBucketDocument {
+    SetBucketDocument { sub_resource: name.to_owned(), document, ..SetBucketDocument::default() }
+}

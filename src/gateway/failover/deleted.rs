@@ -1,0 +1,61 @@
+//! Remembers the two ids of every deleted account.
+//!
+//! ACLs, policies, objects and KMS keys go on naming a deleted account. Another region chooses the ids of the accounts
+//! that it carries here, and must not get those rights by choosing the ids of a deleted account.
+
+use cairn_catalog::command::VersionCheck;
+use cairn_metadata::MetadataError;
+use cairn_types::record::{Record, record};
+use cairn_types::{AccountId, CanonicalId};
+
+use crate::gateway::Gateway;
+use crate::limits::CATALOG_WAIT_MAX;
+
+record! {
+    /// Stored twice, as a region document under each of the two ids.
+    pub struct DeletedAccount {
+        1 => pub id: CanonicalId,
+        2 => pub number: AccountId,
+    }
+}
+
+/// Says who had the two ids of an account that does not exist.
+pub(super) enum FormerHolder {
+    Nobody,
+    /// One deleted account had both ids.
+    SameAccount,
+    /// A deleted account had only one of the ids.
+    OtherAccount,
+}
+
+/// Must be called before an account is deleted. If the deletion then fails, the note does no harm.
+pub(crate) async fn note_deletion(gateway: &Gateway, id: &CanonicalId, number: AccountId) -> Result<(), MetadataError> {
+    let deadline = gateway.context().clock.now() + CATALOG_WAIT_MAX;
+    let note = DeletedAccount { id: id.clone(), number, ..DeletedAccount::default() }.encode();
+    for name in document_names(id, number) {
+        let any = VersionCheck::Any;
+        gateway.objects().session().put_region_document(&name, any, note.clone(), deadline).await?;
+    }
+    Ok(())
+}
+
+pub(super) async fn former_holder(
+    gateway: &Gateway,
+    id: &CanonicalId,
+    number: AccountId,
+) -> Result<FormerHolder, MetadataError> {
+    let deadline = gateway.context().clock.now() + CATALOG_WAIT_MAX;
+    let mut holder = FormerHolder::Nobody;
+    for name in document_names(id, number) {
+        let Some(row) = gateway.metadata().region_document(&name, deadline).await? else { continue };
+        if !DeletedAccount::decode(row.document).is_ok_and(|deleted| deleted.id == *id && deleted.number == number) {
+            return Ok(FormerHolder::OtherAccount);
+        }
+        holder = FormerHolder::SameAccount;
+    }
+    Ok(holder)
+}
+
+fn document_names(id: &CanonicalId, number: AccountId) -> [String; 2] {
+    [format!("deleted-accounts/id/{}", id.digits), format!("deleted-accounts/number/{number}")]
+}

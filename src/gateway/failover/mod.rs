@@ -1,0 +1,178 @@
+//! Failover between two linked regions: carried accounts, buckets with one writing region, and the moves between them.
+//!
+//! `cairn_replication::homes` says which region holds an account or a bucket. This module makes the two regions agree
+//! on it, and acts on it:
+//!
+//! - `accounts` carries accounts. The region that is not the home reads an `image` of each account, and `mirror`
+//!   changes its own rows to match. `configuration` does the same for the accounts' replicated buckets.
+//! - `deleted` remembers the ids of deleted accounts, so that no region can carry an account with one of them.
+//! - `buckets` pairs a bucket with its replica, and keeps the pair's documents in line with the last move.
+//! - `writes` refuses client writes where another region is the writer.
+//! - `stranded` finds the versions that arrived after a takeover.
+//! - `calls` holds the calls that the regions make to each other.
+//!
+//! # Invariants
+//! Carried identities only travel from their home to the other region, and are never merged. A linked region can change
+//! only the accounts that are carried over its link, and none of them is an administrator. X5: the secret of an access
+//! key travels only inside the link's TLS, and each region stores it under its own cluster key.
+//!
+//! # Cancel safety
+//! Every step can be interrupted and repeated. [`FollowHomes::follow_homes`] finishes a move that was stored.
+//!
+//! # Not here
+//! The steps of a handover and of a takeover (`admin/failover.rs`).
+
+mod accounts;
+mod buckets;
+mod calls;
+mod configuration;
+mod deleted;
+mod image;
+mod mirror;
+mod stranded;
+mod writes;
+
+use async_trait::async_trait;
+use cairn_metadata::MetadataError;
+use cairn_replication::homes::{self, Ends, FollowHomes, Homes, Move};
+use cairn_replication::link::LinkError;
+use cairn_replication::site::SiteError;
+use cairn_runtime::Instant;
+use cairn_types::{ClusterId, UnixMillis};
+use futures::{StreamExt, TryStreamExt, stream};
+
+pub(crate) use accounts::{Standing, identity_differences, repair_identities, standing};
+pub(crate) use buckets::{PairedBucket, Writers, pair_bucket, unpair_bucket};
+pub(crate) use calls::{HomeService, SERVICE};
+pub(crate) use configuration::require_configurable;
+pub(crate) use deleted::note_deletion;
+pub(crate) use stranded::StrandedPosition;
+pub(crate) use writes::{Watches, require_writable};
+
+use self::calls::HomeCall;
+use crate::gateway::Gateway;
+use crate::kms::KeyError;
+use crate::limits::{CATALOG_WAIT_MAX, HOME_STEPS_AT_ONCE, MOVE_ASK_WAIT_MAX, MOVE_TERM_AHEAD_MAX};
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum HomeError {
+    /// The step is not allowed in the present state. The text says why, and what to do.
+    #[error("{0}")]
+    Refused(String),
+    #[error(transparent)]
+    Link(#[from] LinkError),
+    #[error("the catalog failed: {0}")]
+    Catalog(#[from] MetadataError),
+    #[error(transparent)]
+    Site(#[from] SiteError),
+    #[error("the key service failed: {0}")]
+    Keys(#[from] KeyError),
+    /// Names a document or a message that cannot be decoded.
+    #[error("{0} cannot be read")]
+    Unreadable(String),
+}
+
+/// A linked region, as this gateway deals with it.
+#[derive(Clone)]
+pub(crate) struct PeerRegion {
+    gateway: Gateway,
+    cluster: ClusterId,
+}
+
+#[async_trait]
+impl FollowHomes for Gateway {
+    /// Gives each region a task of its own, so that a hung region does not delay the revocations of another.
+    async fn follow_homes(&self) {
+        match self.replication().regions.all().await {
+            Ok(regions) => {
+                regions.iter().for_each(|region| self.watches().follow(PeerRegion::new(self, region.cluster)))
+            }
+            Err(error) => tracing::debug!(%error, "the linked regions cannot be read; the next round tries again"),
+        }
+    }
+}
+
+impl PeerRegion {
+    pub(crate) fn new(gateway: &Gateway, cluster: ClusterId) -> Self {
+        Self { gateway: gateway.clone(), cluster }
+    }
+
+    pub(crate) fn ends(&self) -> Ends {
+        Ends { here: self.gateway.replication().cluster, peer: self.cluster }
+    }
+
+    /// Returns the stored state of the link.
+    pub(crate) async fn homes(&self) -> Result<Homes, HomeError> {
+        Ok(homes::read(self.gateway.metadata(), self.cluster, self.deadline()).await?)
+    }
+
+    pub(crate) async fn change_homes(
+        &self,
+        edit: impl Fn(&mut Homes) -> Result<(), HomeError>,
+    ) -> Result<Homes, HomeError> {
+        homes::change(self.gateway.objects().session(), self.cluster, self.deadline(), edit).await
+    }
+
+    /// Tells the other region our last move, and stores its last move if that is newer.
+    pub(crate) async fn exchange_moves(&self) -> Result<Homes, HomeError> {
+        let heard = self.ask_for_move(self.homes().await?.last_move).await?;
+        self.adopt(&heard).await
+    }
+
+    async fn ask_for_move(&self, ours: Move) -> Result<Move, HomeError> {
+        let asked =
+            self.gateway.context().clock.within(MOVE_ASK_WAIT_MAX, self.call(HomeCall::ExchangeMoves(ours))).await;
+        let heard = asked.map_err(|_| LinkError::TimedOut)??;
+        self.check_move(&heard)?;
+        Ok(heard)
+    }
+
+    /// Stores a move that the other region has named, unless a newer one is known.
+    async fn adopt(&self, heard: &Move) -> Result<Homes, HomeError> {
+        self.check_move(heard)?;
+        let now = self.gateway.context().clock.wall();
+        self.change_homes(|homes| {
+            homes.adopt(heard, now);
+            Ok(())
+        })
+        .await
+    }
+
+    fn check_move(&self, heard: &Move) -> Result<(), HomeError> {
+        let ahead = UnixMillis(heard.term).since(self.gateway.context().clock.wall());
+        if ahead > MOVE_TERM_AHEAD_MAX {
+            return Err(HomeError::Refused("the move lies in the future: check the clocks of both regions".to_owned()));
+        }
+        match heard.term == 0 || self.ends().contains(heard.to) {
+            true => Ok(()),
+            false => Err(HomeError::Refused("the move names a cluster outside the link".to_owned())),
+        }
+    }
+
+    /// Does one round of [`FollowHomes::follow_homes`]. A move that is stored here is finished even if the other
+    /// region is away. Accounts do not wait for buckets.
+    async fn follow(&self) -> Result<(), HomeError> {
+        let exchanged = self.exchange_moves().await;
+        let pull = async {
+            exchanged?;
+            self.pull_accounts().await
+        };
+        let (settled, pulled) = futures::future::join(self.settle_buckets(), pull).await;
+        settled.and(pulled)
+    }
+
+    fn deadline(&self) -> Instant {
+        self.gateway.context().clock.now() + CATALOG_WAIT_MAX
+    }
+}
+
+/// Runs several steps at once, and returns their results in order. Stops at the first error.
+async fn run_all<T>(steps: Vec<impl Future<Output = Result<T, HomeError>>>) -> Result<Vec<T>, HomeError> {
+    stream::iter(steps).buffered(HOME_STEPS_AT_ONCE).try_collect().await
+}
+
+/// Runs every step, several at once, even if some of them fail. Returns the first error.
+async fn run_each(steps: Vec<impl Future<Output = Result<(), HomeError>>>) -> Result<(), HomeError> {
+    let results: Vec<_> = stream::iter(steps).buffer_unordered(HOME_STEPS_AT_ONCE).collect().await;
+    results.into_iter().collect()
+}

@@ -1,0 +1,77 @@
+//! The state of one connection that the request handler shares with the `Gate`. The gate checks request heads before
+//! hyper sees them. Both count the requests of the connection from 1, and identify a request by that number.
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+
+use cairn_s3::S3Error;
+use parking_lot::Mutex;
+
+#[derive(Default)]
+pub(crate) struct ConnectionState {
+    /// Number of requests that have reached the handler.
+    handled: AtomicU64,
+    /// Whether `refused` has a value. Lets ordinary requests avoid taking the lock.
+    is_refused: AtomicBool,
+    /// The number of the refused request on this connection, and the error to answer it with.
+    refused: Mutex<Option<(u64, S3Error)>>,
+    /// The number of the connection's final request, or 0 if that is not known yet.
+    last: AtomicU64,
+    /// Whether the client may still be sending when the connection ends. If so, the gate reads and discards the input
+    /// for a while. Closing at once would reset the connection, and the client could lose the answer.
+    lingers: AtomicBool,
+    /// Whether more requests may follow a chunked one. The gate passes them to hyper unchecked.
+    outlasts_chunks: AtomicBool,
+}
+
+impl ConnectionState {
+    /// Notes that the gate refused head number `head` (counting from 1).
+    pub(super) fn refuse(&self, head: u64, error: S3Error) {
+        *self.refused.lock() = Some((head, error));
+        self.is_refused.store(true, Ordering::Release);
+        self.end_after(head);
+        self.linger();
+    }
+
+    /// Notes that no head after number `head` will be read.
+    pub(super) fn end_after(&self, head: u64) {
+        self.last.store(head, Ordering::Release);
+    }
+
+    /// Returns whether the client may still be sending when the connection ends.
+    pub(super) fn lingers(&self) -> bool {
+        self.lingers.load(Ordering::Acquire)
+    }
+
+    /// Notes that the client may still be sending when the connection ends.
+    pub(crate) fn linger(&self) {
+        self.lingers.store(true, Ordering::Release);
+    }
+
+    /// Lets more requests follow a chunked one. Only for connections of the link between regions: their calls are
+    /// usually chunked, and no proxy can have read the connection in another way than hyper does.
+    pub(crate) fn outlast_chunks(&self) {
+        self.outlasts_chunks.store(true, Ordering::Release);
+    }
+
+    pub(super) fn outlasts_chunks(&self) -> bool {
+        self.outlasts_chunks.load(Ordering::Acquire)
+    }
+
+    /// Counts a request that has reached the handler, and returns its number.
+    pub(crate) fn next(&self) -> u64 {
+        self.handled.fetch_add(1, Ordering::Relaxed) + 1
+    }
+
+    /// Takes out the error for request number `head`, if the gate refused that request's head.
+    pub(crate) fn refusal(&self, head: u64) -> Option<S3Error> {
+        if !self.is_refused.load(Ordering::Acquire) {
+            return None;
+        }
+        self.refused.lock().take_if(|(number, _)| *number == head).map(|(_, error)| error)
+    }
+
+    /// Returns whether request number `head` is the last of the connection.
+    pub(crate) fn is_last(&self, head: u64) -> bool {
+        self.last.load(Ordering::Acquire) == head
+    }
+}

@@ -1,0 +1,162 @@
+//! `PUT /bucket`: creates a bucket.
+
+use bytes::Bytes;
+use cairn_catalog::reply::Refusal;
+use cairn_catalog::rows::{BucketSettings, VersioningMode};
+use cairn_metadata::{MetadataError, NewBucket, record_configuration};
+use cairn_policy::{Action, BucketAccess, BucketRef};
+use cairn_replication::site::AcceptedSources;
+use cairn_s3::acl::RequestedAcl;
+use cairn_s3::operation::{BucketConfiguration, CreateBucket, CreateBucketConfiguration, CreateBucketOutput};
+use cairn_s3::tagging::TagSet;
+use cairn_s3::{S3Error, S3ErrorCode};
+use cairn_types::s3::ObjectOwnership;
+
+use super::Serve;
+use crate::access::{OnNewBucket, Right, retry_on_bucket_change};
+use crate::request::{Body, ConditionValues, Exchange, Reply, catalog_failed};
+use crate::steps::acl::ResolvedAcl;
+use crate::steps::bucket_configuration::{Change, ownership, tagging};
+
+impl Serve for CreateBucket {
+    type Access = OnNewBucket;
+    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+
+    fn access(&self) -> OnNewBucket {
+        let wanted = [
+            (true, Action::CreateBucket),
+            (self.acl != RequestedAcl::Unspecified, Action::PutBucketAcl),
+            (self.object_ownership.is_some(), Action::PutBucketOwnershipControls),
+            (self.object_lock, Action::PutBucketObjectLockConfiguration),
+            (self.object_lock, Action::PutBucketVersioning),
+        ];
+        let actions = wanted.into_iter().filter_map(|(is_wanted, action)| is_wanted.then_some(action)).collect();
+        OnNewBucket { bucket: self.bucket.clone(), actions }
+    }
+
+    async fn serve(self, exchange: &Exchange, (): &mut (), body: Body<'_>) -> Result<Reply<Self::Output>, S3Error> {
+        create_bucket(exchange, self, body.document()).await.map(Reply::from)
+    }
+}
+
+/// Creates the bucket. Returns once every shard knows it.
+pub(crate) async fn create_bucket(
+    exchange: &Exchange,
+    request: CreateBucket,
+    document: &[u8],
+) -> Result<CreateBucketOutput, S3Error> {
+    // A bucket can be created only in the caller's own namespace.
+    if exchange.namespace != exchange.caller.namespace() {
+        return Err(S3ErrorCode::AccessDenied.into());
+    }
+    let configuration = CreateBucketConfiguration::parse(document)?;
+    configuration.check_region(exchange.gateway.settings().region())?;
+    if !configuration.tags.is_empty() {
+        exchange.require_of_new_bucket(Action::TagResource, &request.bucket)?;
+    }
+    let acl = ResolvedAcl::of(exchange, &request.acl).await?;
+    let new = new_bucket(exchange, &request, &acl, &configuration.tags)?;
+    let session = exchange.gateway.objects().session();
+    if let Err(error) = cairn_metadata::create_bucket(session, new, exchange.deadline).await {
+        accept_repetition(exchange, &request, &acl, error).await?;
+    }
+    Ok(CreateBucketOutput { bucket: request.bucket })
+}
+
+fn new_bucket(
+    exchange: &Exchange,
+    request: &CreateBucket,
+    acl: &ResolvedAcl,
+    tags: &TagSet,
+) -> Result<NewBucket, S3Error> {
+    let ownership = request.object_ownership.unwrap_or(ObjectOwnership::ObjectWriter);
+    let (owner, _) = exchange.account()?;
+    let names = BucketRef { namespace: exchange.namespace.as_str(), name: &request.bucket };
+    let access = BucketAccess { ownership, ..BucketAccess::private(names, owner.clone()) };
+    if !acl.is_accepted_by(&access) {
+        return Err(S3ErrorCode::InvalidBucketAclWithObjectOwnership.into());
+    }
+    let settings = BucketSettings {
+        ownership,
+        // Object lock needs versioning, since locks protect versions.
+        versioning: if request.object_lock { VersioningMode::Enabled } else { VersioningMode::Off },
+        object_lock: request.object_lock,
+        acl: acl.for_bucket(&access)?,
+        ..BucketSettings::default()
+    };
+    Ok(NewBucket {
+        name: request.bucket.clone(),
+        namespace: exchange.namespace.as_str().to_owned(),
+        owner: owner.clone(),
+        region: exchange.gateway.settings().region().to_owned(),
+        settings,
+        documents: first_documents(request, tags),
+    })
+}
+
+/// Returns the configuration documents of a new bucket. The ownership rule gets a document only if the client set a
+/// rule, because `GetBucketOwnershipControls` must not show the default.
+fn first_documents(request: &CreateBucket, tags: &TagSet) -> Vec<(String, Bytes)> {
+    let documents = [
+        (BucketConfiguration::OwnershipControls, request.object_ownership.map(ownership::document_to_store)),
+        (BucketConfiguration::Tagging, tagging::document_to_store(tags)),
+    ];
+    documents.into_iter().filter_map(|(kind, document)| Some((kind.parameter().to_owned(), document?))).collect()
+}
+
+/// Handles the `error` of a failed creation. Returns `Ok` in one case: in `us-east-1`, S3 lets an owner create an
+/// existing bucket again.
+async fn accept_repetition(
+    exchange: &Exchange,
+    request: &CreateBucket,
+    acl: &ResolvedAcl,
+    error: MetadataError,
+) -> Result<(), S3Error> {
+    if let MetadataError::Refused(Refusal::BucketOwnedByYou(existing)) = &error {
+        refuse_if_made_by_region(exchange, request).await?;
+        if exchange.gateway.settings().region() == "us-east-1" {
+            // An earlier `CreateBucket` may have failed before every shard knew the bucket. So announce the bucket to
+            // all shards again; a repeat is harmless.
+            let session = exchange.gateway.objects().session();
+            let recorded = record_configuration(session, existing.bucket, exchange.deadline).await;
+            recorded.map_err(|error| catalog_failed(&error))?;
+            return reset_acl(exchange, request, acl).await;
+        }
+    }
+    Err(catalog_failed(&error).element("BucketName", request.bucket.as_str()))
+}
+
+/// Refuses the request if a linked region created the existing bucket. Such a bucket belongs to root and replicates to
+/// that region, so an application must not mistake the bucket for its own.
+async fn refuse_if_made_by_region(exchange: &Exchange, request: &CreateBucket) -> Result<(), S3Error> {
+    let bucket = match exchange.own_bucket(&request.bucket).await {
+        Err(error) if error.code == S3ErrorCode::NoSuchBucket => return Ok(()),
+        found => found?,
+    };
+    if !AcceptedSources::of_documents(&bucket.bucket().documents).has_creator() {
+        return Ok(());
+    }
+    let message = "Another region has created this bucket. An administrator can adopt it with `replication accept`.";
+    Err(S3Error::with_message(S3ErrorCode::BucketAlreadyExists, message).element("BucketName", request.bucket.as_str()))
+}
+
+/// Resets the ACL when the owner re-creates an existing bucket, as S3 does in `us-east-1`. All other settings are kept.
+/// The ACL is also kept if the request specifies no ACL and the caller lacks `PutBucketAcl`.
+async fn reset_acl(exchange: &Exchange, request: &CreateBucket, given: &ResolvedAcl) -> Result<(), S3Error> {
+    let mut bucket = exchange.own_bucket(&request.bucket).await?;
+    let change_acl = Right::on_bucket(Action::PutBucketAcl);
+    match request.acl {
+        RequestedAcl::Unspecified if !bucket.may(change_acl.clone()).await? => return Ok(()),
+        RequestedAcl::Unspecified | RequestedAcl::Canned(_) | RequestedAcl::Grants(_) => {
+            bucket.require(vec![change_acl]).await?;
+        }
+    }
+    retry_on_bucket_change!(bucket, |_view| async {
+        let (access, settings) = (&bucket.bucket().access, &bucket.bucket().settings);
+        let acl = given.for_bucket(access)?;
+        if acl == settings.acl || !access.ownership.has_acls() {
+            return Ok(());
+        }
+        Change::settings(BucketSettings { acl, ..settings.clone() }).apply(exchange, &bucket).await
+    })
+}

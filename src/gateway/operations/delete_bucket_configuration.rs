@@ -1,0 +1,44 @@
+//! `DELETE /bucket?policy`, `DELETE /bucket?cors` and the like: removes one configuration of a bucket. Succeeds even if
+//! the configuration was not set.
+
+use cairn_s3::S3Error;
+use cairn_s3::operation::{BucketConfiguration, DeleteBucketConfiguration};
+use cairn_s3::response::NoContent;
+
+use super::Serve;
+use crate::access::{AuthorisedBucket, Effect, OnBucket, Right, retry_on_bucket_change};
+use crate::buckets::{Bucket, Freshness};
+use crate::request::{Body, ConditionValues, Exchange, Reply};
+use crate::steps::bucket_configuration::{Change, actions, ownership, replication};
+
+impl Serve for DeleteBucketConfiguration {
+    type Access = OnBucket;
+    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+
+    fn access(&self) -> OnBucket {
+        OnBucket {
+            bucket: self.bucket.clone(),
+            rights: vec![Right::on_bucket(actions::to_remove(self.kind))],
+            effect: Effect::KeepsObjects,
+            freshness: Freshness::Current,
+        }
+    }
+
+    async fn serve(
+        self,
+        exchange: &Exchange,
+        bucket: &mut AuthorisedBucket,
+        _: Body<'_>,
+    ) -> Result<Reply<Self::Output>, S3Error> {
+        retry_on_bucket_change!(bucket, |_view| removal(bucket.bucket(), self.kind).apply(exchange, bucket))?;
+        Ok(NoContent.into())
+    }
+}
+
+fn removal(bucket: &Bucket, kind: BucketConfiguration) -> Change {
+    match kind {
+        BucketConfiguration::OwnershipControls => ownership::removal(bucket),
+        BucketConfiguration::Replication => replication::removal(),
+        _ => Change::remove(kind),
+    }
+}

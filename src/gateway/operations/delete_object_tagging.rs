@@ -1,0 +1,40 @@
+//! `DeleteObjectTagging`: `DELETE /b/k?tagging`
+
+use cairn_policy::Action;
+use cairn_s3::S3Error;
+use cairn_s3::operation::{DeleteObjectTagging, DeleteObjectTaggingOutput};
+use cairn_s3::tagging::TagSet;
+
+use super::Serve;
+use crate::access::{AuthorisedBucket, Effect, OnBucket, Right, VersionActions};
+use crate::buckets::Freshness;
+use crate::request::{Body, ConditionValues, Exchange, Reply};
+use crate::steps::update_version::replace_tags;
+
+const DELETE_TAGS: VersionActions =
+    VersionActions { latest: Action::DeleteObjectTagging, by_id: Action::DeleteObjectVersionTagging };
+
+impl Serve for DeleteObjectTagging {
+    type Access = OnBucket;
+    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+
+    fn access(&self) -> OnBucket {
+        let rights = vec![Right::on_version(DELETE_TAGS, &self.object.key, self.object.version_id)];
+        OnBucket {
+            bucket: self.object.bucket.clone(),
+            rights,
+            effect: Effect::ChangesObjects,
+            freshness: Freshness::Cached,
+        }
+    }
+
+    async fn serve(
+        self,
+        _: &Exchange,
+        bucket: &mut AuthorisedBucket,
+        _: Body<'_>,
+    ) -> Result<Reply<Self::Output>, S3Error> {
+        let version_id = replace_tags(bucket, &self.object, TagSet::default()).await?;
+        Ok(DeleteObjectTaggingOutput { version_id }.into())
+    }
+}

@@ -1,0 +1,33 @@
+//! `GET /bucket?location`: names the bucket's region.
+
+use cairn_policy::Action;
+use cairn_s3::S3Error;
+use cairn_s3::operation::{GetBucketLocation, GetBucketLocationOutput};
+
+use super::Serve;
+use crate::access::{AuthorisedBucket, Effect, OnBucket, Right};
+use crate::buckets::Freshness;
+use crate::request::{Body, ConditionValues, Exchange, Reply};
+
+impl Serve for GetBucketLocation {
+    type Access = OnBucket;
+    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+
+    fn access(&self) -> OnBucket {
+        OnBucket {
+            bucket: self.bucket.clone(),
+            rights: vec![Right::on_bucket(Action::GetBucketLocation)],
+            effect: Effect::KeepsObjects,
+            freshness: Freshness::Current,
+        }
+    }
+
+    async fn serve(
+        self,
+        _: &Exchange,
+        bucket: &mut AuthorisedBucket,
+        _: Body<'_>,
+    ) -> Result<Reply<Self::Output>, S3Error> {
+        Ok(GetBucketLocationOutput { region: bucket.bucket().region.clone() }.into())
+    }
+}

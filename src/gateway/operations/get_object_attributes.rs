@@ -1,0 +1,84 @@
+//! `GetObjectAttributes`: `GET /b/k?attributes`
+
+use cairn_catalog::query::BodyRange;
+use cairn_policy::Action;
+use cairn_s3::S3Error;
+use cairn_s3::operation::{AttributesPart, GetObjectAttributes, GetObjectAttributesOutput, ObjectAttribute};
+use cairn_s3::range::PartNumber;
+
+use super::Serve;
+use crate::access::{
+    Admitted, AuthorisedBucket, Effect, OnVersion, READ, Right, Shown, VersionActions, retry_on_bucket_change,
+};
+use crate::encryption::check_customer_key;
+use crate::request::{Body, ConditionValues, Exchange, Refused};
+use crate::steps::encryption::unlocked;
+use crate::steps::facts::facts;
+
+const READ_ATTRIBUTES: VersionActions =
+    VersionActions { latest: Action::GetObjectAttributes, by_id: Action::GetObjectVersionAttributes };
+
+impl Serve for GetObjectAttributes {
+    type Access = OnVersion;
+    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+
+    fn access(&self) -> OnVersion {
+        let rights = [READ, READ_ATTRIBUTES].map(|actions| Right::on_version(actions, &self.key, self.version_id));
+        OnVersion { bucket: self.bucket.clone(), rights: rights.into(), effect: Effect::KeepsObjects }
+    }
+
+    async fn serve(
+        self,
+        exchange: &Exchange,
+        bucket: &mut AuthorisedBucket,
+        _: Body<'_>,
+    ) -> Result<Shown<Self::Output>, S3Error> {
+        let mut found = bucket.find_object(&self.key, self.version_id, BodyRange::Nothing).await?;
+        let shows_checksums = self.wants(ObjectAttribute::Checksum) || self.wants(ObjectAttribute::ObjectParts);
+        if shows_checksums {
+            found = unlocked(exchange, found, self.customer_key.as_ref()).await?;
+        } else {
+            check_customer_key(found.version().meta.encryption.as_ref(), self.customer_key.as_ref())?;
+        }
+        let (parts, is_truncated) = parts(bucket, &self, &found).await?;
+        let mut object = facts(bucket.bucket(), &found);
+        object.settings.storage_class = found.version().meta.class;
+        Ok(found.show(GetObjectAttributesOutput { request: self, object, parts, is_truncated }))
+    }
+}
+
+/// Returns the requested parts, and whether there are more. Skips parts that were uploaded but not listed in
+/// `CompleteMultipartUpload`.
+async fn parts(
+    bucket: &mut AuthorisedBucket,
+    get: &GetObjectAttributes,
+    found: &Admitted,
+) -> Result<(Vec<AttributesPart>, bool), S3Error> {
+    let Some(place) = found.upload_place().filter(|_| get.wants(ObjectAttribute::ObjectParts)) else {
+        return Ok((Vec::new(), false));
+    };
+    let max = get.max_parts as usize;
+    // One part more than requested shows whether the list is truncated.
+    let page_size = get.max_parts.saturating_add(1);
+    let mut after = u16::try_from(get.part_number_marker).unwrap_or(u16::MAX);
+    let mut parts = Vec::new();
+    loop {
+        let page = retry_on_bucket_change!(bucket, |view| bucket
+            .objects()
+            .object_parts(&view, &get.key, place, after, page_size))?;
+        for row in page.parts {
+            after = row.number;
+            let number = PartNumber::new(row.number).filter(|_| place.parts.contains(row.number));
+            let Some(number) = number else { continue };
+            if parts.len() == max {
+                return Ok((parts, true));
+            }
+            let size = row.part.size;
+            let checksum = found.part_checksum(row.part).map_err(|error| Refused::from(error).into_answer())?;
+            parts.push(AttributesPart { number, size, checksum });
+        }
+        if !page.more {
+            return Ok((parts, false));
+        }
+    }
+}

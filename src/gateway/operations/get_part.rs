@@ -1,0 +1,96 @@
+//! `GetPart`: `GET /b/k?part&partNumber&uploadId`
+
+use cairn_catalog::query::{BodyRange, LookupTarget, PartTarget};
+use cairn_catalog::rows::{EncryptionMode, PartRow, VersioningMode};
+use cairn_objects::{OpenVersion, ReadRequest};
+use cairn_policy::Action;
+use cairn_s3::operation::{ChecksumMode, GetPart, GetPartOutput, UploadStatus};
+use cairn_s3::{S3Error, S3ErrorCode};
+use cairn_types::ObjectKey;
+
+use super::Serve;
+use crate::access::{Admitted, AuthorisedBucket, Effect, OnVersion, READ, Right, Shown};
+use crate::encryption::shown;
+use crate::request::{Body, ConditionValues, Exchange, Refused, Reply};
+use crate::steps::download::{bytes_of, start_of};
+use crate::steps::encryption::unlocked;
+
+impl Serve for GetPart {
+    type Access = OnVersion;
+    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+
+    fn access(&self) -> OnVersion {
+        // The rights depend on the upload. `rights_to_read` names them once the upload is found.
+        OnVersion { bucket: self.bucket.clone(), rights: Vec::new(), effect: Effect::KeepsObjects }
+    }
+
+    async fn serve(
+        self,
+        exchange: &Exchange,
+        bucket: &mut AuthorisedBucket,
+        _: Body<'_>,
+    ) -> Result<Shown<Self::Output>, S3Error> {
+        let found = bucket.find_part(lookup(&self), |bucket, found| rights_to_read(bucket, &self.key, found)).await?;
+        refuse_customer_key(&found)?;
+        let part = found.found_part().and_then(|part| part.row.clone()).ok_or(S3ErrorCode::NoSuchPart)?;
+        let found = unlocked(exchange, found, None).await?;
+        let output = describe(bucket, &self, &found, part)?;
+        let bytes = bytes_of(&found, output.bytes()).await?;
+        Ok(found.show(Reply::from(output).with_body(bytes)))
+    }
+}
+
+fn lookup(get: &GetPart) -> ReadRequest {
+    let part = PartTarget { upload: get.upload_id, number: get.part_number.get(), ..PartTarget::default() };
+    let body = get.range.map_or(BodyRange::From(0), start_of);
+    ReadRequest { key: get.key.clone(), target: LookupTarget::Part(Box::new(part)), body }
+}
+
+/// Returns the rights that are needed to read a part. A missing upload needs the same rights as an open one, so that
+/// `NoSuchUpload` tells the caller nothing that is otherwise hidden.
+fn rights_to_read(bucket: &AuthorisedBucket, key: &ObjectKey, found: Option<&OpenVersion>) -> Vec<Right> {
+    if let Some(found) = found.filter(|found| status_of(found) == UploadStatus::Completed) {
+        // `s3:GetObject` covers only an object without a version id, and only while no newer version hides it.
+        let is_versioned = !found.version().null || !found.is_latest();
+        return vec![Right::on_version(READ, key, is_versioned.then(|| found.version().id()))];
+    }
+    let is_versioned = bucket.view().versioning_of(&[key]) == VersioningMode::Enabled;
+    let read = if is_versioned { READ.by_id } else { READ.latest };
+    vec![Right::on_object(read, key, None), Right::on_object(Action::GetIncompleteUpload, key, None)]
+}
+
+fn status_of(found: &OpenVersion) -> UploadStatus {
+    if found.found_part().is_some_and(|part| part.is_open) { UploadStatus::InProgress } else { UploadStatus::Completed }
+}
+
+/// Refuses an upload that is encrypted with a customer's key (SSE-C), as AWS does.
+fn refuse_customer_key(found: &Admitted) -> Result<(), S3Error> {
+    if found.version().meta.encryption.as_ref().is_some_and(|row| row.mode == EncryptionMode::Customer) {
+        let message = "GetPart does not support server-side encryption with customer-provided keys";
+        return Err(S3Error::with_message(S3ErrorCode::InvalidRequest, message));
+    }
+    Ok(())
+}
+
+fn describe(
+    bucket: &AuthorisedBucket,
+    get: &GetPart,
+    found: &Admitted,
+    part: PartRow,
+) -> Result<GetPartOutput, S3Error> {
+    let (version, status) = (found.version(), status_of(found));
+    let checksum = match get.checksum_mode {
+        ChecksumMode::Off => None,
+        ChecksumMode::Enabled => found.part_checksum(part).map_err(|error| Refused::from(error).into_answer())?,
+    };
+    Ok(GetPartOutput {
+        status,
+        size: found.size(),
+        range: get.range.map(|range| range.resolve(found.size())).transpose()?,
+        etag: version.facts.etag.clone(),
+        checksum,
+        version_id: bucket.bucket().shown_id(version.id()).filter(|_| status == UploadStatus::Completed),
+        encryption: shown(version.meta.encryption.as_ref(), None),
+        storage_class: version.meta.class,
+    })
+}

@@ -1,0 +1,40 @@
+//! `HeadObject`: `HEAD /b/k`
+
+use cairn_catalog::query::BodyRange;
+use cairn_s3::S3Error;
+use cairn_s3::operation::{ChecksumMode, HeadObject, HeadObjectOutput};
+
+use super::Serve;
+use crate::access::{AuthorisedBucket, Shown};
+use crate::encryption::check_customer_key;
+use crate::request::{Body, ConditionValues, Exchange};
+use crate::steps::download::{OnDownload, describe};
+use crate::steps::encryption::unlocked;
+
+impl Serve for HeadObject {
+    type Access = OnDownload;
+    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+
+    fn access(&self) -> OnDownload {
+        OnDownload::of(&self.read)
+    }
+
+    async fn serve(
+        self,
+        exchange: &Exchange,
+        bucket: &mut AuthorisedBucket,
+        _: Body<'_>,
+    ) -> Result<Shown<Self::Output>, S3Error> {
+        let read = &self.read;
+        let mut found = bucket.find_object(&read.key, read.version_id, BodyRange::Nothing).await?;
+        // The answer has no body, so the data key is needed only to decrypt the checksum.
+        match read.checksum_mode {
+            ChecksumMode::Enabled => found = unlocked(exchange, found, read.customer_key.as_ref()).await?,
+            ChecksumMode::Off => {
+                check_customer_key(found.version().meta.encryption.as_ref(), read.customer_key.as_ref())?;
+            }
+        }
+        let answer = describe(bucket, read, &found).await?;
+        Ok(found.show(HeadObjectOutput { head: answer.head }))
+    }
+}

@@ -1,0 +1,75 @@
+//! `GET /`: lists the buckets of the caller's account.
+
+use cairn_catalog::query::{self, BucketPage, ListedBucket};
+use cairn_metadata::Route;
+use cairn_policy::Action;
+use cairn_s3::S3Error;
+use cairn_s3::operation::{BucketEntry, ListBuckets, ListBucketsOutput, PageStart};
+
+use super::Serve;
+use crate::access::OnAccount;
+use crate::limits::BUCKETS_PER_QUERY;
+use crate::request::{Body, ConditionValues, Exchange, Owners, Reply, catalog_failed};
+
+impl Serve for ListBuckets {
+    type Access = OnAccount;
+    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+
+    fn access(&self) -> OnAccount {
+        OnAccount { action: Action::ListAllMyBuckets }
+    }
+
+    async fn serve(self, exchange: &Exchange, (): &mut (), _: Body<'_>) -> Result<Reply<Self::Output>, S3Error> {
+        let max = self.max_buckets as usize;
+        // One more bucket than the client wants tells whether the listing goes on.
+        let found = find_buckets(exchange, &self, max + 1).await?;
+        let is_truncated = found.len() > max;
+        let buckets = found.into_iter().take(max).map(entry).collect();
+        let (caller, _) = exchange.account()?;
+        let owner = Owners::of(exchange, [caller].into_iter().collect()).await.show(caller);
+        Ok(ListBucketsOutput { request: self, owner, buckets, is_truncated }.into())
+    }
+}
+
+/// Returns at most `count` of the caller's buckets. Returns none if the request asks for the buckets of another region.
+async fn find_buckets(exchange: &Exchange, list: &ListBuckets, count: usize) -> Result<Vec<ListedBucket>, S3Error> {
+    let mut found = Vec::new();
+    if list.region.as_deref().is_some_and(|region| region != exchange.gateway.settings().region()) {
+        return Ok(found);
+    }
+    let mut after = list.position.as_ref().map(PageStart::as_str).unwrap_or_default().to_owned();
+    loop {
+        let page = read_page(exchange, list, after, count - found.len()).await?;
+        found.extend(page.entries);
+        match page.next {
+            Some(next) if found.len() < count => after = next,
+            _ => return Ok(found),
+        }
+    }
+}
+
+async fn read_page(
+    exchange: &Exchange,
+    list: &ListBuckets,
+    after: String,
+    count: usize,
+) -> Result<BucketPage, S3Error> {
+    let query = query::ListBuckets {
+        namespace: exchange.namespace.as_str().to_owned(),
+        owner: exchange.caller.principal().account().map(|(id, _)| id.clone()),
+        prefix: list.prefix.clone(),
+        after,
+        max: u32::try_from(count).unwrap_or(u32::MAX).min(BUCKETS_PER_QUERY),
+        ..query::ListBuckets::default()
+    };
+    exchange
+        .gateway
+        .metadata()
+        .query(Route::ROOT, query, exchange.deadline)
+        .await
+        .map_err(|error| catalog_failed(&error))
+}
+
+fn entry(listed: ListedBucket) -> BucketEntry {
+    BucketEntry { name: listed.row.name, created: listed.row.created, region: listed.row.region }
+}

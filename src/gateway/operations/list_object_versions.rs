@@ -1,0 +1,87 @@
+//! `GET /bucket?versions`: lists versions and delete markers.
+
+use bytes::Bytes;
+use cairn_catalog::query::{ListPosition, ListedVersion, VersionPosition};
+use cairn_catalog::rows::{ChecksumForm, VersionKind};
+use cairn_policy::Action;
+use cairn_s3::S3Error;
+use cairn_s3::operation::{ListObjectVersions, ListObjectVersionsOutput, PageStart, VersionEntry, VersionListEntry};
+use cairn_s3::response::ObjectEntry;
+use cairn_types::{UnixMillis, VersionId};
+
+use super::Serve;
+use crate::access::{AuthorisedBucket, Effect, OnBucket, Right, retry_on_bucket_change};
+use crate::request::{Body, ConditionValues, Exchange, Owners, Reply};
+use crate::steps::facts::listed_checksum;
+use crate::steps::listing;
+
+impl Serve for ListObjectVersions {
+    type Access = OnBucket;
+    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+
+    fn access(&self) -> OnBucket {
+        OnBucket {
+            bucket: self.bucket.clone(),
+            rights: vec![Right::on_bucket(Action::ListBucketVersions)],
+            effect: Effect::KeepsObjects,
+            freshness: listing::freshness(self.max_keys),
+        }
+    }
+
+    async fn serve(
+        self,
+        exchange: &Exchange,
+        bucket: &mut AuthorisedBucket,
+        _: Body<'_>,
+    ) -> Result<Reply<Self::Output>, S3Error> {
+        let objects = exchange.gateway.objects();
+        let wanted = listing::request(&self.scope, position(&self), self.max_keys);
+        let page = retry_on_bucket_change!(bucket, |view| objects.list_versions(&view, wanted.clone()))?;
+        let is_truncated = page.next.is_some();
+        let owners = Owners::of(exchange, page.entries.iter().map(|version| &version.owner).collect()).await;
+        let entries = listing::merged(
+            page.entries,
+            page.prefixes,
+            |version| version.key.as_bytes(),
+            |version| VersionListEntry::Version(entry(version, &owners)),
+            VersionListEntry::CommonPrefix,
+        );
+        Ok(ListObjectVersionsOutput { request: self, entries, is_truncated }.into())
+    }
+}
+
+/// Returns where the listing starts: after the version id marker if there is one, otherwise after the key marker.
+fn position(list: &ListObjectVersions) -> ListPosition {
+    match (list.position(), list.version_id_marker) {
+        (Some(PageStart::AfterKey(key)), Some(id)) => {
+            let order = match id {
+                VersionId::Null => None,
+                VersionId::Ordered(order) => Some(order),
+            };
+            let position = VersionPosition { key: Bytes::from(key), order, ..VersionPosition::default() };
+            ListPosition::AfterVersion(position)
+        }
+        (start, _) => listing::position(start),
+    }
+}
+
+fn entry(listed: ListedVersion, owners: &Owners) -> VersionEntry {
+    let version_id = VersionId::of(listed.order, listed.null, listed.reserved_id);
+    let (is_latest, last_modified) = (listed.latest, UnixMillis(listed.order.time));
+    let (key, owner) = (listed.key.as_str().to_owned(), Some(owners.show(&listed.owner)));
+    if listed.kind == VersionKind::DeleteMarker {
+        return VersionEntry::DeleteMarker { version_id, is_latest, key, last_modified, owner };
+    }
+    let form = listed.facts.checksums.first();
+    let form = form.map(|sum| ChecksumForm { algorithm: sum.algorithm, kind: sum.kind });
+    let object = ObjectEntry {
+        key,
+        size: listed.facts.size,
+        etag: listed.facts.etag,
+        last_modified,
+        owner,
+        checksum: listed_checksum(form.as_ref()),
+        storage_class: listed.class,
+    };
+    VersionEntry::Object { version_id, is_latest, object }
+}

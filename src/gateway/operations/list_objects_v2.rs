@@ -1,0 +1,39 @@
+//! `GET /bucket?list-type=2`: lists objects.
+
+use cairn_policy::Action;
+use cairn_s3::S3Error;
+use cairn_s3::operation::{ListObjectsV2, ListObjectsV2Output};
+
+use super::Serve;
+use crate::access::{AuthorisedBucket, Effect, OnBucket, Right, retry_on_bucket_change};
+use crate::request::{Body, ConditionValues, Exchange, Reply};
+use crate::steps::listing;
+
+impl Serve for ListObjectsV2 {
+    type Access = OnBucket;
+    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+
+    fn access(&self) -> OnBucket {
+        OnBucket {
+            bucket: self.bucket.clone(),
+            rights: vec![Right::on_bucket(Action::ListBucket)],
+            effect: Effect::KeepsObjects,
+            freshness: listing::freshness(self.max_keys),
+        }
+    }
+
+    async fn serve(
+        self,
+        exchange: &Exchange,
+        bucket: &mut AuthorisedBucket,
+        _: Body<'_>,
+    ) -> Result<Reply<Self::Output>, S3Error> {
+        let objects = exchange.gateway.objects();
+        let wanted = listing::request(&self.scope, listing::position(self.position()), self.max_keys);
+        let page = retry_on_bucket_change!(bucket, |view| objects.list_objects(&view, wanted.clone()))?;
+        let is_truncated = page.next.is_some();
+        let owners = if self.fetch_owner { Some(listing::owners_of(exchange, &page).await) } else { None };
+        let entries = listing::object_entries(page, owners.as_ref());
+        Ok(ListObjectsV2Output { request: self, entries, is_truncated }.into())
+    }
+}

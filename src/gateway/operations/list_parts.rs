@@ -1,0 +1,96 @@
+//! `GET /bucket/key?uploadId`: lists the parts of a multipart upload.
+
+use cairn_catalog::query::PartWithNumber;
+use cairn_catalog::rows::{EncryptionMode, UploadRow};
+use cairn_encryption::SealingKey;
+use cairn_objects::{ObjectError, checksum_value, decrypt_part_checksums};
+use cairn_policy::Action;
+use cairn_s3::S3Error;
+use cairn_s3::operation::{ListParts, ListPartsOutput, PartEntry};
+use cairn_s3::range::PartNumber;
+
+use super::Serve;
+use crate::access::{AuthorisedBucket, Effect, OnBucket, Right, retry_on_bucket_change};
+use crate::buckets::Freshness;
+use crate::request::{Body, ConditionValues, Exchange, Owners, Reply, failed};
+use crate::steps::encryption::part_key;
+use crate::steps::facts::upload_checksum;
+
+impl Serve for ListParts {
+    type Access = OnBucket;
+    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+
+    fn access(&self) -> OnBucket {
+        OnBucket {
+            bucket: self.bucket.clone(),
+            rights: vec![Right::on_upload(Action::ListMultipartUploadParts, &self.key, Some(self.upload_id))],
+            effect: Effect::KeepsObjects,
+            freshness: Freshness::Cached,
+        }
+    }
+
+    async fn serve(
+        self,
+        exchange: &Exchange,
+        bucket: &mut AuthorisedBucket,
+        _: Body<'_>,
+    ) -> Result<Reply<Self::Output>, S3Error> {
+        let objects = exchange.gateway.objects();
+        let after = u16::try_from(self.part_number_marker).unwrap_or(u16::MAX);
+        // Ask for one part even if the client wants none, to learn whether the upload exists.
+        let max = self.max_parts.max(1);
+        let page =
+            retry_on_bucket_change!(bucket, |view| objects.list_parts(&view, &self.key, self.upload_id, after, max))?;
+        let upload = &page.upload;
+        let data_key = checksum_key(exchange, bucket, &self, upload).await?;
+        let mut parts = Vec::new();
+        for part in page.parts.into_iter().take(self.max_parts as usize) {
+            parts.extend(entry(upload, part, data_key.as_ref())?);
+        }
+        let owners = Owners::of(exchange, [&upload.initiator, &upload.meta.owner].into_iter().collect()).await;
+        let output = ListPartsOutput {
+            initiator: owners.show(&upload.initiator),
+            owner: owners.show(&upload.meta.owner),
+            checksum: upload_checksum(upload.checksum.as_ref()),
+            storage_class: upload.meta.class,
+            parts,
+            is_truncated: page.more && self.max_parts > 0,
+            request: self,
+        };
+        Ok(output.into())
+    }
+}
+
+/// Returns the data key of an encrypted upload, which is needed to decrypt the checksums of its parts. Returns `None`
+/// if the upload has no encrypted checksums to show. Also returns `None` if the caller could not read the object,
+/// because the SSE-C key or the `GetObject` right is missing.
+async fn checksum_key(
+    exchange: &Exchange,
+    bucket: &AuthorisedBucket,
+    list: &ListParts,
+    upload: &UploadRow,
+) -> Result<Option<SealingKey>, S3Error> {
+    let Some(encryption) = upload.meta.encryption.as_ref().filter(|_| upload.checksum.is_some()) else {
+        return Ok(None);
+    };
+    let lacks_key = encryption.mode == EncryptionMode::Customer && list.customer_key.is_none();
+    if lacks_key || !bucket.may(Right::on_object(Action::GetObject, &list.key, None)).await? {
+        return Ok(None);
+    }
+    part_key(exchange, Some(encryption), list.customer_key.as_ref()).await
+}
+
+/// Builds the listing entry for a part, including its checksum in the upload's algorithm.
+fn entry(upload: &UploadRow, listed: PartWithNumber, key: Option<&SealingKey>) -> Result<Option<PartEntry>, S3Error> {
+    let Some(number) = PartNumber::new(listed.number) else { return Ok(None) };
+    let part = decrypt_part_checksums(listed.part, key).map_err(|error| failed(&ObjectError::Sealed(error)))?;
+    let promised = upload.checksum.map(|form| form.algorithm);
+    let checksum = part.checksums.iter().find(|checksum| Some(checksum.algorithm) == promised);
+    Ok(Some(PartEntry {
+        number,
+        last_modified: part.modified,
+        etag: part.etag,
+        size: part.size,
+        checksum: checksum.and_then(checksum_value),
+    }))
+}

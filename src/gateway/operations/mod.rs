@@ -1,0 +1,88 @@
+//! The S3 operations. Each has one file, which says what access the operation needs and what it does. The file of the
+//! same name in `src/s3/operation/` has its route, its request and its response.
+//!
+//! Three operations do not implement [`Serve`], because their sender cannot be authenticated from the request's head:
+//! `post_object`, `preflight` and `sts`. `pipeline/dispatch.rs` calls them directly.
+
+// The table of operations could generate these lines, but rustfmt skips files whose `mod` line comes from a macro.
+mod abort_multipart_upload;
+mod complete_multipart_upload;
+mod copy_object;
+mod create_bucket;
+mod create_multipart_upload;
+mod delete_bucket;
+mod delete_bucket_configuration;
+mod delete_object;
+mod delete_object_tagging;
+mod delete_objects;
+mod get_bucket_acl;
+mod get_bucket_configuration;
+mod get_bucket_location;
+mod get_object;
+mod get_object_acl;
+mod get_object_attributes;
+mod get_object_legal_hold;
+mod get_object_retention;
+mod get_object_tagging;
+mod get_part;
+mod head_bucket;
+mod head_object;
+mod list_buckets;
+mod list_multipart_uploads;
+mod list_object_versions;
+mod list_objects;
+mod list_objects_v2;
+mod list_parts;
+mod list_tags_for_resource;
+mod post_object;
+mod preflight;
+mod put_bucket_acl;
+mod put_bucket_configuration;
+mod put_object;
+mod put_object_acl;
+mod put_object_legal_hold;
+mod put_object_retention;
+mod put_object_tagging;
+mod rename_object;
+mod sts;
+mod tag_resource;
+mod untag_resource;
+mod upload_part;
+mod upload_part_copy;
+
+use cairn_s3::S3Error;
+use cairn_s3::operation::S3Operation;
+
+#[cfg(test)]
+pub(crate) use create_bucket::create_bucket;
+pub(crate) use post_object::{PostedFile, serve_post};
+pub(crate) use preflight::serve_preflight;
+pub(crate) use sts::serve_sts;
+
+use crate::access::Access;
+use crate::request::{Body, ConditionValues, Exchange};
+
+/// Says what an operation needs and what it does.
+///
+/// No item has a default, so a new operation does not compile until it states all of them.
+pub(crate) trait Serve: S3Operation {
+    /// The kind of access, which also says when access is decided. `OnBucket` is decided before [`Self::serve`] is
+    /// called. `OnVersion` is decided when the operation has found its version.
+    type Access: Access;
+    /// Where the request has the values that policy conditions can test.
+    const CONDITION_VALUES: ConditionValues;
+
+    /// Returns the access that this request needs, with all its rights.
+    fn access(&self) -> Self::Access;
+
+    /// Performs the operation. `granted` is the result of the access decision, usually an `AuthorisedBucket`.
+    async fn serve(
+        self,
+        exchange: &Exchange,
+        granted: &mut <Self::Access as Access>::Granted,
+        body: Body<'_>,
+    ) -> Result<<Self::Access as Access>::Reply<Self::Output>, S3Error>;
+}
+
+#[cfg(test)]
+mod tests;

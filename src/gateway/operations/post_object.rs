@@ -1,0 +1,40 @@
+//! `PostObject`: `POST /b` with an HTML form. `pipeline/form.rs` has read the fields and authenticated their sender.
+
+use cairn_s3::S3Error;
+use cairn_s3::form::SuccessAction;
+use cairn_s3::operation::{PostObjectOutput, PutObject};
+use cairn_s3::response::IntoResponse;
+use cairn_types::AccountId;
+
+use super::Serve;
+use super::put_object::store;
+use crate::access::Access;
+use crate::request::{Answer, Exchange, Payload};
+
+/// The file of a form, with the requests that the form's fields make.
+pub(crate) struct PostedFile<'b> {
+    /// The PUT that would store the same object.
+    pub(crate) put: PutObject,
+    /// The status or the redirect that the form asks for.
+    pub(crate) success: SuccessAction,
+    pub(crate) bytes: Payload<'b>,
+}
+
+/// Authorises and stores a form's file like a PUT. Returns once the object is durable and visible.
+pub(crate) async fn serve_post(
+    exchange: &Exchange,
+    expected_owner: Option<AccountId>,
+    file: PostedFile<'_>,
+) -> Result<Answer, S3Error> {
+    let PostedFile { put, success, bytes } = file;
+    let mut bucket = put.access().authorise(exchange, expected_owner).await?;
+    let is_charged = bucket.is_charged();
+    let (bucket_url, key) = (exchange.url()?, put.key.clone());
+    if put.write_offset.is_some() {
+        return Err(S3Error::not_implemented_header("x-amz-write-offset-bytes"));
+    }
+    let stored = store(exchange, &mut bucket, put, bytes).await?;
+    let output = PostObjectOutput { success, bucket_url, bucket: bucket.name().clone(), key, stored };
+    let answer = Answer::from(output.into_response());
+    Ok(if is_charged { answer.charged() } else { answer })
+}

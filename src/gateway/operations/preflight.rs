@@ -1,0 +1,29 @@
+//! `OPTIONS /b` and `OPTIONS /b/k`: a browser's preflight. It needs no rights.
+
+use cairn_runtime::Instant;
+use cairn_s3::S3Error;
+use cairn_s3::address::Namespace;
+use cairn_s3::cors::Preflight;
+use cairn_s3::operation::PreflightRequest;
+use cairn_s3::response::IntoResponse;
+
+use crate::buckets::QualifiedName;
+use crate::gateway::Gateway;
+use crate::request::{Answer, catalog_failed};
+
+/// Answers a preflight from the bucket's CORS rules.
+///
+/// Always reads the bucket from the root shard. Other requests can use the bucket cache, because the shard that they
+/// call refuses an outdated configuration. A preflight makes no such call, so outdated rules would go unnoticed.
+pub(crate) async fn serve_preflight(
+    gateway: &Gateway,
+    namespace: Namespace,
+    request: PreflightRequest,
+    deadline: Instant,
+) -> Result<Answer, S3Error> {
+    let name = QualifiedName { namespace, name: request.bucket };
+    let found = gateway.buckets().find(&name, gateway.buckets().moment(), deadline).await;
+    let bucket = found.map_err(|error| catalog_failed(&error))?.ok_or_else(Preflight::without_bucket)?;
+    let rules = bucket.cors().ok_or_else(Preflight::without_rules)?;
+    Ok(rules.preflight(&request.asked)?.into_response().into())
+}

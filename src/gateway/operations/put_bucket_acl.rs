@@ -1,0 +1,46 @@
+//! `PUT /bucket?acl`: replaces the bucket's ACL.
+
+use cairn_catalog::rows::BucketSettings;
+use cairn_policy::Action;
+use cairn_s3::S3Error;
+use cairn_s3::acl::ReplacementAcl;
+use cairn_s3::operation::PutBucketAcl;
+use cairn_s3::response::EmptyOk;
+
+use super::Serve;
+use crate::access::{AuthorisedBucket, Effect, OnBucket, Right, retry_on_bucket_change};
+use crate::buckets::Freshness;
+use crate::request::{Body, ConditionValues, Exchange, Reply};
+use crate::steps::acl::ResolvedAcl;
+use crate::steps::bucket_configuration::Change;
+
+impl Serve for PutBucketAcl {
+    type Access = OnBucket;
+    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+
+    fn access(&self) -> OnBucket {
+        OnBucket {
+            bucket: self.bucket.clone(),
+            rights: vec![Right::on_bucket(Action::PutBucketAcl)],
+            effect: Effect::KeepsObjects,
+            freshness: Freshness::Current,
+        }
+    }
+
+    /// Returns once every shard rejects requests that were authorised under the old ACL.
+    async fn serve(
+        self,
+        exchange: &Exchange,
+        bucket: &mut AuthorisedBucket,
+        body: Body<'_>,
+    ) -> Result<Reply<Self::Output>, S3Error> {
+        self.checksums.verify(body.document())?;
+        let given = ResolvedAcl::of_change(exchange, ReplacementAcl::new(self.acl, body.document())?).await?;
+        retry_on_bucket_change!(bucket, |_view| async {
+            let acl = given.for_bucket(&bucket.bucket().access)?;
+            let settings = BucketSettings { acl, ..bucket.bucket().settings.clone() };
+            Change::settings(settings).apply(exchange, bucket).await
+        })?;
+        Ok(EmptyOk.into())
+    }
+}

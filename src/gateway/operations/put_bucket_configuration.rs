@@ -1,0 +1,69 @@
+//! `PUT /bucket?policy`, `PUT /bucket?cors` and the like: sets one configuration of a bucket.
+
+use cairn_s3::S3Error;
+use cairn_s3::configuration::{RequestPayment, parse_public_access_block, public_access_block_xml};
+use cairn_s3::cors::CorsConfiguration;
+use cairn_s3::encryption::BucketEncryption;
+use cairn_s3::operation::{BucketConfiguration, PutBucketConfiguration, PutBucketConfigurationOutput};
+use cairn_s3::tagging::{TagHolder, TagSet};
+
+use super::Serve;
+use crate::access::{AuthorisedBucket, Effect, OnBucket, Right, retry_on_bucket_change};
+use crate::buckets::Freshness;
+use crate::request::{Body, ConditionValues, Exchange, Reply};
+use crate::steps::bucket_configuration::{Change, actions, object_lock, ownership, policy, replication, versioning};
+
+impl Serve for PutBucketConfiguration {
+    type Access = OnBucket;
+    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+
+    fn access(&self) -> OnBucket {
+        OnBucket {
+            bucket: self.bucket.clone(),
+            rights: vec![Right::on_bucket(actions::to_set(self.kind))],
+            effect: Effect::KeepsObjects,
+            freshness: Freshness::Current,
+        }
+    }
+
+    /// Returns once every shard rejects requests that were authorised under the old configuration.
+    async fn serve(
+        self,
+        exchange: &Exchange,
+        bucket: &mut AuthorisedBucket,
+        body: Body<'_>,
+    ) -> Result<Reply<Self::Output>, S3Error> {
+        let document = body.document();
+        self.checksums.verify(document)?;
+        retry_on_bucket_change!(bucket, |_view| async {
+            change_of(exchange, bucket, &self, document).await?.apply(exchange, bucket).await
+        })?;
+        Ok(PutBucketConfigurationOutput { kind: self.kind }.into())
+    }
+}
+
+/// Checks the client's document and returns the change that it asks for.
+async fn change_of(
+    exchange: &Exchange,
+    bucket: &AuthorisedBucket,
+    put: &PutBucketConfiguration,
+    document: &[u8],
+) -> Result<Change, S3Error> {
+    // The simple kinds are only parsed. They are stored as normalised XML instead of the client's text.
+    let store = |xml: String| Change::set(put.kind, xml.into());
+    Ok(match put.kind {
+        BucketConfiguration::Cors => store(CorsConfiguration::parse(document)?.to_xml()),
+        BucketConfiguration::Encryption => store(BucketEncryption::parse(document)?.to_xml()),
+        BucketConfiguration::PublicAccessBlock => store(public_access_block_xml(parse_public_access_block(document)?)),
+        BucketConfiguration::RequestPayment => store(RequestPayment::parse(document)?.to_xml()),
+        BucketConfiguration::Tagging => store(TagSet::parse_document(TagHolder::Bucket, document)?.to_xml()),
+
+        BucketConfiguration::ObjectLock => object_lock::change(bucket.bucket(), document)?,
+        BucketConfiguration::OwnershipControls => ownership::change(bucket.bucket(), document)?,
+        BucketConfiguration::Policy => policy::change(exchange, bucket, put, document).await?,
+        BucketConfiguration::Replication => Box::pin(replication::change(exchange, bucket, document)).await?,
+        BucketConfiguration::Versioning => versioning::change(bucket.bucket(), document)?,
+        // `cairn-s3` refuses the other kinds when it parses the request.
+        _ => return Err(S3Error::not_implemented_operation()),
+    })
+}

@@ -1,0 +1,124 @@
+//! `PutObject`: `PUT /b/k`. The answer is sent after the version is durable and visible.
+//!
+//! Two special kinds of PUT have their own files: `append` and `archive`.
+
+mod append;
+mod archive;
+
+use cairn_objects::PutRequest;
+use cairn_policy::Action;
+use cairn_s3::S3Error;
+use cairn_s3::archive::Unpacking;
+use cairn_s3::checksum::ObjectChecksum;
+use cairn_s3::encryption::ShownEncryption;
+use cairn_s3::operation::{PutObject, PutObjectOutput};
+use cairn_types::{ObjectKey, VersionId};
+
+use super::Serve;
+use crate::access::{AuthorisedBucket, Effect, OnBucket, Right};
+use crate::buckets::Freshness;
+use crate::encryption::{NewEncryption, shown};
+use crate::request::{Body, BodyChecks, ConditionValues, Exchange, Payload, Reply, StagedBody};
+use crate::steps::encryption::{new_encryption, whole_seal};
+use crate::steps::new_object::{Protection, meta, rights_of_new_object, with_settings};
+use crate::steps::preconditions::with_condition;
+
+impl Serve for PutObject {
+    type Access = OnBucket;
+    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+
+    fn access(&self) -> OnBucket {
+        OnBucket {
+            bucket: self.bucket.clone(),
+            rights: rights_to_put(self, &self.key),
+            effect: Effect::ChangesObjects,
+            freshness: Freshness::Cached,
+        }
+    }
+
+    async fn serve(
+        self,
+        exchange: &Exchange,
+        bucket: &mut AuthorisedBucket,
+        body: Body<'_>,
+    ) -> Result<Reply<Self::Output>, S3Error> {
+        let payload = body.into_payload();
+        let output = if Unpacking::is_requested(&self) {
+            Box::pin(archive::unpack(exchange, bucket, self, payload)).await?
+        } else if let Some(offset) = self.write_offset {
+            Box::pin(append::append(exchange, bucket, self, offset, payload)).await?
+        } else {
+            store(exchange, bucket, self, payload).await?
+        };
+        Ok(output.into())
+    }
+}
+
+/// Returns the rights for writing `key` with the settings of `put`.
+fn rights_to_put(put: &PutObject, key: &ObjectKey) -> Vec<Right> {
+    rights_of_new_object(Right::on_object(Action::PutObject, key, None), key, &put.settings, !put.tags.is_empty())
+}
+
+/// Stores a new object, from a PUT or from a posted form.
+pub(super) async fn store(
+    exchange: &Exchange,
+    bucket: &mut AuthorisedBucket,
+    put: PutObject,
+    payload: Payload<'_>,
+) -> Result<PutObjectOutput, S3Error> {
+    let protection = Protection::admit(exchange, bucket, &put).await?;
+    let encryption = new_encryption(exchange, bucket, &put.settings.encryption).await?;
+    let body = stage_body(exchange, bucket, &put, encryption.as_ref(), payload).await?;
+    let published = publish(bucket, put, &protection, encryption, &body).await?;
+    Ok(output(published, &body))
+}
+
+/// Reads the body, verifies it, and stores it durably. No reader can see the bytes yet.
+async fn stage_body(
+    exchange: &Exchange,
+    bucket: &mut AuthorisedBucket,
+    put: &PutObject,
+    encryption: Option<&NewEncryption>,
+    payload: Payload<'_>,
+) -> Result<StagedBody, S3Error> {
+    let checks = BodyChecks { content_md5: put.content_md5, checksum: put.checksum, required_algorithm: None };
+    payload.stage(&exchange.gateway, bucket.pin(), &put.key, whole_seal(encryption), checks).await
+}
+
+/// A published version, as the answer shows it.
+struct NewVersion {
+    id: Option<VersionId>,
+    encryption: Option<ShownEncryption>,
+}
+
+/// Makes the staged body visible as the latest version of its key, if the request's condition holds.
+async fn publish(
+    bucket: &mut AuthorisedBucket,
+    put: PutObject,
+    protection: &Protection,
+    encryption: Option<NewEncryption>,
+    body: &StagedBody,
+) -> Result<NewVersion, S3Error> {
+    let mut meta = with_settings(meta(&protection.writer, put.headers, put.user_metadata), put.tags, &put.settings);
+    meta.encryption = encryption.map(|new| new.row);
+    let request = PutRequest { key: put.key, precondition: put.precondition.clone(), meta, checksum: body.checksum };
+    let published = protection.publish(bucket, &request, &body.staged).await;
+    let published = published.map_err(|error| with_condition(error, &put.precondition))?;
+    Ok(NewVersion {
+        id: bucket.bucket().new_id(published.id()),
+        encryption: shown(request.meta.encryption.as_ref(), put.settings.encryption.customer_key()),
+    })
+}
+
+/// Builds the answer. It repeats the client's checksum, or else shows the CRC that was computed for the body.
+fn output(version: NewVersion, body: &StagedBody) -> PutObjectOutput {
+    let measured = body.staged.measured();
+    let checksum = body.checksum.map_or(measured.crc64_nvme, |sent| sent.value);
+    PutObjectOutput {
+        etag: measured.etag(),
+        checksum: Some(ObjectChecksum::FullObject(checksum)),
+        version_id: version.id,
+        encryption: version.encryption,
+        object_size: None,
+    }
+}

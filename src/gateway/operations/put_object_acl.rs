@@ -1,0 +1,68 @@
+//! `PutObjectAcl`: `PUT /b/k?acl`. The version's id, content and modification time do not change.
+
+use cairn_catalog::command::{AclChange, VersionChange};
+use cairn_objects::UpdateRequest;
+use cairn_policy::Action;
+use cairn_s3::acl::ReplacementAcl;
+use cairn_s3::operation::{ObjectTarget, PutObjectAcl, PutObjectAclOutput};
+use cairn_s3::{S3Error, S3ErrorCode};
+use cairn_types::record::Record;
+use cairn_types::s3::VersionSelector;
+
+use super::Serve;
+use crate::access::{AuthorisedBucket, Effect, OnVersion, Right, Shown, VersionActions, retry_on_bucket_change};
+use crate::limits::VERSION_TRIES_MAX;
+use crate::request::{Body, ConditionValues, Exchange, Refused};
+use crate::steps::acl::ResolvedAcl;
+
+const CHANGE_ACL: VersionActions = VersionActions { latest: Action::PutObjectAcl, by_id: Action::PutObjectVersionAcl };
+
+impl Serve for PutObjectAcl {
+    type Access = OnVersion;
+    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+
+    fn access(&self) -> OnVersion {
+        let rights = vec![Right::on_version(CHANGE_ACL, &self.object.key, self.object.version_id)];
+        OnVersion { bucket: self.object.bucket.clone(), rights, effect: Effect::ChangesObjects }
+    }
+
+    async fn serve(
+        self,
+        exchange: &Exchange,
+        bucket: &mut AuthorisedBucket,
+        body: Body<'_>,
+    ) -> Result<Shown<Self::Output>, S3Error> {
+        self.checksums.verify(body.document())?;
+        let acl = ResolvedAcl::of_change(exchange, ReplacementAcl::new(self.acl, body.document())?).await?;
+        let mut tries = 1;
+        loop {
+            match change_acl(bucket, &self.object, &acl).await {
+                // The version was replaced after the access check. Retry with the new version.
+                Err(error) if error.code == S3ErrorCode::OperationAborted && tries < VERSION_TRIES_MAX => tries += 1,
+                result => return result,
+            }
+        }
+    }
+}
+
+/// Makes one attempt: finds the version that the request is about, and changes its ACL.
+async fn change_acl(
+    bucket: &mut AuthorisedBucket,
+    object: &ObjectTarget,
+    acl: &ResolvedAcl,
+) -> Result<Shown<PutObjectAclOutput>, S3Error> {
+    let found = bucket.find_version(object).await?;
+    let version = found.version();
+    let changed = retry_on_bucket_change!(bucket, |view| async {
+        let acl = acl.for_object(&bucket.bucket().access, &version.meta.owner)?.map(|acl| acl.encode());
+        // Target exactly the version that passed the access check, so that a newer one cannot be changed by mistake.
+        let update = UpdateRequest {
+            key: object.key.clone(),
+            target: VersionSelector::from(Some(version.id())),
+            changes: vec![VersionChange::Acl(AclChange { acl, ..AclChange::default() })],
+            decided: Some(version.order),
+        };
+        bucket.objects().update(&view, update).await.map_err(Refused::from)
+    })?;
+    Ok(found.show(PutObjectAclOutput { version_id: bucket.bucket().shown_id(changed.id()) }))
+}

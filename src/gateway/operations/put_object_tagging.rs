@@ -1,0 +1,45 @@
+//! `PutObjectTagging`: `PUT /b/k?tagging`
+
+use cairn_policy::Action;
+use cairn_s3::S3Error;
+use cairn_s3::operation::{PutObjectTagging, PutObjectTaggingOutput};
+use cairn_s3::tagging::{TagHolder, TagSet};
+
+use super::Serve;
+use crate::access::{AuthorisedBucket, Effect, OnBucket, Right, VersionActions};
+use crate::buckets::Freshness;
+use crate::request::{Body, BodyConditionValues, ConditionValues, Exchange, Reply};
+use crate::steps::update_version::replace_tags;
+
+const CHANGE_TAGS: VersionActions =
+    VersionActions { latest: Action::PutObjectTagging, by_id: Action::PutObjectVersionTagging };
+
+impl Serve for PutObjectTagging {
+    type Access = OnBucket;
+    const CONDITION_VALUES: ConditionValues = ConditionValues::InDocument(|document| BodyConditionValues {
+        tags: TagSet::parse_document(TagHolder::Object, document).ok(),
+        ..BodyConditionValues::default()
+    });
+
+    fn access(&self) -> OnBucket {
+        let rights = vec![Right::on_version(CHANGE_TAGS, &self.object.key, self.object.version_id)];
+        OnBucket {
+            bucket: self.object.bucket.clone(),
+            rights,
+            effect: Effect::ChangesObjects,
+            freshness: Freshness::Cached,
+        }
+    }
+
+    async fn serve(
+        self,
+        _: &Exchange,
+        bucket: &mut AuthorisedBucket,
+        body: Body<'_>,
+    ) -> Result<Reply<Self::Output>, S3Error> {
+        self.checksums.verify(body.document())?;
+        let tags = TagSet::parse_document(TagHolder::Object, body.document())?;
+        let version_id = replace_tags(bucket, &self.object, tags).await?;
+        Ok(PutObjectTaggingOutput { version_id }.into())
+    }
+}

@@ -1,0 +1,145 @@
+//! `RenameObject`: `PUT /b/k?renameObject`. Moves an object to another key in one step, so every reader finds the
+//! object under exactly one of the two keys.
+
+use cairn_catalog::command::{ETagCondition, HttpConditions};
+use cairn_catalog::query::BodyRange;
+use cairn_catalog::rows::ObjectMeta;
+use cairn_objects::RenameRequest;
+use cairn_policy::Action;
+use cairn_s3::condition::{ReadConditions, RenamePreconditions};
+use cairn_s3::operation::{RenameObject, RenameObjectOutput};
+use cairn_s3::{S3Error, S3ErrorCode};
+use cairn_types::s3::Precondition;
+use cairn_types::{ObjectKey, VersionId};
+
+use super::Serve;
+use crate::access::{AuthorisedBucket, Effect, OnBucket, Right};
+use crate::buckets::Freshness;
+use crate::renames::RenameKeys;
+use crate::request::{Body, ConditionValues, Exchange, Refused, Reply};
+use crate::steps::acl::acl_headers;
+use crate::steps::preconditions::etag_condition;
+
+impl Serve for RenameObject {
+    type Access = OnBucket;
+    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+
+    fn access(&self) -> OnBucket {
+        let rights = vec![
+            Right::on_object(Action::GetObject, &self.source, None),
+            Right::on_object(Action::DeleteObject, &self.source, None),
+            Right::on_object(Action::PutObject, &self.key, None),
+        ];
+        OnBucket { bucket: self.bucket.clone(), rights, effect: Effect::ChangesObjects, freshness: Freshness::Cached }
+    }
+
+    async fn serve(
+        self,
+        exchange: &Exchange,
+        bucket: &mut AuthorisedBucket,
+        _: Body<'_>,
+    ) -> Result<Reply<Self::Output>, S3Error> {
+        if self.source == self.key {
+            let message = "The source and the destination of a rename must be different keys.";
+            return Err(S3Error::with_message(S3ErrorCode::InvalidRequest, message));
+        }
+        let request = RenameRequest {
+            key: self.key,
+            source: self.source,
+            source_conditions: source_conditions(self.source_conditions)?,
+            conditions: destination_conditions(self.destination_conditions),
+            owner: exchange.writer(),
+            decided: None,
+        };
+        let version = match self.client_token {
+            Some(token) => rename_once(exchange, bucket, request, token).await?,
+            None => rename(bucket, &request).await?,
+        };
+        Ok(RenameObjectOutput { version_id: bucket.bucket().shown_id(version) }.into())
+    }
+}
+
+/// Renames the object, unless this gateway has done the rename with the same client token before. A client that repeats
+/// its request gets the first answer again.
+async fn rename_once(
+    exchange: &Exchange,
+    bucket: &mut AuthorisedBucket,
+    request: RenameRequest,
+    token: String,
+) -> Result<VersionId, S3Error> {
+    let renames = exchange.gateway.renames();
+    let keys = RenameKeys { key: request.key.clone(), source: request.source.clone() };
+    if let Some(version) = renames.done(bucket.bucket().id, &token, &keys)? {
+        return Ok(version);
+    }
+    let version = rename(bucket, &request).await?;
+    renames.keep(bucket.bucket().id, token, keys, version);
+    Ok(version)
+}
+
+/// Renames the object. Starts again if the source or the bucket's configuration changes meanwhile.
+async fn rename(bucket: &mut AuthorisedBucket, request: &RenameRequest) -> Result<VersionId, S3Error> {
+    loop {
+        match try_rename(bucket, request).await {
+            Ok(version) => return Ok(version),
+            Err(refused) => bucket.prepare_retry(refused).await?,
+        }
+    }
+}
+
+/// Reads the source, checks the caller's rights for that version, and moves exactly that version.
+async fn try_rename(bucket: &mut AuthorisedBucket, request: &RenameRequest) -> Result<VersionId, Refused> {
+    let found = bucket.find_object(&request.source, None, BodyRange::Nothing).await.map_err(Refused::Answer)?;
+    let source = found.version();
+    if bucket.decided(&request.source, None).is_some_and(|decided| decided != source.order) {
+        return Err(Refused::Version);
+    }
+    check_kept_attributes(bucket, &request.key, &source.meta).await.map_err(Refused::Answer)?;
+    let request = RenameRequest { decided: Some(source.order), ..request.clone() };
+    Ok(bucket.objects().rename(&bucket.view(), request).await?.id())
+}
+
+/// Checks that the caller could upload an object with the same tags and ACL to `key`. Otherwise a caller could upload a
+/// public object to `drafts/` and rename it to `private/`, where a policy forbids public objects.
+async fn check_kept_attributes(bucket: &AuthorisedBucket, key: &ObjectKey, meta: &ObjectMeta) -> Result<(), S3Error> {
+    let headers = acl_headers(&bucket.bucket().access, meta)?;
+    let mut rights = vec![Right::on_object(Action::PutObject, key, None)];
+    if !meta.tags.is_empty() {
+        rights.push(Right::on_new_object(Action::PutObjectTagging, key));
+    }
+    if !headers.is_empty() {
+        rights.push(Right::on_new_object(Action::PutObjectAcl, key));
+    }
+    bucket.check_as_if_sent(rights, &meta.tags, headers).await
+}
+
+fn source_conditions(wanted: ReadConditions) -> Result<HttpConditions, S3Error> {
+    Ok(HttpConditions {
+        matches: wanted.if_match.map(|tags| etag_condition(tags, "x-amz-rename-source-if-match")).transpose()?,
+        differs: wanted
+            .if_none_match
+            .map(|tags| etag_condition(tags, "x-amz-rename-source-if-none-match"))
+            .transpose()?,
+        modified_since: wanted.if_modified_since,
+        unmodified_since: wanted.if_unmodified_since,
+        ..HttpConditions::default()
+    })
+}
+
+fn destination_conditions(wanted: RenamePreconditions) -> HttpConditions {
+    let any = || Some(ETagCondition::Any);
+    let (matches, differs) = match wanted.entity {
+        Precondition::Unconditional => (None, None),
+        Precondition::Absent => (None, any()),
+        Precondition::Exists => (any(), None),
+        Precondition::Matches(etag) => (Some(ETagCondition::Is(etag)), None),
+        Precondition::Differs(etag) => (None, Some(ETagCondition::Is(etag))),
+    };
+    HttpConditions {
+        matches,
+        differs,
+        modified_since: wanted.if_modified_since,
+        unmodified_since: wanted.if_unmodified_since,
+        ..HttpConditions::default()
+    }
+}

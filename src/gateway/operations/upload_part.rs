@@ -1,0 +1,68 @@
+//! `PUT /bucket/key?partNumber&uploadId`: stores one part of a multipart upload.
+
+use cairn_catalog::rows::UploadRow;
+use cairn_objects::PutPart;
+use cairn_policy::Action;
+use cairn_s3::S3Error;
+use cairn_s3::operation::{UploadPart, UploadPartOutput};
+
+use super::Serve;
+use crate::access::{AuthorisedBucket, Effect, OnBucket, Right, retry_on_bucket_change};
+use crate::buckets::Freshness;
+use crate::encryption::{check_repeated, shown};
+use crate::request::{Body, BodyChecks, ConditionValues, Exchange, Reply, StagedBody};
+use crate::steps::encryption::part_seal;
+use crate::steps::facts::upload_checksum;
+
+impl Serve for UploadPart {
+    type Access = OnBucket;
+    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+
+    fn access(&self) -> OnBucket {
+        OnBucket {
+            bucket: self.bucket.clone(),
+            rights: vec![Right::on_upload(Action::PutObject, &self.key, Some(self.upload_id))],
+            effect: Effect::ChangesObjects,
+            freshness: Freshness::Cached,
+        }
+    }
+
+    /// Returns after the part is durable and belongs to the upload.
+    async fn serve(
+        self,
+        exchange: &Exchange,
+        bucket: &mut AuthorisedBucket,
+        body: Body<'_>,
+    ) -> Result<Reply<Self::Output>, S3Error> {
+        let objects = exchange.gateway.objects();
+        let upload = retry_on_bucket_change!(bucket, |view| objects.upload(&view, &self.key, self.upload_id))?;
+        let checks = body_checks(&self, &upload)?;
+
+        let encryption = upload.meta.encryption.as_ref();
+        check_repeated(encryption, &self.encryption)?;
+        let seal = part_seal(exchange, encryption, self.encryption.customer_key()).await?;
+
+        let StagedBody { staged, checksum } =
+            body.into_payload().stage(&exchange.gateway, bucket.pin(), &self.key, seal, checks).await?;
+        let part = PutPart { key: self.key, upload: self.upload_id, number: self.part_number.get(), checksum };
+        retry_on_bucket_change!(bucket, |view| objects.put_part(&view, part.clone(), &staged))?;
+
+        let measured = staged.measured();
+        let output = UploadPartOutput {
+            etag: measured.etag(),
+            checksum: checksum.map(|sent| sent.value).or(measured.requested_checksum).unwrap_or(measured.crc64_nvme),
+            encryption: shown(encryption, self.encryption.customer_key()),
+        };
+        Ok(output.into())
+    }
+}
+
+/// Returns the checks for the part's bytes. If the upload was created with a checksum algorithm, the part must use it.
+fn body_checks(part: &UploadPart, upload: &UploadRow) -> Result<BodyChecks, S3Error> {
+    let required = upload_checksum(upload.checksum.as_ref());
+    if let Some(required) = required {
+        required.check_part(part.checksum.map(|sent| sent.algorithm()))?;
+    }
+    let required_algorithm = required.map(|required| required.algorithm());
+    Ok(BodyChecks { content_md5: part.content_md5, checksum: part.checksum, required_algorithm })
+}

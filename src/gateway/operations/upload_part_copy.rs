@@ -1,0 +1,86 @@
+//! `PUT /bucket/key?partNumber&uploadId` with `x-amz-copy-source`: copies bytes of an object into a part.
+
+use std::ops::Range;
+
+use cairn_objects::{PutPart, StageTarget};
+use cairn_policy::Action;
+use cairn_s3::S3Error;
+use cairn_s3::operation::{UploadPartCopy, UploadPartCopyOutput};
+use cairn_s3::range::ByteRange;
+
+use super::Serve;
+use crate::access::{AuthorisedBucket, Effect, OnBucket, Right, retry_on_bucket_change};
+use crate::buckets::Freshness;
+use crate::encryption::{check_repeated, shown};
+use crate::request::{Body, ConditionValues, Exchange, Refused, Reply, answer_slowly};
+use crate::steps::copy_source::{find_source, refuse_too_large};
+use crate::steps::encryption::{part_seal, unlocked};
+use crate::steps::facts::upload_checksum;
+
+impl Serve for UploadPartCopy {
+    type Access = OnBucket;
+    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+
+    fn access(&self) -> OnBucket {
+        OnBucket {
+            bucket: self.bucket.clone(),
+            rights: vec![Right::on_upload(Action::PutObject, &self.key, Some(self.upload_id))],
+            effect: Effect::ChangesObjects,
+            freshness: Freshness::Cached,
+        }
+    }
+
+    async fn serve(
+        self,
+        exchange: &Exchange,
+        bucket: &mut AuthorisedBucket,
+        _: Body<'_>,
+    ) -> Result<Reply<Self::Output>, S3Error> {
+        answer_slowly(exchange, copy_part(exchange.clone(), bucket.clone(), self)).await
+    }
+}
+
+async fn copy_part(
+    exchange: Exchange,
+    mut bucket: AuthorisedBucket,
+    copy: UploadPartCopy,
+) -> Result<UploadPartCopyOutput, S3Error> {
+    let objects = exchange.gateway.objects();
+    let upload = retry_on_bucket_change!(bucket, |view| objects.upload(&view, &copy.key, copy.upload_id))?;
+
+    let mut source_bucket = exchange.source(&copy.source, copy.expected_source_owner).await?;
+    let source = find_source(&mut source_bucket, &copy.source, &copy.source_conditions).await?;
+    let source = unlocked(&exchange, source, copy.source_customer_key.as_ref()).await?;
+
+    let encryption = upload.meta.encryption.as_ref();
+    check_repeated(encryption, &copy.encryption)?;
+    let seal = part_seal(&exchange, encryption, copy.encryption.customer_key()).await?;
+
+    let bytes = bytes_to_copy(&copy, source.size())?;
+    let target = StageTarget {
+        bucket: bucket.pin(),
+        key: copy.key.clone(),
+        length: Some(bytes.end - bytes.start),
+        checksum: upload_checksum(upload.checksum.as_ref()).map(|required| required.algorithm()),
+        seal,
+    };
+    let staged = objects.stage_copy(target, &source, bytes).await.map_err(Refused::from)?;
+    let part = PutPart { key: copy.key, upload: copy.upload_id, number: copy.part_number.get(), checksum: None };
+    let published = retry_on_bucket_change!(bucket, |view| objects.put_part(&view, part.clone(), &staged))?;
+
+    let measured = staged.measured();
+    Ok(UploadPartCopyOutput {
+        etag: measured.etag(),
+        last_modified: published.modified,
+        checksum: measured.requested_checksum.unwrap_or(measured.crc64_nvme),
+        source_version_id: source_bucket.bucket().shown_id(source.version().id()),
+        encryption: shown(encryption, copy.encryption.customer_key()),
+    })
+}
+
+/// Returns the range that the request names, or else the whole source.
+fn bytes_to_copy(copy: &UploadPartCopy, source_size: u64) -> Result<Range<u64>, S3Error> {
+    let range = copy.range.map_or(Ok(ByteRange::whole(source_size)), |range| range.resolve(source_size))?;
+    refuse_too_large(range.len)?;
+    Ok(range.offset..range.offset + range.len)
+}

@@ -1,0 +1,130 @@
+//! A parsed request whose sender is not known yet, and the steps that authenticate and authorise it.
+
+use std::sync::{Arc, OnceLock};
+
+use cairn_s3::address::Namespace;
+use cairn_s3::auth::{Service, SignatureFacts};
+use cairn_s3::operation::BodyKind;
+use cairn_s3::{RequestHead, S3Error};
+use cairn_types::AccountId;
+use http::request::Parts;
+
+use super::authenticate::{Authenticated, authenticate};
+use crate::access::Access;
+use crate::encryption::refuse_insecure;
+use crate::entrance::Client;
+use crate::gateway::Gateway;
+use crate::http1::RequestBody;
+use crate::limits::CATALOG_WAIT_MAX;
+use crate::request::{
+    Body, BodyConditionValues, Caller, Circumstances, ConditionValues, Exchange, RequestId, ResolvedCaller,
+};
+
+/// The facts about a request that are known without parsing it.
+#[derive(Clone, Copy)]
+pub(super) struct Arrival<'a> {
+    pub(super) gateway: &'a Gateway,
+    pub(super) parts: &'a Arc<Parts>,
+    pub(super) client: Client,
+    pub(super) request_id: RequestId,
+    /// A slot for the caller, filled as soon as authentication succeeds. If the request fails later, the log can name
+    /// the caller.
+    pub(super) resolved: &'a OnceLock<ResolvedCaller>,
+}
+
+impl<'a> Arrival<'a> {
+    pub(super) fn head(&self) -> RequestHead<'a> {
+        RequestHead::new(&self.parts.method, &self.parts.uri, &self.parts.headers)
+    }
+
+    /// Verifies the signature in the request's headers or URL.
+    pub(super) async fn authenticate(&self, body: &mut RequestBody) -> Result<Authenticated, S3Error> {
+        let authenticated = authenticate(self.gateway, &self.head(), Service::S3).await?;
+        if matches!(authenticated.caller, Caller::Authenticated(_)) {
+            body.trust_sender();
+        }
+        Ok(authenticated)
+    }
+}
+
+/// The parts of a parsed request that all operations have in common.
+pub(super) struct IncomingRequest<'a> {
+    pub(super) arrival: Arrival<'a>,
+    /// The name of the S3 operation, such as `PutObject`.
+    pub(super) operation: &'static str,
+    pub(super) body_kind: BodyKind,
+    pub(super) has_customer_key: bool,
+    /// The namespace that the request names, if any.
+    pub(super) namespace: Option<Namespace>,
+    pub(super) expected_owner: Option<AccountId>,
+    pub(super) is_paying: bool,
+}
+
+/// A request that has passed all checks of the pipeline, ready for its operation.
+pub(super) struct AuthorisedRequest<'b, A: Access> {
+    pub(super) exchange: Exchange,
+    pub(super) granted: A::Granted,
+    pub(super) body: Body<'b>,
+}
+
+impl IncomingRequest<'_> {
+    /// Authenticates the sender, decides about `access`, and reads the request's document if it has one.
+    ///
+    /// This function is generic over the few kinds of access, not over the many operations, to keep the build short.
+    pub(super) async fn authorise<'b, A: Access>(
+        &'b self,
+        access: A,
+        values: ConditionValues,
+        body: &'b mut RequestBody,
+    ) -> Result<AuthorisedRequest<'b, A>, S3Error> {
+        let Authenticated { caller, signature, body: proof } = self.arrival.authenticate(body).await?;
+        if self.has_customer_key {
+            self.refuse_insecure()?;
+        }
+        let mut exchange = self.exchange(caller, signature);
+        let mut body = Body::new(body, &self.arrival.parts.headers, proof);
+        if let ConditionValues::InDocument(read_values) = values {
+            // The document must be read before the access check. An anonymous caller first has to pass a check without
+            // the document's values, so that a stranger cannot make us read a body.
+            if matches!(exchange.caller, Caller::Anonymous) {
+                Box::pin(access.clone().authorise(&exchange, self.expected_owner)).await?;
+            }
+            body.receive(&exchange, self.body_kind).await?;
+            Arc::make_mut(&mut exchange.circumstances).body = read_values(body.document());
+        }
+        let granted = access.authorise(&exchange, self.expected_owner).await?;
+        body.receive(&exchange, self.body_kind).await?;
+        Ok(AuthorisedRequest { exchange, granted, body })
+    }
+
+    /// Refuses the request if its connection is not private enough for a customer's encryption key (SSE-C).
+    pub(super) fn refuse_insecure(&self) -> Result<(), S3Error> {
+        refuse_insecure(self.arrival.client, self.arrival.gateway.settings().insecure_sse_c)
+    }
+
+    /// Returns the context of the request, now that its caller is known.
+    pub(super) fn exchange(&self, caller: Caller, signature: Option<SignatureFacts>) -> Exchange {
+        let Arrival { gateway, parts, client, request_id, resolved } = self.arrival;
+        let clock = &gateway.context().clock;
+        let circumstances = Circumstances {
+            parts: Arc::clone(parts),
+            client,
+            now: clock.wall(),
+            signature,
+            body: BodyConditionValues::default(),
+        };
+        let namespace = self.namespace.clone().unwrap_or_else(|| caller.namespace());
+        let resolved = resolved.get_or_init(|| ResolvedCaller { caller: caller.clone(), namespace });
+        Exchange {
+            gateway: gateway.clone(),
+            namespace: resolved.namespace.clone(),
+            caller,
+            request_id,
+            operation: self.operation,
+            circumstances: Arc::new(circumstances),
+            is_paying: self.is_paying,
+            began: gateway.buckets().moment(),
+            deadline: clock.now() + CATALOG_WAIT_MAX,
+        }
+    }
+}

@@ -1,0 +1,61 @@
+//! The body of a request, as an operation receives it.
+
+use cairn_s3::operation::BodyKind;
+use cairn_s3::payload::BodyProof;
+use cairn_s3::{S3Error, S3ErrorCode};
+use http::HeaderMap;
+
+use super::document::{Document, DocumentPlan, Sender, read_document};
+use super::exchange::Exchange;
+use super::payload::Payload;
+use crate::http1::RequestBody;
+
+/// A request's body. A document (a small XML or JSON body) is in memory by the time an operation is served. A payload
+/// (the bytes of an object) is still unread then.
+pub(crate) struct Body<'b> {
+    unread: &'b mut RequestBody,
+    headers: &'b HeaderMap,
+    /// The hash or the chunk signatures that the unread bytes must match.
+    proof: BodyProof,
+    document: Option<Document>,
+}
+
+impl<'b> Body<'b> {
+    pub(crate) fn new(unread: &'b mut RequestBody, headers: &'b HeaderMap, proof: BodyProof) -> Self {
+        Self { unread, headers, proof, document: None }
+    }
+
+    /// Reads the body into memory if `kind` says that it is a document. A second call does nothing.
+    pub(crate) async fn receive(&mut self, exchange: &Exchange, kind: BodyKind) -> Result<(), S3Error> {
+        match kind {
+            BodyKind::None => self.refuse_chunks(),
+            BodyKind::Document { bytes_max } if self.document.is_none() => {
+                self.refuse_chunks()?;
+                let proof = Some(std::mem::replace(&mut self.proof, BodyProof::None));
+                let plan = DocumentPlan { sender: Sender::from(&exchange.caller), proof, bytes_max };
+                self.document = Some(read_document(&exchange.gateway, self.unread, self.headers, plan).await?);
+                Ok(())
+            }
+            BodyKind::Document { .. } | BodyKind::Payload | BodyKind::Form => Ok(()),
+        }
+    }
+
+    /// Returns the document. It is empty for an operation that takes none.
+    pub(crate) fn document(&self) -> &[u8] {
+        self.document.as_ref().map_or(&[], Document::bytes)
+    }
+
+    /// Returns the unread bytes, for an operation that stores them.
+    pub(crate) fn into_payload(self) -> Payload<'b> {
+        Payload::new(self.unread, self.headers, self.proof)
+    }
+
+    /// Refuses the `aws-chunked` encoding, which only payloads may have.
+    fn refuse_chunks(&self) -> Result<(), S3Error> {
+        if !self.proof.is_chunked() {
+            return Ok(());
+        }
+        let message = "This operation does not take a body in chunks";
+        Err(S3Error::with_message(S3ErrorCode::InvalidRequest, message))
+    }
+}

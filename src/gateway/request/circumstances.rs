@@ -1,0 +1,58 @@
+//! The facts about a request from which `access::conditions` computes the values that policies test.
+
+use std::sync::Arc;
+
+use cairn_s3::RequestHead;
+use cairn_s3::auth::SignatureFacts;
+use cairn_s3::lock::LegalHold;
+use cairn_s3::tagging::TagSet;
+use cairn_types::UnixMillis;
+use cairn_types::s3::Retention;
+use http::HeaderMap;
+use http::request::Parts;
+
+use crate::entrance::Client;
+
+/// The facts about a request that are the same in all of its access checks.
+#[derive(Clone)]
+pub(crate) struct Circumstances {
+    pub(crate) parts: Arc<Parts>,
+    pub(crate) client: Client,
+    pub(crate) now: UnixMillis,
+    /// `None` for a request without a signature.
+    pub(crate) signature: Option<SignatureFacts>,
+    pub(crate) body: BodyConditionValues,
+}
+
+/// Values that policy conditions test in place of headers. They come from the request's body or from a stored object.
+#[derive(Clone, Default)]
+pub(crate) struct BodyConditionValues {
+    /// The new tags of an object.
+    pub(crate) tags: Option<TagSet>,
+    pub(crate) retention: Option<Retention>,
+    pub(crate) legal_hold: Option<LegalHold>,
+    /// The fields of a posted form, converted to the equivalent headers. The object is created from these fields; any
+    /// `x-amz-` headers of the HTTP request itself are ignored.
+    pub(crate) form: Option<HeaderMap>,
+    /// Name prefixes of the request headers that the operation ignores, because it takes these values from a stored
+    /// object. Conditions treat these headers as absent.
+    pub(crate) ignored_headers: Vec<&'static str>,
+    /// Attributes of a stored object, written as headers. Conditions treat these headers as sent.
+    pub(crate) stored_headers: Vec<(&'static str, String)>,
+}
+
+/// Says where a request has the values that policy conditions can test, such as new tags.
+#[derive(Clone, Copy)]
+pub(crate) enum ConditionValues {
+    /// In the headers and the query. The body is read only after the request is authorised.
+    InHead,
+    /// Also in the document, which is therefore read first. The function extracts the values. It gives no values for a
+    /// malformed document; the operation reports that error later, to callers who may send the document.
+    InDocument(fn(&[u8]) -> BodyConditionValues),
+}
+
+impl Circumstances {
+    pub(crate) fn head(&self) -> RequestHead<'_> {
+        RequestHead::new(&self.parts.method, &self.parts.uri, &self.parts.headers)
+    }
+}

@@ -1,0 +1,252 @@
+//! Turns the errors of the layers below into S3 errors. This is the only place that does so.
+
+use std::error::Error;
+
+use cairn_catalog::reply::Refusal;
+use cairn_metadata::MetadataError;
+use cairn_objects::{BucketRefusal, ObjectError, StageError, StreamError};
+use cairn_s3::condition::DeletePreconditions;
+use cairn_s3::{S3Error, S3ErrorCode};
+use cairn_types::{ErrorKind, HasKind};
+
+use crate::buckets::Unreadable;
+
+/// A failed call, classified by what the caller should do next.
+pub(crate) enum Refused {
+    /// The gateway and the shard disagree about the bucket's state: look the bucket up again and retry.
+    Bucket(BucketRefusal),
+    /// The object's version changed after the access check: check access again.
+    Version,
+    /// The request fails with this error.
+    Answer(S3Error),
+}
+
+/// Maps an error without a specific S3 code to a generic S3 error, based on its `ErrorKind`. Logs at WARN or ERROR
+/// level if an operator should look at it.
+pub(crate) fn failed<E: Error + HasKind>(error: &E) -> S3Error {
+    let kind = error.kind();
+    match kind {
+        ErrorKind::Corrupt | ErrorKind::Bug => tracing::error!(error = %Chain(error), ?kind, "request failed"),
+        ErrorKind::Unknown => {
+            tracing::warn!(error = %Chain(error), ?kind, "request failed, and its outcome is unknown")
+        }
+        _ => tracing::debug!(error = %Chain(error), ?kind, "request failed"),
+    }
+    kind.into()
+}
+
+/// Displays an error and its causes in one line.
+struct Chain<'a>(&'a dyn Error);
+
+impl std::fmt::Display for Chain<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}", self.0)?;
+        let mut cause = self.0.source();
+        while let Some(inner) = cause {
+            write!(f, ": {inner}")?;
+            cause = inner.source();
+        }
+        Ok(())
+    }
+}
+
+/// Returns the S3 error for a failed call to the catalog about buckets and identities.
+pub(crate) fn catalog_failed(error: &MetadataError) -> S3Error {
+    match error {
+        MetadataError::Refused(Refusal::NoSuchBucket) => S3ErrorCode::NoSuchBucket.into(),
+        MetadataError::Refused(Refusal::BucketNotEmpty) => S3ErrorCode::BucketNotEmpty.into(),
+        MetadataError::Refused(Refusal::BucketExists) => S3ErrorCode::BucketAlreadyExists.into(),
+        MetadataError::Refused(Refusal::BucketOwnedByYou(_)) => S3ErrorCode::BucketAlreadyOwnedByYou.into(),
+        MetadataError::Refused(Refusal::BucketBusy | Refusal::ConfigurationChanged(_)) => {
+            S3ErrorCode::OperationAborted.into()
+        }
+        other => failed(other),
+    }
+}
+
+impl From<S3Error> for Refused {
+    fn from(error: S3Error) -> Self {
+        Self::Answer(error)
+    }
+}
+
+impl From<ObjectError> for Refused {
+    fn from(error: ObjectError) -> Self {
+        Self::Answer(match error {
+            ObjectError::Bucket(refusal) => return Self::Bucket(refusal),
+            ObjectError::VersionChanged => return Self::Version,
+            ObjectError::CopySourceChanged => S3ErrorCode::OperationAborted.into(),
+            ObjectError::NoSuchKey => S3ErrorCode::NoSuchKey.into(),
+            ObjectError::NoSuchVersion => S3ErrorCode::NoSuchVersion.into(),
+            ObjectError::IsDeleteMarker => S3Error::method_not_allowed("PUT", "DeleteMarker", "DELETE"),
+            ObjectError::PreconditionFailed => S3ErrorCode::PreconditionFailed.into(),
+            ObjectError::DeleteConditionFailed => DeletePreconditions::failed(),
+            ObjectError::Locked => locked(),
+            ObjectError::ObjectLockOff => object_lock_off(),
+            ObjectError::KeysApart => keys_apart(),
+            ObjectError::VersionedBucket => bucket_has_versioning(),
+            ObjectError::InvalidWriteOffset(_) => S3ErrorCode::InvalidWriteOffset.into(),
+            ObjectError::TooManyAppends => S3ErrorCode::TooManyParts.into(),
+            ObjectError::NoSuchUpload => S3ErrorCode::NoSuchUpload.into(),
+            ObjectError::InvalidPart(number) => about_part(S3ErrorCode::InvalidPart, number),
+            ObjectError::InvalidPartOrder(number) => about_part(S3ErrorCode::InvalidPartOrder, number),
+            ObjectError::EntityTooSmall { number, size } => part_too_small(number, size),
+            ObjectError::SizeMismatch(size) => size_mismatch(size),
+            ObjectError::BadDigest(None) => S3ErrorCode::BadDigest.into(),
+            ObjectError::BadDigest(Some(right)) => {
+                S3Error::new(S3ErrorCode::BadDigest).element("CalculatedDigest", right.to_string())
+            }
+            ObjectError::ChecksumMissing(number) => checksum_missing(number),
+            ObjectError::PartChanged(_)
+            | ObjectError::Sealed(_)
+            | ObjectError::StagedLost
+            | ObjectError::Metadata(_)
+            | ObjectError::Stopped => failed(&error),
+        })
+    }
+}
+
+fn about_part(code: S3ErrorCode, number: u16) -> S3Error {
+    S3Error::new(code).element("PartNumber", number.to_string())
+}
+
+fn part_too_small(number: u16, size: u64) -> S3Error {
+    about_part(S3ErrorCode::EntityTooSmall, number)
+        .element("ProposedSize", size.to_string())
+        .element("MinSizeAllowed", cairn_s3::limits::PART_BYTES_MIN.to_string())
+}
+
+fn size_mismatch(computed: u64) -> S3Error {
+    let message = "The provided 'x-amz-mp-object-size' header does not match what was computed.";
+    S3Error::with_message(S3ErrorCode::InvalidRequest, message).element("ComputedSize", computed.to_string())
+}
+
+fn checksum_missing(number: u16) -> S3Error {
+    let message = format!(
+        "The upload was created with a checksum. The complete request must include the checksum for each part. It was \
+         missing for part {number} in the request."
+    );
+    S3Error::with_message(S3ErrorCode::InvalidRequest, message)
+}
+
+fn keys_apart() -> S3Error {
+    S3Error::with_message(
+        S3ErrorCode::NotImplemented,
+        "A rename between keys that are stored apart is not implemented: copy the object and delete it.",
+    )
+}
+
+/// Returns the error for an attempt to delete or replace a locked version, or to weaken its lock.
+fn locked() -> S3Error {
+    S3Error::with_message(S3ErrorCode::AccessDenied, "Access Denied because object protected by object lock.")
+}
+
+/// Returns the error for an append to a bucket that has, or once had, versioning.
+pub(crate) fn bucket_has_versioning() -> S3Error {
+    S3Error::with_message(
+        S3ErrorCode::InvalidRequest,
+        "Objects can be appended to only in buckets on which versioning was never set.",
+    )
+}
+
+/// Returns the error for a write to a bucket whose default encryption or retention cannot be read. The write must fail,
+/// or the object could be stored unencrypted or unlocked.
+pub(crate) fn unreadable(rule: &Unreadable) -> S3Error {
+    let message = format!("Nothing can be written to the bucket, because {rule}. Set that configuration again.");
+    S3Error::with_message(S3ErrorCode::InternalError, message)
+}
+
+pub(crate) fn object_lock_off() -> S3Error {
+    S3Error::with_message(S3ErrorCode::InvalidRequest, "Bucket is missing Object Lock Configuration")
+}
+
+impl From<StageError<S3Error>> for Refused {
+    fn from(error: StageError<S3Error>) -> Self {
+        Self::Answer(match error {
+            StageError::Body(refusal) => refusal,
+            StageError::TooLong(longest) => {
+                S3Error::new(S3ErrorCode::EntityTooLarge).element("MaxSizeAllowed", longest.to_string())
+            }
+            StageError::TooShort { .. } => S3ErrorCode::IncompleteBody.into(),
+            other @ (StageError::Busy | StageError::Blob(_)) => failed(&other),
+        })
+    }
+}
+
+impl From<StageError<StreamError>> for Refused {
+    fn from(error: StageError<StreamError>) -> Self {
+        match error {
+            StageError::Body(error) => error.into(),
+            other => Self::Answer(failed(&other)),
+        }
+    }
+}
+
+impl From<StreamError> for Refused {
+    fn from(error: StreamError) -> Self {
+        Self::Answer(match error {
+            // The version was replaced while it was read. The client's next attempt reads the new one.
+            StreamError::VersionGone => S3ErrorCode::ServiceUnavailable.into(),
+            other => failed(&other),
+        })
+    }
+}
+
+impl Refused {
+    /// Converts the failure into an S3 error, for callers that will not retry.
+    pub(crate) fn into_answer(self) -> S3Error {
+        match self {
+            Self::Answer(error) => error,
+            Self::Bucket(refusal) => failed(&refusal),
+            Self::Version => S3ErrorCode::OperationAborted.into(),
+        }
+    }
+}
+
+impl From<Refused> for S3Error {
+    fn from(refused: Refused) -> Self {
+        refused.into_answer()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_metadata::MetadataError;
+    use cairn_objects::{BlobError, ObjectError, StageError, StreamError};
+    use cairn_s3::{S3Error, S3ErrorCode};
+    use cairn_types::{BlobId, ShardId};
+
+    use super::Refused;
+
+    fn code(refused: impl Into<Refused>) -> S3ErrorCode {
+        refused.into().into_answer().code
+    }
+
+    #[test]
+    fn clients_are_told_when_to_try_again() {
+        let shard = ShardId(3);
+        assert_eq!(code(ObjectError::Metadata(MetadataError::Busy { shard })), S3ErrorCode::SlowDown);
+        assert_eq!(code(ObjectError::Metadata(MetadataError::Unavailable { shard })), S3ErrorCode::ServiceUnavailable);
+        assert_eq!(code(ObjectError::Metadata(MetadataError::Unknown { shard })), S3ErrorCode::InternalError);
+        assert_eq!(code(StageError::<S3Error>::Busy), S3ErrorCode::SlowDown);
+        let blob = StageError::<S3Error>::Blob(BlobError::BelowFloor { written: 2, floor: 5 });
+        assert_eq!(code(blob), S3ErrorCode::ServiceUnavailable);
+        let few = StreamError::TooFewFragments { blob: BlobId::default(), readable: 3, needed: 4 };
+        assert_eq!(code(few), S3ErrorCode::ServiceUnavailable);
+    }
+
+    #[test]
+    fn exact_errors_keep_their_codes() {
+        assert_eq!(code(StageError::Body(S3Error::from(S3ErrorCode::BadDigest))), S3ErrorCode::BadDigest);
+        assert_eq!(code(ObjectError::InvalidPart(7)), S3ErrorCode::InvalidPart);
+        assert_eq!(code(ObjectError::EntityTooSmall { number: 1, size: 5 }), S3ErrorCode::EntityTooSmall);
+        assert_eq!(code(ObjectError::PreconditionFailed), S3ErrorCode::PreconditionFailed);
+    }
+
+    #[test]
+    fn a_replaced_version_is_authorised_again_but_a_replaced_copy_source_ends_the_request() {
+        assert!(matches!(Refused::from(ObjectError::VersionChanged), Refused::Version));
+        let copy = Refused::from(ObjectError::CopySourceChanged);
+        assert!(matches!(copy, Refused::Answer(error) if error.code == S3ErrorCode::OperationAborted));
+    }
+}

@@ -1,0 +1,130 @@
+//! The context of one request after authentication, such as its caller, namespace and deadline.
+
+use std::sync::Arc;
+
+use cairn_catalog::rows::Requester;
+use cairn_policy::{IdentityPolicy, Principal};
+use cairn_runtime::Instant;
+use cairn_s3::address::{Namespace, request_url};
+use cairn_s3::{S3Error, S3ErrorCode};
+use cairn_types::{AccountId, CanonicalId};
+
+use super::circumstances::Circumstances;
+use super::request_id::RequestId;
+use crate::buckets::Moment;
+use crate::gateway::Gateway;
+use crate::identity::Identity;
+use crate::limits::CATALOG_WAIT_MAX;
+
+/// The owner of objects that anonymous callers write. AWS uses the same id, which belongs to no account.
+const NOBODY: &str = "65a011a29cdf8ec533ec3d1ccaae921c";
+
+/// The sender of a request.
+#[derive(Clone)]
+pub(crate) enum Caller {
+    Anonymous,
+    /// The account or user that the access key belongs to.
+    Authenticated(Arc<Identity>),
+}
+
+impl Caller {
+    pub(crate) fn principal(&self) -> &Principal {
+        match self {
+            Self::Anonymous => &Principal::Anonymous,
+            Self::Authenticated(identity) => identity.principal(),
+        }
+    }
+
+    /// Returns the policies attached to the user.
+    pub(crate) fn policies(&self) -> &[Arc<IdentityPolicy>] {
+        match self {
+            Self::Anonymous => &[],
+            Self::Authenticated(identity) => identity.policies(),
+        }
+    }
+
+    /// Returns the caller's default namespace, used for bucket names without an explicit namespace.
+    pub(crate) fn namespace(&self) -> Namespace {
+        match self {
+            Self::Anonymous => Namespace::shared(),
+            Self::Authenticated(identity) => identity.namespace().clone(),
+        }
+    }
+
+    /// Returns the tags of the user.
+    pub(crate) fn tags(&self) -> &[(String, String)] {
+        match self {
+            Self::Anonymous => &[],
+            Self::Authenticated(identity) => identity.tags(),
+        }
+    }
+}
+
+/// Everything about an authenticated request except its parameters and body.
+#[derive(Clone)]
+pub(crate) struct Exchange {
+    pub(crate) gateway: Gateway,
+    pub(crate) caller: Caller,
+    pub(crate) request_id: RequestId,
+    /// The name of the S3 operation, such as `PutObject`.
+    pub(crate) operation: &'static str,
+    /// The namespace that the request names, or else the caller's.
+    pub(crate) namespace: Namespace,
+    /// Facts about the request that policy conditions can test.
+    pub(crate) circumstances: Arc<Circumstances>,
+    /// Whether the caller has agreed to pay in a Requester Pays bucket.
+    pub(crate) is_paying: bool,
+    /// When the request began. A bucket lookup made after this point counts as up to date.
+    pub(crate) began: Moment,
+    /// The deadline for answers of the catalog.
+    pub(crate) deadline: Instant,
+}
+
+impl Exchange {
+    /// Returns the caller's account.
+    ///
+    /// # Errors
+    /// `AccessDenied` for anonymous callers.
+    pub(crate) fn account(&self) -> Result<(&CanonicalId, AccountId), S3Error> {
+        self.caller.principal().account().ok_or_else(|| S3ErrorCode::AccessDenied.into())
+    }
+
+    /// Returns a copy whose `deadline` is `CATALOG_WAIT_MAX` from now. A long request uses this for each of its later
+    /// steps.
+    pub(crate) fn with_new_deadline(&self) -> Self {
+        Self { deadline: self.gateway.context().clock.now() + CATALOG_WAIT_MAX, ..self.clone() }
+    }
+
+    /// Returns whether the request uses a presigned URL or a signed form. The owner of the access key may have handed
+    /// either to somebody else.
+    pub(crate) fn is_presigned(&self) -> bool {
+        self.circumstances.signature.as_ref().is_some_and(|facts| facts.scheme.is_presigned())
+    }
+
+    /// Adds the bucket, key or parameter that an error is about.
+    pub(crate) fn name_culprit(&self, error: S3Error) -> S3Error {
+        error.about(&self.circumstances.head(), &self.gateway.settings().addressing)
+    }
+
+    /// Returns the URL that the request was sent to, which is also a link to the object.
+    pub(crate) fn url(&self) -> Result<String, S3Error> {
+        request_url(&self.circumstances.head(), &self.circumstances.client.scheme())
+    }
+
+    /// Returns the facts about this request that a row of a feed keeps.
+    pub(crate) fn requester(&self) -> Requester {
+        Requester {
+            operation: self.operation.to_owned(),
+            principal: self.caller.principal().arn().unwrap_or_default(),
+            address: self.circumstances.client.address.to_string(),
+            request_id: self.request_id.as_str().to_owned(),
+            ..Requester::default()
+        }
+    }
+
+    /// Returns the account that owns the objects that this request writes.
+    pub(crate) fn writer(&self) -> CanonicalId {
+        let account = self.caller.principal().account();
+        account.map_or_else(|| CanonicalId { digits: NOBODY.to_owned() }, |(id, _)| id.clone())
+    }
+}

@@ -1,0 +1,87 @@
+//! Reads the body of a posted form: first its fields, then its file.
+
+use std::task::{Context as PollContext, Poll, ready};
+
+use bytes::Bytes;
+use cairn_s3::form::{FormBoundary, FormDecoder, FormFields, PostPolicy};
+use cairn_s3::limits::FORM_FIELDS_BYTES_MAX;
+use cairn_s3::{S3Error, S3ErrorCode};
+
+use super::document::DocumentRoom;
+use crate::http1::RequestBody;
+
+/// The file of a form as a stream of bytes. The last item is an error if the form is cut short, or if its policy does
+/// not allow the length of the file.
+pub(crate) struct FormFile<'b> {
+    body: &'b mut RequestBody,
+    /// `None` once the decoder has finished or failed.
+    decoder: Option<FormDecoder>,
+    policy: Option<PostPolicy>,
+    /// Decoded pieces of the file, in reverse order so that `pop` returns the next piece.
+    pieces: Vec<Bytes>,
+}
+
+impl<'b> FormFile<'b> {
+    /// Reads the fields of a form. Bytes of the file that arrive together with the last field are kept for `poll_next`.
+    /// Reserves the memory for the fields in `room`.
+    ///
+    /// # Errors
+    /// Any error from reading or parsing the form; `SlowDown` if the memory budget is used up.
+    pub(crate) async fn begin(
+        body: &'b mut RequestBody,
+        boundary: &FormBoundary,
+        room: &mut DocumentRoom,
+    ) -> Result<(FormFields, Self), S3Error> {
+        let (mut decoder, mut pieces) = (FormDecoder::new(boundary), Vec::new());
+        loop {
+            if let Some(fields) = decoder.fields() {
+                let fields = fields.clone();
+                pieces.reverse();
+                return Ok((fields, Self { body, decoder: Some(decoder), policy: None, pieces }));
+            }
+            match body.next().await {
+                Some(piece) => {
+                    room.grow_to(body.bytes().min(FORM_FIELDS_BYTES_MAX as u64))?;
+                    decoder.push(piece?, &mut pieces)?;
+                }
+                None => return Err(decoder.finish().err().unwrap_or_else(|| S3ErrorCode::MalformedPOSTRequest.into())),
+            }
+        }
+    }
+
+    pub(crate) fn trust_sender(&mut self) {
+        self.body.trust_sender();
+    }
+
+    /// Makes the stream fail if the file has a length that the policy does not allow.
+    pub(crate) fn under(mut self, policy: Option<PostPolicy>) -> Self {
+        self.policy = policy;
+        self
+    }
+
+    /// Returns the next bytes of the file. Anything after the file is read and discarded.
+    pub(crate) fn poll_next(&mut self, context: &mut PollContext<'_>) -> Poll<Option<Result<Bytes, S3Error>>> {
+        loop {
+            if let Some(piece) = self.pieces.pop() {
+                return Poll::Ready(Some(Ok(piece)));
+            }
+            let Some(decoder) = &mut self.decoder else { return Poll::Ready(None) };
+            let taken = match ready!(self.body.poll_next(context)) {
+                Some(bytes) => {
+                    bytes.and_then(|bytes| decoder.push(bytes, &mut self.pieces)).map(|()| decoder.file_bytes())
+                }
+                None => self.decoder.take().map_or(Ok(0), FormDecoder::finish),
+            };
+            let is_complete = self.decoder.is_none();
+            let policy = self.policy.as_ref();
+            let checked =
+                taken.and_then(|length| policy.map_or(Ok(()), |policy| policy.check_length(length, is_complete)));
+            if let Err(error) = checked {
+                self.decoder = None;
+                self.pieces.clear();
+                return Poll::Ready(Some(Err(error)));
+            }
+            self.pieces.reverse();
+        }
+    }
+}

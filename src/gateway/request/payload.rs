@@ -1,0 +1,190 @@
+//! Receives the bytes of an object or part, verifies them, and stores them durably.
+
+use std::pin::Pin;
+use std::sync::{Arc, OnceLock};
+use std::task::{Context as PollContext, Poll, ready};
+
+use bytes::Bytes;
+use cairn_catalog::rows::ChecksumOrigin;
+use cairn_objects::{BodySeal, StageTarget, Staged, VerifiedChecksum};
+use cairn_s3::checksum::{BodyChecksum, ContentMd5};
+use cairn_s3::payload::{BodyProof, PayloadDecoder, PayloadPlan, PayloadSummary};
+use cairn_s3::{S3Error, S3ErrorCode};
+use cairn_types::s3::ChecksumAlgorithm;
+use cairn_types::{BucketId, ObjectKey};
+use futures::Stream;
+use futures::stream::BoxStream;
+use http::HeaderMap;
+use http::header::{CONTENT_LENGTH, TRANSFER_ENCODING};
+
+use super::errors::Refused;
+use super::form_file::FormFile;
+use crate::gateway::Gateway;
+use crate::http1::RequestBody;
+
+/// The body of an authorised upload, not read yet.
+pub(crate) struct Payload<'b>(Source<'b>);
+
+enum Source<'b> {
+    Body {
+        body: &'b mut RequestBody,
+        headers: &'b HeaderMap,
+        proof: BodyProof,
+    },
+    /// The file in a posted form.
+    File(FormFile<'b>),
+}
+
+/// The checksums that a body must match, and the algorithm of an additional checksum to compute.
+#[derive(Clone, Copy)]
+pub(crate) struct BodyChecks {
+    pub(crate) content_md5: Option<ContentMd5>,
+    pub(crate) checksum: Option<BodyChecksum>,
+    /// The checksum algorithm that the object or upload requires. If the client sends no checksum with this algorithm,
+    /// the gateway computes one.
+    pub(crate) required_algorithm: Option<ChecksumAlgorithm>,
+}
+
+/// A complete body that is stored durably and matches its checksums. It is not visible to readers yet.
+pub(crate) struct StagedBody {
+    pub(crate) staged: Staged,
+    /// The checksum that the client sent, verified.
+    pub(crate) checksum: Option<VerifiedChecksum>,
+}
+
+impl<'b> Payload<'b> {
+    pub(super) fn new(body: &'b mut RequestBody, headers: &'b HeaderMap, proof: BodyProof) -> Self {
+        Self(Source::Body { body, headers, proof })
+    }
+
+    pub(crate) fn of_form(file: FormFile<'b>) -> Self {
+        Self(Source::File(file))
+    }
+
+    /// Returns the decoded bytes as a stream, which may safely be polled again after its end. The bytes must not be
+    /// trusted until the stream has ended: its last item is an error if the body does not match its signature or
+    /// `checksum`.
+    pub(crate) fn into_stream(
+        self,
+        checksum: Option<BodyChecksum>,
+    ) -> Result<BoxStream<'b, Result<Bytes, S3Error>>, S3Error> {
+        let (incoming, plan) = self.0.begin(checksum)?;
+        let decoder = Some(PayloadDecoder::new(plan));
+        Ok(Box::pin(Decoded { incoming, decoder, pieces: Vec::new(), summary: Arc::default() }))
+    }
+
+    /// Reads the body to its end and stores it durably, without making it visible to readers. A body with a wrong
+    /// checksum or signature can never be published.
+    ///
+    /// # Errors
+    /// `MissingContentLength`, unless the length is known or the body comes in chunks; any error in the body.
+    pub(crate) async fn stage(
+        self,
+        gateway: &Gateway,
+        bucket: BucketId,
+        key: &ObjectKey,
+        seal: Option<BodySeal>,
+        checks: BodyChecks,
+    ) -> Result<StagedBody, S3Error> {
+        let (incoming, plan) = self.0.begin(checks.checksum)?;
+        let sent = checks.checksum.map(|checksum| checksum.algorithm());
+        let checksum = checks.required_algorithm.filter(|wanted| sent != Some(*wanted));
+        let target = StageTarget { bucket, key: key.clone(), length: plan.len(), checksum, seal };
+        let summary = Arc::new(OnceLock::new());
+        let stream = Decoded {
+            incoming,
+            decoder: Some(PayloadDecoder::new(plan)),
+            pieces: Vec::new(),
+            summary: Arc::clone(&summary),
+        };
+        let staged = gateway.objects().stage(target, stream).await.map_err(Refused::from)?;
+        if let Some(content_md5) = checks.content_md5 {
+            content_md5.verify(&staged.measured().md5)?;
+        }
+        let summary: &PayloadSummary = summary.get().ok_or(S3ErrorCode::IncompleteBody)?;
+        let checksum = summary.checksum.map(|value| VerifiedChecksum { value, origin: ChecksumOrigin::Sent });
+        Ok(StagedBody { staged, checksum })
+    }
+}
+
+impl<'b> Source<'b> {
+    /// Returns the stream of bytes and the plan for decoding it. The decoder only verifies checksums that the client
+    /// sent; `cairn-objects` computes the others while it stores the bytes.
+    fn begin(self, sent: Option<BodyChecksum>) -> Result<(Incoming<'b>, PayloadPlan), S3Error> {
+        match self {
+            Self::Body { body, headers, proof } => {
+                if !headers.contains_key(CONTENT_LENGTH) && !headers.contains_key(TRANSFER_ENCODING) {
+                    return Err(S3ErrorCode::MissingContentLength.into());
+                }
+                Ok((Incoming::Body(body), PayloadPlan::new(proof, headers, sent, None)?))
+            }
+            // The request's headers describe the whole form, not the file, so ignore them. The file's length is known
+            // only once it has been read.
+            Self::File(file) => {
+                let plan = PayloadPlan::new(BodyProof::None, &HeaderMap::new(), sent, None)?;
+                Ok((Incoming::File(Box::new(file)), plan))
+            }
+        }
+    }
+}
+
+enum Incoming<'b> {
+    Body(&'b mut RequestBody),
+    File(Box<FormFile<'b>>),
+}
+
+impl Incoming<'_> {
+    fn poll_next(&mut self, context: &mut PollContext<'_>) -> Poll<Option<Result<Bytes, S3Error>>> {
+        match self {
+            Self::Body(body) => body.poll_next(context),
+            Self::File(file) => file.poll_next(context),
+        }
+    }
+}
+
+/// The payload in a body, decoded and verified. The last item is an error if the whole body does not match its checksum
+/// or signature.
+struct Decoded<'b> {
+    incoming: Incoming<'b>,
+    /// `None` once the decoder has finished or failed.
+    decoder: Option<PayloadDecoder>,
+    /// Decoded pieces of the payload, in reverse order so that `pop` returns the next piece.
+    pieces: Vec<Bytes>,
+    summary: Arc<OnceLock<PayloadSummary>>,
+}
+
+impl Decoded<'_> {
+    fn end(&mut self, error: S3Error) -> Poll<Option<Result<Bytes, S3Error>>> {
+        self.decoder = None;
+        self.pieces.clear();
+        Poll::Ready(Some(Err(error)))
+    }
+}
+
+impl Stream for Decoded<'_> {
+    type Item = Result<Bytes, S3Error>;
+
+    fn poll_next(mut self: Pin<&mut Self>, context: &mut PollContext<'_>) -> Poll<Option<Self::Item>> {
+        let this = &mut *self;
+        loop {
+            if let Some(piece) = this.pieces.pop() {
+                return Poll::Ready(Some(Ok(piece)));
+            }
+            let Some(decoder) = &mut this.decoder else { return Poll::Ready(None) };
+            match ready!(this.incoming.poll_next(context)) {
+                Some(Ok(bytes)) => match decoder.push(bytes, &mut this.pieces) {
+                    Ok(()) => this.pieces.reverse(),
+                    Err(error) => return this.end(error),
+                },
+                Some(Err(error)) => return this.end(error),
+                None => {
+                    let Some(decoder) = this.decoder.take() else { return Poll::Ready(None) };
+                    match decoder.finish() {
+                        Ok(summary) => this.summary.set(summary).expect("a decoder finishes once"),
+                        Err(error) => return this.end(error),
+                    }
+                }
+            }
+        }
+    }
+}

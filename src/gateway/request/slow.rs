@@ -1,0 +1,105 @@
+//! Answers of slow operations, such as large copies. The gateway sends space characters in the body until the result is
+//! known, so that the client does not time out.
+//!
+//! # Invariants
+//! An error within [`KEEP_ALIVE_AFTER`] is sent with its proper HTTP status. After that, status 200 has already been
+//! sent, and only the XML document tells whether the operation succeeded.
+
+use std::future::Future;
+use std::pin::Pin;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cairn_runtime::Clock;
+use cairn_runtime::select::{Either, select};
+use cairn_s3::S3Error;
+use cairn_s3::response::{self, IntoResponse, Response};
+use cairn_s3::xml::DECLARATION;
+use futures::stream;
+use http::StatusCode;
+
+use super::answer::{Answer, Reply};
+use super::exchange::Exchange;
+use super::notes::Notes;
+use super::refusal_log::{RefusedRequest, log_refusal};
+use crate::http1::{BodyCut, ResponseBody};
+use crate::limits::{KEEP_ALIVE_AFTER, KEEP_ALIVE_EVERY};
+
+type Work = Pin<Box<dyn Future<Output = Result<Response, S3Error>> + Send>>;
+
+/// Waits for `work` and returns its answer. If this takes long, returns a 200 answer whose body sends spaces until
+/// `work` is done. If the client disconnects, `work` is dropped, so it must be safe to cancel.
+pub(crate) async fn answer_slowly<T: IntoResponse>(
+    exchange: &Exchange,
+    work: impl Future<Output = Result<T, S3Error>> + Send + 'static,
+) -> Result<Reply<T>, S3Error> {
+    let owned = exchange.clone();
+    let work = async move { work.await.map(T::into_response).map_err(|error| owned.name_culprit(error)) };
+    wait_or_begin(exchange, Box::pin(work)).await.map(Reply::new)
+}
+
+/// Returns the answer of `work` if it comes soon, and otherwise the beginning of a slow answer.
+async fn wait_or_begin(exchange: &Exchange, mut work: Work) -> Result<Answer, S3Error> {
+    let clock = &exchange.gateway.context().clock;
+    match select(work.as_mut(), clock.sleep(KEEP_ALIVE_AFTER)).await {
+        Either::Left(done) => done.map(Answer::from),
+        Either::Right(()) => {
+            let rest = Rest::Begins(work, clock.clone());
+            let exchange = Arc::new(exchange.clone());
+            let pieces = stream::unfold(rest, move |rest| step(rest, Arc::clone(&exchange)));
+            let head = Response::xml(StatusCode::OK, String::new()).head;
+            Ok(Answer { head, body: ResponseBody::Unbounded(Box::pin(pieces)) })
+        }
+    }
+}
+
+/// The progress of a slow answer.
+enum Rest {
+    /// Only the status and the headers were sent.
+    Begins(Work, Clock),
+    /// The XML declaration was sent.
+    Waits(Work, Clock),
+    Ended,
+}
+
+async fn step(rest: Rest, exchange: Arc<Exchange>) -> Option<(Result<Bytes, BodyCut>, Rest)> {
+    match rest {
+        Rest::Begins(work, clock) => Some((Ok(Bytes::from_static(DECLARATION.as_bytes())), Rest::Waits(work, clock))),
+        Rest::Waits(mut work, clock) => match select(work.as_mut(), clock.sleep(KEEP_ALIVE_EVERY)).await {
+            Either::Right(()) => Some((Ok(Bytes::from_static(b" ")), Rest::Waits(work, clock))),
+            Either::Left(Ok(response)) => Some((Ok(document(response)), Rest::Ended)),
+            Either::Left(Err(error)) => {
+                log_late_refusal(&exchange, &error);
+                let xml = Bytes::from(error.to_xml(exchange.gateway.request_ids().ids(&exchange.request_id)));
+                Some((Ok(without_declaration(xml)), Rest::Ended))
+            }
+        },
+        Rest::Ended => None,
+    }
+}
+
+/// Logs an error that occurred after status 200 was sent. Earlier errors are logged in `pipeline/serve.rs`.
+fn log_late_refusal(exchange: &Exchange, error: &S3Error) {
+    let circumstances = &exchange.circumstances;
+    Notes::keep_error(&circumstances.parts, error.code);
+    let request = RefusedRequest {
+        request_id: &exchange.request_id,
+        client: circumstances.client,
+        error,
+        head: Some(circumstances.head()),
+        operation: None,
+        caller: Some(&exchange.caller),
+    };
+    log_refusal(&exchange.gateway, &request);
+}
+
+fn document(response: Response) -> Bytes {
+    match response.body {
+        response::ResponseBody::Document(bytes) => without_declaration(bytes),
+        response::ResponseBody::Empty | response::ResponseBody::Object(_) => Bytes::new(),
+    }
+}
+
+fn without_declaration(document: Bytes) -> Bytes {
+    if document.starts_with(DECLARATION.as_bytes()) { document.slice(DECLARATION.len()..) } else { document }
+}

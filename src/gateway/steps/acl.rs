@@ -1,0 +1,270 @@
+//! Resolves the ACL of a request into the ACL to store, and shows a stored ACL in an answer.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use cairn_catalog::rows::ObjectMeta;
+use cairn_policy::{Acl, AclError, AclTarget, BucketAccess, NewAcl};
+use cairn_s3::acl::{AccessControlPolicy, ReplacementAcl, RequestedAcl, RequestedGrant, RequestedGrantee};
+use cairn_s3::response::{AccessControlOutput, ShownGrant, ShownGrantee};
+use cairn_s3::{S3Error, S3ErrorCode};
+use cairn_types::CanonicalId;
+use cairn_types::record::Record;
+use cairn_types::s3::{CannedAcl, Grant, Grantee};
+
+use crate::request::{AccountIdentifier, Exchange, Owners, find_account};
+
+/// The ACL of a request, after the accounts in its grants were looked up and replaced with their canonical ids.
+pub(crate) enum ResolvedAcl {
+    Nothing,
+    Canned(CannedAcl),
+    Grants(Acl),
+    /// An `AccessControlPolicy` document, which also names the owner.
+    Document(CanonicalId, Acl),
+}
+
+impl ResolvedAcl {
+    /// Reads the ACL that the request's headers ask for.
+    ///
+    /// # Errors
+    /// `InvalidArgument` for an unknown account id; `UnresolvableGrantByEmailAddress`.
+    pub(crate) async fn of(exchange: &Exchange, requested: &RequestedAcl) -> Result<Self, S3Error> {
+        Ok(match requested {
+            RequestedAcl::Unspecified => Self::Nothing,
+            RequestedAcl::Canned(canned) => Self::Canned(*canned),
+            RequestedAcl::Grants(grants) => Self::Grants(resolve(exchange, grants).await?),
+        })
+    }
+
+    /// Reads the new ACL of a `PutBucketAcl` or `PutObjectAcl`.
+    ///
+    /// # Errors
+    /// As [`ResolvedAcl::of`].
+    pub(crate) async fn of_change(exchange: &Exchange, change: ReplacementAcl) -> Result<Self, S3Error> {
+        Ok(match change {
+            ReplacementAcl::Canned(canned) => Self::Canned(canned),
+            ReplacementAcl::Grants(grants) => Self::Grants(resolve(exchange, &grants).await?),
+            ReplacementAcl::Policy(AccessControlPolicy { owner, grants }) => {
+                Self::Document(CanonicalId { digits: owner }, resolve(exchange, &grants).await?)
+            }
+        })
+    }
+
+    fn as_given(&self) -> NewAcl<'_> {
+        match self {
+            Self::Nothing => NewAcl::Nothing,
+            Self::Canned(canned) => NewAcl::Canned(*canned),
+            Self::Grants(acl) | Self::Document(_, acl) => NewAcl::Grants(acl),
+        }
+    }
+
+    /// Returns whether the bucket's object ownership setting accepts this ACL.
+    pub(crate) fn is_accepted_by(&self, bucket: &BucketAccess) -> bool {
+        self.as_given().is_accepted(bucket.ownership, &bucket.owner)
+    }
+
+    /// Sets the owner and the ACL in the metadata of a new object.
+    ///
+    /// # Errors
+    /// `AccessControlListNotSupported` if the bucket has ACLs disabled; `AccessDenied` if the ACL is public and the
+    /// bucket blocks public ACLs.
+    pub(crate) fn stamp(
+        &self,
+        bucket: &BucketAccess,
+        writer: &CanonicalId,
+        meta: &mut ObjectMeta,
+    ) -> Result<(), S3Error> {
+        let owner = self.as_given().object_owner(bucket.ownership, writer, &bucket.owner);
+        meta.owner = owner.clone();
+        meta.uploader = (owner != writer).then(|| writer.clone());
+        meta.acl = self.for_object(bucket, owner)?.map(|acl| acl.encode());
+        Ok(())
+    }
+
+    /// Returns the ACL to store with an object of `owner`; `None` if the request has none.
+    ///
+    /// # Errors
+    /// As [`ResolvedAcl::stamp`]; also `AccessDenied` for a document that names another owner.
+    pub(crate) fn for_object(&self, bucket: &BucketAccess, owner: &CanonicalId) -> Result<Option<Acl>, S3Error> {
+        if !self.is_accepted_by(bucket) {
+            return Err(S3ErrorCode::AccessControlListNotSupported.into());
+        }
+        self.acl_to_store(bucket, AclTarget::Object { owner, bucket_owner: &bucket.owner }, owner)
+    }
+
+    /// Returns the ACL to store with a bucket, encoded.
+    ///
+    /// # Errors
+    /// As [`ResolvedAcl::for_object`].
+    pub(crate) fn for_bucket(&self, bucket: &BucketAccess) -> Result<Option<Bytes>, S3Error> {
+        if !self.is_accepted_by(bucket) {
+            return Err(S3ErrorCode::AccessControlListNotSupported.into());
+        }
+        let acl = self.acl_to_store(bucket, AclTarget::Bucket { owner: &bucket.owner }, &bucket.owner)?;
+        Ok(acl.map(|acl| acl.encode()))
+    }
+
+    fn acl_to_store(
+        &self,
+        bucket: &BucketAccess,
+        target: AclTarget<'_>,
+        owner: &CanonicalId,
+    ) -> Result<Option<Acl>, S3Error> {
+        let acl = match self {
+            Self::Nothing => return Ok(None),
+            Self::Document(named, _) if named != owner => return Err(S3ErrorCode::AccessDenied.into()),
+            Self::Canned(canned) => Acl::canned(*canned, target).map_err(refused)?,
+            Self::Grants(acl) | Self::Document(_, acl) => acl.clone(),
+        };
+        if acl.is_blocked_by(bucket.public_access_block) {
+            return Err(S3ErrorCode::AccessDenied.into());
+        }
+        Ok(Some(acl))
+    }
+}
+
+/// Returns the headers that an upload would have to send to get the same ACL as this object: `x-amz-acl` if a canned
+/// ACL fits, otherwise `x-amz-grant-*`. A private object needs no header.
+pub(crate) fn acl_headers(bucket: &BucketAccess, meta: &ObjectMeta) -> Result<Vec<(&'static str, String)>, S3Error> {
+    let acl = meta.acl.clone().map(Acl::decode).transpose().map_err(|_| S3Error::new(S3ErrorCode::AccessDenied))?;
+    let Some(acl) = acl.filter(|acl| acl.grants_others(&meta.owner)) else { return Ok(Vec::new()) };
+    let target = AclTarget::Object { owner: &meta.owner, bucket_owner: &bucket.owner };
+    if let Some(canned) =
+        CannedAcl::ALL.into_iter().find(|&canned| Acl::canned(canned, target).is_ok_and(|other| other == acl))
+    {
+        return Ok(vec![("x-amz-acl", canned.as_str().to_owned())]);
+    }
+    let mut grantees = BTreeMap::<_, Vec<_>>::new();
+    for grant in &acl.grants {
+        grantees.entry(grant.permission.header_name()).or_default().push(match &grant.grantee {
+            Grantee::Account(account) => format!("id={account}"),
+            Grantee::Group(group) => format!("uri={}", group.uri()),
+        });
+    }
+    Ok(grantees.into_iter().map(|(header, grantees)| (header, grantees.join(","))).collect())
+}
+
+/// Converts an ACL into its response form. If `acl` is `None`, the result has one grant: full control for the owner.
+pub(crate) async fn shown(exchange: &Exchange, owner: &CanonicalId, acl: Option<&Acl>) -> AccessControlOutput {
+    let grants = acl.map(|acl| acl.grants.as_slice()).unwrap_or_default();
+    let ids = std::iter::once(owner).chain(grants.iter().filter_map(account_of)).collect();
+    let owners = Owners::of(exchange, ids).await;
+    if acl.is_none() {
+        return AccessControlOutput::owner_only(owners.show(owner));
+    }
+    // The order has no meaning in S3, but some clients expect the owner's grant last.
+    let (to_groups, to_accounts): (Vec<_>, Vec<_>) = grants.iter().partition(|grant| account_of(grant).is_none());
+    let grants = to_groups.into_iter().chain(to_accounts).map(|grant| ShownGrant {
+        grantee: match &grant.grantee {
+            Grantee::Account(account) => ShownGrantee::Account(owners.show(account)),
+            Grantee::Group(group) => ShownGrantee::Group(*group),
+        },
+        permission: grant.permission,
+    });
+    AccessControlOutput { owner: owners.show(owner), grants: grants.collect() }
+}
+
+fn account_of(grant: &Grant) -> Option<&CanonicalId> {
+    match &grant.grantee {
+        Grantee::Account(account) => Some(account),
+        Grantee::Group(_) => None,
+    }
+}
+
+fn refused(error: AclError) -> S3Error {
+    match error {
+        AclError::NotOfObjects => {
+            S3Error::invalid_argument("x-amz-acl", CannedAcl::LogDeliveryWrite.as_str(), "Invalid canned ACL")
+        }
+        AclError::TooManyGrants => S3ErrorCode::MalformedACLError.into(),
+    }
+}
+
+async fn resolve(exchange: &Exchange, grants: &[RequestedGrant]) -> Result<Acl, S3Error> {
+    let mut resolved = Vec::with_capacity(grants.len());
+    for RequestedGrant { grantee, permission } in grants {
+        let grantee = match grantee {
+            RequestedGrantee::Canonical(id) => Grantee::Account(account_of_id(exchange, id).await?),
+            RequestedGrantee::Email(email) => Grantee::Account(account_of_email(exchange, email).await?),
+            RequestedGrantee::Group(group) => Grantee::Group(*group),
+        };
+        resolved.push(Grant { grantee, permission: *permission });
+    }
+    Acl::new(resolved).map_err(refused)
+}
+
+async fn account_of_id(exchange: &Exchange, id: &str) -> Result<CanonicalId, S3Error> {
+    let id = CanonicalId { digits: id.to_owned() };
+    if exchange.account().is_ok_and(|(own, _)| *own == id) {
+        return Ok(id);
+    }
+    match find_account(exchange, AccountIdentifier::Canonical(id.clone())).await? {
+        Some(account) => Ok(account.id),
+        None => Err(S3Error::invalid_argument("CanonicalUser/ID", &id.digits, "Invalid id")),
+    }
+}
+
+async fn account_of_email(exchange: &Exchange, email: &str) -> Result<CanonicalId, S3Error> {
+    match find_account(exchange, AccountIdentifier::Email(email.to_owned())).await? {
+        Some(account) => Ok(account.id),
+        None => Err(S3Error::new(S3ErrorCode::UnresolvableGrantByEmailAddress)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_catalog::rows::ObjectMeta;
+    use cairn_policy::{Acl, BucketAccess, BucketRef};
+    use cairn_s3::S3ErrorCode;
+    use cairn_types::record::Record;
+    use cairn_types::s3::{CannedAcl, Grant, Group, ObjectOwnership, Permission};
+    use cairn_types::{BucketName, CanonicalId};
+
+    use super::ResolvedAcl;
+
+    fn id(digit: &str) -> CanonicalId {
+        CanonicalId { digits: digit.repeat(64) }
+    }
+
+    fn bucket(ownership: ObjectOwnership) -> BucketAccess {
+        let name = BucketName::parse("bkt").expect("a name");
+        let access = BucketAccess::private(BucketRef { namespace: "", name: &name }, id("a"));
+        BucketAccess { ownership, ..access }
+    }
+
+    #[test]
+    fn a_new_object_stores_its_owner_and_the_given_acl() {
+        let mut meta = ObjectMeta::default();
+        ResolvedAcl::Nothing
+            .stamp(&bucket(ObjectOwnership::ObjectWriter), &id("b"), &mut meta)
+            .expect("the ACL is accepted");
+        assert_eq!((&meta.owner, &meta.acl, &meta.uploader), (&id("b"), &None, &None));
+        let private = ResolvedAcl::Canned(CannedAcl::Private);
+        private.stamp(&bucket(ObjectOwnership::ObjectWriter), &id("b"), &mut meta).expect("the ACL is accepted");
+        assert_eq!(meta.acl.clone().map(|acl| Acl::decode(acl).expect("a list")), Some(Acl::private(&id("b"))));
+        let handed_over = ResolvedAcl::Canned(CannedAcl::BucketOwnerFullControl);
+        handed_over
+            .stamp(&bucket(ObjectOwnership::BucketOwnerPreferred), &id("b"), &mut meta)
+            .expect("the ACL is accepted");
+        assert_eq!((&meta.owner, &meta.uploader), (&id("a"), &Some(id("b"))));
+    }
+
+    #[test]
+    fn acls_are_refused_if_the_bucket_disables_them_or_blocks_public_ones() {
+        let public = ResolvedAcl::Canned(CannedAcl::PublicRead);
+        let code = |given: &ResolvedAcl, bucket: &BucketAccess| {
+            given.for_object(bucket, &bucket.owner).err().map(|error| error.code)
+        };
+        let off = bucket(ObjectOwnership::BucketOwnerEnforced);
+        assert_eq!(code(&public, &off), Some(S3ErrorCode::AccessControlListNotSupported));
+        assert_eq!(code(&ResolvedAcl::Nothing, &off), None);
+        let mut blocked = bucket(ObjectOwnership::ObjectWriter);
+        assert_eq!(code(&public, &blocked), None);
+        blocked.public_access_block.block_public_acls = true;
+        assert_eq!(code(&public, &blocked), Some(S3ErrorCode::AccessDenied));
+        let grants = Acl::new(vec![Grant::to_group(Group::AuthenticatedUsers, Permission::Read)]).expect("few");
+        assert_eq!(code(&ResolvedAcl::Grants(grants.clone()), &blocked), Some(S3ErrorCode::AccessDenied));
+        let document = ResolvedAcl::Document(id("c"), Acl::private(&id("a")));
+        assert_eq!(code(&document, &blocked), Some(S3ErrorCode::AccessDenied));
+    }
+}

@@ -1,0 +1,77 @@
+//! The actions that policies must allow for each kind of bucket configuration. The name of an action often differs from
+//! the name of its operation: `GetBucketEncryption` needs `s3:GetEncryptionConfiguration`.
+
+use cairn_policy::Action;
+use cairn_s3::operation::BucketConfiguration;
+
+/// Returns the action that reads a configuration of a bucket.
+pub(crate) fn to_read(kind: BucketConfiguration) -> Action {
+    match kind {
+        BucketConfiguration::Abac => Action::GetBucketAbac,
+        BucketConfiguration::Accelerate => Action::GetAccelerateConfiguration,
+        BucketConfiguration::Analytics => Action::GetAnalyticsConfiguration,
+        BucketConfiguration::Cors => Action::GetBucketCORS,
+        BucketConfiguration::Encryption => Action::GetEncryptionConfiguration,
+        BucketConfiguration::IntelligentTiering => Action::GetIntelligentTieringConfiguration,
+        BucketConfiguration::Inventory => Action::GetInventoryConfiguration,
+        BucketConfiguration::Lifecycle => Action::GetLifecycleConfiguration,
+        BucketConfiguration::Logging => Action::GetBucketLogging,
+        BucketConfiguration::Metadata | BucketConfiguration::MetadataTable => {
+            Action::GetBucketMetadataTableConfiguration
+        }
+        BucketConfiguration::Metrics => Action::GetMetricsConfiguration,
+        BucketConfiguration::Notification => Action::GetBucketNotification,
+        BucketConfiguration::ObjectLock => Action::GetBucketObjectLockConfiguration,
+        BucketConfiguration::OwnershipControls => Action::GetBucketOwnershipControls,
+        BucketConfiguration::Policy => Action::GetBucketPolicy,
+        BucketConfiguration::PolicyStatus => Action::GetBucketPolicyStatus,
+        BucketConfiguration::PublicAccessBlock => Action::GetBucketPublicAccessBlock,
+        BucketConfiguration::Replication => Action::GetReplicationConfiguration,
+        BucketConfiguration::RequestPayment => Action::GetBucketRequestPayment,
+        BucketConfiguration::Tagging => Action::GetBucketTagging,
+        BucketConfiguration::Versioning => Action::GetBucketVersioning,
+        BucketConfiguration::Website => Action::GetBucketWebsite,
+    }
+}
+
+/// Returns the action that sets a configuration of a bucket.
+pub(crate) fn to_set(kind: BucketConfiguration) -> Action {
+    match kind {
+        BucketConfiguration::Abac => Action::PutBucketAbac,
+        BucketConfiguration::Accelerate => Action::PutAccelerateConfiguration,
+        BucketConfiguration::Analytics => Action::PutAnalyticsConfiguration,
+        BucketConfiguration::Cors => Action::PutBucketCORS,
+        BucketConfiguration::Encryption => Action::PutEncryptionConfiguration,
+        BucketConfiguration::IntelligentTiering => Action::PutIntelligentTieringConfiguration,
+        BucketConfiguration::Inventory => Action::PutInventoryConfiguration,
+        BucketConfiguration::Lifecycle => Action::PutLifecycleConfiguration,
+        BucketConfiguration::Logging => Action::PutBucketLogging,
+        BucketConfiguration::Metadata | BucketConfiguration::MetadataTable => {
+            Action::CreateBucketMetadataTableConfiguration
+        }
+        BucketConfiguration::Metrics => Action::PutMetricsConfiguration,
+        BucketConfiguration::Notification => Action::PutBucketNotification,
+        BucketConfiguration::ObjectLock => Action::PutBucketObjectLockConfiguration,
+        BucketConfiguration::OwnershipControls => Action::PutBucketOwnershipControls,
+        // The policy status is computed from the policy.
+        BucketConfiguration::Policy | BucketConfiguration::PolicyStatus => Action::PutBucketPolicy,
+        BucketConfiguration::PublicAccessBlock => Action::PutBucketPublicAccessBlock,
+        BucketConfiguration::Replication => Action::PutReplicationConfiguration,
+        BucketConfiguration::RequestPayment => Action::PutBucketRequestPayment,
+        BucketConfiguration::Tagging => Action::PutBucketTagging,
+        BucketConfiguration::Versioning => Action::PutBucketVersioning,
+        BucketConfiguration::Website => Action::PutBucketWebsite,
+    }
+}
+
+/// Returns the action that removes a configuration of a bucket: usually the same action that sets it.
+pub(crate) fn to_remove(kind: BucketConfiguration) -> Action {
+    match kind {
+        BucketConfiguration::Policy => Action::DeleteBucketPolicy,
+        BucketConfiguration::Website => Action::DeleteBucketWebsite,
+        BucketConfiguration::Metadata | BucketConfiguration::MetadataTable => {
+            Action::DeleteBucketMetadataTableConfiguration
+        }
+        kind => to_set(kind),
+    }
+}

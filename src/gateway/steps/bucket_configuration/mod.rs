@@ -1,0 +1,142 @@
+//! Changes the configurations of a bucket, such as `?policy` or `?versioning`.
+//!
+//! An operation computes a [`Change`] and applies it. A kind of configuration has a file here if it needs more than
+//! parsing and storing a document.
+
+pub(crate) mod actions;
+pub(crate) mod object_lock;
+pub(crate) mod ownership;
+pub(crate) mod policy;
+pub(crate) mod replication;
+pub(crate) mod tagging;
+pub(crate) mod versioning;
+
+use bytes::Bytes;
+use cairn_catalog::command::SetBucketDocument;
+use cairn_catalog::reply::Refusal;
+use cairn_catalog::rows::BucketSettings;
+use cairn_metadata::{MetadataError, set_bucket_document};
+use cairn_objects::BucketRefusal;
+use cairn_replication::rules::{self, Rules};
+use cairn_s3::operation::BucketConfiguration;
+use cairn_s3::{S3Error, S3ErrorCode};
+
+use crate::access::AuthorisedBucket;
+use crate::buckets::Bucket;
+use crate::failover::require_configurable;
+use crate::request::{Exchange, Refused, catalog_failed};
+
+/// A change of a bucket's configuration. The configuration has two parts: settings in the bucket's row, which shards
+/// read when they apply commands, and documents, which gateways read.
+pub(crate) struct Change {
+    document: DocumentChange,
+    /// New settings in the bucket's row; `None` leaves them unchanged.
+    settings: Option<BucketSettings>,
+}
+
+enum DocumentChange {
+    Unchanged,
+    Set(BucketConfiguration, Bytes),
+    Remove(BucketConfiguration),
+    /// New replication rules. Empty rules remove the document.
+    Rules(Rules),
+}
+
+impl Change {
+    /// Changes only the settings in the bucket's row.
+    pub(crate) fn settings(settings: BucketSettings) -> Self {
+        Self { document: DocumentChange::Unchanged, settings: Some(settings) }
+    }
+
+    pub(crate) fn set(kind: BucketConfiguration, document: Bytes) -> Self {
+        Self { document: DocumentChange::Set(kind, document), settings: None }
+    }
+
+    pub(crate) fn remove(kind: BucketConfiguration) -> Self {
+        Self { document: DocumentChange::Remove(kind), settings: None }
+    }
+
+    fn rules(rules: Rules) -> Self {
+        Self { document: DocumentChange::Rules(rules), settings: None }
+    }
+
+    /// Adds the settings that follow from the changed document.
+    fn with_settings(self, settings: BucketSettings) -> Self {
+        Self { settings: Some(settings), ..self }
+    }
+
+    /// Applies the change if the bucket still has the configuration version that the change is based on. Otherwise
+    /// returns `BucketRefusal::Stale`. The caller then reloads the bucket and computes the change again, so that no
+    /// concurrent change is lost.
+    pub(crate) async fn apply(self, exchange: &Exchange, authorised: &AuthorisedBucket) -> Result<(), Refused> {
+        let bucket = authorised.bucket();
+        if !self.is_allowed_in_every_region() {
+            Box::pin(require_configurable(&exchange.gateway, bucket)).await?;
+        }
+        match self.store(exchange, bucket).await {
+            Ok(()) => {
+                exchange.gateway.buckets().forget(authorised.qualified_name());
+                Ok(())
+            }
+            Err(MetadataError::Refused(Refusal::ConfigurationChanged(current))) => {
+                Err(Refused::Bucket(BucketRefusal::Stale(current)))
+            }
+            Err(error) => Err(Refused::Answer(catalog_failed(&error))),
+        }
+    }
+
+    /// Returns whether clients may make this change even in a region that copies the bucket's configuration from the
+    /// owner's home region.
+    fn is_allowed_in_every_region(&self) -> bool {
+        match self.document {
+            DocumentChange::Unchanged => false,
+            DocumentChange::Set(kind, _) | DocumentChange::Remove(kind) => kind == BucketConfiguration::Versioning,
+            DocumentChange::Rules(_) => true,
+        }
+    }
+
+    async fn store(self, exchange: &Exchange, bucket: &Bucket) -> Result<(), MetadataError> {
+        let session = exchange.gateway.objects().session();
+        let (sub_resource, document) = match self.document {
+            DocumentChange::Unchanged => ("", None),
+            DocumentChange::Set(kind, document) => (kind.parameter(), Some(document)),
+            DocumentChange::Remove(kind) => (kind.parameter(), None),
+            DocumentChange::Rules(new) => {
+                return Box::pin(rules::store(session, replication::base_of(bucket), new, exchange.deadline)).await;
+            }
+        };
+        let command = SetBucketDocument {
+            bucket: bucket.id,
+            expected: bucket.config_version,
+            sub_resource: sub_resource.to_owned(),
+            document,
+            settings: self.settings,
+            ..SetBucketDocument::default()
+        };
+        set_bucket_document(session, command, exchange.deadline).await.map(drop)
+    }
+}
+
+/// Returns the error for a request that needs a stored document which this gateway cannot read.
+fn unreadable_document(kind: BucketConfiguration) -> S3Error {
+    let message = format!("The bucket's stored {} configuration cannot be read. Set it again.", kind.parameter());
+    S3Error::with_message(S3ErrorCode::InternalError, message)
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_catalog::query::BucketFound;
+
+    use super::{Bytes, S3ErrorCode, ownership, replication, tagging};
+    use crate::buckets::Bucket;
+
+    #[test]
+    fn an_unreadable_document_is_neither_shown_as_unset_nor_blamed_on_the_client() {
+        let documents =
+            ["ownershipControls", "replication", "tagging"].map(|name| (name.to_owned(), Bytes::from("<Newer/>")));
+        let bucket = Bucket::of(BucketFound { documents: documents.into(), ..BucketFound::default() });
+        assert_eq!(ownership::shown(&bucket).err().map(|error| error.code), Some(S3ErrorCode::InternalError));
+        assert_eq!(replication::shown(&bucket).err().map(|error| error.code), Some(S3ErrorCode::InternalError));
+        assert_eq!(tagging::pairs(&bucket).err().map(|error| error.code), Some(S3ErrorCode::InternalError));
+    }
+}

@@ -1,0 +1,127 @@
+//! `?policy` and `?policyStatus`: clients get the policy's text back unchanged. Access checks use a compiled form.
+
+use std::sync::Arc;
+
+use cairn_catalog::query::FindUser;
+use cairn_catalog::reply::Refusal;
+use cairn_metadata::{MetadataError, Route};
+use cairn_policy::{BucketPolicy, KeptPolicy, KeptUser, NamedPrincipal, PolicyError};
+use cairn_s3::configuration::{BucketPolicyText, PolicyStatus};
+use cairn_s3::operation::{BucketConfiguration, PutBucketConfiguration};
+use cairn_s3::response::Response;
+use cairn_s3::{S3Error, S3ErrorCode};
+use cairn_types::AccountId;
+use cairn_types::record::Record;
+use http::StatusCode;
+
+use super::Change;
+use crate::access::AuthorisedBucket;
+use crate::buckets::Bucket;
+use crate::request::{AccountIdentifier, Exchange, catalog_failed, find_account};
+
+/// Returns the policy's text; `None` without a policy.
+pub(crate) fn shown(bucket: &Bucket) -> Option<Response> {
+    let kept = KeptPolicy::decode(bucket.document(BucketConfiguration::Policy.parameter())?.clone()).ok()?;
+    BucketPolicyText::parse(kept.text.as_bytes()).ok().map(BucketPolicyText::into_response)
+}
+
+/// Returns whether the policy makes the bucket public; `None` without a policy.
+pub(crate) fn shown_status(bucket: &Bucket) -> Option<Response> {
+    let is_public = bucket.access.policy.as_ref()?.is_public();
+    Some(Response::xml(StatusCode::OK, PolicyStatus { is_public }.to_xml()))
+}
+
+/// Checks a new policy and looks up the users that it names.
+///
+/// # Errors
+/// `MalformedPolicy` with the reason; `AccessDenied` if the policy is public and the bucket blocks public policies.
+/// Also `AccessDenied` if the policy would forbid the caller to change the policy again, unless the request sets
+/// `x-amz-confirm-remove-self-bucket-access`.
+pub(crate) async fn change(
+    exchange: &Exchange,
+    authorised: &AuthorisedBucket,
+    put: &PutBucketConfiguration,
+    document: &[u8],
+) -> Result<Change, S3Error> {
+    let access = &authorised.bucket().access;
+    let text = BucketPolicyText::parse(document)?;
+    let mut kept = KeptPolicy { text: text.as_str().to_owned(), users: Vec::new() };
+    let policy = kept.compile(access.names()).map_err(|error| malformed(&error))?;
+    kept.users = find_named_users(exchange, &policy).await?;
+    // Compile again, so that the policy refers to its users by their ids.
+    let policy = kept.compile(access.names()).map_err(|error| malformed(&error))?;
+    if policy.is_blocked_by(access.public_access_block) {
+        return Err(S3ErrorCode::AccessDenied.into());
+    }
+    if !put.may_lock_out_self && authorised.locks_out(Arc::new(policy)) {
+        return Err(S3Error::with_message(
+            S3ErrorCode::AccessDenied,
+            "The new policy would not allow you to change it again; x-amz-confirm-remove-self-bucket-access says that \
+             this is meant",
+        ));
+    }
+    Ok(Change::set(BucketConfiguration::Policy, kept.encode()))
+}
+
+/// Checks that every principal in the policy exists, and returns the users among them.
+async fn find_named_users(exchange: &Exchange, policy: &BucketPolicy) -> Result<Vec<KeptUser>, S3Error> {
+    let mut users = Vec::new();
+    for principal in policy.named_principals() {
+        match find(exchange, principal).await? {
+            Found::User(user) => users.push(user),
+            Found::Other => {}
+            Found::Nobody(text) => return Err(malformed(&PolicyError::Principal { text })),
+        }
+    }
+    Ok(users)
+}
+
+fn malformed(error: &PolicyError) -> S3Error {
+    S3Error::with_message(S3ErrorCode::MalformedPolicy, error.to_string())
+}
+
+/// The result of looking up a principal in a policy.
+enum Found {
+    User(KeptUser),
+    /// An existing account, everybody, or a service.
+    Other,
+    /// A principal that does not exist. The policy is refused, because a user created later with that name would
+    /// otherwise get the rights.
+    Nobody(String),
+}
+
+async fn find(exchange: &Exchange, principal: &NamedPrincipal) -> Result<Found, S3Error> {
+    let (identifier, text) = match principal {
+        NamedPrincipal::Everyone | NamedPrincipal::Nobody => return Ok(Found::Other),
+        NamedPrincipal::Account(number) => (AccountIdentifier::Number(*number), format!("arn:aws:iam::{number}:root")),
+        NamedPrincipal::Canonical(id) => (AccountIdentifier::Canonical(id.clone()), id.digits.clone()),
+        NamedPrincipal::User { account, path_and_name, .. } => {
+            let arn = principal.user_arn().unwrap_or_default();
+            let user_id = find_user(exchange, *account, path_and_name).await?;
+            return Ok(match user_id {
+                Some(user_id) => Found::User(KeptUser { arn, user_id }),
+                None => Found::Nobody(arn),
+            });
+        }
+    };
+    let is_own = match (exchange.account(), &identifier) {
+        (Ok((_, own)), AccountIdentifier::Number(number)) => own == *number,
+        (Ok((own, _)), AccountIdentifier::Canonical(id)) => own == id,
+        _ => false,
+    };
+    let is_there = is_own || find_account(exchange, identifier).await?.is_some();
+    Ok(if is_there { Found::Other } else { Found::Nobody(text) })
+}
+
+/// Returns the unique id of a user, or `None` if the user does not exist.
+async fn find_user(exchange: &Exchange, account: AccountId, path_and_name: &str) -> Result<Option<String>, S3Error> {
+    let Some(account) = find_account(exchange, AccountIdentifier::Number(account)).await? else { return Ok(None) };
+    let Some((path, name)) = path_and_name.rsplit_once('/') else { return Ok(None) };
+    let find = FindUser { account: account.id, name: name.to_owned(), ..FindUser::default() };
+    match exchange.gateway.metadata().query(Route::ROOT, find, exchange.deadline).await {
+        // An empty path in a user's row means `/`.
+        Ok(user) => Ok((user.path.trim_end_matches('/') == path).then_some(user.user_id)),
+        Err(MetadataError::Refused(Refusal::NoSuchEntity)) => Ok(None),
+        Err(error) => Err(catalog_failed(&error)),
+    }
+}

@@ -1,0 +1,85 @@
+//! `?replication`: stored as a document. `cairn-replication` stores it, because the bucket's feed needs a reader for
+//! each destination first.
+
+use cairn_policy::{Action, BucketAccess, BucketRef, Principal};
+use cairn_replication::rules::{self, BaseConfiguration, Rule, Rules, Source};
+use cairn_s3::operation::BucketConfiguration;
+use cairn_s3::replication::{ReplicationConfiguration, Switch};
+use cairn_s3::response::Response;
+use cairn_s3::{S3Error, S3ErrorCode};
+use http::StatusCode;
+
+use super::{Change, unreadable_document};
+use crate::access::AuthorisedBucket;
+use crate::buckets::{Bucket, QualifiedName};
+use crate::request::{Exchange, catalog_failed};
+
+/// Returns the configuration, or `None` if the bucket has no rules.
+pub(crate) fn shown(bucket: &Bucket) -> Result<Option<Response>, S3Error> {
+    let rules =
+        Rules::of_documents(&bucket.documents).map_err(|_| unreadable_document(BucketConfiguration::Replication))?;
+    Ok((!rules.is_empty()).then(|| Response::xml(StatusCode::OK, rules.configuration().to_xml())))
+}
+
+pub(crate) async fn change(exchange: &Exchange, bucket: &AuthorisedBucket, document: &[u8]) -> Result<Change, S3Error> {
+    let configuration = ReplicationConfiguration::parse(document)?;
+    rules::check_source(&bucket.bucket().settings)?;
+    let replication = exchange.gateway.replication();
+    let source = Source {
+        address: &replication.address(bucket.qualified_name().namespace.as_str(), bucket.name()),
+        region: exchange.gateway.settings().region(),
+        rules: &Rules::of_documents(&bucket.bucket().documents).unwrap_or_default(),
+    };
+    let rules = rules::resolve(replication, source, configuration).await?;
+    require_rights_at_destinations(exchange, bucket, &rules).await?;
+    Ok(Change::rules(rules))
+}
+
+/// Requires the right to replicate into each destination, unless the caller owns the source. Rules write with the
+/// rights of the source's owner, so another caller could otherwise borrow these rights.
+async fn require_rights_at_destinations(
+    exchange: &Exchange,
+    source: &AuthorisedBucket,
+    rules: &Rules,
+) -> Result<(), S3Error> {
+    let owner = &source.bucket().access.owner;
+    if matches!(exchange.caller.principal(), Principal::Account { id, .. } if id == owner) {
+        return Ok(());
+    }
+    for rule in &rules.rules {
+        let access = access_at_destination(exchange, source, rule).await?;
+        exchange.require_of_all_keys(Action::ReplicateObject, &access)?;
+        // A rule of S3's first schema says nothing about delete markers, and replicates them.
+        if rule.s3.delete_markers != Some(Switch::Disabled) || rule.options.removals {
+            exchange.require_of_all_keys(Action::ReplicateDelete, &access)?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the access configuration of a rule's destination. Only the name of a bucket in another region is known. Such
+/// a bucket is treated as private, so that the caller's own policies decide.
+async fn access_at_destination(
+    exchange: &Exchange,
+    source: &AuthorisedBucket,
+    rule: &Rule,
+) -> Result<BucketAccess, S3Error> {
+    let (namespace, name) = (&source.qualified_name().namespace, &rule.s3.destination.bucket.bucket);
+    if rule.destination.cluster != exchange.gateway.replication().cluster {
+        let owner = source.bucket().access.owner.clone();
+        return Ok(BucketAccess::private(BucketRef { namespace: namespace.as_str(), name }, owner));
+    }
+    let name = QualifiedName { namespace: namespace.clone(), name: name.clone() };
+    let found = exchange.gateway.buckets().find(&name, exchange.began, exchange.deadline).await;
+    let found = found.map_err(|error| catalog_failed(&error))?.filter(|found| found.fault.is_none());
+    Ok(found.ok_or(S3ErrorCode::AccessDenied)?.access.clone())
+}
+
+pub(crate) fn removal() -> Change {
+    Change::rules(Rules::default())
+}
+
+/// Returns the configuration on which a change of the rules is based.
+pub(super) fn base_of(bucket: &Bucket) -> BaseConfiguration<'_> {
+    BaseConfiguration { id: bucket.id, config_version: bucket.config_version, documents: &bucket.documents }
+}

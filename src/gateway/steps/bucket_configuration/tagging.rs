@@ -1,0 +1,41 @@
+//! The tags of a bucket. Clients reach the same tags through `?tagging` and through the S3 Control API.
+
+use bytes::Bytes;
+use cairn_s3::S3Error;
+use cairn_s3::operation::BucketConfiguration;
+use cairn_s3::tagging::{TagHolder, TagSet};
+
+use super::{Change, unreadable_document};
+use crate::access::{AuthorisedBucket, retry_on_bucket_change};
+use crate::buckets::Bucket;
+use crate::request::Exchange;
+
+const KIND: BucketConfiguration = BucketConfiguration::Tagging;
+
+/// Returns the key and the value of each stored tag.
+pub(crate) fn pairs(bucket: &Bucket) -> Result<Vec<(String, String)>, S3Error> {
+    let Some(document) = bucket.document(KIND.parameter()) else { return Ok(Vec::new()) };
+    TagSet::parse_document(TagHolder::Bucket, document).map(TagSet::into_pairs).map_err(|_| unreadable_document(KIND))
+}
+
+/// Changes the bucket's tags with `edit_pairs`. After a concurrent change, reloads the tags and edits them again.
+pub(crate) async fn edit(
+    exchange: &Exchange,
+    bucket: &mut AuthorisedBucket,
+    edit_pairs: impl Fn(&mut Vec<(String, String)>),
+) -> Result<(), S3Error> {
+    retry_on_bucket_change!(bucket, |_view| async {
+        let mut pairs = pairs(bucket.bucket())?;
+        edit_pairs(&mut pairs);
+        let change = match document_to_store(&TagSet::new(TagHolder::Bucket, pairs)?) {
+            Some(document) => Change::set(KIND, document),
+            None => Change::remove(KIND),
+        };
+        change.apply(exchange, bucket).await
+    })
+}
+
+/// Returns the document to store; `None` without tags.
+pub(crate) fn document_to_store(tags: &TagSet) -> Option<Bytes> {
+    (!tags.is_empty()).then(|| Bytes::from(tags.to_xml()))
+}

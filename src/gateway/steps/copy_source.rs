@@ -1,0 +1,40 @@
+//! Finds the source of `CopyObject` and `UploadPartCopy`.
+
+use cairn_catalog::query::BodyRange;
+use cairn_s3::address::CopySource;
+use cairn_s3::condition::ReadConditions;
+use cairn_s3::limits::COPY_BYTES_MAX;
+use cairn_s3::{S3Error, S3ErrorCode};
+
+use super::facts::facts;
+use crate::access::{Admitted, AuthorisedBucket};
+
+/// Finds the version that a copy reads, and checks the source conditions.
+pub(crate) async fn find_source(
+    bucket: &mut AuthorisedBucket,
+    source: &CopySource,
+    conditions: &ReadConditions,
+) -> Result<Admitted, S3Error> {
+    let found = bucket.find_object(&source.key, source.version_id, BodyRange::From(0)).await;
+    let found = found.map_err(|error| match error.code {
+        S3ErrorCode::MethodNotAllowed => S3Error::with_message(
+            S3ErrorCode::InvalidRequest,
+            "The source of a copy request may not specifically refer to a delete marker by version id.",
+        ),
+        _ => error,
+    })?;
+    let facts = facts(bucket.bucket(), &found);
+    conditions.evaluate_copy_source(&facts.etag, facts.last_modified)?;
+    Ok(found)
+}
+
+/// Refuses sources larger than 5 GiB, the limit of a single PUT.
+pub(crate) fn refuse_too_large(bytes: u64) -> Result<(), S3Error> {
+    if bytes <= COPY_BYTES_MAX {
+        return Ok(());
+    }
+    Err(S3Error::with_message(
+        S3ErrorCode::InvalidRequest,
+        "The specified copy source is larger than the maximum allowable size for a copy source: 5368709120",
+    ))
+}

@@ -1,0 +1,163 @@
+//! The steps that downloads share: the access that they need, and the headers and the bytes of their answer.
+
+use cairn_catalog::query::BodyRange;
+use cairn_catalog::rows::ObjectLock;
+use cairn_objects::BodyStream;
+use cairn_policy::Action;
+use cairn_replication::rules::shown_replication;
+use cairn_s3::S3Error;
+use cairn_s3::header::WebsiteRedirect;
+use cairn_s3::lock::LegalHold;
+use cairn_s3::operation::{ChecksumMode, GetObjectOutput, ObjectRead, RequestedBytes, ResponseOverrides};
+use cairn_s3::range::{ByteRange, RequestRange};
+use cairn_s3::response::{PartFacts, ShownSettings};
+use cairn_types::AccountId;
+use futures::StreamExt;
+
+use super::facts::facts;
+use crate::access::{
+    Access, Admitted, AuthorisedBucket, Effect, OnVersion, READ, READ_TAGS, Right, Shown, retry_on_bucket_change,
+};
+use crate::encryption::shown;
+use crate::http1::{BodyCut, ResponseBody};
+use crate::request::{Caller, Exchange, Refused};
+
+/// The right to read a version. A request that overrides headers of its answer, for example with
+/// `response-content-type`, must also be signed.
+#[derive(Clone)]
+pub(crate) struct OnDownload {
+    pub(crate) version: OnVersion,
+    has_overrides: bool,
+}
+
+impl OnDownload {
+    pub(crate) fn of(read: &ObjectRead) -> Self {
+        let rights = vec![Right::on_version(READ, &read.key, read.version_id)];
+        let version = OnVersion { bucket: read.bucket.clone(), rights, effect: Effect::KeepsObjects };
+        Self { version, has_overrides: !read.overrides.is_empty() }
+    }
+}
+
+impl Access for OnDownload {
+    type Granted = AuthorisedBucket;
+    type Reply<T> = Shown<T>;
+
+    async fn authorise(
+        self,
+        exchange: &Exchange,
+        expected_owner: Option<AccountId>,
+    ) -> Result<AuthorisedBucket, S3Error> {
+        if self.has_overrides && matches!(exchange.caller, Caller::Anonymous) {
+            return Err(ResponseOverrides::anonymous_refusal());
+        }
+        self.version.authorise(exchange, expected_owner).await
+    }
+
+    fn is_charged(bucket: &AuthorisedBucket) -> bool {
+        bucket.is_charged()
+    }
+}
+
+/// Evaluates the request's conditions and range. Returns the head of the answer, and the range of bytes to send.
+pub(crate) async fn describe(
+    bucket: &mut AuthorisedBucket,
+    read: &ObjectRead,
+    found: &Admitted,
+) -> Result<GetObjectOutput, S3Error> {
+    let part = part_facts(bucket, read, found).await?;
+    let mut facts = facts(bucket.bucket(), found);
+    facts.settings = shown_settings(bucket, read, found);
+    read.answer(&facts, |_| part)
+}
+
+/// Returns the byte range of the part that `partNumber` names. Returns `None` if the request has no `partNumber`, or
+/// the object has no such part. The part's checksum is looked up only if the request asks for checksums.
+async fn part_facts(
+    bucket: &mut AuthorisedBucket,
+    read: &ObjectRead,
+    found: &Admitted,
+) -> Result<Option<PartFacts>, S3Error> {
+    let RequestedBytes::Part(number) = read.selection else { return Ok(None) };
+    let Some(place) = found.parts().and_then(|_| found.part(u32::from(number.get()) - 1)) else { return Ok(None) };
+    let bytes = ByteRange { offset: place.offset, len: place.length };
+    let upload_place = found.upload_place().filter(|_| read.checksum_mode == ChecksumMode::Enabled);
+    let Some(upload_place) = upload_place else { return Ok(Some(PartFacts { bytes, checksum: None })) };
+    let after = place.number - 1;
+    let rows = retry_on_bucket_change!(bucket, |view| bucket.objects().object_parts(
+        &view,
+        &read.key,
+        upload_place,
+        after,
+        1
+    ))?;
+    let row = rows.parts.into_iter().find(|row| row.number == place.number);
+    let checksum = row.map_or(Ok(None), |row| found.part_checksum(row.part));
+    let checksum = checksum.map_err(|error| Refused::from(error).into_answer())?;
+    Ok(Some(PartFacts { bytes, checksum }))
+}
+
+/// Returns the settings that the caller may see. The tag count, the retention and the legal hold each need a right of
+/// their own. SSE-C details appear only if the request included the SSE-C key.
+fn shown_settings(bucket: &AuthorisedBucket, read: &ObjectRead, found: &Admitted) -> ShownSettings {
+    let (key, version) = (&read.key, found.version());
+    let meta = &version.meta;
+    let redirect = meta.headers.website_redirect.as_ref().and_then(|bytes| std::str::from_utf8(bytes).ok());
+    let may_read_tags = || bucket.may_also(&Right::on_version(READ_TAGS, key, read.version_id), version);
+    let lock_if_allowed = |action| {
+        meta.lock.as_ref().filter(|_| bucket.may_also(&Right::on_object(action, key, read.version_id), version))
+    };
+    ShownSettings {
+        encryption: shown(meta.encryption.as_ref(), read.customer_key.as_ref()),
+        replication: shown_replication(bucket.bucket().routes(), key, version, found.deliveries()),
+        storage_class: meta.class,
+        website_redirect: redirect.and_then(|text| WebsiteRedirect::parse(text).ok()),
+        tag_count: if !meta.tags.is_empty() && may_read_tags() { meta.tags.len() } else { 0 },
+        retention: lock_if_allowed(Action::GetObjectRetention).and_then(|lock| lock.retention),
+        legal_hold: lock_if_allowed(Action::GetObjectLegalHold).and_then(shown_hold),
+    }
+}
+
+/// Returns the legal hold of a version; `None` if none was set. The row stores only a boolean, so "off" and "never set"
+/// must be guessed. A lock without a retention exists because a hold was set, so the result is `Off`. A lock with a
+/// retention may never have had a hold, so the result is `None`.
+fn shown_hold(lock: &ObjectLock) -> Option<LegalHold> {
+    match (lock.legal_hold, lock.retention) {
+        (true, _) => Some(LegalHold::On),
+        (false, None) => Some(LegalHold::Off),
+        (false, Some(_)) => None,
+    }
+}
+
+/// Returns where in a body `range` begins, so that a lookup can also locate these bytes.
+pub(crate) fn start_of(range: RequestRange) -> BodyRange {
+    match range {
+        RequestRange::FromTo(first, _) | RequestRange::From(first) => BodyRange::From(first),
+        RequestRange::Last(count) => BodyRange::Tail(count),
+    }
+}
+
+/// Returns a response body with the bytes of `range`. The first bytes are read here, before the status is sent. So if
+/// they cannot be read, the client still gets an error status.
+pub(crate) async fn bytes_of(found: &Admitted, range: ByteRange) -> Result<ResponseBody, S3Error> {
+    let ends = range.offset..range.offset.saturating_add(range.len);
+    if range.len == 0 {
+        return Ok(ResponseBody::Empty);
+    }
+    if let Some(bytes) = found.inline(ends.clone()) {
+        return Ok(ResponseBody::Whole(bytes));
+    }
+    let mut stream: BodyStream = found.stream(ends);
+    let first = stream.next().await.transpose().map_err(|error| Refused::from(error).into_answer())?;
+    match first {
+        Some(first) if first.len() as u64 == range.len => Ok(ResponseBody::Whole(first)),
+        first => {
+            let rest = stream.map(|piece| {
+                piece.map_err(|error| {
+                    tracing::warn!(%error, "a body cannot be read to its end; the connection is closed");
+                    BodyCut
+                })
+            });
+            Ok(ResponseBody::Stream { first, rest: Box::pin(rest), left: range.len })
+        }
+    }
+}

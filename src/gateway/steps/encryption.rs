@@ -1,0 +1,91 @@
+//! Chooses how a new body is encrypted, and gets the encryption keys for writing and reading bodies.
+
+use cairn_catalog::rows::{Encryption, EncryptionMode};
+use cairn_encryption::{PartSalt, SealingKey};
+use cairn_objects::{BodySeal, SealedETag};
+use cairn_s3::S3Error;
+use cairn_s3::encryption::{CustomerKey, DefaultEncryption, RequestedEncryption};
+use cairn_types::AccountId;
+
+use crate::access::{Admitted, AuthorisedBucket};
+use crate::encryption::{KeyOwners, NewEncryption, check_part_key, choose};
+use crate::request::{Exchange, account_number, unreadable};
+
+/// Chooses the encryption of a new object and creates its data key. The first of these that asks for encryption
+/// decides: the request's headers, the bucket's default, the cluster's setting. Returns `None` if the object is stored
+/// unencrypted.
+pub(crate) async fn new_encryption(
+    exchange: &Exchange,
+    bucket: &AuthorisedBucket,
+    requested: &RequestedEncryption,
+) -> Result<Option<NewEncryption>, S3Error> {
+    let gateway = &exchange.gateway;
+    let rule = bucket.bucket().encryption.as_ref().map_err(unreadable)?;
+    let writer = account(exchange);
+    let needs_owner = matches!(rule.default, Some(DefaultEncryption::Kms { .. }));
+    let owner = if needs_owner { Box::pin(owner_of(exchange, bucket)).await? } else { None };
+    let owners = KeyOwners { writer, bucket: owner };
+    match choose(requested, rule, gateway.settings().encrypt_all, owners)? {
+        Some(chosen) => Box::pin(gateway.vault().encrypt(&chosen, writer)).await.map(Some),
+        None => Ok(None),
+    }
+}
+
+/// Returns the caller's account; `None` for anonymous callers.
+fn account(exchange: &Exchange) -> Option<AccountId> {
+    exchange.caller.principal().account().map(|(_, number)| number)
+}
+
+async fn owner_of(exchange: &Exchange, bucket: &AuthorisedBucket) -> Result<Option<AccountId>, S3Error> {
+    match bucket.is_own() {
+        true => Ok(account(exchange)),
+        false => account_number(exchange, &bucket.bucket().access.owner).await,
+    }
+}
+
+/// Returns the encryption keys for the body of an object that is written in a single request.
+pub(crate) fn whole_seal(new: Option<&NewEncryption>) -> Option<BodySeal> {
+    new.map(|new| seal(&new.key, new.row.mode, PartSalt::Whole))
+}
+
+/// Returns the encryption keys for one attempt to upload a part. Every attempt derives its own keys from a new random
+/// salt, so that no key encrypts two different bodies.
+pub(crate) async fn part_seal(
+    exchange: &Exchange,
+    upload: Option<&Encryption>,
+    customer: Option<&CustomerKey>,
+) -> Result<Option<BodySeal>, S3Error> {
+    let (Some(row), Some(key)) = (upload, part_key(exchange, upload, customer).await?) else { return Ok(None) };
+    let salt = PartSalt::Part(exchange.gateway.context().entropy.bytes());
+    Ok(Some(seal(&key, row.mode, salt)))
+}
+
+/// Returns the data key of an upload; `None` if the upload is not encrypted.
+pub(crate) async fn part_key(
+    exchange: &Exchange,
+    upload: Option<&Encryption>,
+    customer: Option<&CustomerKey>,
+) -> Result<Option<SealingKey>, S3Error> {
+    check_part_key(upload, customer)?;
+    exchange.gateway.vault().unlock(upload, customer, account(exchange)).await
+}
+
+/// Decrypts the data key of an encrypted version and adds it to `found`, so that the version's bytes and checksums can
+/// be read.
+pub(crate) async fn unlocked(
+    exchange: &Exchange,
+    found: Admitted,
+    customer: Option<&CustomerKey>,
+) -> Result<Admitted, S3Error> {
+    let encryption = found.version().meta.encryption.as_ref();
+    let key = exchange.gateway.vault().unlock(encryption, customer, account(exchange)).await?;
+    found.with_key(key)
+}
+
+fn seal(key: &SealingKey, mode: EncryptionMode, salt: PartSalt) -> BodySeal {
+    let etag = match mode {
+        EncryptionMode::Managed => SealedETag::Md5,
+        EncryptionMode::Kms | EncryptionMode::KmsDual | EncryptionMode::Customer => SealedETag::Opaque,
+    };
+    BodySeal { cipher: key.body(salt), etag, checksums: key.checksums(salt) }
+}

@@ -1,0 +1,56 @@
+//! Turns a stored version into the facts that answers show.
+
+use cairn_catalog::rows::{BodyFacts, ChecksumForm, VersionRow};
+use cairn_objects::checksum_value;
+use cairn_s3::checksum::{ObjectChecksum, UploadChecksum};
+use cairn_s3::header::UserMetadata;
+use cairn_s3::response::{ObjectFacts, ShownSettings};
+use cairn_types::s3::{ChecksumAlgorithm, ChecksumType};
+
+use crate::access::Admitted;
+use crate::buckets::Bucket;
+
+/// Returns the attributes of a version that need no right other than the right to read the version.
+pub(crate) fn facts(bucket: &Bucket, found: &Admitted) -> ObjectFacts {
+    let version = found.version();
+    ObjectFacts {
+        size: version.facts.size,
+        etag: version.facts.etag.clone(),
+        last_modified: version.last_modified(),
+        headers: version.meta.headers.clone(),
+        user_metadata: UserMetadata::from_pairs(version.meta.user.clone()),
+        checksum: object_checksum(&version.facts, parts_count(version)),
+        parts_count: parts_count(version),
+        version_id: bucket.shown_id(version.id()),
+        settings: ShownSettings::default(),
+    }
+}
+
+/// Returns the number of parts; `None` if the version was not uploaded in parts.
+pub(crate) fn parts_count(version: &VersionRow) -> Option<u32> {
+    version.body.parts().map(|parts| parts.count())
+}
+
+pub(crate) fn object_checksum(facts: &BodyFacts, parts_count: Option<u32>) -> Option<ObjectChecksum> {
+    let row = facts.checksums.first()?;
+    let value = checksum_value(row)?;
+    Some(match row.kind {
+        ChecksumType::FullObject => ObjectChecksum::FullObject(value),
+        ChecksumType::Composite => ObjectChecksum::Composite { value, parts: parts_count.unwrap_or(1) },
+    })
+}
+
+pub(crate) fn listed_checksum(form: Option<&ChecksumForm>) -> Option<(ChecksumAlgorithm, ChecksumType)> {
+    form.map(|form| (form.algorithm, form.kind))
+}
+
+/// Returns the checksum algorithm and type that were chosen when the upload was created. Its parts must use that
+/// algorithm.
+pub(crate) fn upload_checksum(form: Option<&ChecksumForm>) -> Option<UploadChecksum> {
+    let (algorithm, kind) = listed_checksum(form)?;
+    UploadChecksum::new(algorithm, kind).ok()
+}
+
+pub(crate) fn checksum_form(checksum: UploadChecksum) -> ChecksumForm {
+    ChecksumForm { algorithm: checksum.algorithm(), kind: checksum.kind() }
+}

@@ -1,0 +1,101 @@
+//! The steps that the listings of objects, versions and uploads share.
+
+use bytes::Bytes;
+use cairn_catalog::query::{ListPosition, ListedObject};
+use cairn_objects::{ListPage, ListRequest};
+use cairn_s3::operation::{ListScope, PageStart};
+use cairn_s3::response::{ListEntry, ObjectEntry};
+use cairn_types::UnixMillis;
+
+use super::facts::listed_checksum;
+use crate::buckets::Freshness;
+use crate::request::{Exchange, Owners};
+
+/// Returns whether a listing may use the bucket's cached configuration. A listing of zero entries never reaches a
+/// shard, so an outdated configuration would go unnoticed.
+pub(crate) fn freshness(entries_max: u32) -> Freshness {
+    if entries_max == 0 { Freshness::Current } else { Freshness::Cached }
+}
+
+pub(crate) fn request(scope: &ListScope, after: ListPosition, max: u32) -> ListRequest {
+    let delimiter = scope.delimiter.as_deref().unwrap_or_default();
+    ListRequest {
+        prefix: Bytes::copy_from_slice(scope.prefix.as_bytes()),
+        delimiter: Bytes::copy_from_slice(delimiter.as_bytes()),
+        after,
+        max,
+    }
+}
+
+/// Converts the start that a client names into a position in the catalog.
+pub(crate) fn position(start: Option<PageStart>) -> ListPosition {
+    match start {
+        None => ListPosition::Start,
+        Some(PageStart::AfterKey(key)) => ListPosition::AfterKey(Bytes::from(key)),
+        Some(PageStart::AfterPrefix(prefix)) => ListPosition::AfterPrefix(Bytes::from(prefix)),
+    }
+}
+
+/// Merges entries and common prefixes into one list, sorted bytewise.
+pub(crate) fn merged<T, E>(
+    entries: Vec<T>,
+    prefixes: Vec<Bytes>,
+    key: impl Fn(&T) -> &[u8],
+    show_entry: impl Fn(T) -> E,
+    show_prefix: impl Fn(String) -> E,
+) -> Vec<E> {
+    let mut all = Vec::with_capacity(entries.len() + prefixes.len());
+    let mut prefixes = prefixes.into_iter().peekable();
+    for item in entries {
+        while let Some(before) = prefixes.next_if(|prefix| prefix[..] < *key(&item)) {
+            all.push(show_prefix(text(&before)));
+        }
+        all.push(show_entry(item));
+    }
+    all.extend(prefixes.map(|rest| show_prefix(text(&rest))));
+    all
+}
+
+/// Looks up the names of the accounts that own the listed objects.
+pub(crate) async fn owners_of(exchange: &Exchange, page: &ListPage<ListedObject>) -> Owners {
+    Owners::of(exchange, page.entries.iter().map(|listed| &listed.summary.owner).collect()).await
+}
+
+/// Returns the objects and common prefixes of a page. The objects name their owners only if `owners` is given.
+pub(crate) fn object_entries(page: ListPage<ListedObject>, owners: Option<&Owners>) -> Vec<ListEntry> {
+    let entry = |listed| ListEntry::Object(object_entry(listed, owners));
+    merged(page.entries, page.prefixes, |listed| listed.key.as_bytes(), entry, ListEntry::CommonPrefix)
+}
+
+fn object_entry(listed: ListedObject, owners: Option<&Owners>) -> ObjectEntry {
+    let summary = listed.summary;
+    ObjectEntry {
+        key: listed.key.as_str().to_owned(),
+        size: summary.size,
+        etag: summary.etag,
+        last_modified: UnixMillis(listed.order.time),
+        owner: owners.map(|owners| owners.show(&summary.owner)),
+        checksum: listed_checksum(summary.checksums.first()),
+        storage_class: summary.class,
+    }
+}
+
+/// Converts a common prefix to text. The prefix is valid UTF-8: it is an object key cut off after a delimiter, so the
+/// cut never splits a character.
+fn text(bytes: &Bytes) -> String {
+    String::from_utf8_lossy(bytes).into_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+
+    use super::merged;
+
+    #[test]
+    fn entries_and_prefixes_come_in_the_order_of_their_bytes() {
+        let prefixes = ["a/", "c/", "z/"].map(|text| Bytes::from_static(text.as_bytes())).to_vec();
+        let all = merged(vec!["a", "b", "d"], prefixes, |key| key.as_bytes(), str::to_owned, |prefix| prefix);
+        assert_eq!(all, ["a", "a/", "b", "c/", "d", "z/"]);
+    }
+}

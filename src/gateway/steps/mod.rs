@@ -1,0 +1,12 @@
+//! Steps that several operations share. An operation calls them; they call no operation.
+
+pub(crate) mod acl;
+pub(crate) mod bucket_configuration;
+pub(crate) mod copy_source;
+pub(crate) mod download;
+pub(crate) mod encryption;
+pub(crate) mod facts;
+pub(crate) mod listing;
+pub(crate) mod new_object;
+pub(crate) mod preconditions;
+pub(crate) mod update_version;

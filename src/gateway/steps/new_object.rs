@@ -1,0 +1,186 @@
+//! The attributes of a new object: its metadata, its owner and ACL, its lock, and the rights that setting them needs.
+
+use cairn_catalog::reply::Published;
+use cairn_catalog::rows::{ObjectLock, ObjectMeta};
+use cairn_objects::{PutRequest, Staged};
+use cairn_policy::Action;
+use cairn_s3::S3Error;
+use cairn_s3::acl::RequestedAcl;
+use cairn_s3::archive::controls_unpacking;
+use cairn_s3::header::UserMetadata;
+use cairn_s3::lock::{LegalHold, RequestedLock, check_retention_date};
+use cairn_s3::operation::{ObjectSettings, PutObject};
+use cairn_s3::tagging::TagSet;
+use cairn_types::s3::StandardHeaders;
+use cairn_types::{CanonicalId, ObjectKey, UnixMillis};
+
+use super::acl::ResolvedAcl;
+use crate::access::{AuthorisedBucket, Right, retry_on_bucket_change};
+use crate::buckets::Bucket;
+use crate::request::{Exchange, Refused, object_lock_off, unreadable};
+
+/// Returns `first` and the further rights that a new object needs. Tags, an ACL, a retention and a legal hold each need
+/// one more right if the request sets them.
+pub(crate) fn rights_of_new_object(
+    first: Right,
+    key: &ObjectKey,
+    settings: &ObjectSettings,
+    has_tags: bool,
+) -> Vec<Right> {
+    let RequestedLock { retention, legal_hold } = settings.lock;
+    let wanted = [
+        (has_tags, Action::PutObjectTagging),
+        (settings.acl != RequestedAcl::Unspecified, Action::PutObjectAcl),
+        (retention.is_some(), Action::PutObjectRetention),
+        (legal_hold.is_some(), Action::PutObjectLegalHold),
+    ];
+    let more =
+        wanted.into_iter().filter(|(is_wanted, _)| *is_wanted).map(|(_, action)| Right::on_new_object(action, key));
+    std::iter::once(first).chain(more).collect()
+}
+
+/// Builds the metadata of a new object from the request's headers. Leaves out the options for unpacking archives.
+pub(crate) fn meta(owner: &CanonicalId, headers: StandardHeaders, user: UserMetadata) -> ObjectMeta {
+    ObjectMeta {
+        owner: owner.clone(),
+        headers,
+        user: user.into_pairs().into_iter().filter(|(name, _)| !controls_unpacking(name)).collect(),
+        ..ObjectMeta::default()
+    }
+}
+
+/// Adds the request's storage class, redirect and tags to the metadata. [`NewLock::stamp`] adds the object lock
+/// separately, because the lock also depends on the bucket.
+pub(crate) fn with_settings(meta: ObjectMeta, tags: TagSet, settings: &ObjectSettings) -> ObjectMeta {
+    let redirect = settings.website_redirect.as_ref();
+    ObjectMeta {
+        class: settings.storage_class.unwrap_or_default(),
+        headers: StandardHeaders {
+            website_redirect: redirect.map(|location| bytes::Bytes::copy_from_slice(location.as_str().as_bytes())),
+            ..meta.headers
+        },
+        tags: tags.into_pairs(),
+        ..meta
+    }
+}
+
+/// Whether an object's bytes are protected by a checksum.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum BodyIntegrity {
+    /// The client sent a checksum, or the bytes come from another object.
+    Proved,
+    /// The bytes could be damaged without anybody noticing.
+    Unproved,
+}
+
+impl BodyIntegrity {
+    pub(crate) fn of(put: &PutObject) -> Self {
+        if put.has_body_checksum() { Self::Proved } else { Self::Unproved }
+    }
+}
+
+/// The object lock that a write asks for.
+#[derive(Clone, Copy)]
+pub(crate) struct NewLock {
+    wanted: RequestedLock,
+    integrity: BodyIntegrity,
+    /// The time from which the bucket's default retention counts.
+    now: UnixMillis,
+}
+
+impl NewLock {
+    pub(crate) fn new(exchange: &Exchange, wanted: RequestedLock, integrity: BodyIntegrity) -> Self {
+        Self { wanted, integrity, now: exchange.gateway.context().clock.wall() }
+    }
+
+    /// Checks the lock. A lock needs a bucket with object lock enabled, and its retention date must be in the future. A
+    /// locked object also needs a checksum, or damaged bytes could be kept for years.
+    ///
+    /// # Errors
+    /// `InvalidRequest`, `InvalidArgument`.
+    pub(crate) fn check(&self, bucket: &Bucket) -> Result<(), S3Error> {
+        if !self.wanted.is_none() && !bucket.settings.object_lock {
+            return Err(object_lock_off());
+        }
+        self.wanted.retention.map_or(Ok(()), |retention| check_retention_date(retention, self.now))?;
+        let default = bucket.retention.as_ref().map_err(unreadable)?;
+        let is_locked = !self.wanted.is_none() || default.is_some();
+        if is_locked && self.integrity == BodyIntegrity::Unproved {
+            Err(RequestedLock::unproved_body())
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Checks the lock. If the check fails, reloads the bucket and checks again, in case the cache was outdated.
+    pub(crate) async fn admit(&self, bucket: &mut AuthorisedBucket) -> Result<(), S3Error> {
+        if self.check(bucket.bucket()).is_ok() {
+            return Ok(());
+        }
+        bucket.reload().await?;
+        self.check(bucket.bucket())
+    }
+
+    /// Sets the lock in the metadata of a new object: the requested retention, or else the bucket's default.
+    ///
+    /// # Errors
+    /// `InternalError` if the bucket's default retention cannot be read.
+    pub(crate) fn stamp(&self, bucket: &Bucket, meta: &mut ObjectMeta) -> Result<(), S3Error> {
+        let default = bucket.retention.as_ref().map_err(unreadable)?;
+        let retention = self.wanted.retention.or_else(|| default.as_ref().map(|default| default.from(self.now)));
+        if retention.is_some() || self.wanted.legal_hold.is_some() {
+            let legal_hold = self.wanted.legal_hold == Some(LegalHold::On);
+            meta.lock = Some(ObjectLock { retention, legal_hold, ..ObjectLock::default() });
+        }
+        Ok(())
+    }
+}
+
+/// The owner, the ACL and the lock of an uploaded object. All three depend on the bucket's configuration, which can
+/// change while the body arrives. So they are checked before the body is read, and applied when it is published.
+pub(crate) struct Protection {
+    pub(crate) writer: CanonicalId,
+    acl: ResolvedAcl,
+    lock: NewLock,
+}
+
+impl Protection {
+    /// Looks up the accounts that the request's ACL names.
+    pub(crate) async fn resolve(exchange: &Exchange, acl: &RequestedAcl, lock: NewLock) -> Result<Self, S3Error> {
+        Ok(Self { writer: exchange.writer(), acl: ResolvedAcl::of(exchange, acl).await?, lock })
+    }
+
+    /// Returns the protection that `put` asks for, after checking that the bucket accepts the lock and the ACL.
+    pub(crate) async fn admit(
+        exchange: &Exchange,
+        bucket: &mut AuthorisedBucket,
+        put: &PutObject,
+    ) -> Result<Self, S3Error> {
+        let lock = NewLock::new(exchange, put.settings.lock, BodyIntegrity::of(put));
+        lock.admit(bucket).await?;
+        let protection = Self::resolve(exchange, &put.settings.acl, lock).await?;
+        protection.acl.stamp(&bucket.bucket().access, &protection.writer, &mut ObjectMeta::default())?;
+        Ok(protection)
+    }
+
+    /// Makes staged bytes visible as a version with this protection. If the bucket's configuration has changed, repeats
+    /// the checks under the new configuration.
+    pub(crate) async fn publish(
+        &self,
+        bucket: &mut AuthorisedBucket,
+        request: &PutRequest,
+        staged: &Staged,
+    ) -> Result<Published, S3Error> {
+        retry_on_bucket_change!(bucket, |view| async {
+            let mut request = request.clone();
+            self.apply(bucket.bucket(), &mut request.meta)?;
+            bucket.objects().put(&view, request, staged).await.map_err(Refused::from)
+        })
+    }
+
+    fn apply(&self, bucket: &Bucket, meta: &mut ObjectMeta) -> Result<(), S3Error> {
+        self.lock.check(bucket)?;
+        self.acl.stamp(&bucket.access, &self.writer, meta)?;
+        self.lock.stamp(bucket, meta)
+    }
+}

@@ -1,0 +1,201 @@
+//! The comparison that a replicator runs in the background: for a backfill, after a gap or a recovery, and once a day.
+//!
+//! A comparison covers the source's own versions. But a gap can also hold changes that clients have made to replicas in
+//! this bucket, which must go back to their source. So after a gap, two more stages send all such changes again.
+//!
+//! # Crash
+//! The place is stored in the reader's row after every step, and the next replicator goes on from there.
+
+use bytes::Bytes;
+use cairn_catalog::command::{ComparisonNote, Mended, SetBucketDocument};
+use cairn_catalog::query::{Exported, ListedReader, VersionCursor, VersionFilter};
+use cairn_catalog::rows::{FeedEvent, Findings, ReaderRow, RecoveryMarks, VersionName};
+use cairn_metadata::set_bucket_document;
+use cairn_types::record::{Record, record, record_enum};
+use cairn_types::{BucketId, Digest128, DigestBuilder, ShardId, UnixMillis};
+
+use super::repair::Resend;
+use super::{Comparison, ComparisonOptions, Progress, Tally, deadline, delivery};
+use crate::limits::{
+    COMPARISON_PERIOD, FETCH_BACK_PAUSE, MEND_YIELD_LAG, MEND_YIELD_PAUSE, MEND_YIELD_PAUSES_MAX, RULE_STORE_WAIT,
+};
+use crate::ship::Shipper;
+use crate::site::SiteError;
+
+record_enum! {
+    pub enum Stage {
+        1 => OwnVersions,
+        2 => ChangedReplicas,
+        3 => RemovedReplicas,
+        4 => Done,
+    }
+}
+
+record! {
+    /// The value of `ReaderRow::resume`.
+    pub struct Resume {
+        /// Digest of the rules, gaps, recovery marks and destination. If one changes, the comparison begins again.
+        1 => pub basis: Digest128,
+        2 => pub stage: Stage,
+        3 => pub cursor: VersionCursor,
+        /// Whether a difference was found before the cursor.
+        4 => pub has_differences: bool,
+        /// What was found before the cursor.
+        5 => pub findings: Findings,
+    }
+}
+
+/// Returns whether a reader needs [`mend_route`]. `marks` are the present recovery marks of the two clusters.
+pub fn is_due(reader: &ReaderRow, marks: RecoveryMarks, now: UnixMillis) -> bool {
+    let age = now.0.saturating_sub(reader.compared_at.max(reader.added).0);
+    let period = if reader.findings.must_fetch_back { FETCH_BACK_PAUSE } else { COMPARISON_PERIOD };
+    let is_old = u128::from(age) >= period.as_millis();
+    reader.gap.is_some() || reader.resume.is_some() || reader.marks != marks || is_old
+}
+
+/// Returns whether lost versions may still have to be fetched back. `own_mark` is this cluster's recovery mark.
+pub(super) fn has_lost_versions(reader: &ReaderRow, own_mark: u64) -> bool {
+    reader.marks.source != own_mark || reader.findings.must_fetch_back
+}
+
+/// Compares a route from start to end, mends the destination, and closes the reader's gap. Changes that the destination
+/// refuses are set aside. Returns what this call has found; an earlier call may have done a part of the work.
+///
+/// # Cancel safety
+/// Cancel-safe. At most one step is repeated.
+pub async fn mend_route(shipper: &Shipper) -> Result<Tally, SiteError> {
+    let Shipper { replication, source, route, .. } = shipper;
+    let marks = RecoveryMarks {
+        source: replication.metadata().recovery_mark(deadline(replication)).await?,
+        destination: replication.sites.of(route.destination.cluster).recovery_mark().await?,
+    };
+    let readers =
+        delivery::readers(replication.metadata(), source.view.id, route.reader, deadline(replication)).await?;
+    let gaps = || readers.iter().filter_map(|(_, reader)| reader.row.gap);
+    if gaps().any(|gap| gap.after_config >= source.view.config_version) {
+        return Err(await_new_configuration(shipper).await);
+    }
+    let is_recovering = readers.iter().any(|(_, reader)| has_lost_versions(&reader.row, marks.source));
+    let comparison = Comparison {
+        shipper: shipper.clone(),
+        counterpart: replication.counterpart(source, &route.destination),
+        options: ComparisonOptions { deep: false, repair: true },
+        is_recovered: is_recovering,
+        is_recovering,
+        retries_failures: false,
+    };
+    let has_lost_changes = gaps().next().is_some() || readers.iter().any(|(_, reader)| reader.row.marks != marks);
+
+    let mut resume = Resume::of(shipper, &readers, marks, comparison.destination_id().await?);
+    let mut progress = Progress { cursor: resume.cursor.raw.to_vec(), ..Progress::default() };
+    while resume.stage != Stage::Done {
+        comparison.note(&readers, ComparisonNote::Reached(resume.encode())).await?;
+        comparison.yield_to_new_writes().await?;
+        resume.cursor = match resume.stage {
+            Stage::OwnVersions => comparison.compare_some(&mut progress).await.map(|()| progress.cursor())?,
+            Stage::ChangedReplicas => comparison.return_changes(resume.cursor).await?,
+            Stage::RemovedReplicas => comparison.return_removals(&resume.cursor).await?,
+            Stage::Done => break,
+        };
+        resume.has_differences |= progress.tally.unequal > 0;
+        resume.findings.differs |= progress.tally.lasting > 0;
+        resume.findings.must_fetch_back |= progress.tally.unfetched > 0;
+        if resume.cursor.is_end() {
+            resume.cursor = VersionCursor::start();
+            resume.stage = match resume.stage {
+                Stage::OwnVersions if has_lost_changes => Stage::ChangedReplicas,
+                Stage::ChangedReplicas => Stage::RemovedReplicas,
+                Stage::OwnVersions | Stage::RemovedReplicas | Stage::Done => Stage::Done,
+            };
+        }
+    }
+    comparison.note(&readers, ComparisonNote::Found(resume.findings)).await?;
+    let mended = Mended { config_version: source.view.config_version, marks, equal: !resume.has_differences };
+    comparison.note(&readers, ComparisonNote::Mended(mended)).await?;
+    Ok(progress.tally)
+}
+
+impl Resume {
+    /// Returns the place where an earlier comparison of the same kind has stopped, or else the start.
+    fn of(shipper: &Shipper, readers: &[(ShardId, ListedReader)], marks: RecoveryMarks, destination: BucketId) -> Self {
+        let mut basis = DigestBuilder::new(0);
+        basis.update(&shipper.route.selection.encode());
+        basis.update(&marks.encode());
+        basis.update(&destination.0.to_be_bytes());
+        readers.iter().for_each(|(_, reader)| basis.update(&reader.row.gap_id().to_be_bytes()));
+        let findings = Findings { destination, ..Findings::default() };
+        let start = Self { basis: basis.finish(), findings, ..Self::default() };
+        let stored = |bytes: Option<Bytes>| Self::decode(bytes?).ok().filter(|stored| stored.basis == start.basis);
+        readers.first().and_then(|(_, reader)| stored(reader.row.resume.clone())).unwrap_or_else(|| start.clone())
+    }
+}
+
+/// Handles a gap that was opened for a rule which is not stored yet. If the rule still has not come after a while, its
+/// writer has crashed. The configuration version is then raised, so that a comparison can close the gap.
+async fn await_new_configuration(shipper: &Shipper) -> SiteError {
+    let (replication, view) = (&shipper.replication, &shipper.source.view);
+    let clock = &replication.context.clock;
+    let given_up = clock.now() + RULE_STORE_WAIT;
+    while clock.now() < given_up {
+        clock.sleep(MEND_YIELD_PAUSE).await;
+        match replication.bucket_by_id(view.id).await {
+            Ok(Some(bucket)) if bucket.view.config_version == view.config_version => {}
+            Ok(_) => return SiteError::SourceChanged,
+            Err(error) => return error,
+        }
+    }
+    let raise = SetBucketDocument { bucket: view.id, expected: view.config_version, ..SetBucketDocument::default() };
+    let raised = set_bucket_document(replication.session(), raise, deadline(replication)).await;
+    raised.map_or_else(SiteError::from, |_| SiteError::SourceChanged)
+}
+
+impl Comparison {
+    /// Waits while the delivery of new writes is behind. The wait is bounded, so that the comparison ends even so.
+    async fn yield_to_new_writes(&self) -> Result<(), SiteError> {
+        let clock = &self.replication().context.clock;
+        for _ in 0..MEND_YIELD_PAUSES_MAX {
+            let lag = clock.wall().0.saturating_sub(self.delivered_until().await?.0);
+            if u128::from(lag) < MEND_YIELD_LAG.as_millis() {
+                break;
+            }
+            clock.sleep(MEND_YIELD_PAUSE).await;
+        }
+        Ok(())
+    }
+
+    /// Sends the changes of one page of the destination's replicas in this bucket. Returns where the next page begins.
+    async fn return_changes(&self, from: VersionCursor) -> Result<VersionCursor, SiteError> {
+        let Shipper { replication, source, route, .. } = &self.shipper;
+        if !route.selection.filters.iter().any(|filter| filter.replica_modifications) {
+            return Ok(VersionCursor::end());
+        }
+        let filter = VersionFilter::ReplicasOf(route.destination.clone());
+        let page = replication.objects.list_fingerprints(&source.view, &filter, from..VersionCursor::end()).await?;
+        let names: Vec<_> = page.entries.into_iter().map(|entry| entry.name).collect();
+        let states = replication.objects.export(&source.view, &names, 0).await?;
+        // A replica gets a feed mark only when a client of this bucket changes it.
+        let is_changed = |state: &Exported| matches!(state, Exported::Version(replica) if replica.row.feed.is_some());
+        let changed = names.into_iter().zip(&states).filter(|(_, state)| is_changed(state));
+        self.send_again(changed.map(|(name, _)| name).collect(), FeedEvent::Changed).await?;
+        Ok(page.next)
+    }
+
+    /// Does the same as `return_changes` for the replicas that clients have removed.
+    async fn return_removals(&self, from: &VersionCursor) -> Result<VersionCursor, SiteError> {
+        let Shipper { replication, source, route, .. } = &self.shipper;
+        if !route.selection.filters.iter().any(|filter| filter.removals) {
+            return Ok(VersionCursor::end());
+        }
+        let mut page = replication.objects.list_removals(&source.view, from).await?;
+        page.entries
+            .retain(|entry| entry.row.source.as_ref() == Some(&route.destination) && entry.row.sent_by.is_none());
+        self.send_again(page.entries.into_iter().map(|entry| entry.name).collect(), FeedEvent::Removed).await?;
+        Ok(page.next)
+    }
+
+    async fn send_again(&self, names: Vec<VersionName>, event: FeedEvent) -> Result<(), SiteError> {
+        let shipments: Vec<_> =
+            names.into_iter().map(|name| Resend { name, event, size: 0, set_aside: None }).collect();
+        self.deliver(&shipments).await.map(drop)
+    }
+}

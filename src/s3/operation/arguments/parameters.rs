@@ -1,0 +1,145 @@
+//! Headers and query parameters that several operations read.
+
+use cairn_types::s3::StorageClass;
+use cairn_types::{AccountId, BucketName, ObjectKey, UploadId, VersionId};
+
+use super::BucketConfiguration;
+use crate::acl::RequestedAcl;
+use crate::address::parse_version_id;
+use crate::encryption::RequestedEncryption;
+use crate::error::{S3Error, S3ErrorCode};
+use crate::header::{RequestHeaders, WebsiteRedirect, read_storage_class};
+use crate::lock::RequestedLock;
+use crate::operation::routing::ObjectName;
+use crate::query::Query;
+use crate::range::RequestRange;
+use crate::tagging::TagSet;
+
+/// An id that no real upload can have. An id begins with the upload's start time, and bytes of `0xff` stand for a time
+/// that is far in the future.
+const NONEXISTENT_UPLOAD: UploadId = UploadId([0xff; 16]);
+
+/// The query and the headers of a request.
+#[derive(Clone, Copy)]
+pub struct RequestParameters<'a> {
+    pub(crate) query: &'a Query,
+    pub(crate) headers: &'a RequestHeaders<'a>,
+}
+
+impl RequestParameters<'_> {
+    /// Reads `versionId`.
+    pub(crate) fn version_id(&self) -> Result<Option<VersionId>, S3Error> {
+        match self.query.get("versionId") {
+            None => Ok(None),
+            Some("") => Err(S3Error::invalid_argument("versionId", "", "Version id cannot be the empty string")),
+            Some(text) => version_id("versionId", text).map(Some),
+        }
+    }
+
+    /// Reads `uploadId`. Malformed text becomes the id of an upload that does not exist. So the client gets
+    /// `NoSuchUpload`, but only after the bucket and the caller's rights were checked.
+    pub(crate) fn upload_id(&self) -> UploadId {
+        self.query.get("uploadId").and_then(UploadId::parse).unwrap_or(NONEXISTENT_UPLOAD)
+    }
+
+    /// Reads `Range`. Returns `None` for a malformed range and for several ranges: S3 answers these with all bytes.
+    pub(crate) fn range(&self) -> Option<RequestRange> {
+        let mut ranges = self.headers.all().get_all(http::header::RANGE).iter();
+        let only = ranges.next().filter(|_| ranges.next().is_none())?;
+        RequestRange::parse(only.to_str().ok()?)
+    }
+
+    /// Returns the kind of bucket configuration that the sub-resource names.
+    pub(crate) fn configuration(&self) -> Result<BucketConfiguration, S3Error> {
+        let kind = self.query.iter().find_map(|(name, _)| BucketConfiguration::from_name(name));
+        kind.ok_or_else(S3Error::not_implemented_operation)
+    }
+
+    /// Refuses `x-amz-copy-source-range` in a request that writes a whole object.
+    pub(crate) fn refuse_copy_range(&self) -> Result<(), S3Error> {
+        let name = "x-amz-copy-source-range";
+        if self.headers.has(name) {
+            return Err(S3Error::invalid_argument(name, "", format!("{name} is only for copies into a part")));
+        }
+        Ok(())
+    }
+
+    /// Reads a number of entries. Returns `max` if the parameter is absent, empty or larger than `max`.
+    pub(crate) fn count(&self, name: &'static str, max: u32) -> Result<u32, S3Error> {
+        let Some(text) = self.query.nonempty(name) else { return Ok(max) };
+        parse_count(name, text).map(|count| count.min(max))
+    }
+
+    /// Reads `x-amz-tagging`.
+    pub(crate) fn tags(&self) -> Result<TagSet, S3Error> {
+        TagSet::parse_header(self.headers.text("x-amz-tagging")?.unwrap_or_default())
+    }
+
+    /// Reads an account id from `x-amz-expected-bucket-owner` or `x-amz-source-expected-bucket-owner`.
+    pub(crate) fn owner(&self, name: &'static str) -> Result<Option<AccountId>, S3Error> {
+        let Some(text) = self.headers.nonempty(name)? else { return Ok(None) };
+        let is_account_id = text.len() == 12 && text.bytes().all(|byte| byte.is_ascii_digit());
+        let number = text.parse().ok().filter(|_| is_account_id);
+        number
+            .map(|number| Some(AccountId { number }))
+            .ok_or_else(|| S3ErrorCode::InvalidBucketOwnerAWSAccountID.into())
+    }
+}
+
+/// Parses a version id. `name` is the parameter or the XML element that held it; the error repeats this name.
+pub(crate) fn version_id(name: &'static str, text: &str) -> Result<VersionId, S3Error> {
+    parse_version_id(text).ok_or_else(|| invalid_version_id(name, text))
+}
+
+pub(crate) fn invalid_version_id(name: &'static str, text: &str) -> S3Error {
+    S3Error::invalid_argument(name, text, "Invalid version id specified")
+}
+
+/// Parses a number from 0 to `i32::MAX`.
+pub(crate) fn parse_count(name: &'static str, text: &str) -> Result<u32, S3Error> {
+    let number: Option<u32> = text.parse::<i32>().ok().and_then(|number| u32::try_from(number).ok());
+    number.filter(|_| text.bytes().all(|byte| byte.is_ascii_digit())).ok_or_else(|| {
+        let message = format!("Argument {name} must be an integer between 0 and {}", i32::MAX);
+        S3Error::invalid_argument(name, text, message)
+    })
+}
+
+/// An object and, optionally, one of its versions.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct ObjectTarget {
+    pub bucket: BucketName,
+    pub key: ObjectKey,
+    /// `None`: the latest version.
+    pub version_id: Option<VersionId>,
+}
+
+impl ObjectTarget {
+    pub(crate) fn parse(request: RequestParameters<'_>, name: ObjectName) -> Result<Self, S3Error> {
+        Ok(Self { bucket: name.bucket, key: name.key, version_id: request.version_id()? })
+    }
+}
+
+/// The settings of a new object. Every operation that creates an object reads them: `PutObject`, `CopyObject`,
+/// `CreateMultipartUpload` and posted forms.
+#[derive(Clone, PartialEq, Default, Debug)]
+pub struct ObjectSettings {
+    pub acl: RequestedAcl,
+    pub storage_class: Option<StorageClass>,
+    /// Redirect target for website requests to this object.
+    pub website_redirect: Option<WebsiteRedirect>,
+    pub encryption: RequestedEncryption,
+    /// Retention and legal hold.
+    pub lock: RequestedLock,
+}
+
+impl ObjectSettings {
+    pub(crate) fn parse(request: RequestParameters<'_>) -> Result<Self, S3Error> {
+        Ok(Self {
+            acl: RequestedAcl::of_headers(request.headers)?,
+            storage_class: read_storage_class(request.headers)?,
+            website_redirect: WebsiteRedirect::of_headers(request.headers)?,
+            encryption: RequestedEncryption::of_headers(request.headers),
+            lock: RequestedLock::of_headers(request.headers)?,
+        })
+    }
+}

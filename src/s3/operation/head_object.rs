@@ -1,0 +1,57 @@
+//! `HeadObject`: `HEAD /b/k`
+
+use cairn_types::{BucketName, ObjectKey};
+
+use super::arguments::RequestParameters;
+use super::routing::{Guarded, GuardedHeaders, ObjectName, S3Route};
+use super::{BodyKind, ObjectRead, OperationName, S3Operation};
+use crate::error::S3Error;
+use crate::response::{IntoResponse, Response, ResponseBody, ResponseHead};
+
+/// Asks for the response of `GetObject` without the bytes.
+#[derive(Clone, PartialEq, Debug)]
+pub struct HeadObject {
+    pub read: ObjectRead,
+}
+
+impl S3Operation for HeadObject {
+    const NAME: OperationName<Self> = OperationName::Api("HeadObject");
+    const ROUTE: S3Route = S3Route::HEAD;
+    const HEADERS: GuardedHeaders = GuardedHeaders::reads(&[Guarded::CustomerKey]);
+    const IS_WRITE: bool = false;
+
+    type Resource = ObjectName;
+    type Output = HeadObjectOutput;
+
+    fn parse(request: RequestParameters<'_>, name: ObjectName) -> Result<Self, S3Error> {
+        Ok(Self { read: ObjectRead::parse(request, name)? })
+    }
+
+    fn bucket(&self) -> Option<&BucketName> {
+        Some(&self.read.bucket)
+    }
+
+    fn key(&self) -> Option<&ObjectKey> {
+        Some(&self.read.key)
+    }
+
+    fn body(&self) -> BodyKind {
+        BodyKind::None
+    }
+
+    fn has_customer_key(&self) -> bool {
+        self.read.customer_key.is_some()
+    }
+}
+
+#[derive(Clone, PartialEq, Debug)]
+pub struct HeadObjectOutput {
+    /// The head from [`ObjectRead::answer`].
+    pub head: ResponseHead,
+}
+
+impl IntoResponse for HeadObjectOutput {
+    fn into_response(self) -> Response {
+        Response { head: self.head, body: ResponseBody::Empty }
+    }
+}

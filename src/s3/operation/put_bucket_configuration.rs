@@ -1,0 +1,78 @@
+//! `PutBucketConfiguration`: `PUT /b?versioning`, `PUT /b?policy` and so on
+
+use cairn_types::{BucketName, ObjectKey};
+
+use super::arguments::{BucketConfiguration, DocumentChecksums, RequestParameters};
+use super::routing::{GuardedHeaders, S3Route};
+use super::{BodyKind, OperationName, S3Operation};
+use crate::error::S3Error;
+use crate::limits::{CONFIGURATION_BODY_BYTES_MAX, REPLICATION_BODY_BYTES_MAX};
+use crate::response::{EmptyOk, IntoResponse, NoContent, Response};
+
+/// Sets one configuration. The body holds the document, and `kind` determines how it is parsed.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct PutBucketConfiguration {
+    pub bucket: BucketName,
+    pub kind: BucketConfiguration,
+    /// Selects one configuration if a bucket can have several of this kind, as with inventories.
+    pub id: Option<String>,
+    pub checksums: DocumentChecksums,
+    /// `x-amz-confirm-remove-self-bucket-access`: the caller accepts that the new policy may lock them out.
+    pub may_lock_out_self: bool,
+}
+
+impl S3Operation for PutBucketConfiguration {
+    const NAME: OperationName<Self> = OperationName::ByKind(|put| put.kind.put_operation_name().unwrap_or("Unknown"));
+    const ROUTE: S3Route = S3Route::PUT.configuration(|kind| kind.put_operation_name().is_some());
+    const HEADERS: GuardedHeaders = GuardedHeaders::NONE;
+    const IS_WRITE: bool = true;
+
+    type Resource = BucketName;
+    type Output = PutBucketConfigurationOutput;
+
+    fn parse(request: RequestParameters<'_>, bucket: BucketName) -> Result<Self, S3Error> {
+        let kind = request.configuration()?;
+        let confirmed = request.headers.nonempty("x-amz-confirm-remove-self-bucket-access")?;
+        Ok(Self {
+            bucket,
+            kind,
+            id: request.query.nonempty("id").map(str::to_owned),
+            checksums: DocumentChecksums::parse(request)?,
+            may_lock_out_self: confirmed.is_some_and(|text| text.eq_ignore_ascii_case("true")),
+        })
+    }
+
+    fn bucket(&self) -> Option<&BucketName> {
+        Some(&self.bucket)
+    }
+
+    fn key(&self) -> Option<&ObjectKey> {
+        None
+    }
+
+    fn body(&self) -> BodyKind {
+        match self.kind {
+            BucketConfiguration::Replication => BodyKind::Document { bytes_max: REPLICATION_BODY_BYTES_MAX },
+            _ => BodyKind::Document { bytes_max: CONFIGURATION_BODY_BYTES_MAX },
+        }
+    }
+
+    fn has_customer_key(&self) -> bool {
+        false
+    }
+}
+
+/// S3 confirms some kinds of configuration with status 204, and the others with 200.
+#[derive(Clone, PartialEq, Debug)]
+pub struct PutBucketConfigurationOutput {
+    pub kind: BucketConfiguration,
+}
+
+impl IntoResponse for PutBucketConfigurationOutput {
+    fn into_response(self) -> Response {
+        match self.kind {
+            BucketConfiguration::Policy | BucketConfiguration::Tagging => NoContent.into_response(),
+            _ => EmptyOk.into_response(),
+        }
+    }
+}

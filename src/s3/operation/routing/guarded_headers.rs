@@ -1,0 +1,101 @@
+//! Refuses a request if it has a header that is unsafe to ignore and that its operation does not read.
+//!
+//! For example, `If-Match` with `UploadPart`: the client relies on the condition, but nothing evaluates it. The same
+//! holds for copy sources, locks and encryption. All other known headers are ignored where they have no meaning, as AWS
+//! does: `x-amz-acl` on a GET does nothing.
+
+use crate::error::S3Error;
+use crate::header::RequestHeaders;
+
+/// A group of headers that an operation must either read or refuse.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Guarded {
+    /// `If-Match`, `If-None-Match` and `If-Unmodified-Since`. Only writes refuse these. Caches may add conditions to
+    /// any read, and the full response is always correct.
+    WriteConditions,
+    /// `x-amz-if-match-size` and `x-amz-if-match-last-modified-time`.
+    DeleteConditions,
+    /// `x-amz-copy-source`.
+    CopySource,
+    /// `x-amz-rename-source` and its conditions.
+    RenameSource,
+    /// `x-amz-write-offset-bytes`.
+    WriteOffset,
+    /// `x-amz-object-lock-*`.
+    ObjectLock,
+    /// `x-amz-server-side-encryption*`, including the headers of [`Guarded::CustomerKey`].
+    Encryption,
+    /// `x-amz-server-side-encryption-customer-*`.
+    CustomerKey,
+}
+
+const WRITE_CONDITIONS: [&str; 3] = ["if-match", "if-none-match", "if-unmodified-since"];
+
+/// Prefixes of the headers that get `NotImplemented` from an operation that does not read their group.
+const PREFIXES: [(&str, Guarded); 5] = [
+    ("x-amz-if-match-last-modified-time", Guarded::DeleteConditions),
+    ("x-amz-if-match-size", Guarded::DeleteConditions),
+    ("x-amz-object-lock-", Guarded::ObjectLock),
+    ("x-amz-write-offset-bytes", Guarded::WriteOffset),
+    ("x-amz-rename-source", Guarded::RenameSource),
+];
+
+/// The groups of guarded headers that an operation reads. The operation refuses all other groups.
+#[derive(Clone, Copy)]
+pub struct GuardedHeaders {
+    read: &'static [Guarded],
+    refused_prefixes: &'static [&'static str],
+}
+
+impl GuardedHeaders {
+    pub(crate) const NONE: Self = Self::reads(&[]);
+
+    pub(crate) const fn reads(groups: &'static [Guarded]) -> Self {
+        Self { read: groups, refused_prefixes: &[] }
+    }
+
+    /// Also refuses headers with these prefixes, which other operations ignore.
+    pub(crate) const fn refuses(self, prefixes: &'static [&'static str]) -> Self {
+        Self { refused_prefixes: prefixes, ..self }
+    }
+
+    /// Refuses a request if its operation would ignore a header that the client relies on.
+    ///
+    /// # Errors
+    ///
+    /// `InvalidArgument` for copy sources and encryption, as AWS does; `NotImplemented` for all other headers.
+    pub(crate) fn refuse_unread(self, headers: &RequestHeaders<'_>, is_write: bool) -> Result<(), S3Error> {
+        if !self.has(Guarded::CopySource) && headers.has("x-amz-copy-source") {
+            let message = "x-amz-copy-source is not supported for this operation";
+            return Err(S3Error::invalid_argument("x-amz-copy-source", "", message));
+        }
+        if is_write
+            && !self.has(Guarded::WriteConditions)
+            && let Some(name) = WRITE_CONDITIONS.into_iter().find(|name| headers.has(name))
+        {
+            return Err(S3Error::not_implemented_header(name));
+        }
+        headers.all().keys().try_for_each(|name| self.refuse_by_prefix(name.as_str()))
+    }
+
+    fn refuse_by_prefix(self, name: &str) -> Result<(), S3Error> {
+        if name.starts_with("x-amz-server-side-encryption") && !self.reads_encryption_header(name) {
+            let message = format!("{name} header is not supported for this operation.");
+            return Err(S3Error::invalid_argument("x-amz-server-side-encryption", "", message));
+        }
+        let is_unread = PREFIXES.iter().any(|(prefix, group)| name.starts_with(prefix) && !self.has(*group));
+        if is_unread || self.refused_prefixes.iter().any(|prefix| name.starts_with(prefix)) {
+            return Err(S3Error::not_implemented_header(name));
+        }
+        Ok(())
+    }
+
+    fn reads_encryption_header(self, name: &str) -> bool {
+        self.has(Guarded::Encryption)
+            || (self.has(Guarded::CustomerKey) && name.starts_with("x-amz-server-side-encryption-customer-"))
+    }
+
+    fn has(self, group: Guarded) -> bool {
+        self.read.contains(&group)
+    }
+}

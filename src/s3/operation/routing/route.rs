@@ -1,0 +1,158 @@
+//! Describes which requests belong to an operation.
+
+use http::Method;
+
+use crate::error::S3Error;
+use crate::header::is_hoisted;
+use crate::operation::arguments::{BucketConfiguration, RequestParameters};
+
+/// The method, the sub-resource and the query parameters of an operation. For example, the route of `UploadPart` is
+/// `S3Route::PUT.sub_resource("uploadId").parameters(&["partNumber"])`.
+#[derive(Clone, Copy)]
+pub struct S3Route {
+    method: &'static Method,
+    sub_resource: SubResource,
+    marker: Marker,
+    parameters: &'static [&'static str],
+}
+
+/// The query parameter that selects an operation: `acl` in `GET /b?acl`.
+#[derive(Clone, Copy)]
+enum SubResource {
+    None,
+    Named(&'static str),
+    /// The parameter of any kind of bucket configuration that the function accepts.
+    Configuration(fn(BucketConfiguration) -> bool),
+}
+
+/// Tells an operation from another one with the same method and sub-resource.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Marker {
+    None,
+    Header(&'static str),
+    Parameter(&'static str),
+    ContentType(&'static str),
+}
+
+/// The parts of a request that are compared with routes.
+#[derive(Clone, Copy)]
+pub(super) struct RouteRequest<'a> {
+    pub(super) method: &'a Method,
+    pub(super) sub_resource: Option<&'a str>,
+    pub(super) parameters: RequestParameters<'a>,
+}
+
+impl S3Route {
+    pub(crate) const GET: Self = Self::new(&Method::GET);
+    pub(crate) const HEAD: Self = Self::new(&Method::HEAD);
+    pub(crate) const PUT: Self = Self::new(&Method::PUT);
+    pub(crate) const POST: Self = Self::new(&Method::POST);
+    pub(crate) const DELETE: Self = Self::new(&Method::DELETE);
+    pub(crate) const OPTIONS: Self = Self::new(&Method::OPTIONS);
+
+    const fn new(method: &'static Method) -> Self {
+        Self { method, sub_resource: SubResource::None, marker: Marker::None, parameters: &[] }
+    }
+
+    /// Requires a sub-resource. The name must be listed in `names::SUB_RESOURCES`.
+    pub(crate) const fn sub_resource(self, name: &'static str) -> Self {
+        Self { sub_resource: SubResource::Named(name), ..self }
+    }
+
+    /// Requires the sub-resource of a bucket configuration whose kind passes `accepts`.
+    pub(crate) const fn configuration(self, accepts: fn(BucketConfiguration) -> bool) -> Self {
+        Self { sub_resource: SubResource::Configuration(accepts), ..self }
+    }
+
+    pub(crate) const fn if_header(self, name: &'static str) -> Self {
+        Self { marker: Marker::Header(name), ..self }
+    }
+
+    pub(crate) const fn if_parameter(self, name: &'static str) -> Self {
+        Self { marker: Marker::Parameter(name), ..self }
+    }
+
+    pub(crate) const fn if_content_type(self, media_type: &'static str) -> Self {
+        Self { marker: Marker::ContentType(media_type), ..self }
+    }
+
+    /// Lists the query parameters that a PUT, POST or DELETE may have besides its sub-resource. Reads need no list,
+    /// because they ignore the parameters of other operations.
+    pub(crate) const fn parameters(self, names: &'static [&'static str]) -> Self {
+        Self { parameters: names, ..self }
+    }
+
+    #[inline]
+    pub(super) fn matches(&self, request: RouteRequest<'_>) -> bool {
+        self.method == request.method
+            && self.sub_resource.matches(request.sub_resource)
+            && self.marker.is_in(request.parameters)
+    }
+
+    /// Refuses a PUT, POST or DELETE whose query has a parameter that the operation would ignore.
+    pub(super) fn refuse_other_parameters(&self, request: RouteRequest<'_>) -> Result<(), S3Error> {
+        if matches!(*self.method, Method::GET | Method::HEAD | Method::OPTIONS) {
+            return Ok(());
+        }
+        let query = request.parameters.query;
+        match query.iter().find(|(name, _)| !self.allows_parameter(name, request.sub_resource)) {
+            None => Ok(()),
+            Some(("versionId", _)) => {
+                Err(S3Error::invalid_argument("versionId", "", "This operation does not accept a version-id."))
+            }
+            Some(_) => Err(S3Error::not_implemented_operation()),
+        }
+    }
+
+    fn allows_parameter(&self, name: &str, sub_resource: Option<&str>) -> bool {
+        match name {
+            "x-id" => true,
+            "id" if sub_resource.and_then(BucketConfiguration::from_name).is_some_and(|kind| kind.has_ids()) => true,
+            _ => sub_resource == Some(name) || is_hoisted(name) || self.parameters.contains(&name),
+        }
+    }
+
+    /// Returns whether this route takes requests that are meant for `later`, if both have the same resource.
+    #[cfg(test)]
+    pub(super) fn hides(&self, later: &Self) -> bool {
+        let shares_sub_resource = self.sub_resources().any(|name| later.sub_resource.matches(name));
+        self.method == later.method && shares_sub_resource && [Marker::None, later.marker].contains(&self.marker)
+    }
+
+    /// Returns the known sub-resources that this route matches. `None` stands for a query without a sub-resource.
+    #[cfg(test)]
+    pub(super) fn sub_resources(&self) -> impl Iterator<Item = Option<&'static str>> {
+        let known = crate::names::SUB_RESOURCES.iter().copied().map(Some);
+        known.chain([None]).filter(|name| self.sub_resource.matches(*name))
+    }
+}
+
+impl SubResource {
+    #[inline]
+    fn matches(self, found: Option<&str>) -> bool {
+        match self {
+            Self::None => found.is_none(),
+            Self::Named(name) => found == Some(name),
+            Self::Configuration(accepts) => found.and_then(BucketConfiguration::from_name).is_some_and(accepts),
+        }
+    }
+}
+
+impl Marker {
+    #[inline]
+    fn is_in(self, request: RequestParameters<'_>) -> bool {
+        match self {
+            Self::None => true,
+            Self::Header(name) => request.headers.has(name),
+            Self::Parameter(name) => request.query.has(name),
+            Self::ContentType(wanted) => media_type(request).eq_ignore_ascii_case(wanted),
+        }
+    }
+}
+
+/// Returns `Content-Type` without its parameters: `text/xml` for `text/xml; charset=utf-8`.
+fn media_type(request: RequestParameters<'_>) -> &str {
+    let value = request.headers.all().get(http::header::CONTENT_TYPE);
+    let text = value.and_then(|value| value.to_str().ok()).unwrap_or("");
+    text.split(';').next().unwrap_or("").trim()
+}

@@ -1,0 +1,33 @@
+//! Builds operations for the tests of their responses.
+
+use http::header::HeaderValue;
+use http::{HeaderMap, Method};
+
+use super::{Operation, S3Request};
+use crate::address::Addressing;
+use crate::head::RequestHead;
+use crate::response::ListEntry;
+use crate::response::list_entries::example;
+
+/// The XML of [`example`] after its key.
+pub(super) const ENTRY: &str = "<LastModified>1970-01-01T00:00:00.000Z</LastModified><ETag>&quot;e&quot;</ETag>\
+                                <Size>7</Size><StorageClass>STANDARD</StorageClass>";
+/// The XML of `Owner::example`.
+pub(super) const OWNER: &str = "<Owner><ID>abc</ID></Owner>";
+
+/// Parses a request that must be valid.
+pub(super) fn request(method: &Method, target: &str, headers: &[(&'static str, &'static str)]) -> Operation {
+    let mut map = HeaderMap::new();
+    map.insert("host", HeaderValue::from_static("h"));
+    for (name, value) in headers {
+        map.insert(*name, HeaderValue::from_static(value));
+    }
+    let (path, query) = target.split_once('?').map_or((target, None), |(path, query)| (path, Some(query)));
+    let head = RequestHead { method, authority: None, path, query, headers: &map };
+    S3Request::parse(&head, &Addressing::default()).expect(target).operation
+}
+
+/// Returns a page with one common prefix and one object. Both change under URL encoding.
+pub(super) fn entries() -> Vec<ListEntry> {
+    vec![ListEntry::CommonPrefix("a b/".into()), ListEntry::Object(example("b+c"))]
+}
