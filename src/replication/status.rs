@@ -423,8 +423,8 @@ impl Facts {
     fn explain_refusals(&self, failed: u64) -> String {
         let mut rows = self.shares.iter().flat_map(|share| &share.set_aside);
         let reason = rows.find_map(|row| match &row.reason {
-            SetAsideReason::Failed(reason) if reason == crate::site::reason::TOO_EARLY => {
-                Some(format!(" ({reason}: this region's clock may be ahead, or a retention has not ended)"))
+            SetAsideReason::Failed(reason) if reason.starts_with(crate::site::reason::TOO_EARLY) => {
+                Some(format!(" ({reason}; this region's clock may be ahead, or a retention has not ended)"))
             }
             SetAsideReason::Failed(reason) => Some(format!(" ({reason})")),
             SetAsideReason::Slow(_) => None,

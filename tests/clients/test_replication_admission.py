@@ -65,7 +65,7 @@ def wait_for_failures(store, bucket, **expected):
 
     def reasons():
         failures = administer(store, "replication", "failures", bucket)["failures"]
-        return {failure["key"]: failure["reason"].split(":")[0] for failure in failures}
+        return {failure["key"]: failure["reason"] for failure in failures}
 
     wait_until(lambda: reasons() == expected, f"the failures are {expected}", 60)
 

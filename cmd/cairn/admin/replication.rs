@@ -1,5 +1,6 @@
 //! The commands of `cairn admin replication`.
 
+use std::collections::BTreeSet;
 use std::mem;
 
 use anyhow::{Result, bail};
@@ -203,7 +204,10 @@ fn failures_text(list: &ReplicationFailureList) -> String {
         [destination.to_string(), printable(&key), version_id, printable(&reason), attempts.to_string(), next_try]
     };
     let rows: Vec<_> = list.failures.iter().map(row).collect();
-    table(["DESTINATION", "KEY", "VERSION", "REASON", "ATTEMPTS", "NEXT TRY"], &rows)
+    let explain = |failure: &ReplicationFailure| printable(&format!("{}: {}", failure.reason, failure.explanation));
+    let explanations: BTreeSet<_> = list.failures.iter().map(explain).collect();
+    let table = table(["DESTINATION", "KEY", "VERSION", "REASON", "ATTEMPTS", "NEXT TRY"], &rows);
+    format!("{table}\n{}\n", Vec::from_iter(explanations).join("\n"))
 }
 
 /// Escapes the control characters of a text that a client or another region has chosen.

@@ -168,7 +168,7 @@ record_choice! {
     pub enum SetAsideReason {
         /// The change takes long, for example because its version is large.
         1 => Slow(Nothing),
-        /// The destination refused the change. Holds S3's failure reason, such as `DstBucketNotFound`.
+        /// The destination refused the change. Holds S3's failure reason, a colon and an explanation.
         2 => Failed(String),
     }
 }

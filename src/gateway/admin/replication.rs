@@ -180,6 +180,8 @@ pub struct ReplicationFailure {
     pub version_id: String,
     /// S3's failure reason, such as `DstBucketNotFound`; or `slow` for a version that is still on its way.
     pub reason: String,
+    /// The reason in words, often with the remedy.
+    pub explanation: String,
     pub attempts: u32,
     /// When the change was made, in ISO 8601.
     pub since: String,

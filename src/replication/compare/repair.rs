@@ -111,8 +111,8 @@ impl Comparison {
             let shard = client.shard_of(Route::Key(bucket, key.as_bytes()), deadline(replication)).await?;
             match (outcome, shipment.set_aside) {
                 (Outcome::Refused(failure), None) => {
-                    let (event, size, reason) = (shipment.event, shipment.size, failure.reason.clone());
-                    let reason = SetAsideReason::Failed(reason);
+                    let (event, size) = (shipment.event, shipment.size);
+                    let reason = SetAsideReason::Failed(failure.to_string());
                     let row = SetAsideRow { event, time: now, size, reason, attempts: 1, ..SetAsideRow::default() };
                     commands.entry(shard).or_default().set_aside.push(SetAsideChange { key, order, row });
                 }

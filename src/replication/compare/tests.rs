@@ -321,7 +321,9 @@ fn refused_versions_are_set_aside_and_a_later_repair_clears_them() {
         let row = reader(&east).await.1.row;
         assert_eq!((row.gap, row.failed), (None, 2));
         let reasons: Vec<_> = verify(&east, &west).await.differences.into_iter().map(|one| one.reason).collect();
-        assert_eq!(reasons, vec![Some("DstPutObjectNotPermitted".to_owned()); 2]);
+        let reason = "DstPutObjectNotPermitted: allow s3:ReplicateObject in the policy of the destination, \
+                      or run `cairn admin replication accept` there";
+        assert_eq!(reasons, vec![Some(reason.to_owned()); 2]);
 
         west.accept(&east).await;
         assert!(compare(&east, &west, REPAIR).await.is_equal());

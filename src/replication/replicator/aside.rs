@@ -146,7 +146,7 @@ fn after_answer(changes: &[SetAsideChange], outcomes: &[Outcome], wall: UnixMill
             }
             Outcome::Refused(failure) => {
                 let mut change = postponed(change, &REFUSED_RETRY_PAUSES, wall);
-                change.row.reason = SetAsideReason::Failed(failure.reason.clone());
+                change.row.reason = SetAsideReason::Failed(failure.to_string());
                 progress.set_aside.push(change);
             }
             Outcome::TooLarge => progress.set_aside.push(postponed(change, &BROKEN_RETRY_PAUSES, wall)),
@@ -198,7 +198,7 @@ mod tests {
             pauses.push((version.row.next_try.0 - wall.0) / 1_000);
         }
         assert_eq!(pauses, [1, 2, 4, 8, 16, 32, 64, 128, 256, 300, 300]);
-        assert_eq!(version.row.reason, SetAsideReason::Failed("DstBucketNotFound".into()));
+        assert_eq!(version.row.reason, SetAsideReason::Failed("DstBucketNotFound: gone".into()));
         let progress = after_answer(&[version], &[Outcome::Delivered { bytes: 1 }], wall);
         assert_eq!((progress.set_aside.len(), progress.cleared[0].sequence), (0, 7));
     }

@@ -193,7 +193,7 @@ impl Schedule {
                 Outcome::TooLarge => self.aside.push_back(pending),
                 Outcome::Refused(failure) => {
                     let row = &mut pending.change.row;
-                    row.reason = SetAsideReason::Failed(failure.reason);
+                    row.reason = SetAsideReason::Failed(failure.to_string());
                     row.attempts = 1;
                     row.next_try = UnixMillis(wall.0 + REFUSED_RETRY_PAUSES.start.as_millis() as u64);
                     self.aside.push_back(pending);

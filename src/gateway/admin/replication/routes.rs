@@ -170,18 +170,22 @@ async fn described(
     let names: Vec<_> = changes.iter().map(name).collect();
     let states = gateway.objects().export(&bucket.view, &names, 0).await;
     let states = states.map_err(|error| SiteError::unavailable(&error))?;
-    let describe = |(SetAsideChange { key, order, row }, state)| ReplicationFailure {
-        destination: destination.clone(),
-        key: key.as_str().to_owned(),
-        version_id: version_id(order, &state).to_string(),
-        reason: match row.reason {
-            SetAsideReason::Slow(_) => "slow".to_owned(),
-            SetAsideReason::Failed(reason) => reason,
-        },
-        attempts: row.attempts,
-        since: row.time.to_string(),
-        next_try: row.next_try.max(row.time).to_string(),
-        bytes: row.size,
+    let describe = |(SetAsideChange { key, order, row }, state)| {
+        let (reason, explanation) = match &row.reason {
+            SetAsideReason::Slow(_) => ("slow", "the version is still on its way"),
+            SetAsideReason::Failed(text) => text.split_once(": ").unwrap_or((text, "")),
+        };
+        ReplicationFailure {
+            destination: destination.clone(),
+            key: key.as_str().to_owned(),
+            version_id: version_id(order, &state).to_string(),
+            reason: reason.to_owned(),
+            explanation: explanation.to_owned(),
+            attempts: row.attempts,
+            since: row.time.to_string(),
+            next_try: row.next_try.max(row.time).to_string(),
+            bytes: row.size,
+        }
     };
     Ok(changes.into_iter().zip(states).map(describe).collect())
 }

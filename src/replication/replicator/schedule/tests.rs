@@ -186,7 +186,7 @@ fn the_cursor_passes_a_refused_or_large_version_only_after_its_row_is_stored() {
         let [refused, large] = [0, 1].map(|index| &progress.set_aside[index].row);
         assert_eq!(
             (&refused.reason, refused.next_try),
-            (&SetAsideReason::Failed("DstBucketNotFound".into()), UnixMillis(1_000))
+            (&SetAsideReason::Failed("DstBucketNotFound: gone".into()), UnixMillis(1_000))
         );
         assert_eq!((large.has_failed(), large.sequence, large.next_try), (false, 2, UnixMillis(0)));
         assert_eq!(bench.stored_cursor(), 2);
