@@ -62,9 +62,9 @@ QUERY_TAGS = variants("src/catalog/query/mod.rs", "Query")
 
 
 def submit(connection, name, fields=b"", shard=NO_SUCH_SHARD):
-    # The body of `RaiseFormat` is a number; all other commands have a record. The type must be right, because a body of
-    # the wrong type fails before the rights are checked.
-    fields = 1 if name == "RaiseFormat" else fields
+    # The body of two commands is a number; all others have a record. The type must be right, because a body of the
+    # wrong type fails before the rights are checked.
+    fields = 1 if name in ("RaiseFormat", "SetRegionNumber") else fields
     return connection.call("metadata/submit", encode({1: shard, 2: {5: {COMMAND_TAGS[name]: fields}}}))
 
 

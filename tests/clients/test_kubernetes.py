@@ -139,7 +139,8 @@ def test_all_roles_roll_without_a_failed_request(lab, cairn, bucket):
         printed = update.result()
         assert not old & cairn.uids(), printed
         load.wait_for_requests(100)
-    assert fewest_ready == dict.fromkeys(ROLES, 2)
+    # The chart has one replicator. No client waits for it.
+    assert fewest_ready == {"metadata": 2, "storage": 2, "gateway": 2, "replicator": 0}
     peaks = {role: max(peak_mib(lab.pid_of(pod)) for pod in cairn.pods(role).values()) for role in ROLES}
     print(f"{COUNTS_PREFIX}Kubernetes, peak memory in MiB: {peaks}")
 
@@ -162,7 +163,7 @@ def test_killed_pods_fail_no_request_after_the_retries_of_the_sdk(lab, cairn, bu
 
 
 def test_a_broken_revision_stalls_and_the_runbook_brings_the_old_one_back(lab, cairn, bucket):
-    old = cairn.uids()
+    old, last_pods = cairn.uids(), {max(cairn.pods(role)) for role in ROLES}
 
     def crashing():
         states = {name: pod["status"].get("containerStatuses", []) for name, pod in cairn.pods().items()}
@@ -170,7 +171,7 @@ def test_a_broken_revision_stalls_and_the_runbook_brings_the_old_one_back(lab, c
 
     with SteadyLoad(cairn, bucket, "Kubernetes, a broken revision and its rollback, no retries"):
         cairn.upgrade("--set config.log-format=broken")
-        lab.wait(lambda: crashing() == {f"cairn-{role}-2" for role in ROLES}, "one pod of each role keeps crashing")
+        lab.wait(lambda: crashing() == last_pods, "one pod of each role keeps crashing")
         assert "log-format" in cairn.follow("helm rollback")
         cairn.wait_until_healthy()
     assert len(old & cairn.uids()) == 6

@@ -76,7 +76,7 @@ def test_mc_admin_info_shows_nodes_disks_and_usage(mc, store, s3, bucket):
     before = mc.info()
     s3.put_object(Bucket=bucket, Key="k", Body=b"12345")
     after = mc.info()
-    assert [server["state"] for server in after["servers"]] == ["online"] * {"server": 1, "cluster": 11}[store.kind]
+    assert [server["state"] for server in after["servers"]] == ["online"] * {"server": 1, "cluster": 12}[store.kind]
     assert after["objects"]["count"] - before["objects"]["count"] == 1
     assert after["usage"]["size"] - before["usage"]["size"] == 5
 
