@@ -15,25 +15,25 @@ use super::authorised_bucket::{AuthorisedBucket, retry_on_bucket_change};
 use super::right::Right;
 use super::ruling::TargetState;
 use crate::buckets::Bucket;
-use crate::request::{Answer, Refused, Reply};
+use crate::request::{Answer, CallFailure, Reply};
 
 /// A version for which access was decided. Only [`AuthorisedBucket::find_object`] and
 /// [`AuthorisedBucket::find_part`] make one.
 pub(crate) struct Admitted(OpenVersion);
 
 /// A reply about an [`Admitted`] version. An operation that postpones its access decision must return this type.
-pub(crate) struct Shown<T>(Reply<T>);
+pub(crate) struct AdmittedReply<T>(Reply<T>);
 
 impl Admitted {
     /// Allows a reply about this version to be sent.
     #[allow(clippy::unused_self, reason = "`self` is the proof that access was decided")]
-    pub(crate) fn show<T>(&self, reply: impl Into<Reply<T>>) -> Shown<T> {
-        Shown(reply.into())
+    pub(crate) fn show<T>(&self, reply: impl Into<Reply<T>>) -> AdmittedReply<T> {
+        AdmittedReply(reply.into())
     }
 
     /// Adds the data key of an encrypted version, so that its bytes and checksums can be read.
     pub(crate) fn with_key(self, key: Option<SealingKey>) -> Result<Self, S3Error> {
-        self.0.unlocked(key).map(Self).map_err(|error| Refused::from(error).into_answer())
+        self.0.unlocked(key).map(Self).map_err(|error| CallFailure::from(error).into_s3_error())
     }
 }
 
@@ -45,14 +45,17 @@ impl Deref for Admitted {
     }
 }
 
-impl<T> From<Shown<T>> for Answer {
-    fn from(shown: Shown<T>) -> Self {
-        shown.0.into()
+impl<T> From<AdmittedReply<T>> for Answer {
+    fn from(reply: AdmittedReply<T>) -> Self {
+        reply.0.into()
     }
 }
 
 impl AuthorisedBucket {
     /// Finds a version that is not a delete marker, and decides whether the caller has the request's rights on it.
+    ///
+    /// With `DecidedFirst` access, the decision was made earlier, perhaps about another version. Compare with
+    /// [`Self::checked_version`] before relying on the version.
     ///
     /// # Errors
     /// `NoSuchKey` or `NoSuchVersion`. A delete marker gives `MethodNotAllowed` if the request names its version id,
@@ -71,7 +74,7 @@ impl AuthorisedBucket {
                 self.admit(found.version())?;
                 return Ok(Admitted(found));
             }
-            Ok(marker) => marker_error(self.bucket(), &marker, key, version_id),
+            Ok(marker) => marker_error(self.configuration(), &marker, key, version_id),
             Err(error) => name_missing_key(error, key, version_id),
         };
         if is_absence(&error) {
@@ -127,9 +130,9 @@ pub(crate) fn name_missing_key(error: S3Error, key: &ObjectKey, version_id: Opti
     }
 }
 
-fn marker_error(bucket: &Bucket, marker: &OpenVersion, key: &ObjectKey, asked: Option<VersionId>) -> S3Error {
+fn marker_error(bucket: &Bucket, marker: &OpenVersion, key: &ObjectKey, version_id: Option<VersionId>) -> S3Error {
     let version = marker.version();
-    let error = match asked {
+    let error = match version_id {
         None => S3Error::new(S3ErrorCode::NoSuchKey).element("Key", key.as_str()),
         Some(_) => {
             let error = S3Error::method_not_allowed("GET", "DeleteMarker", "DELETE");

@@ -13,14 +13,14 @@ use cairn_s3::tagging::TagSet;
 use cairn_types::{AccountId, UnixMillis, VersionId};
 
 use crate::kms::KeyId;
-use crate::request::Circumstances;
+use crate::request::RequestFacts;
 
 const DAY_MS: u64 = 86_400_000;
 
 /// Everything that policy conditions can test in one access check: facts about the request, the caller, and the bucket
 /// or object.
 pub(super) struct Context<'a> {
-    pub(super) request: &'a Circumstances,
+    pub(super) request: &'a RequestFacts,
     pub(super) user_tags: &'a [(String, String)],
     /// The caller's namespace. It applies to a copy source without a namespace.
     pub(super) own_namespace: Namespace,
@@ -41,16 +41,16 @@ pub(super) struct Context<'a> {
     pub(super) new_tags: OnceCell<Option<TagSet>>,
 }
 
-impl Circumstances {
+impl RequestFacts {
     /// Returns a header as the operation reads it: for a posted form, from the form's fields.
     fn header(&self, name: &'static str) -> Option<String> {
-        if self.body.ignored_headers.iter().any(|start| name.starts_with(start)) {
+        if self.overrides.ignored_headers.iter().any(|start| name.starts_with(start)) {
             return None;
         }
-        if let Some((_, value)) = self.body.stored_headers.iter().find(|(stored, _)| *stored == name) {
+        if let Some((_, value)) = self.overrides.stored_headers.iter().find(|(stored, _)| *stored == name) {
             return Some(value.clone());
         }
-        match &self.body.form {
+        match &self.overrides.form {
             Some(headers) if name.starts_with("x-amz-") => {
                 RequestHead { headers, query: None, ..self.head() }.header(name)
             }
@@ -60,22 +60,22 @@ impl Circumstances {
 
     fn tags(&self) -> Option<TagSet> {
         let of_header = || TagSet::parse_header(&self.header("x-amz-tagging")?).ok();
-        self.body.tags.clone().or_else(of_header)
+        self.overrides.tags.clone().or_else(of_header)
     }
 
     fn lock_mode(&self) -> Option<String> {
-        let of_body = self.body.retention.map(|retention| retention.mode.as_str().to_owned());
-        of_body.or_else(|| self.header("x-amz-object-lock-mode"))
+        let of_document = self.overrides.retention.map(|retention| retention.mode.as_str().to_owned());
+        of_document.or_else(|| self.header("x-amz-object-lock-mode"))
     }
 
     fn retain_until(&self) -> Option<UnixMillis> {
         let of_header = || parse_iso_date(&self.header("x-amz-object-lock-retain-until-date")?);
-        self.body.retention.map(|retention| retention.until).or_else(of_header)
+        self.overrides.retention.map(|retention| retention.until).or_else(of_header)
     }
 
     fn legal_hold(&self) -> Option<String> {
-        let of_body = self.body.legal_hold.map(|hold| hold.as_str().to_owned());
-        of_body.or_else(|| self.header("x-amz-object-lock-legal-hold"))
+        let of_document = self.overrides.legal_hold.map(|hold| hold.as_str().to_owned());
+        of_document.or_else(|| self.header("x-amz-object-lock-legal-hold"))
     }
 
     fn signature_version(&self) -> Option<&'static str> {

@@ -1,14 +1,14 @@
 //! The kinds of access that an operation can need, and how each kind is decided.
 
-use cairn_policy::{AccessedResource, Action, BucketAccess, BucketRef};
-use cairn_s3::address::CopySource;
+use cairn_policy::{AccessedResource, Action};
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::{AccountId, BucketName};
 
-use super::admitted::Shown;
+use super::admitted::AdmittedReply;
 use super::authorised_bucket::{AuthorisedBucket, BucketRequirements, ObjectCheck};
-use super::right::{Effect, READ, Right};
-use super::ruling::rule_on_account;
+use super::further::require_of_new_bucket;
+use super::right::{Right, ServedIn};
+use super::ruling::require_on_account;
 use crate::buckets::{Freshness, QualifiedName};
 use crate::request::{Answer, Exchange, Reply};
 
@@ -32,18 +32,18 @@ pub(crate) trait Access: Clone + Send + Sync {
 
 /// Rights on a bucket or on objects in it. All of them are decided before the operation is served.
 #[derive(Clone)]
-pub(crate) struct OnBucket {
+pub(crate) struct DecidedFirst {
     pub(crate) bucket: BucketName,
     /// The rights, in the order in which they are decided. An operation checks a right itself if the right depends on
     /// data that is read later, such as the keys in the body of `DeleteObjects`.
     pub(crate) rights: Vec<Right>,
-    pub(crate) effect: Effect,
+    pub(crate) served_in: ServedIn,
     /// `Cached` is enough for an operation that always calls a shard, because the shard refuses an outdated
     /// configuration. Any other operation needs `Current`.
     pub(crate) freshness: Freshness,
 }
 
-impl Access for OnBucket {
+impl Access for DecidedFirst {
     type Granted = AuthorisedBucket;
     type Reply<T> = Reply<T>;
 
@@ -52,9 +52,9 @@ impl Access for OnBucket {
         exchange: &Exchange,
         expected_owner: Option<AccountId>,
     ) -> impl Future<Output = Result<AuthorisedBucket, S3Error>> + Send {
-        let Self { bucket, rights, effect, freshness } = self;
-        let (name, object_check) = (exchange.qualify(bucket), ObjectCheck::BeforeServing);
-        let requirements = BucketRequirements { name, rights, effect, object_check, expected_owner, freshness };
+        let Self { bucket, rights, served_in, freshness } = self;
+        let (name, object_check) = (qualify(exchange, bucket), ObjectCheck::BEFORE_SERVING);
+        let requirements = BucketRequirements { name, rights, served_in, object_check, expected_owner, freshness };
         AuthorisedBucket::find(exchange, requirements)
     }
 
@@ -66,20 +66,20 @@ impl Access for OnBucket {
 /// Rights on a version that the operation reads itself. The decision is postponed until
 /// [`AuthorisedBucket::find_object`] has found the version, so it is about exactly the version that is served.
 #[derive(Clone)]
-pub(crate) struct OnVersion {
+pub(crate) struct DecidedWhenFound {
     pub(crate) bucket: BucketName,
     pub(crate) rights: Vec<Right>,
-    pub(crate) effect: Effect,
+    pub(crate) served_in: ServedIn,
 }
 
-impl OnVersion {
+impl DecidedWhenFound {
     /// The cache is enough, because the shard that holds the version refuses an outdated configuration.
     pub(crate) const FRESHNESS: Freshness = Freshness::Cached;
 }
 
-impl Access for OnVersion {
+impl Access for DecidedWhenFound {
     type Granted = AuthorisedBucket;
-    type Reply<T> = Shown<T>;
+    type Reply<T> = AdmittedReply<T>;
 
     fn authorise(
         self,
@@ -87,10 +87,10 @@ impl Access for OnVersion {
         expected_owner: Option<AccountId>,
     ) -> impl Future<Output = Result<AuthorisedBucket, S3Error>> + Send {
         let requirements = BucketRequirements {
-            name: exchange.qualify(self.bucket),
+            name: qualify(exchange, self.bucket),
             rights: self.rights,
-            effect: self.effect,
-            object_check: ObjectCheck::WhenFound,
+            served_in: self.served_in,
+            object_check: ObjectCheck::WHEN_FOUND,
             expected_owner,
             freshness: Self::FRESHNESS,
         };
@@ -113,7 +113,7 @@ impl Access for OnAccount {
     type Reply<T> = Reply<T>;
 
     async fn authorise(self, exchange: &Exchange, _: Option<AccountId>) -> Result<(), S3Error> {
-        rule_on_account(exchange, self.action, AccessedResource::OwnAccount)
+        require_on_account(exchange, self.action, AccessedResource::OwnAccount)
     }
 
     fn is_charged((): &()) -> bool {
@@ -133,7 +133,7 @@ impl Access for OnNewBucket {
     type Reply<T> = Reply<T>;
 
     async fn authorise(self, exchange: &Exchange, _: Option<AccountId>) -> Result<(), S3Error> {
-        self.actions.into_iter().try_for_each(|action| exchange.require_of_new_bucket(action, &self.bucket))
+        self.actions.into_iter().try_for_each(|action| require_of_new_bucket(exchange, action, &self.bucket))
     }
 
     fn is_charged((): &()) -> bool {
@@ -167,10 +167,10 @@ impl Access for OnArn {
 
     async fn authorise(self, exchange: &Exchange, expected_owner: Option<AccountId>) -> Result<Self::Granted, S3Error> {
         let Some(bucket) = self.bucket else {
-            return rule_on_account(exchange, self.action, AccessedResource::OwnAccount).map(|()| None);
+            return require_on_account(exchange, self.action, AccessedResource::OwnAccount).map(|()| None);
         };
         let rights = vec![Right::on_bucket(self.action)];
-        let access = OnBucket { bucket, rights, effect: Effect::KeepsObjects, freshness: Freshness::Current };
+        let access = DecidedFirst { bucket, rights, served_in: ServedIn::AnyRegion, freshness: Freshness::Current };
         access.authorise(exchange, expected_owner).await.map(Some)
     }
 
@@ -179,63 +179,6 @@ impl Access for OnArn {
     }
 }
 
-/// Further access that an operation asks for while it is served.
-impl Exchange {
-    /// Requires a right on a bucket that the request creates, such as the right to tag the bucket.
-    ///
-    /// # Errors
-    /// `AccessDenied`
-    pub(crate) fn require_of_new_bucket(&self, action: Action, name: &BucketName) -> Result<(), S3Error> {
-        let bucket = BucketRef { namespace: self.namespace.as_str(), name };
-        rule_on_account(self, action, AccessedResource::NewBucket(bucket))
-    }
-
-    /// Requires a right on all keys of another bucket. A `Deny` for any of the keys refuses the right.
-    ///
-    /// # Errors
-    /// `AccessDenied`
-    pub(crate) fn require_of_all_keys(&self, action: Action, bucket: &BucketAccess) -> Result<(), S3Error> {
-        rule_on_account(self, action, AccessedResource::AllKeys(bucket))
-    }
-
-    /// Looks up the current state of a bucket that the caller owns. Checks no rights, because the request was
-    /// authorised before.
-    ///
-    /// # Errors
-    /// `NoSuchBucket`; `BucketAlreadyExists` if the bucket belongs to another account by now.
-    pub(crate) async fn own_bucket(&self, name: &BucketName) -> Result<AuthorisedBucket, S3Error> {
-        let access = OnBucket {
-            bucket: name.clone(),
-            rights: Vec::new(),
-            effect: Effect::KeepsObjects,
-            freshness: Freshness::Current,
-        };
-        let bucket = access.authorise(self, None).await?;
-        if bucket.is_own() { Ok(bucket) } else { Err(S3ErrorCode::BucketAlreadyExists.into()) }
-    }
-
-    /// Looks up the bucket that a copy reads from, and requires the right to read the source. As with [`OnVersion`],
-    /// the decision is complete only once the source's version is found.
-    pub(crate) async fn source(
-        &self,
-        source: &CopySource,
-        expected_owner: Option<AccountId>,
-    ) -> Result<AuthorisedBucket, S3Error> {
-        let requirements = BucketRequirements {
-            name: QualifiedName {
-                namespace: source.namespace.clone().unwrap_or_else(|| self.caller.namespace()),
-                name: source.bucket.clone(),
-            },
-            rights: vec![Right::on_version(READ, &source.key, source.version_id)],
-            effect: Effect::KeepsObjects,
-            object_check: ObjectCheck::WhenFound,
-            expected_owner,
-            freshness: OnVersion::FRESHNESS,
-        };
-        AuthorisedBucket::find(self, requirements).await
-    }
-
-    fn qualify(&self, name: BucketName) -> QualifiedName {
-        QualifiedName { namespace: self.namespace.clone(), name }
-    }
+fn qualify(exchange: &Exchange, name: BucketName) -> QualifiedName {
+    QualifiedName { namespace: exchange.namespace.clone(), name }
 }

@@ -43,11 +43,12 @@ pub(crate) struct VersionActions {
     pub(crate) by_id: Action,
 }
 
-/// Says whether a request changes objects. Only a bucket's writing region takes such a request.
+/// The regions that may serve a request. Only one region at a time, the writing region, may change the objects of a
+/// replicated bucket.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Effect {
-    ChangesObjects,
-    KeepsObjects,
+pub(crate) enum ServedIn {
+    WritingRegion,
+    AnyRegion,
 }
 
 impl Right {
@@ -59,6 +60,7 @@ impl Right {
         Self { action, target: RightTarget::Object(key.clone(), version) }
     }
 
+    /// Picks `actions.by_id` if the request names a version, and otherwise `actions.latest`.
     pub(crate) fn on_version(actions: VersionActions, key: &ObjectKey, version: Option<VersionId>) -> Self {
         Self::on_object(if version.is_some() { actions.by_id } else { actions.latest }, key, version)
     }

@@ -14,6 +14,11 @@ use super::right::{Right, RightTarget};
 use crate::buckets::Bucket;
 use crate::request::Exchange;
 
+/// Stands for the version of a missing object. It matches no real version.
+pub(crate) fn no_version() -> VersionOrder {
+    VersionOrder::default()
+}
+
 /// The facts known so far about the object or upload that a right applies to.
 #[derive(Clone, Debug)]
 pub(super) enum TargetState {
@@ -56,16 +61,16 @@ impl TargetState {
     pub(super) fn open_to_all(owner: &CanonicalId) -> Self {
         let grant = Grant::to_group(Group::AllUsers, Permission::FullControl);
         let acl = Acl::new(vec![grant]).expect("one grant is not too many");
-        let (order, owner) = (VersionOrder::default(), owner.clone());
+        let (order, owner) = (no_version(), owner.clone());
         Self::Object(ObjectAccess { order, owner, acl: Some(acl), tags: Vec::new() })
     }
 
-    /// Returns the `VersionOrder` that identifies the object's version. For any state other than `Object`, returns the
-    /// default value, which matches no real version.
+    /// Returns the `VersionOrder` that identifies the object's version. For any state other than `Object`, returns
+    /// [`no_version`].
     pub(super) fn order(&self) -> VersionOrder {
         match self {
             Self::Object(object) => object.order,
-            Self::Unread | Self::Absent | Self::Upload(_) => VersionOrder::default(),
+            Self::Unread | Self::Absent | Self::Upload(_) => no_version(),
         }
     }
 
@@ -76,7 +81,7 @@ impl TargetState {
         }
     }
 
-    fn state(&self) -> ObjectState<'_> {
+    fn for_policy(&self) -> ObjectState<'_> {
         match self {
             Self::Unread => ObjectState::Unread,
             Self::Absent => ObjectState::Absent,
@@ -87,7 +92,12 @@ impl TargetState {
 }
 
 /// Decides whether the caller has `right`, which applies to `bucket` or to something in it.
-pub(super) fn rule(exchange: &Exchange, bucket: &Bucket, right: &Right, known: &TargetState) -> Decision {
+pub(super) fn decide_right(
+    exchange: &Exchange,
+    bucket: &Bucket,
+    right: &Right,
+    target_state: &TargetState,
+) -> Decision {
     let access = &bucket.access;
     if bucket.fault.is_some() && !is_repair(exchange, bucket, right.action) {
         return Decision::Deny(Denied::NoGrant);
@@ -95,14 +105,14 @@ pub(super) fn rule(exchange: &Exchange, bucket: &Bucket, right: &Right, known: &
     let (resource, version) = match &right.target {
         RightTarget::Bucket | RightTarget::Listing(_) => (AccessedResource::Bucket(access), None),
         RightTarget::Object(key, version) => {
-            (AccessedResource::Object { bucket: access, key, state: known.state() }, *version)
+            (AccessedResource::Object { bucket: access, key, state: target_state.for_policy() }, *version)
         }
         RightTarget::NewObject(key) => {
             (AccessedResource::Object { bucket: access, key, state: ObjectState::Absent }, None)
         }
         RightTarget::Upload(key, _) => {
-            let state = match known {
-                TargetState::Upload(_) => known.state(),
+            let state = match target_state {
+                TargetState::Upload(_) => target_state.for_policy(),
                 TargetState::Unread | TargetState::Absent | TargetState::Object(_) => {
                     ObjectState::Upload { initiator: None }
                 }
@@ -111,7 +121,7 @@ pub(super) fn rule(exchange: &Exchange, bucket: &Bucket, right: &Right, known: &
         }
     };
     let context = Context {
-        request: &exchange.circumstances,
+        request: &exchange.facts,
         user_tags: exchange.caller.tags(),
         own_namespace: exchange.caller.namespace(),
         own_account: exchange.caller.principal().account().map(|(_, number)| number),
@@ -122,23 +132,24 @@ pub(super) fn rule(exchange: &Exchange, bucket: &Bucket, right: &Right, known: &
             RightTarget::Listing(key) => Some(key.as_str()),
             _ => None,
         },
-        object_tags: known.tags(),
+        object_tags: target_state.tags(),
         new_tags: OnceCell::new(),
     };
     ask(exchange, right.action, resource, &context)
 }
 
-/// Checks that the caller may perform `action` on the caller's own account, or on a new bucket in that account.
+/// Checks that the caller may perform `action` on a resource other than the request's bucket: the caller's account, a
+/// new bucket, or all keys of a replication destination.
 ///
 /// # Errors
 /// `AccessDenied`
-pub(super) fn rule_on_account(
+pub(super) fn require_on_account(
     exchange: &Exchange,
     action: Action,
     resource: AccessedResource<'_>,
 ) -> Result<(), S3Error> {
     let context = Context {
-        request: &exchange.circumstances,
+        request: &exchange.facts,
         user_tags: exchange.caller.tags(),
         own_namespace: exchange.caller.namespace(),
         own_account: exchange.caller.principal().account().map(|(_, number)| number),
@@ -149,10 +160,7 @@ pub(super) fn rule_on_account(
         object_tags: &[],
         new_tags: OnceCell::new(),
     };
-    match ask(exchange, action, resource, &context) {
-        Decision::Allow(_) => Ok(()),
-        refused => Err(refusal(refused)),
-    }
+    require_allowed(ask(exchange, action, resource, &context))
 }
 
 fn ask(exchange: &Exchange, action: Action, resource: AccessedResource<'_>, context: &Context<'_>) -> Decision {
@@ -172,7 +180,7 @@ fn is_repair(exchange: &Exchange, bucket: &Bucket, action: Action) -> bool {
         Principal::Account { id, .. } => *id == bucket.access.owner,
         Principal::Anonymous | Principal::User { .. } => false,
     };
-    let replaces = matches!(
+    let replaces_configuration = matches!(
         action,
         Action::PutBucketPolicy
             | Action::DeleteBucketPolicy
@@ -180,12 +188,14 @@ fn is_repair(exchange: &Exchange, bucket: &Bucket, action: Action) -> bool {
             | Action::PutBucketPublicAccessBlock
             | Action::PutBucketRequestPayment
     );
-    is_owner && replaces
+    is_owner && replaces_configuration
 }
 
-pub(super) fn refusal(decision: Decision) -> S3Error {
+/// Turns every decision except `Allow` into an S3 error.
+pub(super) fn require_allowed(decision: Decision) -> Result<(), S3Error> {
     match decision {
-        Decision::Deny(Denied::OtherAccount) => S3ErrorCode::MethodNotAllowed.into(),
-        Decision::Allow(_) | Decision::Deny(_) | Decision::NeedsObject => S3ErrorCode::AccessDenied.into(),
+        Decision::Allow(_) => Ok(()),
+        Decision::Deny(Denied::OtherAccount) => Err(S3ErrorCode::MethodNotAllowed.into()),
+        Decision::Deny(_) | Decision::NeedsObject => Err(S3ErrorCode::AccessDenied.into()),
     }
 }

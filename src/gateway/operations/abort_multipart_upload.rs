@@ -6,20 +6,21 @@ use cairn_s3::operation::AbortMultipartUpload;
 use cairn_s3::response::NoContent;
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, Effect, OnBucket, Right, retry_on_bucket_change};
+use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn, retry_on_bucket_change};
 use crate::buckets::Freshness;
-use crate::request::{Body, ConditionValues, Exchange, Reply};
+use crate::request::{Body, ConditionSource, Exchange, Reply};
 
 impl Serve for AbortMultipartUpload {
-    type Access = OnBucket;
-    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+    type Access = DecidedFirst;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> OnBucket {
-        OnBucket {
+    fn access(&self) -> DecidedFirst {
+        DecidedFirst {
             bucket: self.bucket.clone(),
             rights: vec![Right::on_upload(Action::AbortMultipartUpload, &self.key, Some(self.upload_id))],
-            // Uploads are not replicated, so a region that has handed a bucket over must be able to abort its own.
-            effect: Effect::KeepsObjects,
+            // Uploads are not replicated, so a region must be able to abort its uploads after it has stopped being the
+            // writing region.
+            served_in: ServedIn::AnyRegion,
             freshness: Freshness::Cached,
         }
     }

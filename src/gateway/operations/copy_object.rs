@@ -1,4 +1,4 @@
-//! `CopyObject`: `PUT /b/k` with `x-amz-copy-source`.
+//! `PUT /bucket/key` with `x-amz-copy-source`: copies an object.
 //!
 //! If an object is copied onto itself, the bytes stay in place where possible, and only the metadata is replaced.
 
@@ -10,32 +10,39 @@ use cairn_s3::checksum::ObjectChecksum;
 use cairn_s3::operation::{CopyMetadata, CopyObject, CopyObjectOutput, CopyTags};
 use cairn_s3::tagging::TagSet;
 use cairn_s3::{S3Error, S3ErrorCode};
-use cairn_types::s3::{ChecksumAlgorithm, ETag, StandardHeaders};
+use cairn_types::s3::{ETag, StandardHeaders};
 use cairn_types::{CanonicalId, UnixMillis};
 
 use super::Serve;
-use crate::access::{Admitted, AuthorisedBucket, Effect, OnBucket, READ_TAGS, Right, retry_on_bucket_change};
+use crate::access::{
+    Admitted, AuthorisedBucket, DecidedFirst, READ_TAGS, Right, ServedIn, authorise_copy_source, retry_on_bucket_change,
+};
 use crate::buckets::Freshness;
-use crate::encryption::{NewEncryption, shown};
+use crate::encryption::{NewEncryption, shown_encryption};
 use crate::limits::VERSION_TRIES_MAX;
-use crate::request::{Body, ConditionValues, Exchange, Refused, Reply, answer_slowly};
+use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply, answer_slowly};
 use crate::steps::acl::ResolvedAcl;
 use crate::steps::copy_source::{find_source, refuse_too_large};
 use crate::steps::encryption::{new_encryption, unlocked, whole_seal};
 use crate::steps::facts::{object_checksum, parts_count};
-use crate::steps::new_object::{BodyIntegrity, NewLock, meta, rights_of_new_object, with_settings};
+use crate::steps::new_object::{BodyIntegrity, NewLock, meta_of_headers, rights_of_new_object, with_settings};
 use crate::steps::preconditions::with_condition;
 
 impl Serve for CopyObject {
-    type Access = OnBucket;
-    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+    type Access = DecidedFirst;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
     /// Returns the rights on the destination. The rights on the source are decided when the source is looked up.
-    fn access(&self) -> OnBucket {
+    fn access(&self) -> DecidedFirst {
         let has_tags = matches!(&self.tags, CopyTags::Replace(tags) if !tags.is_empty());
         let put = Right::on_object(Action::PutObject, &self.key, None);
         let rights = rights_of_new_object(put, &self.key, &self.settings, has_tags);
-        OnBucket { bucket: self.bucket.clone(), rights, effect: Effect::ChangesObjects, freshness: Freshness::Cached }
+        DecidedFirst {
+            bucket: self.bucket.clone(),
+            rights,
+            served_in: ServedIn::WritingRegion,
+            freshness: Freshness::Cached,
+        }
     }
 
     async fn serve(
@@ -44,8 +51,8 @@ impl Serve for CopyObject {
         bucket: &mut AuthorisedBucket,
         _: Body<'_>,
     ) -> Result<Reply<Self::Output>, S3Error> {
-        let (owned, bucket) = (exchange.clone(), bucket.clone());
-        answer_slowly(exchange, async move { copy_object(&owned, bucket, &self).await }).await
+        let (exchange_copy, bucket) = (exchange.clone(), bucket.clone());
+        answer_slowly(exchange, async move { copy_object(&exchange_copy, bucket, &self).await }).await
     }
 }
 
@@ -54,9 +61,9 @@ async fn copy_object(
     mut bucket: AuthorisedBucket,
     copy: &CopyObject,
 ) -> Result<CopyObjectOutput, S3Error> {
-    NewLock::new(exchange, copy.settings.lock, BodyIntegrity::Proved).admit(&mut bucket).await?;
-    let mut source = exchange.source(&copy.source, copy.expected_source_owner).await?;
-    if source.bucket().id == bucket.bucket().id && copy.changes_nothing_in_same_bucket() {
+    NewLock::new(exchange, copy.settings.lock, BodyIntegrity::Proved).check_or_reload(&mut bucket).await?;
+    let mut source = authorise_copy_source(exchange, &copy.source, copy.expected_source_owner).await?;
+    if source.id() == bucket.id() && copy.changes_nothing_in_same_bucket() {
         return Err(S3Error::with_message(
             S3ErrorCode::InvalidRequest,
             "This copy request is illegal because it is trying to copy an object to itself without changing the \
@@ -66,7 +73,8 @@ async fn copy_object(
     let mut tries = 1;
     loop {
         match try_copy(exchange, &mut bucket, &mut source, copy).await {
-            // The source version was overwritten during a metadata-only copy. Retry with the new version.
+            // The source was overwritten during a metadata-only copy, or a bucket's configuration kept changing. Start
+            // again.
             Err(error) if error.code == S3ErrorCode::OperationAborted && tries < VERSION_TRIES_MAX => tries += 1,
             result => return result,
         }
@@ -87,9 +95,10 @@ async fn try_copy(
 
     let acl = ResolvedAcl::of(exchange, &copy.settings.acl).await?;
     let encryption = new_encryption(exchange, bucket, &copy.settings.encryption).await?;
-    let shown = shown(encryption.as_ref().map(|new| &new.row), copy.settings.encryption.customer_key());
+    let encryption_output =
+        shown_encryption(encryption.as_ref().map(|new| &new.row), copy.settings.encryption.customer_key());
     let attempt = Attempt { exchange, copy, found: &found, writer: exchange.writer(), acl };
-    let copied = if keeps_encryption(&found, encryption.as_ref()) && replaces_metadata(bucket, source, copy, &found) {
+    let copied = if can_keep_bytes(bucket, source, copy, &found, encryption.as_ref()) {
         attempt.replace_metadata(bucket).await
     } else {
         attempt.copy_bytes(bucket, encryption).await
@@ -100,9 +109,9 @@ async fn try_copy(
         etag: copied.etag,
         last_modified: UnixMillis(copied.published.order.time),
         checksum: copied.checksum,
-        version_id: bucket.bucket().shown_id(copied.published.id()),
-        source_version_id: source.bucket().shown_id(found.version().id()),
-        encryption: shown,
+        version_id: bucket.shown_id(copied.published.id()),
+        source_version_id: source.shown_id(found.version().id()),
+        encryption: encryption_output,
     })
 }
 
@@ -117,31 +126,28 @@ async fn require_tags(
         return Ok(());
     }
     source.require(vec![Right::on_version(READ_TAGS, &copy.source.key, copy.source.version_id)]).await?;
-    bucket.require_with_stored(&found.version().meta.tags, Vec::new()).await?;
+    bucket.reauthorise_with_stored_tags(&found.version().meta.tags, Vec::new()).await?;
     bucket.require(vec![Right::on_new_object(Action::PutObjectTagging, &copy.key)]).await
 }
 
-/// Returns whether the copy overwrites its own source and changes only the metadata. The source must be the latest
-/// version and have the version id "null". The bytes can then stay in place.
-fn replaces_metadata(
+/// Returns whether the source's bytes can stay in place, so that only the metadata is replaced.
+fn can_keep_bytes(
     bucket: &AuthorisedBucket,
     source: &AuthorisedBucket,
     copy: &CopyObject,
     found: &Admitted,
+    encryption: Option<&NewEncryption>,
 ) -> bool {
     let version = found.version();
-    let has_checksum =
-        |requested_checksum: ChecksumAlgorithm| match object_checksum(&version.facts, parts_count(version)) {
-            Some(ObjectChecksum::FullObject(value)) => value.algorithm() == requested_checksum,
-            Some(ObjectChecksum::Composite { .. }) | None => false,
-        };
-    let keeps_versions = bucket.bucket().settings.versioning == VersioningMode::Enabled;
-    bucket.bucket().id == source.bucket().id
-        && copy.key == copy.source.key
-        && found.is_latest()
-        && version.null
-        && !keeps_versions
-        && copy.checksum_algorithm.is_none_or(has_checksum)
+    let is_same_key = bucket.id() == source.id() && copy.key == copy.source.key;
+    // Unless versioning is enabled, a write replaces the version whose id is "null".
+    let replaces_null_version = bucket.configuration().settings.versioning != VersioningMode::Enabled;
+    let overwrites_source = is_same_key && found.is_latest() && version.null && replaces_null_version;
+    let has_requested_checksum = copy.checksum_algorithm.is_none_or(|requested| {
+        let stored = object_checksum(&version.facts, parts_count(version));
+        matches!(stored, Some(ObjectChecksum::FullObject(value)) if value.algorithm() == requested)
+    });
+    overwrites_source && has_requested_checksum && keeps_encryption(found, encryption)
 }
 
 /// Returns whether the stored bytes already have the requested encryption: source and copy are both unencrypted, or
@@ -172,7 +178,8 @@ struct Copied {
 }
 
 impl Attempt<'_> {
-    /// Gives the source new metadata, and leaves its bytes in place.
+    /// Gives the source new metadata, and leaves its bytes in place. No lock is set: a bucket with object lock has
+    /// versioning enabled, so its copies never come here.
     async fn replace_metadata(&self, bucket: &mut AuthorisedBucket) -> Result<Copied, S3Error> {
         let version = self.found.version();
         let request = ReplaceRequest {
@@ -183,8 +190,8 @@ impl Attempt<'_> {
         };
         let published = retry_on_bucket_change!(bucket, |view| async {
             let mut request = request.clone();
-            self.acl.stamp(&bucket.bucket().access, &self.writer, &mut request.meta)?;
-            bucket.objects().replace_metadata(&view, request).await.map_err(Refused::from)
+            self.acl.stamp(bucket.access(), &self.writer, &mut request.meta)?;
+            bucket.objects().replace_metadata(&view, request).await.map_err(CallFailure::from)
         })?;
         let checksum = object_checksum(&version.facts, parts_count(version));
         Ok(Copied { published, etag: version.facts.etag.clone(), checksum })
@@ -206,9 +213,9 @@ impl Attempt<'_> {
         let lock = NewLock::new(self.exchange, self.copy.settings.lock, BodyIntegrity::Proved);
         let published = retry_on_bucket_change!(bucket, |view| async {
             let mut request = request.clone();
-            self.acl.stamp(&bucket.bucket().access, &self.writer, &mut request.meta)?;
-            lock.stamp(bucket.bucket(), &mut request.meta)?;
-            bucket.objects().put(&view, request, &staged).await.map_err(Refused::from)
+            self.acl.stamp(bucket.access(), &self.writer, &mut request.meta)?;
+            lock.stamp(bucket.configuration(), &mut request.meta)?;
+            bucket.objects().put(&view, request, &staged).await.map_err(CallFailure::from)
         })?;
         let measured = staged.measured();
         let checksum = ObjectChecksum::FullObject(measured.requested_checksum.unwrap_or(measured.crc64_nvme));
@@ -232,14 +239,16 @@ impl Attempt<'_> {
             seal: whole_seal(encryption),
         };
         let staged = bucket.objects().stage_copy(target, self.found, 0..size).await;
-        staged.map_err(|error| Refused::from(error).into_answer())
+        staged.map_err(|error| CallFailure::from(error).into_s3_error())
     }
 
     /// Returns the metadata of the copy: from the source or from the request, as the request says.
     fn meta(&self) -> ObjectMeta {
         let (copy, owner, source) = (self.copy, &self.writer, &self.found.version().meta);
         let base = match &copy.metadata {
-            CopyMetadata::Replace { headers, user_metadata } => meta(owner, headers.clone(), user_metadata.clone()),
+            CopyMetadata::Replace { headers, user_metadata } => {
+                meta_of_headers(owner, headers.clone(), user_metadata.clone())
+            }
             // A website redirect is not copied. Like an ACL, it must be requested with each copy.
             CopyMetadata::Copy => ObjectMeta {
                 owner: owner.clone(),

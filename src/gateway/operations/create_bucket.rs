@@ -10,17 +10,21 @@ use cairn_s3::acl::RequestedAcl;
 use cairn_s3::operation::{BucketConfiguration, CreateBucket, CreateBucketConfiguration, CreateBucketOutput};
 use cairn_s3::tagging::TagSet;
 use cairn_s3::{S3Error, S3ErrorCode};
+use cairn_types::BucketName;
 use cairn_types::s3::ObjectOwnership;
 
 use super::Serve;
-use crate::access::{OnNewBucket, Right, retry_on_bucket_change};
-use crate::request::{Body, ConditionValues, Exchange, Reply, catalog_failed};
+use crate::access::{
+    Access, AuthorisedBucket, DecidedFirst, OnNewBucket, Right, ServedIn, require_of_new_bucket, retry_on_bucket_change,
+};
+use crate::buckets::Freshness;
+use crate::request::{Body, ConditionSource, Exchange, Reply, catalog_failed};
 use crate::steps::acl::ResolvedAcl;
 use crate::steps::bucket_configuration::{Change, ownership, tagging};
 
 impl Serve for CreateBucket {
     type Access = OnNewBucket;
-    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
     fn access(&self) -> OnNewBucket {
         let wanted = [
@@ -52,13 +56,25 @@ pub(crate) async fn create_bucket(
     let configuration = CreateBucketConfiguration::parse(document)?;
     configuration.check_region(exchange.gateway.settings().region())?;
     if !configuration.tags.is_empty() {
-        exchange.require_of_new_bucket(Action::TagResource, &request.bucket)?;
+        require_of_new_bucket(exchange, Action::TagResource, &request.bucket)?;
     }
     let acl = ResolvedAcl::of(exchange, &request.acl).await?;
     let new = new_bucket(exchange, &request, &acl, &configuration.tags)?;
     let session = exchange.gateway.objects().session();
     if let Err(error) = cairn_metadata::create_bucket(session, new, exchange.deadline).await {
-        accept_repetition(exchange, &request, &acl, error).await?;
+        let refusal = || catalog_failed(&error).element("BucketName", request.bucket.as_str());
+        let MetadataError::Refused(Refusal::BucketOwnedByYou(existing)) = &error else { return Err(refusal()) };
+        refuse_if_made_by_region(exchange, &request).await?;
+        // Only in `us-east-1` does S3 let an owner create an existing bucket again.
+        if exchange.gateway.settings().region() != "us-east-1" {
+            return Err(refusal());
+        }
+        // An earlier `CreateBucket` may have failed before every shard knew the bucket. So announce the bucket to all
+        // shards again; a repeat is harmless.
+        record_configuration(session, existing.bucket, exchange.deadline)
+            .await
+            .map_err(|error| catalog_failed(&error))?;
+        reset_acl(exchange, &request, &acl).await?;
     }
     Ok(CreateBucketOutput { bucket: request.bucket })
 }
@@ -70,7 +86,7 @@ fn new_bucket(
     tags: &TagSet,
 ) -> Result<NewBucket, S3Error> {
     let ownership = request.object_ownership.unwrap_or(ObjectOwnership::ObjectWriter);
-    let (owner, _) = exchange.account()?;
+    let (owner, _) = exchange.require_account()?;
     let names = BucketRef { namespace: exchange.namespace.as_str(), name: &request.bucket };
     let access = BucketAccess { ownership, ..BucketAccess::private(names, owner.clone()) };
     if !acl.is_accepted_by(&access) {
@@ -104,36 +120,14 @@ fn first_documents(request: &CreateBucket, tags: &TagSet) -> Vec<(String, Bytes)
     documents.into_iter().filter_map(|(kind, document)| Some((kind.parameter().to_owned(), document?))).collect()
 }
 
-/// Handles the `error` of a failed creation. Returns `Ok` in one case: in `us-east-1`, S3 lets an owner create an
-/// existing bucket again.
-async fn accept_repetition(
-    exchange: &Exchange,
-    request: &CreateBucket,
-    acl: &ResolvedAcl,
-    error: MetadataError,
-) -> Result<(), S3Error> {
-    if let MetadataError::Refused(Refusal::BucketOwnedByYou(existing)) = &error {
-        refuse_if_made_by_region(exchange, request).await?;
-        if exchange.gateway.settings().region() == "us-east-1" {
-            // An earlier `CreateBucket` may have failed before every shard knew the bucket. So announce the bucket to
-            // all shards again; a repeat is harmless.
-            let session = exchange.gateway.objects().session();
-            let recorded = record_configuration(session, existing.bucket, exchange.deadline).await;
-            recorded.map_err(|error| catalog_failed(&error))?;
-            return reset_acl(exchange, request, acl).await;
-        }
-    }
-    Err(catalog_failed(&error).element("BucketName", request.bucket.as_str()))
-}
-
-/// Refuses the request if a linked region created the existing bucket. Such a bucket belongs to root and replicates to
-/// that region, so an application must not mistake the bucket for its own.
+/// Refuses the request if a linked region created the existing bucket. Such a bucket belongs to the account `root` and
+/// replicates to that region, so an application must not mistake the bucket for its own.
 async fn refuse_if_made_by_region(exchange: &Exchange, request: &CreateBucket) -> Result<(), S3Error> {
-    let bucket = match exchange.own_bucket(&request.bucket).await {
+    let bucket = match own_bucket(exchange, &request.bucket).await {
         Err(error) if error.code == S3ErrorCode::NoSuchBucket => return Ok(()),
         found => found?,
     };
-    if !AcceptedSources::of_documents(&bucket.bucket().documents).has_creator() {
+    if !AcceptedSources::of_documents(&bucket.configuration().documents).has_creator() {
         return Ok(());
     }
     let message = "Another region has created this bucket. An administrator can adopt it with `replication accept`.";
@@ -142,21 +136,35 @@ async fn refuse_if_made_by_region(exchange: &Exchange, request: &CreateBucket) -
 
 /// Resets the ACL when the owner re-creates an existing bucket, as S3 does in `us-east-1`. All other settings are kept.
 /// The ACL is also kept if the request specifies no ACL and the caller lacks `PutBucketAcl`.
-async fn reset_acl(exchange: &Exchange, request: &CreateBucket, given: &ResolvedAcl) -> Result<(), S3Error> {
-    let mut bucket = exchange.own_bucket(&request.bucket).await?;
+async fn reset_acl(exchange: &Exchange, request: &CreateBucket, new_acl: &ResolvedAcl) -> Result<(), S3Error> {
+    let mut bucket = own_bucket(exchange, &request.bucket).await?;
     let change_acl = Right::on_bucket(Action::PutBucketAcl);
-    match request.acl {
-        RequestedAcl::Unspecified if !bucket.may(change_acl.clone()).await? => return Ok(()),
-        RequestedAcl::Unspecified | RequestedAcl::Canned(_) | RequestedAcl::Grants(_) => {
-            bucket.require(vec![change_acl]).await?;
-        }
+    if request.acl == RequestedAcl::Unspecified && !bucket.may(change_acl.clone()).await? {
+        return Ok(());
     }
-    retry_on_bucket_change!(bucket, |_view| async {
-        let (access, settings) = (&bucket.bucket().access, &bucket.bucket().settings);
-        let acl = given.for_bucket(access)?;
+    bucket.require(vec![change_acl]).await?;
+    retry_on_bucket_change!(bucket, async {
+        let (access, settings) = (bucket.access(), &bucket.configuration().settings);
+        let acl = new_acl.for_bucket(access)?;
         if acl == settings.acl || !access.ownership.has_acls() {
             return Ok(());
         }
         Change::settings(BucketSettings { acl, ..settings.clone() }).apply(exchange, &bucket).await
     })
+}
+
+/// Looks up the current state of a bucket that the caller owns. Checks no rights, because the request was
+/// authorised before.
+///
+/// # Errors
+/// `NoSuchBucket`; `BucketAlreadyExists` if the bucket belongs to another account by now.
+async fn own_bucket(exchange: &Exchange, name: &BucketName) -> Result<AuthorisedBucket, S3Error> {
+    let access = DecidedFirst {
+        bucket: name.clone(),
+        rights: Vec::new(),
+        served_in: ServedIn::AnyRegion,
+        freshness: Freshness::Current,
+    };
+    let bucket = access.authorise(exchange, None).await?;
+    if bucket.is_own() { Ok(bucket) } else { Err(S3ErrorCode::BucketAlreadyExists.into()) }
 }

@@ -8,25 +8,25 @@ use cairn_s3::operation::{CreateMultipartUpload, CreateMultipartUploadOutput};
 use cairn_types::CanonicalId;
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, Effect, OnBucket, Right, retry_on_bucket_change};
+use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn, retry_on_bucket_change};
 use crate::buckets::Freshness;
-use crate::encryption::shown;
-use crate::request::{Body, ConditionValues, Exchange, Refused, Reply};
+use crate::encryption::shown_encryption;
+use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply};
 use crate::steps::acl::ResolvedAcl;
 use crate::steps::encryption::new_encryption;
 use crate::steps::facts::checksum_form;
-use crate::steps::new_object::{BodyIntegrity, NewLock, meta, rights_of_new_object, with_settings};
+use crate::steps::new_object::{BodyIntegrity, NewLock, new_meta, rights_of_new_object};
 
 impl Serve for CreateMultipartUpload {
-    type Access = OnBucket;
-    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+    type Access = DecidedFirst;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> OnBucket {
+    fn access(&self) -> DecidedFirst {
         let write = Right::on_upload(Action::PutObject, &self.key, None);
-        OnBucket {
+        DecidedFirst {
             bucket: self.bucket.clone(),
             rights: rights_of_new_object(write, &self.key, &self.settings, !self.tags.is_empty()),
-            effect: Effect::ChangesObjects,
+            served_in: ServedIn::WritingRegion,
             freshness: Freshness::Cached,
         }
     }
@@ -37,9 +37,9 @@ impl Serve for CreateMultipartUpload {
         bucket: &mut AuthorisedBucket,
         _: Body<'_>,
     ) -> Result<Reply<Self::Output>, S3Error> {
-        let (initiator, _) = exchange.account()?;
+        let (initiator, _) = exchange.require_account()?;
         let lock = NewLock::new(exchange, self.settings.lock, BodyIntegrity::Proved);
-        lock.admit(bucket).await?;
+        lock.check_or_reload(bucket).await?;
         let encryption = new_encryption(exchange, bucket, &self.settings.encryption).await?.map(|new| new.row);
         // The encryption was chosen for this bucket. Fail if the bucket is re-created or its encryption changes.
         bucket.pin();
@@ -48,21 +48,27 @@ impl Serve for CreateMultipartUpload {
         let upload_id = retry_on_bucket_change!(bucket, |view| async {
             // The owner, the ACL and the lock depend on the bucket's configuration, so each attempt sets them again.
             let mut upload = upload.clone();
-            acl.stamp(&bucket.bucket().access, initiator, &mut upload.meta)?;
-            lock.stamp(bucket.bucket(), &mut upload.meta)?;
-            exchange.gateway.objects().create_upload(&view, upload).await.map_err(Refused::from)
+            acl.stamp(bucket.access(), initiator, &mut upload.meta)?;
+            lock.stamp(bucket.configuration(), &mut upload.meta)?;
+            exchange.gateway.objects().create_upload(&view, upload).await.map_err(CallFailure::from)
         })?;
-        let encryption = shown(upload.meta.encryption.as_ref(), self.settings.encryption.customer_key());
+        let encryption = shown_encryption(upload.meta.encryption.as_ref(), self.settings.encryption.customer_key());
         Ok(CreateMultipartUploadOutput { request: self, upload_id, encryption }.into())
     }
 }
 
 fn new_upload(create: &CreateMultipartUpload, initiator: &CanonicalId, encryption: Option<Encryption>) -> NewUpload {
-    let meta = meta(initiator, create.headers.clone(), create.user_metadata.clone());
+    let meta = new_meta(
+        initiator,
+        create.headers.clone(),
+        create.user_metadata.clone(),
+        create.tags.clone(),
+        &create.settings,
+    );
     NewUpload {
         key: create.key.clone(),
         initiator: initiator.clone(),
-        meta: ObjectMeta { encryption, ..with_settings(meta, create.tags.clone(), &create.settings) },
+        meta: ObjectMeta { encryption, ..meta },
         checksum: create.checksum.map(checksum_form),
     }
 }

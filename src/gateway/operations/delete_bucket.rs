@@ -7,19 +7,19 @@ use cairn_s3::operation::DeleteBucket;
 use cairn_s3::response::NoContent;
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, Effect, OnBucket, Right};
+use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn};
 use crate::buckets::Freshness;
-use crate::request::{Body, ConditionValues, Exchange, Reply, catalog_failed};
+use crate::request::{Body, ConditionSource, Exchange, Reply, catalog_failed};
 
 impl Serve for DeleteBucket {
-    type Access = OnBucket;
-    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+    type Access = DecidedFirst;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> OnBucket {
-        OnBucket {
+    fn access(&self) -> DecidedFirst {
+        DecidedFirst {
             bucket: self.bucket.clone(),
             rights: vec![Right::on_bucket(Action::DeleteBucket)],
-            effect: Effect::KeepsObjects,
+            served_in: ServedIn::AnyRegion,
             freshness: Freshness::Current,
         }
     }
@@ -31,7 +31,7 @@ impl Serve for DeleteBucket {
         _: Body<'_>,
     ) -> Result<Reply<Self::Output>, S3Error> {
         let session = exchange.gateway.objects().session();
-        let deleted = delete_bucket(session, bucket.bucket().id, exchange.deadline).await;
+        let deleted = delete_bucket(session, bucket.id(), exchange.deadline).await;
         exchange.gateway.buckets().forget(bucket.qualified_name());
         deleted.map_err(|error| catalog_failed(&error).element("BucketName", self.bucket.as_str()))?;
         Ok(NoContent.into())

@@ -6,20 +6,20 @@ use cairn_s3::operation::{BucketConfiguration, DeleteBucketConfiguration};
 use cairn_s3::response::NoContent;
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, Effect, OnBucket, Right, retry_on_bucket_change};
+use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn, retry_on_bucket_change};
 use crate::buckets::{Bucket, Freshness};
-use crate::request::{Body, ConditionValues, Exchange, Reply};
+use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::bucket_configuration::{Change, actions, ownership, replication};
 
 impl Serve for DeleteBucketConfiguration {
-    type Access = OnBucket;
-    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+    type Access = DecidedFirst;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> OnBucket {
-        OnBucket {
+    fn access(&self) -> DecidedFirst {
+        DecidedFirst {
             bucket: self.bucket.clone(),
             rights: vec![Right::on_bucket(actions::to_remove(self.kind))],
-            effect: Effect::KeepsObjects,
+            served_in: ServedIn::AnyRegion,
             freshness: Freshness::Current,
         }
     }
@@ -30,7 +30,7 @@ impl Serve for DeleteBucketConfiguration {
         bucket: &mut AuthorisedBucket,
         _: Body<'_>,
     ) -> Result<Reply<Self::Output>, S3Error> {
-        retry_on_bucket_change!(bucket, |_view| removal(bucket.bucket(), self.kind).apply(exchange, bucket))?;
+        retry_on_bucket_change!(bucket, removal(bucket.configuration(), self.kind).apply(exchange, bucket))?;
         Ok(NoContent.into())
     }
 }

@@ -6,20 +6,20 @@ use cairn_s3::operation::{DeleteObject, DeleteObjectOutput};
 use cairn_types::s3::VersionSelector;
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, DELETE, Effect, OnBucket, Right, retry_on_bucket_change};
+use crate::access::{AuthorisedBucket, DELETE, DecidedFirst, Right, ServedIn, retry_on_bucket_change};
 use crate::buckets::Freshness;
-use crate::request::{Body, ConditionValues, Exchange, Reply};
+use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::preconditions::delete_conditions;
 
 impl Serve for DeleteObject {
-    type Access = OnBucket;
-    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+    type Access = DecidedFirst;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> OnBucket {
-        OnBucket {
+    fn access(&self) -> DecidedFirst {
+        DecidedFirst {
             bucket: self.bucket.clone(),
             rights: vec![Right::on_version(DELETE, &self.key, self.version_id)],
-            effect: Effect::ChangesObjects,
+            served_in: ServedIn::WritingRegion,
             freshness: Freshness::Cached,
         }
     }
@@ -40,7 +40,7 @@ impl Serve for DeleteObject {
         };
         let objects = exchange.gateway.objects();
         let deleted = retry_on_bucket_change!(bucket, |view| objects.delete(&view, request.clone()))?;
-        let version_id = deleted.version.and_then(|version| bucket.bucket().shown_id(version.id()));
+        let version_id = deleted.version.and_then(|version| bucket.shown_id(version.id()));
         Ok(DeleteObjectOutput { version_id, delete_marker: deleted.marker }.into())
     }
 }

@@ -1,4 +1,4 @@
-//! `DeleteObjectTagging`: `DELETE /b/k?tagging`
+//! `DELETE /bucket/key?tagging`: removes a version's tags.
 
 use cairn_policy::Action;
 use cairn_s3::S3Error;
@@ -6,24 +6,24 @@ use cairn_s3::operation::{DeleteObjectTagging, DeleteObjectTaggingOutput};
 use cairn_s3::tagging::TagSet;
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, Effect, OnBucket, Right, VersionActions};
+use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn, VersionActions};
 use crate::buckets::Freshness;
-use crate::request::{Body, ConditionValues, Exchange, Reply};
+use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::update_version::replace_tags;
 
 const DELETE_TAGS: VersionActions =
     VersionActions { latest: Action::DeleteObjectTagging, by_id: Action::DeleteObjectVersionTagging };
 
 impl Serve for DeleteObjectTagging {
-    type Access = OnBucket;
-    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+    type Access = DecidedFirst;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> OnBucket {
+    fn access(&self) -> DecidedFirst {
         let rights = vec![Right::on_version(DELETE_TAGS, &self.object.key, self.object.version_id)];
-        OnBucket {
+        DecidedFirst {
             bucket: self.object.bucket.clone(),
             rights,
-            effect: Effect::ChangesObjects,
+            served_in: ServedIn::WritingRegion,
             freshness: Freshness::Cached,
         }
     }

@@ -11,21 +11,21 @@ use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::s3::VersionSelector;
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, DELETE, Effect, OnBucket, Right, retry_on_bucket_change};
+use crate::access::{AuthorisedBucket, DELETE, DecidedFirst, Right, ServedIn, retry_on_bucket_change};
 use crate::buckets::Freshness;
-use crate::request::{Body, ConditionValues, Exchange, Refused, Reply};
+use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply};
 use crate::steps::preconditions::delete_conditions;
 
 impl Serve for DeleteObjects {
-    type Access = OnBucket;
-    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+    type Access = DecidedFirst;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> OnBucket {
-        OnBucket {
+    fn access(&self) -> DecidedFirst {
+        DecidedFirst {
             bucket: self.bucket.clone(),
             // The keys are in the body, so `permit` decides the right for each key later.
             rights: Vec::new(),
-            effect: Effect::ChangesObjects,
+            served_in: ServedIn::WritingRegion,
             freshness: Freshness::Cached,
         }
     }
@@ -50,7 +50,7 @@ fn verify(delete: &DeleteObjects, document: &[u8]) -> Result<(), S3Error> {
         content_md5.verify(&Md5Digest::of(document))?;
     }
     match delete.checksum {
-        Some(BodyChecksum::Header(sent)) => ChecksumHasher::of(sent.algorithm(), document).expect(&sent),
+        Some(BodyChecksum::Header(sent)) => ChecksumHasher::of(sent.algorithm(), document).verify(&sent),
         // Trailers need a chunked body, which this operation does not accept.
         Some(BodyChecksum::Trailer(_)) => Err(S3ErrorCode::MalformedTrailerError.into()),
         None => Ok(()),
@@ -100,7 +100,7 @@ async fn permit(
     target: DeleteTarget,
 ) -> Result<Permitted, S3Error> {
     let bypass_governance = bucket.may_bypass(bypass, &target.key, target.version_id).await?;
-    let bucket = bucket.with_rights(vec![Right::on_version(DELETE, &target.key, target.version_id)]).await?;
+    let bucket = bucket.authorised_for(vec![Right::on_version(DELETE, &target.key, target.version_id)]).await?;
     let request = DeleteRequest {
         key: target.key,
         target: VersionSelector::from(target.version_id),
@@ -114,12 +114,18 @@ async fn permit(
 /// Deletes all permitted keys in one batch, under the bucket configuration that the request started with. Returns one
 /// result for each entry, in the order of the entries.
 async fn delete_all(exchange: &Exchange, bucket: &AuthorisedBucket, entries: Vec<CheckedEntry>) -> Vec<DeleteResult> {
-    let requests = entries.iter().flat_map(|entry| &entry.permitted).map(|one| one.request.clone()).collect();
+    let requests = entries
+        .iter()
+        .filter_map(|entry| entry.permitted.as_ref().ok())
+        .map(|permitted| permitted.request.clone())
+        .collect();
     let mut batch = exchange.gateway.objects().delete_many(&bucket.view(), requests).await.into_iter();
     let mut results = Vec::with_capacity(entries.len());
     for CheckedEntry { key, version_id, permitted } in entries {
         let deleted = match permitted {
-            Ok(one) => one.finish(exchange, batch.next().expect("a batch has one result for each request")).await,
+            Ok(permitted) => {
+                permitted.finish(exchange, batch.next().expect("a batch has one result for each request")).await
+            }
             Err(error) => Err(error),
         };
         let outcome = deleted.map_or_else(DeleteOutcome::Failed, |deleted| outcome_of(bucket, &deleted));
@@ -139,12 +145,12 @@ impl Permitted {
                 bucket.prepare_retry(refused).await?;
                 retry_on_bucket_change!(bucket, |view| exchange.gateway.objects().delete(&view, request.clone()))
             }
-            Err(error) => Err(Refused::from(error).into_answer()),
+            Err(error) => Err(CallFailure::from(error).into_s3_error()),
         }
     }
 }
 
 fn outcome_of(bucket: &AuthorisedBucket, deleted: &Deleted) -> DeleteOutcome {
     let marker = deleted.version.as_ref().filter(|_| deleted.marker);
-    DeleteOutcome::Deleted { marker: marker.and_then(|version| bucket.bucket().shown_id(version.id())) }
+    DeleteOutcome::Deleted { marker: marker.and_then(|version| bucket.shown_id(version.id())) }
 }

@@ -5,20 +5,20 @@ use cairn_s3::S3Error;
 use cairn_s3::operation::GetBucketAcl;
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, Effect, OnBucket, Right};
+use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn};
 use crate::buckets::Freshness;
-use crate::request::{Body, ConditionValues, Exchange, Reply};
-use crate::steps::acl::shown;
+use crate::request::{Body, ConditionSource, Exchange, Reply};
+use crate::steps::acl::acl_output;
 
 impl Serve for GetBucketAcl {
-    type Access = OnBucket;
-    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+    type Access = DecidedFirst;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> OnBucket {
-        OnBucket {
+    fn access(&self) -> DecidedFirst {
+        DecidedFirst {
             bucket: self.bucket.clone(),
             rights: vec![Right::on_bucket(Action::GetBucketAcl)],
-            effect: Effect::KeepsObjects,
+            served_in: ServedIn::AnyRegion,
             freshness: Freshness::Current,
         }
     }
@@ -29,9 +29,9 @@ impl Serve for GetBucketAcl {
         bucket: &mut AuthorisedBucket,
         _: Body<'_>,
     ) -> Result<Reply<Self::Output>, S3Error> {
-        let access = &bucket.bucket().access;
+        let access = bucket.access();
         // While ACLs are disabled, the stored ACL is kept but not shown.
         let acl = access.acl.as_ref().filter(|_| access.ownership.has_acls());
-        Ok(shown(exchange, &access.owner, acl).await.into())
+        Ok(acl_output(exchange, &access.owner, acl).await.into())
     }
 }

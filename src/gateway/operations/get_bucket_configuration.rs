@@ -6,20 +6,20 @@ use cairn_s3::response::Response;
 use http::StatusCode;
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, Effect, OnBucket, Right};
+use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn};
 use crate::buckets::{Bucket, Freshness};
-use crate::request::{Body, ConditionValues, Exchange, Reply};
+use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::bucket_configuration::{actions, object_lock, ownership, policy, replication, versioning};
 
 impl Serve for GetBucketConfiguration {
-    type Access = OnBucket;
-    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+    type Access = DecidedFirst;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> OnBucket {
-        OnBucket {
+    fn access(&self) -> DecidedFirst {
+        DecidedFirst {
             bucket: self.bucket.clone(),
             rights: vec![Right::on_bucket(actions::to_read(self.kind))],
-            effect: Effect::KeepsObjects,
+            served_in: ServedIn::AnyRegion,
             freshness: Freshness::Current,
         }
     }
@@ -30,7 +30,7 @@ impl Serve for GetBucketConfiguration {
         bucket: &mut AuthorisedBucket,
         _: Body<'_>,
     ) -> Result<Reply<Self::Output>, S3Error> {
-        if let Some(response) = shown(bucket.bucket(), self.kind)? {
+        if let Some(response) = response(bucket.configuration(), self.kind)? {
             return Ok(response.into());
         }
         match self.answer_when_unset() {
@@ -41,14 +41,14 @@ impl Serve for GetBucketConfiguration {
 }
 
 /// Returns the configuration for the client, or `None` if it is not set. Most kinds are shown as they are stored.
-fn shown(bucket: &Bucket, kind: BucketConfiguration) -> Result<Option<Response>, S3Error> {
+fn response(bucket: &Bucket, kind: BucketConfiguration) -> Result<Option<Response>, S3Error> {
     Ok(match kind {
-        BucketConfiguration::ObjectLock => object_lock::shown(bucket),
-        BucketConfiguration::OwnershipControls => ownership::shown(bucket)?,
-        BucketConfiguration::Policy => policy::shown(bucket),
-        BucketConfiguration::PolicyStatus => policy::shown_status(bucket),
-        BucketConfiguration::Replication => replication::shown(bucket)?,
-        BucketConfiguration::Versioning => Some(versioning::shown(bucket)),
+        BucketConfiguration::ObjectLock => object_lock::response(bucket),
+        BucketConfiguration::OwnershipControls => ownership::response(bucket)?,
+        BucketConfiguration::Policy => policy::response(bucket),
+        BucketConfiguration::PolicyStatus => policy::status_response(bucket),
+        BucketConfiguration::Replication => replication::response(bucket)?,
+        BucketConfiguration::Versioning => Some(versioning::response(bucket)),
         _ => bucket.document(kind.parameter()).map(|document| Response::xml(StatusCode::OK, document.clone())),
     })
 }

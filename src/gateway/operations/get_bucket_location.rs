@@ -5,19 +5,19 @@ use cairn_s3::S3Error;
 use cairn_s3::operation::{GetBucketLocation, GetBucketLocationOutput};
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, Effect, OnBucket, Right};
+use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn};
 use crate::buckets::Freshness;
-use crate::request::{Body, ConditionValues, Exchange, Reply};
+use crate::request::{Body, ConditionSource, Exchange, Reply};
 
 impl Serve for GetBucketLocation {
-    type Access = OnBucket;
-    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+    type Access = DecidedFirst;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> OnBucket {
-        OnBucket {
+    fn access(&self) -> DecidedFirst {
+        DecidedFirst {
             bucket: self.bucket.clone(),
             rights: vec![Right::on_bucket(Action::GetBucketLocation)],
-            effect: Effect::KeepsObjects,
+            served_in: ServedIn::AnyRegion,
             freshness: Freshness::Current,
         }
     }
@@ -28,6 +28,6 @@ impl Serve for GetBucketLocation {
         bucket: &mut AuthorisedBucket,
         _: Body<'_>,
     ) -> Result<Reply<Self::Output>, S3Error> {
-        Ok(GetBucketLocationOutput { region: bucket.bucket().region.clone() }.into())
+        Ok(GetBucketLocationOutput { region: bucket.configuration().region.clone() }.into())
     }
 }

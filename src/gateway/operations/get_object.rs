@@ -1,18 +1,18 @@
-//! `GetObject`: `GET /b/k`
+//! `GET /bucket/key`: returns an object or a range of its bytes.
 
 use cairn_catalog::query::BodyRange;
 use cairn_s3::S3Error;
 use cairn_s3::operation::{GetObject, RequestedBytes};
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, Shown};
-use crate::request::{Body, ConditionValues, Exchange, Reply};
-use crate::steps::download::{OnDownload, bytes_of, describe, start_of};
+use crate::access::{AdmittedReply, AuthorisedBucket};
+use crate::request::{Body, ConditionSource, Exchange, Reply};
+use crate::steps::download::{OnDownload, bytes_of, describe, lookup_range};
 use crate::steps::encryption::unlocked;
 
 impl Serve for GetObject {
     type Access = OnDownload;
-    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
     fn access(&self) -> OnDownload {
         OnDownload::of(&self.read)
@@ -23,21 +23,21 @@ impl Serve for GetObject {
         exchange: &Exchange,
         bucket: &mut AuthorisedBucket,
         _: Body<'_>,
-    ) -> Result<Shown<Self::Output>, S3Error> {
+    ) -> Result<AdmittedReply<Self::Output>, S3Error> {
         let read = &self.read;
-        let found = bucket.find_object(&read.key, read.version_id, body_to_open(&read.selection)).await?;
+        let found = bucket.find_object(&read.key, read.version_id, range_to_locate(&read.selection)).await?;
         let found = unlocked(exchange, found, read.customer_key.as_ref()).await?;
-        let answer = describe(bucket, read, &found).await?;
-        let bytes = bytes_of(&found, answer.bytes).await?;
-        Ok(found.show(Reply::from(answer).with_body(bytes)))
+        let output = describe(bucket, read, &found).await?;
+        let bytes = bytes_of(&found, output.bytes).await?;
+        Ok(found.show(Reply::from(output).with_body(bytes)))
     }
 }
 
 /// Returns where in the body the read begins, so that the lookup of the version can also locate these bytes.
-fn body_to_open(selection: &RequestedBytes) -> BodyRange {
+fn range_to_locate(selection: &RequestedBytes) -> BodyRange {
     match selection {
         RequestedBytes::Whole => BodyRange::From(0),
-        RequestedBytes::Range(range) => start_of(*range),
+        RequestedBytes::Range(range) => lookup_range(*range),
         RequestedBytes::Part(number) => BodyRange::FromPart(u32::from(number.get()) - 1),
     }
 }

@@ -1,4 +1,4 @@
-//! `GetObjectAcl`: `GET /b/k?acl`
+//! `GET /bucket/key?acl`: shows a version's owner and grants.
 
 use cairn_policy::{Acl, Action};
 use cairn_s3::operation::{GetObjectAcl, GetObjectAclOutput};
@@ -6,19 +6,19 @@ use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::record::Record;
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, Effect, OnVersion, Right, Shown, VersionActions};
-use crate::request::{Body, ConditionValues, Exchange};
-use crate::steps::acl::shown;
+use crate::access::{AdmittedReply, AuthorisedBucket, DecidedWhenFound, Right, ServedIn, VersionActions};
+use crate::request::{Body, ConditionSource, Exchange};
+use crate::steps::acl::acl_output;
 
 const READ_ACL: VersionActions = VersionActions { latest: Action::GetObjectAcl, by_id: Action::GetObjectVersionAcl };
 
 impl Serve for GetObjectAcl {
-    type Access = OnVersion;
-    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+    type Access = DecidedWhenFound;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> OnVersion {
+    fn access(&self) -> DecidedWhenFound {
         let rights = vec![Right::on_version(READ_ACL, &self.object.key, self.object.version_id)];
-        OnVersion { bucket: self.object.bucket.clone(), rights, effect: Effect::KeepsObjects }
+        DecidedWhenFound { bucket: self.object.bucket.clone(), rights, served_in: ServedIn::AnyRegion }
     }
 
     async fn serve(
@@ -26,16 +26,16 @@ impl Serve for GetObjectAcl {
         exchange: &Exchange,
         bucket: &mut AuthorisedBucket,
         _: Body<'_>,
-    ) -> Result<Shown<Self::Output>, S3Error> {
+    ) -> Result<AdmittedReply<Self::Output>, S3Error> {
         let found = bucket.find_version(&self.object).await?;
-        let (meta, access) = (&found.version().meta, &bucket.bucket().access);
+        let (meta, access) = (&found.version().meta, bucket.access());
         let acl = if access.ownership.has_acls() {
             // An ACL that cannot be decoded gets this far only if the access check did not need it.
             let stored = meta.acl.clone().map(Acl::decode).transpose().map_err(|_| S3ErrorCode::InternalError)?;
-            shown(exchange, &meta.owner, stored.as_ref()).await
+            acl_output(exchange, &meta.owner, stored.as_ref()).await
         } else {
-            shown(exchange, &access.owner, None).await
+            acl_output(exchange, &access.owner, None).await
         };
-        Ok(found.show(GetObjectAclOutput { acl, version_id: bucket.bucket().shown_id(found.version().id()) }))
+        Ok(found.show(GetObjectAclOutput { acl, version_id: bucket.shown_id(found.version().id()) }))
     }
 }

@@ -1,4 +1,4 @@
-//! `GetObjectAttributes`: `GET /b/k?attributes`
+//! `GET /bucket/key?attributes`: shows a version's size, checksum and parts.
 
 use cairn_catalog::query::BodyRange;
 use cairn_policy::Action;
@@ -8,23 +8,24 @@ use cairn_s3::range::PartNumber;
 
 use super::Serve;
 use crate::access::{
-    Admitted, AuthorisedBucket, Effect, OnVersion, READ, Right, Shown, VersionActions, retry_on_bucket_change,
+    Admitted, AdmittedReply, AuthorisedBucket, DecidedWhenFound, READ, Right, ServedIn, VersionActions,
+    retry_on_bucket_change,
 };
 use crate::encryption::check_customer_key;
-use crate::request::{Body, ConditionValues, Exchange, Refused};
+use crate::request::{Body, CallFailure, ConditionSource, Exchange};
 use crate::steps::encryption::unlocked;
-use crate::steps::facts::facts;
+use crate::steps::facts::object_facts;
 
 const READ_ATTRIBUTES: VersionActions =
     VersionActions { latest: Action::GetObjectAttributes, by_id: Action::GetObjectVersionAttributes };
 
 impl Serve for GetObjectAttributes {
-    type Access = OnVersion;
-    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+    type Access = DecidedWhenFound;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> OnVersion {
+    fn access(&self) -> DecidedWhenFound {
         let rights = [READ, READ_ATTRIBUTES].map(|actions| Right::on_version(actions, &self.key, self.version_id));
-        OnVersion { bucket: self.bucket.clone(), rights: rights.into(), effect: Effect::KeepsObjects }
+        DecidedWhenFound { bucket: self.bucket.clone(), rights: rights.into(), served_in: ServedIn::AnyRegion }
     }
 
     async fn serve(
@@ -32,7 +33,7 @@ impl Serve for GetObjectAttributes {
         exchange: &Exchange,
         bucket: &mut AuthorisedBucket,
         _: Body<'_>,
-    ) -> Result<Shown<Self::Output>, S3Error> {
+    ) -> Result<AdmittedReply<Self::Output>, S3Error> {
         let mut found = bucket.find_object(&self.key, self.version_id, BodyRange::Nothing).await?;
         let shows_checksums = self.wants(ObjectAttribute::Checksum) || self.wants(ObjectAttribute::ObjectParts);
         if shows_checksums {
@@ -40,8 +41,8 @@ impl Serve for GetObjectAttributes {
         } else {
             check_customer_key(found.version().meta.encryption.as_ref(), self.customer_key.as_ref())?;
         }
-        let (parts, is_truncated) = parts(bucket, &self, &found).await?;
-        let mut object = facts(bucket.bucket(), &found);
+        let (parts, is_truncated) = requested_parts(bucket, &self, &found).await?;
+        let mut object = object_facts(bucket.configuration(), &found);
         object.settings.storage_class = found.version().meta.class;
         Ok(found.show(GetObjectAttributesOutput { request: self, object, parts, is_truncated }))
     }
@@ -49,15 +50,15 @@ impl Serve for GetObjectAttributes {
 
 /// Returns the requested parts, and whether there are more. Skips parts that were uploaded but not listed in
 /// `CompleteMultipartUpload`.
-async fn parts(
+async fn requested_parts(
     bucket: &mut AuthorisedBucket,
     get: &GetObjectAttributes,
     found: &Admitted,
 ) -> Result<(Vec<AttributesPart>, bool), S3Error> {
-    let Some(place) = found.upload_place().filter(|_| get.wants(ObjectAttribute::ObjectParts)) else {
+    let Some(upload) = found.upload_place().filter(|_| get.wants(ObjectAttribute::ObjectParts)) else {
         return Ok((Vec::new(), false));
     };
-    let max = get.max_parts as usize;
+    let parts_max = get.max_parts as usize;
     // One part more than requested shows whether the list is truncated.
     let page_size = get.max_parts.saturating_add(1);
     let mut after = u16::try_from(get.part_number_marker).unwrap_or(u16::MAX);
@@ -65,16 +66,16 @@ async fn parts(
     loop {
         let page = retry_on_bucket_change!(bucket, |view| bucket
             .objects()
-            .object_parts(&view, &get.key, place, after, page_size))?;
+            .object_parts(&view, &get.key, upload, after, page_size))?;
         for row in page.parts {
             after = row.number;
-            let number = PartNumber::new(row.number).filter(|_| place.parts.contains(row.number));
+            let number = PartNumber::new(row.number).filter(|_| upload.parts.contains(row.number));
             let Some(number) = number else { continue };
-            if parts.len() == max {
+            if parts.len() == parts_max {
                 return Ok((parts, true));
             }
             let size = row.part.size;
-            let checksum = found.part_checksum(row.part).map_err(|error| Refused::from(error).into_answer())?;
+            let checksum = found.part_checksum(row.part).map_err(CallFailure::from)?;
             parts.push(AttributesPart { number, size, checksum });
         }
         if !page.more {

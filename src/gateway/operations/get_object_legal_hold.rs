@@ -1,21 +1,21 @@
-//! `GetObjectLegalHold`: `GET /b/k?legal-hold`
+//! `GET /bucket/key?legal-hold`: shows whether a version has a legal hold.
 
 use cairn_policy::Action;
 use cairn_s3::S3Error;
-use cairn_s3::lock::{LegalHold, no_retention};
+use cairn_s3::lock::{LegalHold, no_lock_configuration};
 use cairn_s3::operation::{GetObjectLegalHold, GetObjectLegalHoldOutput};
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, Effect, OnVersion, Right, Shown};
-use crate::request::{Body, ConditionValues, Exchange, object_lock_off};
+use crate::access::{AdmittedReply, AuthorisedBucket, DecidedWhenFound, Right, ServedIn};
+use crate::request::{Body, ConditionSource, Exchange, object_lock_off};
 
 impl Serve for GetObjectLegalHold {
-    type Access = OnVersion;
-    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+    type Access = DecidedWhenFound;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> OnVersion {
+    fn access(&self) -> DecidedWhenFound {
         let rights = vec![Right::on_object(Action::GetObjectLegalHold, &self.object.key, self.object.version_id)];
-        OnVersion { bucket: self.object.bucket.clone(), rights, effect: Effect::KeepsObjects }
+        DecidedWhenFound { bucket: self.object.bucket.clone(), rights, served_in: ServedIn::AnyRegion }
     }
 
     async fn serve(
@@ -23,12 +23,14 @@ impl Serve for GetObjectLegalHold {
         _: &Exchange,
         bucket: &mut AuthorisedBucket,
         _: Body<'_>,
-    ) -> Result<Shown<Self::Output>, S3Error> {
+    ) -> Result<AdmittedReply<Self::Output>, S3Error> {
         let found = bucket.find_version(&self.object).await?;
-        if !bucket.bucket().settings.object_lock {
+        if !bucket.configuration().settings.object_lock {
             return Err(object_lock_off());
         }
-        let lock = found.version().meta.lock.as_ref().ok_or_else(no_retention)?;
+        let lock = found.version().meta.lock.as_ref().ok_or_else(no_lock_configuration)?;
+        // A lock with only a retention counts as `Off` here. `GetObject` and `HeadObject` leave their header out
+        // instead.
         let legal_hold = if lock.legal_hold { LegalHold::On } else { LegalHold::Off };
         Ok(found.show(GetObjectLegalHoldOutput { legal_hold }))
     }

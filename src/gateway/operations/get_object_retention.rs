@@ -1,21 +1,21 @@
-//! `GetObjectRetention`: `GET /b/k?retention`
+//! `GET /bucket/key?retention`: shows a version's retention.
 
 use cairn_policy::Action;
 use cairn_s3::S3Error;
-use cairn_s3::lock::no_retention;
+use cairn_s3::lock::no_lock_configuration;
 use cairn_s3::operation::{GetObjectRetention, GetObjectRetentionOutput};
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, Effect, OnVersion, Right, Shown};
-use crate::request::{Body, ConditionValues, Exchange, object_lock_off};
+use crate::access::{AdmittedReply, AuthorisedBucket, DecidedWhenFound, Right, ServedIn};
+use crate::request::{Body, ConditionSource, Exchange, object_lock_off};
 
 impl Serve for GetObjectRetention {
-    type Access = OnVersion;
-    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+    type Access = DecidedWhenFound;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> OnVersion {
+    fn access(&self) -> DecidedWhenFound {
         let rights = vec![Right::on_object(Action::GetObjectRetention, &self.object.key, self.object.version_id)];
-        OnVersion { bucket: self.object.bucket.clone(), rights, effect: Effect::KeepsObjects }
+        DecidedWhenFound { bucket: self.object.bucket.clone(), rights, served_in: ServedIn::AnyRegion }
     }
 
     async fn serve(
@@ -23,12 +23,13 @@ impl Serve for GetObjectRetention {
         _: &Exchange,
         bucket: &mut AuthorisedBucket,
         _: Body<'_>,
-    ) -> Result<Shown<Self::Output>, S3Error> {
+    ) -> Result<AdmittedReply<Self::Output>, S3Error> {
         let found = bucket.find_version(&self.object).await?;
-        if !bucket.bucket().settings.object_lock {
+        if !bucket.configuration().settings.object_lock {
             return Err(object_lock_off());
         }
-        let retention = found.version().meta.lock.as_ref().and_then(|lock| lock.retention).ok_or_else(no_retention)?;
+        let retention =
+            found.version().meta.lock.as_ref().and_then(|lock| lock.retention).ok_or_else(no_lock_configuration)?;
         Ok(found.show(GetObjectRetentionOutput { retention }))
     }
 }

@@ -1,20 +1,20 @@
-//! `GetObjectTagging`: `GET /b/k?tagging`
+//! `GET /bucket/key?tagging`: shows a version's tags.
 
 use cairn_s3::S3Error;
 use cairn_s3::operation::{GetObjectTagging, GetObjectTaggingOutput};
 use cairn_s3::tagging::TagSet;
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, Effect, OnVersion, READ_TAGS, Right, Shown};
-use crate::request::{Body, ConditionValues, Exchange};
+use crate::access::{AdmittedReply, AuthorisedBucket, DecidedWhenFound, READ_TAGS, Right, ServedIn};
+use crate::request::{Body, ConditionSource, Exchange};
 
 impl Serve for GetObjectTagging {
-    type Access = OnVersion;
-    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+    type Access = DecidedWhenFound;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> OnVersion {
+    fn access(&self) -> DecidedWhenFound {
         let rights = vec![Right::on_version(READ_TAGS, &self.object.key, self.object.version_id)];
-        OnVersion { bucket: self.object.bucket.clone(), rights, effect: Effect::KeepsObjects }
+        DecidedWhenFound { bucket: self.object.bucket.clone(), rights, served_in: ServedIn::AnyRegion }
     }
 
     async fn serve(
@@ -22,9 +22,9 @@ impl Serve for GetObjectTagging {
         _: &Exchange,
         bucket: &mut AuthorisedBucket,
         _: Body<'_>,
-    ) -> Result<Shown<Self::Output>, S3Error> {
+    ) -> Result<AdmittedReply<Self::Output>, S3Error> {
         let found = bucket.find_version(&self.object).await?;
         let tags = TagSet::from_stored(found.version().meta.tags.clone());
-        Ok(found.show(GetObjectTaggingOutput { tags, version_id: bucket.bucket().shown_id(found.version().id()) }))
+        Ok(found.show(GetObjectTaggingOutput { tags, version_id: bucket.shown_id(found.version().id()) }))
     }
 }

@@ -1,4 +1,4 @@
-//! `GetPart`: `GET /b/k?part&partNumber&uploadId`
+//! `GET /bucket/key?part&partNumber&uploadId`: returns one part of a multipart upload.
 
 use cairn_catalog::query::{BodyRange, LookupTarget, PartTarget};
 use cairn_catalog::rows::{EncryptionMode, PartRow, VersioningMode};
@@ -9,19 +9,19 @@ use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::ObjectKey;
 
 use super::Serve;
-use crate::access::{Admitted, AuthorisedBucket, Effect, OnVersion, READ, Right, Shown};
-use crate::encryption::shown;
-use crate::request::{Body, ConditionValues, Exchange, Refused, Reply};
-use crate::steps::download::{bytes_of, start_of};
+use crate::access::{Admitted, AdmittedReply, AuthorisedBucket, DecidedWhenFound, READ, Right, ServedIn};
+use crate::encryption::shown_encryption;
+use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply};
+use crate::steps::download::{bytes_of, lookup_range};
 use crate::steps::encryption::unlocked;
 
 impl Serve for GetPart {
-    type Access = OnVersion;
-    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+    type Access = DecidedWhenFound;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> OnVersion {
+    fn access(&self) -> DecidedWhenFound {
         // The rights depend on the upload. `rights_to_read` names them once the upload is found.
-        OnVersion { bucket: self.bucket.clone(), rights: Vec::new(), effect: Effect::KeepsObjects }
+        DecidedWhenFound { bucket: self.bucket.clone(), rights: Vec::new(), served_in: ServedIn::AnyRegion }
     }
 
     async fn serve(
@@ -29,7 +29,7 @@ impl Serve for GetPart {
         exchange: &Exchange,
         bucket: &mut AuthorisedBucket,
         _: Body<'_>,
-    ) -> Result<Shown<Self::Output>, S3Error> {
+    ) -> Result<AdmittedReply<Self::Output>, S3Error> {
         let found = bucket.find_part(lookup(&self), |bucket, found| rights_to_read(bucket, &self.key, found)).await?;
         refuse_customer_key(&found)?;
         let part = found.found_part().and_then(|part| part.row.clone()).ok_or(S3ErrorCode::NoSuchPart)?;
@@ -42,7 +42,7 @@ impl Serve for GetPart {
 
 fn lookup(get: &GetPart) -> ReadRequest {
     let part = PartTarget { upload: get.upload_id, number: get.part_number.get(), ..PartTarget::default() };
-    let body = get.range.map_or(BodyRange::From(0), start_of);
+    let body = get.range.map_or(BodyRange::From(0), lookup_range);
     ReadRequest { key: get.key.clone(), target: LookupTarget::Part(Box::new(part)), body }
 }
 
@@ -81,7 +81,7 @@ fn describe(
     let (version, status) = (found.version(), status_of(found));
     let checksum = match get.checksum_mode {
         ChecksumMode::Off => None,
-        ChecksumMode::Enabled => found.part_checksum(part).map_err(|error| Refused::from(error).into_answer())?,
+        ChecksumMode::Enabled => found.part_checksum(part).map_err(CallFailure::from)?,
     };
     Ok(GetPartOutput {
         status,
@@ -89,8 +89,8 @@ fn describe(
         range: get.range.map(|range| range.resolve(found.size())).transpose()?,
         etag: version.facts.etag.clone(),
         checksum,
-        version_id: bucket.bucket().shown_id(version.id()).filter(|_| status == UploadStatus::Completed),
-        encryption: shown(version.meta.encryption.as_ref(), None),
+        version_id: bucket.shown_id(version.id()).filter(|_| status == UploadStatus::Completed),
+        encryption: shown_encryption(version.meta.encryption.as_ref(), None),
         storage_class: version.meta.class,
     })
 }

@@ -5,19 +5,19 @@ use cairn_s3::S3Error;
 use cairn_s3::operation::{HeadBucket, HeadBucketOutput};
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, Effect, OnBucket, Right};
+use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn};
 use crate::buckets::Freshness;
-use crate::request::{Body, ConditionValues, Exchange, Reply};
+use crate::request::{Body, ConditionSource, Exchange, Reply};
 
 impl Serve for HeadBucket {
-    type Access = OnBucket;
-    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+    type Access = DecidedFirst;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> OnBucket {
-        OnBucket {
+    fn access(&self) -> DecidedFirst {
+        DecidedFirst {
             bucket: self.bucket.clone(),
             rights: vec![Right::on_bucket(Action::ListBucket)],
-            effect: Effect::KeepsObjects,
+            served_in: ServedIn::AnyRegion,
             freshness: Freshness::Current,
         }
     }
@@ -28,6 +28,6 @@ impl Serve for HeadBucket {
         bucket: &mut AuthorisedBucket,
         _: Body<'_>,
     ) -> Result<Reply<Self::Output>, S3Error> {
-        Ok(HeadBucketOutput { bucket: self.bucket, region: bucket.bucket().region.clone() }.into())
+        Ok(HeadBucketOutput { bucket: self.bucket, region: bucket.configuration().region.clone() }.into())
     }
 }

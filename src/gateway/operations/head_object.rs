@@ -1,19 +1,19 @@
-//! `HeadObject`: `HEAD /b/k`
+//! `HEAD /bucket/key`: returns an object's headers without its bytes.
 
 use cairn_catalog::query::BodyRange;
 use cairn_s3::S3Error;
 use cairn_s3::operation::{ChecksumMode, HeadObject, HeadObjectOutput};
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, Shown};
+use crate::access::{AdmittedReply, AuthorisedBucket};
 use crate::encryption::check_customer_key;
-use crate::request::{Body, ConditionValues, Exchange};
+use crate::request::{Body, ConditionSource, Exchange};
 use crate::steps::download::{OnDownload, describe};
 use crate::steps::encryption::unlocked;
 
 impl Serve for HeadObject {
     type Access = OnDownload;
-    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
     fn access(&self) -> OnDownload {
         OnDownload::of(&self.read)
@@ -24,7 +24,7 @@ impl Serve for HeadObject {
         exchange: &Exchange,
         bucket: &mut AuthorisedBucket,
         _: Body<'_>,
-    ) -> Result<Shown<Self::Output>, S3Error> {
+    ) -> Result<AdmittedReply<Self::Output>, S3Error> {
         let read = &self.read;
         let mut found = bucket.find_object(&read.key, read.version_id, BodyRange::Nothing).await?;
         // The answer has no body, so the data key is needed only to decrypt the checksum.
@@ -34,7 +34,7 @@ impl Serve for HeadObject {
                 check_customer_key(found.version().meta.encryption.as_ref(), read.customer_key.as_ref())?;
             }
         }
-        let answer = describe(bucket, read, &found).await?;
-        Ok(found.show(HeadObjectOutput { head: answer.head }))
+        let output = describe(bucket, read, &found).await?;
+        Ok(found.show(HeadObjectOutput { head: output.head }))
     }
 }

@@ -9,11 +9,11 @@ use cairn_s3::operation::{BucketEntry, ListBuckets, ListBucketsOutput, PageStart
 use super::Serve;
 use crate::access::OnAccount;
 use crate::limits::BUCKETS_PER_QUERY;
-use crate::request::{Body, ConditionValues, Exchange, Owners, Reply, catalog_failed};
+use crate::request::{Body, ConditionSource, Exchange, Owners, Reply, catalog_failed};
 
 impl Serve for ListBuckets {
     type Access = OnAccount;
-    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
     fn access(&self) -> OnAccount {
         OnAccount { action: Action::ListAllMyBuckets }
@@ -25,8 +25,8 @@ impl Serve for ListBuckets {
         let found = find_buckets(exchange, &self, max + 1).await?;
         let is_truncated = found.len() > max;
         let buckets = found.into_iter().take(max).map(entry).collect();
-        let (caller, _) = exchange.account()?;
-        let owner = Owners::of(exchange, [caller].into_iter().collect()).await.show(caller);
+        let (caller, _) = exchange.require_account()?;
+        let owner = Owners::one(exchange, caller).await;
         Ok(ListBucketsOutput { request: self, owner, buckets, is_truncated }.into())
     }
 }

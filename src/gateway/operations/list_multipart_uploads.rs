@@ -7,20 +7,20 @@ use cairn_s3::S3Error;
 use cairn_s3::operation::{ListMultipartUploads, ListMultipartUploadsOutput, PageStart, UploadEntry, UploadListEntry};
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, Effect, OnBucket, Right, retry_on_bucket_change};
-use crate::request::{Body, ConditionValues, Exchange, Owners, Reply};
+use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn, retry_on_bucket_change};
+use crate::request::{Body, ConditionSource, Exchange, Owners, Reply};
 use crate::steps::facts::upload_checksum;
 use crate::steps::listing;
 
 impl Serve for ListMultipartUploads {
-    type Access = OnBucket;
-    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+    type Access = DecidedFirst;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> OnBucket {
-        OnBucket {
+    fn access(&self) -> DecidedFirst {
+        DecidedFirst {
             bucket: self.bucket.clone(),
             rights: vec![Right::on_bucket(Action::ListBucketMultipartUploads)],
-            effect: Effect::KeepsObjects,
+            served_in: ServedIn::AnyRegion,
             freshness: listing::freshness(self.max_uploads),
         }
     }
@@ -32,8 +32,8 @@ impl Serve for ListMultipartUploads {
         _: Body<'_>,
     ) -> Result<Reply<Self::Output>, S3Error> {
         let objects = exchange.gateway.objects();
-        let wanted = listing::request(&self.scope, position(&self), self.max_uploads);
-        let page = retry_on_bucket_change!(bucket, |view| objects.list_uploads(&view, wanted.clone()))?;
+        let query = listing::request(&self.scope, position(&self), self.max_uploads);
+        let page = retry_on_bucket_change!(bucket, |view| objects.list_uploads(&view, query.clone()))?;
         let is_truncated = page.next.is_some();
         let accounts = page.entries.iter().flat_map(|upload| [&upload.initiator, &upload.owner]).collect();
         let owners = Owners::of(exchange, accounts).await;

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use cairn_catalog::query::{ListPosition, ListedVersion, VersionPosition};
-use cairn_catalog::rows::{ChecksumForm, VersionKind};
+use cairn_catalog::rows::VersionKind;
 use cairn_policy::Action;
 use cairn_s3::S3Error;
 use cairn_s3::operation::{ListObjectVersions, ListObjectVersionsOutput, PageStart, VersionEntry, VersionListEntry};
@@ -10,20 +10,19 @@ use cairn_s3::response::ObjectEntry;
 use cairn_types::{UnixMillis, VersionId};
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, Effect, OnBucket, Right, retry_on_bucket_change};
-use crate::request::{Body, ConditionValues, Exchange, Owners, Reply};
-use crate::steps::facts::listed_checksum;
+use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn, retry_on_bucket_change};
+use crate::request::{Body, ConditionSource, Exchange, Owners, Reply};
 use crate::steps::listing;
 
 impl Serve for ListObjectVersions {
-    type Access = OnBucket;
-    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+    type Access = DecidedFirst;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> OnBucket {
-        OnBucket {
+    fn access(&self) -> DecidedFirst {
+        DecidedFirst {
             bucket: self.bucket.clone(),
             rights: vec![Right::on_bucket(Action::ListBucketVersions)],
-            effect: Effect::KeepsObjects,
+            served_in: ServedIn::AnyRegion,
             freshness: listing::freshness(self.max_keys),
         }
     }
@@ -35,8 +34,8 @@ impl Serve for ListObjectVersions {
         _: Body<'_>,
     ) -> Result<Reply<Self::Output>, S3Error> {
         let objects = exchange.gateway.objects();
-        let wanted = listing::request(&self.scope, position(&self), self.max_keys);
-        let page = retry_on_bucket_change!(bucket, |view| objects.list_versions(&view, wanted.clone()))?;
+        let query = listing::request(&self.scope, position(&self), self.max_keys);
+        let page = retry_on_bucket_change!(bucket, |view| objects.list_versions(&view, query.clone()))?;
         let is_truncated = page.next.is_some();
         let owners = Owners::of(exchange, page.entries.iter().map(|version| &version.owner).collect()).await;
         let entries = listing::merged(
@@ -72,15 +71,14 @@ fn entry(listed: ListedVersion, owners: &Owners) -> VersionEntry {
     if listed.kind == VersionKind::DeleteMarker {
         return VersionEntry::DeleteMarker { version_id, is_latest, key, last_modified, owner };
     }
-    let form = listed.facts.checksums.first();
-    let form = form.map(|sum| ChecksumForm { algorithm: sum.algorithm, kind: sum.kind });
+    let checksum = listed.facts.checksums.first().map(|checksum| (checksum.algorithm, checksum.kind));
     let object = ObjectEntry {
         key,
         size: listed.facts.size,
         etag: listed.facts.etag,
         last_modified,
         owner,
-        checksum: listed_checksum(form.as_ref()),
+        checksum,
         storage_class: listed.class,
     };
     VersionEntry::Object { version_id, is_latest, object }

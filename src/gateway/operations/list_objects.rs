@@ -5,19 +5,19 @@ use cairn_s3::S3Error;
 use cairn_s3::operation::{ListObjects, ListObjectsOutput};
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, Effect, OnBucket, Right, retry_on_bucket_change};
-use crate::request::{Body, ConditionValues, Exchange, Reply};
+use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn, retry_on_bucket_change};
+use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::listing;
 
 impl Serve for ListObjects {
-    type Access = OnBucket;
-    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+    type Access = DecidedFirst;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> OnBucket {
-        OnBucket {
+    fn access(&self) -> DecidedFirst {
+        DecidedFirst {
             bucket: self.bucket.clone(),
             rights: vec![Right::on_bucket(Action::ListBucket)],
-            effect: Effect::KeepsObjects,
+            served_in: ServedIn::AnyRegion,
             freshness: listing::freshness(self.max_keys),
         }
     }
@@ -29,8 +29,8 @@ impl Serve for ListObjects {
         _: Body<'_>,
     ) -> Result<Reply<Self::Output>, S3Error> {
         let objects = exchange.gateway.objects();
-        let wanted = listing::request(&self.scope, listing::position(self.position()), self.max_keys);
-        let page = retry_on_bucket_change!(bucket, |view| objects.list_objects(&view, wanted.clone()))?;
+        let query = listing::request(&self.scope, listing::position(self.position()), self.max_keys);
+        let page = retry_on_bucket_change!(bucket, |view| objects.list_objects(&view, query.clone()))?;
         let is_truncated = page.next.is_some();
         let owners = listing::owners_of(exchange, &page).await;
         let entries = listing::object_entries(page, Some(&owners));

@@ -10,21 +10,21 @@ use cairn_s3::operation::{ListParts, ListPartsOutput, PartEntry};
 use cairn_s3::range::PartNumber;
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, Effect, OnBucket, Right, retry_on_bucket_change};
+use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn, retry_on_bucket_change};
 use crate::buckets::Freshness;
-use crate::request::{Body, ConditionValues, Exchange, Owners, Reply, failed};
+use crate::request::{Body, ConditionSource, Exchange, Owners, Reply, log_and_convert};
 use crate::steps::encryption::part_key;
 use crate::steps::facts::upload_checksum;
 
 impl Serve for ListParts {
-    type Access = OnBucket;
-    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+    type Access = DecidedFirst;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> OnBucket {
-        OnBucket {
+    fn access(&self) -> DecidedFirst {
+        DecidedFirst {
             bucket: self.bucket.clone(),
             rights: vec![Right::on_upload(Action::ListMultipartUploadParts, &self.key, Some(self.upload_id))],
-            effect: Effect::KeepsObjects,
+            served_in: ServedIn::AnyRegion,
             freshness: Freshness::Cached,
         }
     }
@@ -83,9 +83,10 @@ async fn checksum_key(
 /// Builds the listing entry for a part, including its checksum in the upload's algorithm.
 fn entry(upload: &UploadRow, listed: PartWithNumber, key: Option<&SealingKey>) -> Result<Option<PartEntry>, S3Error> {
     let Some(number) = PartNumber::new(listed.number) else { return Ok(None) };
-    let part = decrypt_part_checksums(listed.part, key).map_err(|error| failed(&ObjectError::Sealed(error)))?;
-    let promised = upload.checksum.map(|form| form.algorithm);
-    let checksum = part.checksums.iter().find(|checksum| Some(checksum.algorithm) == promised);
+    let part =
+        decrypt_part_checksums(listed.part, key).map_err(|error| log_and_convert(&ObjectError::Sealed(error)))?;
+    let upload_algorithm = upload.checksum.map(|form| form.algorithm);
+    let checksum = part.checksums.iter().find(|checksum| Some(checksum.algorithm) == upload_algorithm);
     Ok(Some(PartEntry {
         number,
         last_modified: part.modified,

@@ -7,12 +7,12 @@ use cairn_s3::tagging::TagSet;
 
 use super::Serve;
 use crate::access::{AuthorisedBucket, OnArn};
-use crate::request::{Body, ConditionValues, Exchange, Reply};
+use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::bucket_configuration::tagging;
 
 impl Serve for ListTagsForResource {
     type Access = OnArn;
-    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
     fn access(&self) -> OnArn {
         OnArn { bucket: self.bucket.clone(), action: Action::ListTagsForResource }
@@ -25,7 +25,7 @@ impl Serve for ListTagsForResource {
         _: Body<'_>,
     ) -> Result<Reply<Self::Output>, S3Error> {
         let bucket = OnArn::bucket(granted)?;
-        let tags = TagSet::from_stored(tagging::pairs(bucket.bucket())?);
+        let tags = TagSet::from_stored(tagging::pairs(bucket.configuration())?);
         Ok(ListTagsForResourceOutput { tags }.into())
     }
 }

@@ -60,17 +60,17 @@ pub(crate) use preflight::serve_preflight;
 pub(crate) use sts::serve_sts;
 
 use crate::access::Access;
-use crate::request::{Body, ConditionValues, Exchange};
+use crate::request::{Body, ConditionSource, Exchange};
 
 /// Says what an operation needs and what it does.
 ///
 /// No item has a default, so a new operation does not compile until it states all of them.
 pub(crate) trait Serve: S3Operation {
-    /// The kind of access, which also says when access is decided. `OnBucket` is decided before [`Self::serve`] is
-    /// called. `OnVersion` is decided when the operation has found its version.
+    /// The kind of access, which also says when access is decided. `DecidedFirst` is decided before [`Self::serve`] is
+    /// called. `DecidedWhenFound` is decided when the operation has found its version.
     type Access: Access;
     /// Where the request has the values that policy conditions can test.
-    const CONDITION_VALUES: ConditionValues;
+    const CONDITION_SOURCE: ConditionSource;
 
     /// Returns the access that this request needs, with all its rights.
     fn access(&self) -> Self::Access;

@@ -1,4 +1,5 @@
-//! `PostObject`: `POST /b` with an HTML form. `pipeline/form.rs` has read the fields and authenticated their sender.
+//! `POST /bucket` with an HTML form: stores its file. `pipeline/form.rs` has read the fields and authenticated their
+//! sender.
 
 use cairn_s3::S3Error;
 use cairn_s3::form::SuccessAction;
@@ -11,7 +12,7 @@ use super::put_object::store;
 use crate::access::Access;
 use crate::request::{Answer, Exchange, Payload};
 
-/// The file of a form, with the requests that the form's fields make.
+/// The file of a form, with the settings from the form's fields.
 pub(crate) struct PostedFile<'b> {
     /// The PUT that would store the same object.
     pub(crate) put: PutObject,

@@ -1,4 +1,4 @@
-//! `OPTIONS /b` and `OPTIONS /b/k`: a browser's preflight. It needs no rights.
+//! `OPTIONS /bucket` and `OPTIONS /bucket/key`: a browser's preflight. It needs no rights.
 
 use cairn_runtime::Instant;
 use cairn_s3::S3Error;

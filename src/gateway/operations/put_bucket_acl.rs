@@ -8,21 +8,21 @@ use cairn_s3::operation::PutBucketAcl;
 use cairn_s3::response::EmptyOk;
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, Effect, OnBucket, Right, retry_on_bucket_change};
+use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn, retry_on_bucket_change};
 use crate::buckets::Freshness;
-use crate::request::{Body, ConditionValues, Exchange, Reply};
+use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::acl::ResolvedAcl;
 use crate::steps::bucket_configuration::Change;
 
 impl Serve for PutBucketAcl {
-    type Access = OnBucket;
-    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+    type Access = DecidedFirst;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> OnBucket {
-        OnBucket {
+    fn access(&self) -> DecidedFirst {
+        DecidedFirst {
             bucket: self.bucket.clone(),
             rights: vec![Right::on_bucket(Action::PutBucketAcl)],
-            effect: Effect::KeepsObjects,
+            served_in: ServedIn::AnyRegion,
             freshness: Freshness::Current,
         }
     }
@@ -35,10 +35,10 @@ impl Serve for PutBucketAcl {
         body: Body<'_>,
     ) -> Result<Reply<Self::Output>, S3Error> {
         self.checksums.verify(body.document())?;
-        let given = ResolvedAcl::of_change(exchange, ReplacementAcl::new(self.acl, body.document())?).await?;
-        retry_on_bucket_change!(bucket, |_view| async {
-            let acl = given.for_bucket(&bucket.bucket().access)?;
-            let settings = BucketSettings { acl, ..bucket.bucket().settings.clone() };
+        let new_acl = ResolvedAcl::of_change(exchange, ReplacementAcl::new(self.acl, body.document())?).await?;
+        retry_on_bucket_change!(bucket, async {
+            let acl = new_acl.for_bucket(bucket.access())?;
+            let settings = BucketSettings { acl, ..bucket.configuration().settings.clone() };
             Change::settings(settings).apply(exchange, bucket).await
         })?;
         Ok(EmptyOk.into())

@@ -8,20 +8,20 @@ use cairn_s3::operation::{BucketConfiguration, PutBucketConfiguration, PutBucket
 use cairn_s3::tagging::{TagHolder, TagSet};
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, Effect, OnBucket, Right, retry_on_bucket_change};
+use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn, retry_on_bucket_change};
 use crate::buckets::Freshness;
-use crate::request::{Body, ConditionValues, Exchange, Reply};
+use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::bucket_configuration::{Change, actions, object_lock, ownership, policy, replication, versioning};
 
 impl Serve for PutBucketConfiguration {
-    type Access = OnBucket;
-    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+    type Access = DecidedFirst;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> OnBucket {
-        OnBucket {
+    fn access(&self) -> DecidedFirst {
+        DecidedFirst {
             bucket: self.bucket.clone(),
             rights: vec![Right::on_bucket(actions::to_set(self.kind))],
-            effect: Effect::KeepsObjects,
+            served_in: ServedIn::AnyRegion,
             freshness: Freshness::Current,
         }
     }
@@ -35,7 +35,7 @@ impl Serve for PutBucketConfiguration {
     ) -> Result<Reply<Self::Output>, S3Error> {
         let document = body.document();
         self.checksums.verify(document)?;
-        retry_on_bucket_change!(bucket, |_view| async {
+        retry_on_bucket_change!(bucket, async {
             change_of(exchange, bucket, &self, document).await?.apply(exchange, bucket).await
         })?;
         Ok(PutBucketConfigurationOutput { kind: self.kind }.into())
@@ -58,11 +58,11 @@ async fn change_of(
         BucketConfiguration::RequestPayment => store(RequestPayment::parse(document)?.to_xml()),
         BucketConfiguration::Tagging => store(TagSet::parse_document(TagHolder::Bucket, document)?.to_xml()),
 
-        BucketConfiguration::ObjectLock => object_lock::change(bucket.bucket(), document)?,
-        BucketConfiguration::OwnershipControls => ownership::change(bucket.bucket(), document)?,
+        BucketConfiguration::ObjectLock => object_lock::change(bucket.configuration(), document)?,
+        BucketConfiguration::OwnershipControls => ownership::change(bucket.configuration(), document)?,
         BucketConfiguration::Policy => policy::change(exchange, bucket, put, document).await?,
         BucketConfiguration::Replication => Box::pin(replication::change(exchange, bucket, document)).await?,
-        BucketConfiguration::Versioning => versioning::change(bucket.bucket(), document)?,
+        BucketConfiguration::Versioning => versioning::change(bucket.configuration(), document)?,
         // `cairn-s3` refuses the other kinds when it parses the request.
         _ => return Err(S3Error::not_implemented_operation()),
     })

@@ -1,4 +1,4 @@
-//! `PutObject`: `PUT /b/k`. The answer is sent after the version is durable and visible.
+//! `PUT /bucket/key`: stores an object. The answer is sent after the version is durable and visible.
 //!
 //! Two special kinds of PUT have their own files: `append` and `archive`.
 
@@ -15,23 +15,23 @@ use cairn_s3::operation::{PutObject, PutObjectOutput};
 use cairn_types::{ObjectKey, VersionId};
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, Effect, OnBucket, Right};
+use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn};
 use crate::buckets::Freshness;
-use crate::encryption::{NewEncryption, shown};
-use crate::request::{Body, BodyChecks, ConditionValues, Exchange, Payload, Reply, StagedBody};
+use crate::encryption::{NewEncryption, shown_encryption};
+use crate::request::{Body, BodyChecks, ConditionSource, Exchange, Payload, Reply, StagedBody};
 use crate::steps::encryption::{new_encryption, whole_seal};
-use crate::steps::new_object::{Protection, meta, rights_of_new_object, with_settings};
+use crate::steps::new_object::{Protection, new_meta, rights_of_new_object};
 use crate::steps::preconditions::with_condition;
 
 impl Serve for PutObject {
-    type Access = OnBucket;
-    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+    type Access = DecidedFirst;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> OnBucket {
-        OnBucket {
+    fn access(&self) -> DecidedFirst {
+        DecidedFirst {
             bucket: self.bucket.clone(),
             rights: rights_to_put(self, &self.key),
-            effect: Effect::ChangesObjects,
+            served_in: ServedIn::WritingRegion,
             freshness: Freshness::Cached,
         }
     }
@@ -66,7 +66,7 @@ pub(super) async fn store(
     put: PutObject,
     payload: Payload<'_>,
 ) -> Result<PutObjectOutput, S3Error> {
-    let protection = Protection::admit(exchange, bucket, &put).await?;
+    let protection = Protection::checked(exchange, bucket, &put).await?;
     let encryption = new_encryption(exchange, bucket, &put.settings.encryption).await?;
     let body = stage_body(exchange, bucket, &put, encryption.as_ref(), payload).await?;
     let published = publish(bucket, put, &protection, encryption, &body).await?;
@@ -99,14 +99,14 @@ async fn publish(
     encryption: Option<NewEncryption>,
     body: &StagedBody,
 ) -> Result<NewVersion, S3Error> {
-    let mut meta = with_settings(meta(&protection.writer, put.headers, put.user_metadata), put.tags, &put.settings);
+    let mut meta = new_meta(&protection.writer, put.headers, put.user_metadata, put.tags, &put.settings);
     meta.encryption = encryption.map(|new| new.row);
     let request = PutRequest { key: put.key, precondition: put.precondition.clone(), meta, checksum: body.checksum };
     let published = protection.publish(bucket, &request, &body.staged).await;
     let published = published.map_err(|error| with_condition(error, &put.precondition))?;
     Ok(NewVersion {
-        id: bucket.bucket().new_id(published.id()),
-        encryption: shown(request.meta.encryption.as_ref(), put.settings.encryption.customer_key()),
+        id: bucket.configuration().new_id(published.id()),
+        encryption: shown_encryption(request.meta.encryption.as_ref(), put.settings.encryption.customer_key()),
     })
 }
 

@@ -1,4 +1,4 @@
-//! `PutObjectAcl`: `PUT /b/k?acl`. The version's id, content and modification time do not change.
+//! `PUT /bucket/key?acl`: replaces a version's ACL. The version's id, content and modification time do not change.
 
 use cairn_catalog::command::{AclChange, VersionChange};
 use cairn_objects::UpdateRequest;
@@ -10,20 +10,22 @@ use cairn_types::record::Record;
 use cairn_types::s3::VersionSelector;
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, Effect, OnVersion, Right, Shown, VersionActions, retry_on_bucket_change};
+use crate::access::{
+    AdmittedReply, AuthorisedBucket, DecidedWhenFound, Right, ServedIn, VersionActions, retry_on_bucket_change,
+};
 use crate::limits::VERSION_TRIES_MAX;
-use crate::request::{Body, ConditionValues, Exchange, Refused};
+use crate::request::{Body, CallFailure, ConditionSource, Exchange};
 use crate::steps::acl::ResolvedAcl;
 
 const CHANGE_ACL: VersionActions = VersionActions { latest: Action::PutObjectAcl, by_id: Action::PutObjectVersionAcl };
 
 impl Serve for PutObjectAcl {
-    type Access = OnVersion;
-    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+    type Access = DecidedWhenFound;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> OnVersion {
+    fn access(&self) -> DecidedWhenFound {
         let rights = vec![Right::on_version(CHANGE_ACL, &self.object.key, self.object.version_id)];
-        OnVersion { bucket: self.object.bucket.clone(), rights, effect: Effect::ChangesObjects }
+        DecidedWhenFound { bucket: self.object.bucket.clone(), rights, served_in: ServedIn::WritingRegion }
     }
 
     async fn serve(
@@ -31,13 +33,14 @@ impl Serve for PutObjectAcl {
         exchange: &Exchange,
         bucket: &mut AuthorisedBucket,
         body: Body<'_>,
-    ) -> Result<Shown<Self::Output>, S3Error> {
+    ) -> Result<AdmittedReply<Self::Output>, S3Error> {
         self.checksums.verify(body.document())?;
         let acl = ResolvedAcl::of_change(exchange, ReplacementAcl::new(self.acl, body.document())?).await?;
         let mut tries = 1;
         loop {
             match change_acl(bucket, &self.object, &acl).await {
-                // The version was replaced after the access check. Retry with the new version.
+                // The version was replaced after the access check, or the bucket's configuration kept changing. Start
+                // again.
                 Err(error) if error.code == S3ErrorCode::OperationAborted && tries < VERSION_TRIES_MAX => tries += 1,
                 result => return result,
             }
@@ -50,11 +53,11 @@ async fn change_acl(
     bucket: &mut AuthorisedBucket,
     object: &ObjectTarget,
     acl: &ResolvedAcl,
-) -> Result<Shown<PutObjectAclOutput>, S3Error> {
+) -> Result<AdmittedReply<PutObjectAclOutput>, S3Error> {
     let found = bucket.find_version(object).await?;
     let version = found.version();
     let changed = retry_on_bucket_change!(bucket, |view| async {
-        let acl = acl.for_object(&bucket.bucket().access, &version.meta.owner)?.map(|acl| acl.encode());
+        let acl = acl.for_object(bucket.access(), &version.meta.owner)?.map(|acl| acl.encode());
         // Target exactly the version that passed the access check, so that a newer one cannot be changed by mistake.
         let update = UpdateRequest {
             key: object.key.clone(),
@@ -62,7 +65,7 @@ async fn change_acl(
             changes: vec![VersionChange::Acl(AclChange { acl, ..AclChange::default() })],
             decided: Some(version.order),
         };
-        bucket.objects().update(&view, update).await.map_err(Refused::from)
+        bucket.objects().update(&view, update).await.map_err(CallFailure::from)
     })?;
-    Ok(found.show(PutObjectAclOutput { version_id: bucket.bucket().shown_id(changed.id()) }))
+    Ok(found.show(PutObjectAclOutput { version_id: bucket.shown_id(changed.id()) }))
 }

@@ -1,4 +1,4 @@
-//! `PutObjectLegalHold`: `PUT /b/k?legal-hold`
+//! `PUT /bucket/key?legal-hold`: sets or lifts the legal hold of a version.
 
 use cairn_catalog::command::VersionChange;
 use cairn_policy::Action;
@@ -8,24 +8,24 @@ use cairn_s3::operation::PutObjectLegalHold;
 use cairn_s3::response::EmptyOk;
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, Effect, OnBucket, Right};
+use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn};
 use crate::buckets::Freshness;
-use crate::request::{Body, BodyConditionValues, ConditionValues, Exchange, Reply};
+use crate::request::{Body, ConditionOverrides, ConditionSource, Exchange, Reply};
 use crate::steps::update_version::update_version;
 
 impl Serve for PutObjectLegalHold {
-    type Access = OnBucket;
-    const CONDITION_VALUES: ConditionValues = ConditionValues::InDocument(|document| BodyConditionValues {
+    type Access = DecidedFirst;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InDocument(|document| ConditionOverrides {
         legal_hold: LegalHold::parse(document).ok(),
-        ..BodyConditionValues::default()
+        ..ConditionOverrides::default()
     });
 
-    fn access(&self) -> OnBucket {
+    fn access(&self) -> DecidedFirst {
         let rights = vec![Right::on_object(Action::PutObjectLegalHold, &self.object.key, self.object.version_id)];
-        OnBucket {
+        DecidedFirst {
             bucket: self.object.bucket.clone(),
             rights,
-            effect: Effect::ChangesObjects,
+            served_in: ServedIn::WritingRegion,
             freshness: Freshness::Cached,
         }
     }

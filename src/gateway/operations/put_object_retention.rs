@@ -1,4 +1,4 @@
-//! `PutObjectRetention`: `PUT /b/k?retention`
+//! `PUT /bucket/key?retention`: changes a version's retention.
 
 use cairn_catalog::command::{RetentionChange, VersionChange};
 use cairn_policy::Action;
@@ -8,24 +8,24 @@ use cairn_s3::operation::PutObjectRetention;
 use cairn_s3::response::EmptyOk;
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, Effect, OnBucket, Right};
+use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn};
 use crate::buckets::Freshness;
-use crate::request::{Body, BodyConditionValues, ConditionValues, Exchange, Reply};
+use crate::request::{Body, ConditionOverrides, ConditionSource, Exchange, Reply};
 use crate::steps::update_version::update_version;
 
 impl Serve for PutObjectRetention {
-    type Access = OnBucket;
-    const CONDITION_VALUES: ConditionValues = ConditionValues::InDocument(|document| BodyConditionValues {
+    type Access = DecidedFirst;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InDocument(|document| ConditionOverrides {
         retention: parse_retention(document).ok().flatten(),
-        ..BodyConditionValues::default()
+        ..ConditionOverrides::default()
     });
 
-    fn access(&self) -> OnBucket {
+    fn access(&self) -> DecidedFirst {
         let rights = vec![Right::on_object(Action::PutObjectRetention, &self.object.key, self.object.version_id)];
-        OnBucket {
+        DecidedFirst {
             bucket: self.object.bucket.clone(),
             rights,
-            effect: Effect::ChangesObjects,
+            served_in: ServedIn::WritingRegion,
             freshness: Freshness::Cached,
         }
     }

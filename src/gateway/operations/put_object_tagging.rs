@@ -1,4 +1,4 @@
-//! `PutObjectTagging`: `PUT /b/k?tagging`
+//! `PUT /bucket/key?tagging`: replaces a version's tags.
 
 use cairn_policy::Action;
 use cairn_s3::S3Error;
@@ -6,27 +6,27 @@ use cairn_s3::operation::{PutObjectTagging, PutObjectTaggingOutput};
 use cairn_s3::tagging::{TagHolder, TagSet};
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, Effect, OnBucket, Right, VersionActions};
+use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn, VersionActions};
 use crate::buckets::Freshness;
-use crate::request::{Body, BodyConditionValues, ConditionValues, Exchange, Reply};
+use crate::request::{Body, ConditionOverrides, ConditionSource, Exchange, Reply};
 use crate::steps::update_version::replace_tags;
 
 const CHANGE_TAGS: VersionActions =
     VersionActions { latest: Action::PutObjectTagging, by_id: Action::PutObjectVersionTagging };
 
 impl Serve for PutObjectTagging {
-    type Access = OnBucket;
-    const CONDITION_VALUES: ConditionValues = ConditionValues::InDocument(|document| BodyConditionValues {
+    type Access = DecidedFirst;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InDocument(|document| ConditionOverrides {
         tags: TagSet::parse_document(TagHolder::Object, document).ok(),
-        ..BodyConditionValues::default()
+        ..ConditionOverrides::default()
     });
 
-    fn access(&self) -> OnBucket {
+    fn access(&self) -> DecidedFirst {
         let rights = vec![Right::on_version(CHANGE_TAGS, &self.object.key, self.object.version_id)];
-        OnBucket {
+        DecidedFirst {
             bucket: self.object.bucket.clone(),
             rights,
-            effect: Effect::ChangesObjects,
+            served_in: ServedIn::WritingRegion,
             freshness: Freshness::Cached,
         }
     }

@@ -1,4 +1,4 @@
-//! `RenameObject`: `PUT /b/k?renameObject`. Moves an object to another key in one step, so every reader finds the
+//! `PUT /bucket/key?renameObject`: moves an object to another key in one step, so every reader finds the
 //! object under exactly one of the two keys.
 
 use cairn_catalog::command::{ETagCondition, HttpConditions};
@@ -13,24 +13,29 @@ use cairn_types::s3::Precondition;
 use cairn_types::{ObjectKey, VersionId};
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, Effect, OnBucket, Right};
+use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn};
 use crate::buckets::Freshness;
 use crate::renames::RenameKeys;
-use crate::request::{Body, ConditionValues, Exchange, Refused, Reply};
+use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply};
 use crate::steps::acl::acl_headers;
 use crate::steps::preconditions::etag_condition;
 
 impl Serve for RenameObject {
-    type Access = OnBucket;
-    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+    type Access = DecidedFirst;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> OnBucket {
+    fn access(&self) -> DecidedFirst {
         let rights = vec![
             Right::on_object(Action::GetObject, &self.source, None),
             Right::on_object(Action::DeleteObject, &self.source, None),
             Right::on_object(Action::PutObject, &self.key, None),
         ];
-        OnBucket { bucket: self.bucket.clone(), rights, effect: Effect::ChangesObjects, freshness: Freshness::Cached }
+        DecidedFirst {
+            bucket: self.bucket.clone(),
+            rights,
+            served_in: ServedIn::WritingRegion,
+            freshness: Freshness::Cached,
+        }
     }
 
     async fn serve(
@@ -55,7 +60,7 @@ impl Serve for RenameObject {
             Some(token) => rename_once(exchange, bucket, request, token).await?,
             None => rename(bucket, &request).await?,
         };
-        Ok(RenameObjectOutput { version_id: bucket.bucket().shown_id(version) }.into())
+        Ok(RenameObjectOutput { version_id: bucket.shown_id(version) }.into())
     }
 }
 
@@ -69,32 +74,34 @@ async fn rename_once(
 ) -> Result<VersionId, S3Error> {
     let renames = exchange.gateway.renames();
     let keys = RenameKeys { key: request.key.clone(), source: request.source.clone() };
-    if let Some(version) = renames.done(bucket.bucket().id, &token, &keys)? {
+    if let Some(version) = renames.done(bucket.id(), &token, &keys)? {
         return Ok(version);
     }
     let version = rename(bucket, &request).await?;
-    renames.keep(bucket.bucket().id, token, keys, version);
+    renames.keep(bucket.id(), token, keys, version);
     Ok(version)
 }
 
 /// Renames the object. Starts again if the source or the bucket's configuration changes meanwhile.
 async fn rename(bucket: &mut AuthorisedBucket, request: &RenameRequest) -> Result<VersionId, S3Error> {
+    // `prepare_retry` ends the loop after `BUCKET_ATTEMPTS_MAX` attempts.
     loop {
         match try_rename(bucket, request).await {
             Ok(version) => return Ok(version),
-            Err(refused) => bucket.prepare_retry(refused).await?,
+            Err(failure) => bucket.prepare_retry(failure).await?,
         }
     }
 }
 
 /// Reads the source, checks the caller's rights for that version, and moves exactly that version.
-async fn try_rename(bucket: &mut AuthorisedBucket, request: &RenameRequest) -> Result<VersionId, Refused> {
-    let found = bucket.find_object(&request.source, None, BodyRange::Nothing).await.map_err(Refused::Answer)?;
+async fn try_rename(bucket: &mut AuthorisedBucket, request: &RenameRequest) -> Result<VersionId, CallFailure> {
+    let found = bucket.find_object(&request.source, None, BodyRange::Nothing).await.map_err(CallFailure::Final)?;
     let source = found.version();
-    if bucket.decided(&request.source, None).is_some_and(|decided| decided != source.order) {
-        return Err(Refused::Version);
+    if bucket.checked_version(&request.source, None).is_some_and(|checked| checked != source.order) {
+        // The source was replaced after the access check.
+        return Err(CallFailure::VersionChanged);
     }
-    check_kept_attributes(bucket, &request.key, &source.meta).await.map_err(Refused::Answer)?;
+    check_kept_attributes(bucket, &request.key, &source.meta).await.map_err(CallFailure::Final)?;
     let request = RenameRequest { decided: Some(source.order), ..request.clone() };
     Ok(bucket.objects().rename(&bucket.view(), request).await?.id())
 }
@@ -102,7 +109,7 @@ async fn try_rename(bucket: &mut AuthorisedBucket, request: &RenameRequest) -> R
 /// Checks that the caller could upload an object with the same tags and ACL to `key`. Otherwise a caller could upload a
 /// public object to `drafts/` and rename it to `private/`, where a policy forbids public objects.
 async fn check_kept_attributes(bucket: &AuthorisedBucket, key: &ObjectKey, meta: &ObjectMeta) -> Result<(), S3Error> {
-    let headers = acl_headers(&bucket.bucket().access, meta)?;
+    let headers = acl_headers(bucket.access(), meta)?;
     let mut rights = vec![Right::on_object(Action::PutObject, key, None)];
     if !meta.tags.is_empty() {
         rights.push(Right::on_new_object(Action::PutObjectTagging, key));

@@ -13,7 +13,7 @@ pub(crate) async fn serve_sts(exchange: &Exchange, form: &[u8]) -> Result<Answer
     OnAccount { action: Action::GetCallerIdentity }.authorise(exchange, None).await?;
     let StsAction::GetCallerIdentity = StsAction::parse(form)?;
     let principal = exchange.caller.principal();
-    let (_, account) = exchange.account()?;
+    let (_, account) = exchange.require_account()?;
     let denied = || S3Error::new(S3ErrorCode::AccessDenied);
     let output = GetCallerIdentityOutput {
         arn: principal.arn().ok_or_else(denied)?,

@@ -7,7 +7,7 @@ use cairn_s3::operation::{Operation, PostObject, PreflightRequest, S3Request, St
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Uri};
 
 use super::Serve;
-use crate::access::{OnAccount, OnArn, OnBucket, OnNewBucket, OnVersion};
+use crate::access::{DecidedFirst, DecidedWhenFound, OnAccount, OnArn, OnNewBucket};
 use crate::buckets::Freshness;
 use crate::steps::download::OnDownload;
 
@@ -30,17 +30,17 @@ impl Needs {
     }
 }
 
-impl From<OnBucket> for Needs {
-    fn from(access: OnBucket) -> Self {
+impl From<DecidedFirst> for Needs {
+    fn from(access: DecidedFirst) -> Self {
         let actions = access.rights.iter().map(|right| right.action).collect();
         Self { actions, decided: Decided::BeforeServing, freshness: access.freshness }
     }
 }
 
-impl From<OnVersion> for Needs {
-    fn from(access: OnVersion) -> Self {
+impl From<DecidedWhenFound> for Needs {
+    fn from(access: DecidedWhenFound) -> Self {
         let actions = access.rights.iter().map(|right| right.action).collect();
-        Self { actions, decided: Decided::WhenFound, freshness: OnVersion::FRESHNESS }
+        Self { actions, decided: Decided::WhenFound, freshness: DecidedWhenFound::FRESHNESS }
     }
 }
 

@@ -7,12 +7,12 @@ use cairn_s3::response::NoContent;
 
 use super::Serve;
 use crate::access::{AuthorisedBucket, OnArn};
-use crate::request::{Body, ConditionValues, Exchange, Reply};
+use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::bucket_configuration::tagging;
 
 impl Serve for UntagResource {
     type Access = OnArn;
-    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
     fn access(&self) -> OnArn {
         OnArn { bucket: self.bucket.clone(), action: Action::UntagResource }

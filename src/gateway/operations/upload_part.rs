@@ -7,22 +7,22 @@ use cairn_s3::S3Error;
 use cairn_s3::operation::{UploadPart, UploadPartOutput};
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, Effect, OnBucket, Right, retry_on_bucket_change};
+use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn, retry_on_bucket_change};
 use crate::buckets::Freshness;
-use crate::encryption::{check_repeated, shown};
-use crate::request::{Body, BodyChecks, ConditionValues, Exchange, Reply, StagedBody};
+use crate::encryption::{check_repeated, shown_encryption};
+use crate::request::{Body, BodyChecks, ConditionSource, Exchange, Reply, StagedBody};
 use crate::steps::encryption::part_seal;
 use crate::steps::facts::upload_checksum;
 
 impl Serve for UploadPart {
-    type Access = OnBucket;
-    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+    type Access = DecidedFirst;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> OnBucket {
-        OnBucket {
+    fn access(&self) -> DecidedFirst {
+        DecidedFirst {
             bucket: self.bucket.clone(),
             rights: vec![Right::on_upload(Action::PutObject, &self.key, Some(self.upload_id))],
-            effect: Effect::ChangesObjects,
+            served_in: ServedIn::WritingRegion,
             freshness: Freshness::Cached,
         }
     }
@@ -51,7 +51,7 @@ impl Serve for UploadPart {
         let output = UploadPartOutput {
             etag: measured.etag(),
             checksum: checksum.map(|sent| sent.value).or(measured.requested_checksum).unwrap_or(measured.crc64_nvme),
-            encryption: shown(encryption, self.encryption.customer_key()),
+            encryption: shown_encryption(encryption, self.encryption.customer_key()),
         };
         Ok(output.into())
     }

@@ -9,23 +9,23 @@ use cairn_s3::operation::{UploadPartCopy, UploadPartCopyOutput};
 use cairn_s3::range::ByteRange;
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, Effect, OnBucket, Right, retry_on_bucket_change};
+use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn, authorise_copy_source, retry_on_bucket_change};
 use crate::buckets::Freshness;
-use crate::encryption::{check_repeated, shown};
-use crate::request::{Body, ConditionValues, Exchange, Refused, Reply, answer_slowly};
+use crate::encryption::{check_repeated, shown_encryption};
+use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply, answer_slowly};
 use crate::steps::copy_source::{find_source, refuse_too_large};
 use crate::steps::encryption::{part_seal, unlocked};
 use crate::steps::facts::upload_checksum;
 
 impl Serve for UploadPartCopy {
-    type Access = OnBucket;
-    const CONDITION_VALUES: ConditionValues = ConditionValues::InHead;
+    type Access = DecidedFirst;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> OnBucket {
-        OnBucket {
+    fn access(&self) -> DecidedFirst {
+        DecidedFirst {
             bucket: self.bucket.clone(),
             rights: vec![Right::on_upload(Action::PutObject, &self.key, Some(self.upload_id))],
-            effect: Effect::ChangesObjects,
+            served_in: ServedIn::WritingRegion,
             freshness: Freshness::Cached,
         }
     }
@@ -48,7 +48,7 @@ async fn copy_part(
     let objects = exchange.gateway.objects();
     let upload = retry_on_bucket_change!(bucket, |view| objects.upload(&view, &copy.key, copy.upload_id))?;
 
-    let mut source_bucket = exchange.source(&copy.source, copy.expected_source_owner).await?;
+    let mut source_bucket = authorise_copy_source(&exchange, &copy.source, copy.expected_source_owner).await?;
     let source = find_source(&mut source_bucket, &copy.source, &copy.source_conditions).await?;
     let source = unlocked(&exchange, source, copy.source_customer_key.as_ref()).await?;
 
@@ -64,7 +64,7 @@ async fn copy_part(
         checksum: upload_checksum(upload.checksum.as_ref()).map(|required| required.algorithm()),
         seal,
     };
-    let staged = objects.stage_copy(target, &source, bytes).await.map_err(Refused::from)?;
+    let staged = objects.stage_copy(target, &source, bytes).await.map_err(CallFailure::from)?;
     let part = PutPart { key: copy.key, upload: copy.upload_id, number: copy.part_number.get(), checksum: None };
     let published = retry_on_bucket_change!(bucket, |view| objects.put_part(&view, part.clone(), &staged))?;
 
@@ -73,8 +73,8 @@ async fn copy_part(
         etag: measured.etag(),
         last_modified: published.modified,
         checksum: measured.requested_checksum.unwrap_or(measured.crc64_nvme),
-        source_version_id: source_bucket.bucket().shown_id(source.version().id()),
-        encryption: shown(encryption, copy.encryption.customer_key()),
+        source_version_id: source_bucket.shown_id(source.version().id()),
+        encryption: shown_encryption(encryption, copy.encryption.customer_key()),
     })
 }
 

@@ -12,7 +12,7 @@ pub(super) struct Authenticated {
     pub(super) caller: Caller,
     /// Facts about the signature; `None` for an anonymous caller.
     pub(super) signature: Option<SignatureFacts>,
-    pub(super) body: BodyProof,
+    pub(super) proof: BodyProof,
 }
 
 /// Verifies the signature in a request's head or URL. Every authenticated [`Caller`] comes from here or from
@@ -26,9 +26,9 @@ pub(super) async fn authenticate(
     let context = ClaimContext { service, addressing: &gateway.settings().addressing, now };
     match Claim::parse(head, &gateway.settings().auth, &context)? {
         Claim::Anonymous(claim) => {
-            Ok(Authenticated { caller: Caller::Anonymous, signature: None, body: claim.into_body() })
+            Ok(Authenticated { caller: Caller::Anonymous, signature: None, proof: claim.into_body() })
         }
-        Claim::Signed(claim) => prove(gateway, claim).await,
+        Claim::Signed(claim) => verify_claim(gateway, claim).await,
     }
 }
 
@@ -39,16 +39,16 @@ pub(super) async fn authenticate_form(
 ) -> Result<Authenticated, S3Error> {
     match Claim::parse_post_policy(fields, &gateway.settings().auth)? {
         Claim::Anonymous(claim) => {
-            Ok(Authenticated { caller: Caller::Anonymous, signature: None, body: claim.into_body() })
+            Ok(Authenticated { caller: Caller::Anonymous, signature: None, proof: claim.into_body() })
         }
-        Claim::Signed(claim) => prove(gateway, claim).await,
+        Claim::Signed(claim) => verify_claim(gateway, claim).await,
     }
 }
 
-async fn prove(gateway: &Gateway, claim: SignedClaim) -> Result<Authenticated, S3Error> {
+async fn verify_claim(gateway: &Gateway, claim: SignedClaim) -> Result<Authenticated, S3Error> {
     let identity = gateway.identities().find(claim.access_key()).await?;
-    identity.admit(claim.session_token(), gateway.context().clock.wall())?;
+    identity.check_usable(claim.session_token(), gateway.context().clock.wall())?;
     let verified = claim.verify(identity.secret(), gateway.signing_keys())?;
     let signature = Some(verified.facts());
-    Ok(Authenticated { caller: Caller::Authenticated(identity), signature, body: verified.into_body() })
+    Ok(Authenticated { caller: Caller::Authenticated(identity), signature, proof: verified.into_body() })
 }

@@ -18,19 +18,19 @@ use crate::limits::RULES_WAIT_MAX;
 use crate::request::Answer;
 
 /// A cross-origin request, and the bucket whose rules apply to it.
-pub(super) struct PageRequest<'a> {
-    asked: CrossOriginRequest<'a>,
+pub(super) struct CorsLookup<'a> {
+    cross_origin: CrossOriginRequest<'a>,
     head: RequestHead<'a>,
     namespace: Option<Namespace>,
     bucket: BucketName,
     began: Moment,
 }
 
-impl<'a> PageRequest<'a> {
+impl<'a> CorsLookup<'a> {
     /// Returns `None` if the request has no `Origin` or names no bucket. Works even if the request could not be parsed.
     /// Also returns `None` for a preflight, which is an operation of its own.
     pub(super) fn of(gateway: &Gateway, head: &RequestHead<'a>, parsed: &Result<S3Request, S3Error>) -> Option<Self> {
-        let asked = CrossOriginRequest::of_request(head.method, head.headers)?;
+        let cross_origin = CrossOriginRequest::of_request(head.method, head.headers)?;
         if *head.method == Method::OPTIONS {
             return None;
         }
@@ -44,22 +44,22 @@ impl<'a> PageRequest<'a> {
                 }
             }
         };
-        Some(Self { asked, head: *head, namespace, bucket, began: gateway.buckets().moment() })
+        Some(Self { cross_origin, head: *head, namespace, bucket, began: gateway.buckets().moment() })
     }
 
     /// Adds the headers that the bucket's rules allow. `resolved` is the bucket's namespace as found by authentication.
-    /// If it is `None`, `meant_namespace` chooses the namespace.
+    /// If it is `None`, `claimed_namespace` chooses the namespace.
     pub(super) async fn add_headers(self, gateway: &Gateway, resolved: Option<Namespace>, answer: &mut Answer) {
         // Cached rules are usually current, because shards reject outdated configurations. But a 400 or 403 may have
         // occurred before any shard was called, so look the rules up again in that case.
         let since = match answer.head.status {
             StatusCode::BAD_REQUEST | StatusCode::FORBIDDEN => self.began,
-            _ => Moment::FIRST,
+            _ => Moment::ANY_CACHED,
         };
         let deadline = gateway.context().clock.now() + RULES_WAIT_MAX;
         let namespace = match resolved {
             Some(namespace) => namespace,
-            None => meant_namespace(gateway, self.namespace, &self.head).await,
+            None => claimed_namespace(gateway, self.namespace, &self.head).await,
         };
         let name = QualifiedName { namespace, name: self.bucket };
         let found = gateway.buckets().find(&name, since, deadline).await;
@@ -68,7 +68,7 @@ impl<'a> PageRequest<'a> {
             .ok()
             .flatten();
         if let Some(rules) = bucket.as_ref().and_then(|bucket| bucket.cors()) {
-            rules.write_headers(&self.asked, &mut answer.head.headers);
+            rules.write_headers(&self.cross_origin, &mut answer.head.headers);
         }
     }
 }
@@ -76,7 +76,11 @@ impl<'a> PageRequest<'a> {
 /// Returns the namespace for an unauthenticated request. If the request names no namespace, uses the namespace of its
 /// access key without verifying the signature. This is safe because the result is used only to find CORS rules, which
 /// reveal no secrets.
-pub(super) async fn meant_namespace(gateway: &Gateway, named: Option<Namespace>, head: &RequestHead<'_>) -> Namespace {
+pub(super) async fn claimed_namespace(
+    gateway: &Gateway,
+    named: Option<Namespace>,
+    head: &RequestHead<'_>,
+) -> Namespace {
     if let Some(named) = named {
         return named;
     }

@@ -10,7 +10,7 @@ use http::Method;
 use sha2::{Digest, Sha256};
 
 use super::authenticate::{Authenticated, authenticate};
-use super::cross_origin::meant_namespace;
+use super::cross_origin::claimed_namespace;
 use super::form::serve_form;
 use super::incoming::{Arrival, AuthorisedRequest, IncomingRequest};
 use crate::access::Access;
@@ -33,7 +33,9 @@ pub(super) fn dispatch(
     body: &mut RequestBody,
 ) -> impl Future<Output = Result<Answer, S3Error>> {
     async move {
-        request_host(&arrival.head())?;
+        // HTTP/1.1 demands exactly one `Host` header. A request that breaks this rule is refused before all other
+        // checks.
+        let _host = request_host(&arrival.head())?;
         let request = match parsed {
             Ok(request) => request,
             Err(error) => return refuse_unparsed(arrival, error, body).await,
@@ -74,6 +76,8 @@ fn run_boxed<'a>(
     incoming: &'a IncomingRequest<'_>,
     body: &'a mut RequestBody,
 ) -> BoxFuture<'a, Result<Answer, S3Error>> {
+    // Expands to one arm for each operation: `Operation::GetObject(operation) => Box::pin(operation.run(..))`. Of each
+    // line of the table, only `$name` is needed here.
     macro_rules! run_any {
         ($($file:ident::{$name:ident $(, $other:ident)*},)+) => {
             match operation {
@@ -84,8 +88,8 @@ fn run_boxed<'a>(
     cairn_s3::with_operations!(run_any)
 }
 
-/// The way from a parsed operation to its answer. Operations that implement [`Serve`] all take the same way. Three
-/// operations take their own, because they cannot be authenticated from the request's head.
+/// Authenticates, authorises and serves one operation. `PostObject`, `PreflightRequest` and `Sts` have their own
+/// implementations, because they cannot be authenticated from the request's head.
 trait Run {
     async fn run(self, incoming: &IncomingRequest<'_>, body: &mut RequestBody) -> Result<Answer, S3Error>;
 }
@@ -99,7 +103,7 @@ impl<O: Serve> Run for O {
     ) -> impl Future<Output = Result<Answer, S3Error>> {
         async move {
             let AuthorisedRequest { exchange, mut granted, body } =
-                incoming.authorise(self.access(), O::CONDITION_VALUES, body).await?;
+                incoming.authorise(self.access(), O::CONDITION_SOURCE, body).await?;
             let is_charged = O::Access::is_charged(&granted);
             let answer: Answer = self.serve(&exchange, &mut granted, body).await?.into();
             Ok(if is_charged { answer.charged() } else { answer })
@@ -119,7 +123,7 @@ impl Run for PreflightRequest {
     async fn run(self, incoming: &IncomingRequest<'_>, _: &mut RequestBody) -> Result<Answer, S3Error> {
         let gateway = incoming.arrival.gateway;
         let deadline = gateway.context().clock.now() + CATALOG_WAIT_MAX;
-        let namespace = meant_namespace(gateway, incoming.namespace.clone(), &incoming.arrival.head()).await;
+        let namespace = claimed_namespace(gateway, incoming.namespace.clone(), &incoming.arrival.head()).await;
         serve_preflight(gateway, namespace, self, deadline).await
     }
 }
@@ -129,7 +133,7 @@ impl Run for PreflightRequest {
 impl Run for Sts {
     async fn run(self, incoming: &IncomingRequest<'_>, body: &mut RequestBody) -> Result<Answer, S3Error> {
         let (gateway, head) = (incoming.arrival.gateway, incoming.arrival.head());
-        let plan = DocumentPlan { sender: Sender::InDocument, proof: None, bytes_max: STS_BODY_BYTES_MAX };
+        let plan = DocumentPlan { sender: Sender::NotYetKnown, proof: None, bytes_max: STS_BODY_BYTES_MAX };
         let form = read_document(gateway, body, head.headers, plan).await?;
         let service = Service::Query { names: STS, body_sha256: Sha256::digest(form.bytes()).into() };
         let Authenticated { caller, signature, .. } = authenticate(gateway, &head, service).await?;

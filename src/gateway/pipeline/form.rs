@@ -12,7 +12,6 @@ use cairn_s3::form::{FormFields, PostPolicy, PostedObject};
 use cairn_s3::operation::{PostObject, PutObject, S3Operation};
 use cairn_s3::payload::BodyProof;
 use cairn_s3::{RequestHead, S3Error, S3ErrorCode};
-use http::HeaderMap;
 use http::header::{CONTENT_LENGTH, TRANSFER_ENCODING};
 
 use super::authenticate::{Authenticated, authenticate_form};
@@ -21,51 +20,57 @@ use crate::gateway::Gateway;
 use crate::http1::RequestBody;
 use crate::limits::DOCUMENT_WAIT_MAX;
 use crate::operations::{PostedFile, serve_post};
-use crate::request::{Answer, BodyConditionValues, Caller, Exchange, FormFile, Notes, Payload, Sender};
+use crate::request::{Answer, Caller, ConditionOverrides, Exchange, FormFile, Notes, Payload, Sender};
 
-/// Answers `POST /b`: reads the fields, authenticates their sender, and hands the file to `PostObject`.
+/// Answers `POST /bucket`: reads the fields, authenticates their sender, and hands the file to `PostObject`.
 pub(super) async fn serve_form(
     incoming: &IncomingRequest<'_>,
     post: &PostObject,
     body: &mut RequestBody,
 ) -> Result<Answer, S3Error> {
     let gateway = incoming.arrival.gateway;
-    refuse_signed_head(gateway, &incoming.arrival.head())?;
-    let mut room = gateway.documents().room_for(Sender::InDocument);
-    let fields = FormFile::begin(body, &post.boundary, &mut room);
-    let Ok(fields) = gateway.context().clock.within(DOCUMENT_WAIT_MAX, fields).await else {
-        return Err(S3ErrorCode::RequestTimeout.into());
-    };
-    let (fields, mut file) = fields?;
+    check_form_head(gateway, &incoming.arrival.head())?;
+    let mut room = gateway.documents().room_for(Sender::NotYetKnown);
+    let reading = FormFile::begin(body, &post.boundary, &mut room);
+    let in_time = gateway.context().clock.within(DOCUMENT_WAIT_MAX, reading).await;
+    let (fields, mut file) = in_time.map_err(|_| S3Error::from(S3ErrorCode::RequestTimeout))??;
 
     let Authenticated { caller, signature, .. } = authenticate_form(gateway, &fields.signature()).await?;
     if matches!(caller, Caller::Authenticated(_)) {
         file.trust_sender();
     }
-    let policy = policy_of(gateway, post, &fields)?;
+    let policy = checked_policy(gateway, post, &fields)?;
     let posted = PostedObject::parse(post.bucket.clone(), &fields)?;
     let mut exchange = Exchange { is_paying: posted.is_requester_paying, ..incoming.exchange(caller, signature) };
-    note_fields(&mut exchange, &posted.put, posted.headers);
+    note_key(&exchange, &posted.put);
+    // Policy conditions test the form's fields in place of the request's headers.
+    Arc::make_mut(&mut exchange.facts).overrides = ConditionOverrides {
+        tags: Some(posted.put.tags.clone()),
+        form: Some(posted.headers),
+        ..ConditionOverrides::default()
+    };
     if posted.put.has_customer_key() {
         incoming.refuse_insecure()?;
     }
 
     let expected_owner = posted.expected_bucket_owner.or(incoming.expected_owner);
-    let file = PostedFile { put: posted.put, success: posted.success, bytes: Payload::of_form(file.under(policy)) };
+    let file = PostedFile {
+        put: posted.put,
+        success: posted.success,
+        bytes: Payload::of_form(file.with_length_limit(policy)),
+    };
     serve_post(&exchange, expected_owner, file).await
 }
 
-/// Shows the form's fields to the access log and to policy conditions, which otherwise see only the request's head.
-fn note_fields(exchange: &mut Exchange, put: &PutObject, fields: HeaderMap) {
-    if let Some(notes) = Notes::of(&exchange.circumstances.parts) {
+/// Gives the object key to the access log, which otherwise sees only the request's head.
+fn note_key(exchange: &Exchange, put: &PutObject) {
+    if let Some(notes) = Notes::of(&exchange.facts.parts) {
         notes.key.get_or_init(|| put.key.clone());
     }
-    Arc::make_mut(&mut exchange.circumstances).body =
-        BodyConditionValues { tags: Some(put.tags.clone()), form: Some(fields), ..BodyConditionValues::default() };
 }
 
-/// Refuses a form with a signature in its headers or URL. A form must be signed in its fields.
-fn refuse_signed_head(gateway: &Gateway, head: &RequestHead<'_>) -> Result<(), S3Error> {
+/// Refuses a form whose head has a signature or a body hash, or lacks both `Content-Length` and `Transfer-Encoding`.
+fn check_form_head(gateway: &Gateway, head: &RequestHead<'_>) -> Result<(), S3Error> {
     let now = gateway.context().clock.wall();
     let context = ClaimContext { service: Service::S3, addressing: &gateway.settings().addressing, now };
     let proof = match Claim::parse(head, &gateway.settings().auth, &context)? {
@@ -86,7 +91,7 @@ fn refuse_signed_head(gateway: &Gateway, head: &RequestHead<'_>) -> Result<(), S
 
 /// Returns the form's policy, after checking that it allows all fields. The policy's signature was verified before, by
 /// `authenticate_form`.
-fn policy_of(gateway: &Gateway, post: &PostObject, fields: &FormFields) -> Result<Option<PostPolicy>, S3Error> {
+fn checked_policy(gateway: &Gateway, post: &PostObject, fields: &FormFields) -> Result<Option<PostPolicy>, S3Error> {
     let Some(text) = fields.get("policy") else { return Ok(None) };
     let policy = PostPolicy::parse(text)?;
     policy.check(post.bucket.as_str(), fields, gateway.context().clock.wall())?;

@@ -17,7 +17,7 @@ use crate::gateway::Gateway;
 use crate::http1::RequestBody;
 use crate::limits::CATALOG_WAIT_MAX;
 use crate::request::{
-    Body, BodyConditionValues, Caller, Circumstances, ConditionValues, Exchange, RequestId, ResolvedCaller,
+    Body, Caller, ConditionOverrides, ConditionSource, Exchange, RequestFacts, RequestId, ResolvedCaller,
 };
 
 /// The facts about a request that are known without parsing it.
@@ -29,7 +29,7 @@ pub(super) struct Arrival<'a> {
     pub(super) request_id: RequestId,
     /// A slot for the caller, filled as soon as authentication succeeds. If the request fails later, the log can name
     /// the caller.
-    pub(super) resolved: &'a OnceLock<ResolvedCaller>,
+    pub(super) caller_slot: &'a OnceLock<ResolvedCaller>,
 }
 
 impl<'a> Arrival<'a> {
@@ -74,26 +74,27 @@ impl IncomingRequest<'_> {
     pub(super) async fn authorise<'b, A: Access>(
         &'b self,
         access: A,
-        values: ConditionValues,
+        source: ConditionSource,
         body: &'b mut RequestBody,
     ) -> Result<AuthorisedRequest<'b, A>, S3Error> {
-        let Authenticated { caller, signature, body: proof } = self.arrival.authenticate(body).await?;
+        let Authenticated { caller, signature, proof } = self.arrival.authenticate(body).await?;
         if self.has_customer_key {
             self.refuse_insecure()?;
         }
         let mut exchange = self.exchange(caller, signature);
         let mut body = Body::new(body, &self.arrival.parts.headers, proof);
-        if let ConditionValues::InDocument(read_values) = values {
+        if let ConditionSource::InDocument(read_values) = source {
             // The document must be read before the access check. An anonymous caller first has to pass a check without
             // the document's values, so that a stranger cannot make us read a body.
             if matches!(exchange.caller, Caller::Anonymous) {
                 Box::pin(access.clone().authorise(&exchange, self.expected_owner)).await?;
             }
-            body.receive(&exchange, self.body_kind).await?;
-            Arc::make_mut(&mut exchange.circumstances).body = read_values(body.document());
+            body.read_document_once(&exchange, self.body_kind).await?;
+            Arc::make_mut(&mut exchange.facts).overrides = read_values(body.document());
         }
         let granted = access.authorise(&exchange, self.expected_owner).await?;
-        body.receive(&exchange, self.body_kind).await?;
+        // Does nothing if the document was read above.
+        body.read_document_once(&exchange, self.body_kind).await?;
         Ok(AuthorisedRequest { exchange, granted, body })
     }
 
@@ -104,24 +105,24 @@ impl IncomingRequest<'_> {
 
     /// Returns the context of the request, now that its caller is known.
     pub(super) fn exchange(&self, caller: Caller, signature: Option<SignatureFacts>) -> Exchange {
-        let Arrival { gateway, parts, client, request_id, resolved } = self.arrival;
+        let Arrival { gateway, parts, client, request_id, caller_slot } = self.arrival;
         let clock = &gateway.context().clock;
-        let circumstances = Circumstances {
+        let facts = RequestFacts {
             parts: Arc::clone(parts),
             client,
             now: clock.wall(),
             signature,
-            body: BodyConditionValues::default(),
+            overrides: ConditionOverrides::default(),
         };
         let namespace = self.namespace.clone().unwrap_or_else(|| caller.namespace());
-        let resolved = resolved.get_or_init(|| ResolvedCaller { caller: caller.clone(), namespace });
+        let resolved = caller_slot.get_or_init(|| ResolvedCaller { caller: caller.clone(), namespace });
         Exchange {
             gateway: gateway.clone(),
             namespace: resolved.namespace.clone(),
             caller,
             request_id,
             operation: self.operation,
-            circumstances: Arc::new(circumstances),
+            facts: Arc::new(facts),
             is_paying: self.is_paying,
             began: gateway.buckets().moment(),
             deadline: clock.now() + CATALOG_WAIT_MAX,

@@ -4,13 +4,16 @@
 //! `operations`, and no operation calls the pipeline.
 //!
 //! # Invariants
+//! The labels, such as X1, refer to the list in `docs/architecture.md`.
+//!
 //! X1: errors become error documents in one place, at the end. An unauthenticated caller learns nothing about the
 //! resource that the request names.
 //!
-//! A body is read only after the request is authorised. There are two exceptions. The fields of a posted form are read
-//! first, because they identify the sender. Three small documents (tags, retention, legal hold) are read first, because
-//! policy conditions can test their values. For these documents, an anonymous request is authorised twice: without the
-//! values before the document is read, and with the values afterwards.
+//! A body is read only after the request is authorised. There are three exceptions:
+//! - The fields of a posted form, because they identify the sender.
+//! - The form of an STS call, because the signature covers its hash.
+//! - Three small documents (tags, retention, legal hold), because policy conditions can test their values. An
+//!   anonymous request is authorised twice: without the values before the document is read, and with them afterwards.
 //!
 //! X5: neither signatures nor secrets are logged.
 

@@ -24,7 +24,7 @@ use crate::entrance::Client;
 use crate::gateway::Gateway;
 use crate::http1::{BodyCut, ResponseBody};
 use crate::metrics::InFlight;
-use crate::request::{Notes, RequestId, place};
+use crate::request::{Notes, RequestId, named_bucket_and_key};
 
 pub(super) struct Report {
     clock: Clock,
@@ -66,7 +66,8 @@ impl Report {
         let clock = gateway.context().clock.clone();
         let span = Span::request(operation, || parts.headers.get(TRACEPARENT)?.to_str().ok());
         let details = (span.id().is_some() || gateway.settings().access_log.is_some()).then(|| {
-            let (bucket, key) = place(gateway, Some(&RequestHead::new(&parts.method, &parts.uri, &parts.headers)));
+            let (bucket, key) =
+                named_bucket_and_key(gateway, Some(&RequestHead::new(&parts.method, &parts.uri, &parts.headers)));
             let notes = Arc::new(Notes { key: key.map(OnceLock::from).unwrap_or_default(), ..Notes::default() });
             parts.extensions.insert(Arc::clone(&notes));
             let (gateway, time) = (gateway.clone(), clock.wall());

@@ -16,7 +16,7 @@ use http::{HeaderName, HeaderValue, Request, Response};
 use hyper::body::Incoming;
 use tracing::Instrument;
 
-use super::cross_origin::PageRequest;
+use super::cross_origin::CorsLookup;
 use super::dispatch::dispatch;
 use super::incoming::Arrival;
 use super::minio::{MinioCall, minio_refusal};
@@ -35,25 +35,28 @@ const CLOSE: HeaderValue = HeaderValue::from_static("close");
 /// The operation name that logs and metrics show for a request that cannot be parsed.
 const UNKNOWN: &str = "Unknown";
 
-/// Answers one request. Errors of all later steps arrive here and become S3 error documents.
+/// The number of received body bytes, for a request that is answered from its head alone.
+const BODY_UNREAD: u64 = 0;
+
+/// Answers one request. Errors of all later steps arrive here and become error documents.
 pub(crate) async fn answer(
     gateway: Gateway,
     connection: Arc<ConnectionState>,
     client: Client,
     request: Request<Incoming>,
 ) -> Response<ReportedBody> {
-    let number = connection.next();
+    let request_number = connection.next();
     let (mut parts, incoming) = request.into_parts();
     let mut body = RequestBody::new(incoming, parts.extensions.remove::<UnauthenticatedSender>());
     let responder = Responder { gateway: &gateway, client, request_id: gateway.request_ids().next() };
-    if let Some(error) = connection.refusal(number) {
+    if let Some(error) = connection.refusal(request_number) {
         let report = responder.begin_report(&mut parts, UNKNOWN);
-        return responder.finish(responder.refuse_head(&parts, &error), report, Ending::Close, 0);
+        return responder.finish(responder.refuse_head(&parts, &error), report, Ending::Close, BODY_UNREAD);
     }
     if let Some(call) = MinioCall::of(&gateway, &head_of(&parts)) {
         let report = responder.begin_report(&mut parts, call.name());
         let answer = Box::pin(responder.answer_minio(call, &parts)).await;
-        return responder.finish(answer, report, Ending::of(&connection, number, &body), 0);
+        return responder.finish(answer, report, decide_ending(&connection, request_number, &body), BODY_UNREAD);
     }
 
     let parsed = S3Request::parse(&head_of(&parts), &gateway.settings().addressing);
@@ -61,33 +64,36 @@ pub(crate) async fn answer(
         gateway.metrics().ignored(&request.ignored_headers);
     }
     let operation = parsed.as_ref().map_or(UNKNOWN, |request| reported_name(&request.operation));
-    let errors = ErrorFormat::of(&parsed);
+    let error_format = ErrorFormat::of(&parsed);
     let report = responder.begin_report(&mut parts, operation);
     let parts = Arc::new(parts);
-    let page = PageRequest::of(&gateway, &head_of(&parts), &parsed);
+    let cors = CorsLookup::of(&gateway, &head_of(&parts), &parsed);
     let bucket = parsed.as_ref().ok().and_then(|request| request.operation.bucket()).map(BucketName::as_str);
     let span = tracing::info_span!("request", request_id = responder.request_id.as_str(), operation, bucket);
 
-    let unreported = OnceLock::new();
-    let resolved = Notes::of(&parts).map_or(&unreported, |notes| &notes.resolved);
+    // Authentication puts the caller into this slot. The slot is in the notes if the request is logged or traced, and
+    // local otherwise.
+    let own_slot = OnceLock::new();
+    let caller_slot = Notes::of(&parts).map_or(&own_slot, |notes| &notes.resolved);
     let served = {
-        let arrival = Arrival { gateway: &gateway, parts: &parts, client, request_id: responder.request_id, resolved };
+        let arrival =
+            Arrival { gateway: &gateway, parts: &parts, client, request_id: responder.request_id, caller_slot };
         // Pinned here, so that the tracing wrappers on the next line do not copy this large future.
         let serving = pin!(dispatch(arrival, parsed, &mut body));
         trace::within(report.span(), serving).instrument(span).await
     };
 
-    let resolved = resolved.get();
+    let resolved = caller_slot.get();
     let mut answer = served.unwrap_or_else(|error| {
         responder.log_refusal(&parts, operation, resolved.map(|resolved| &resolved.caller), &error);
-        responder.refuse(&parts, &error, errors)
+        responder.refuse(&parts, &error, error_format)
     });
-    if let Some(page) = page {
+    if let Some(cors) = cors {
         let namespace = resolved.map(|resolved| resolved.namespace.clone());
         // Boxed, so that the futures of requests without an `Origin` stay small.
-        Box::pin(page.add_headers(&gateway, namespace, &mut answer)).await;
+        Box::pin(cors.add_headers(&gateway, namespace, &mut answer)).await;
     }
-    responder.finish(answer, report, Ending::of(&connection, number, &body), body.bytes())
+    responder.finish(answer, report, decide_ending(&connection, request_number, &body), body.bytes())
 }
 
 fn head_of(parts: &Parts) -> RequestHead<'_> {
@@ -187,17 +193,16 @@ enum Ending {
     Close,
 }
 
-impl Ending {
-    fn of(connection: &ConnectionState, number: u64, body: &RequestBody) -> Self {
-        if !body.is_finished() {
-            // The client may still be sending the body, so the connection cannot be reused. Read and discard its input
-            // for a while before closing, or the client could lose the answer. Skip this if the connection must close
-            // at once to make room for another.
-            if !body.makes_room() {
-                connection.linger();
-            }
-            return Self::Close;
+/// Decides whether the connection stays open. Tells the connection to linger if the client may still be sending.
+fn decide_ending(connection: &ConnectionState, request_number: u64, body: &RequestBody) -> Ending {
+    if !body.is_finished() {
+        // The client may still be sending the body, so the connection cannot be reused. Read and discard its input
+        // for a while before closing, or the client could lose the answer. Skip this if the connection must close
+        // at once to make room for another.
+        if !body.is_evicted() {
+            connection.linger();
         }
-        if connection.is_last(number) { Self::Close } else { Self::KeepAlive }
+        return Ending::Close;
     }
+    if connection.is_last(request_number) { Ending::Close } else { Ending::KeepAlive }
 }

@@ -25,7 +25,7 @@ pub(crate) enum AccountIdentifier {
     Number(AccountId),
 }
 
-/// A set of canonical ids.
+/// The ids whose names `Owners::of` looks up. They are collected first, so that its future holds no borrowing iterator.
 pub(crate) struct DistinctIds(BTreeSet<CanonicalId>);
 
 impl<'a> FromIterator<&'a CanonicalId> for DistinctIds {
@@ -33,9 +33,10 @@ impl<'a> FromIterator<&'a CanonicalId> for DistinctIds {
         let (mut distinct, mut last) = (BTreeSet::new(), None);
         for id in ids {
             // Consecutive entries of a listing usually have the same owner, so skip the set lookup for a repeated id.
-            if last.replace(id) != Some(id) && !distinct.contains(id) {
+            if last != Some(id) && !distinct.contains(id) {
                 distinct.insert(id.clone());
             }
+            last = Some(id);
         }
         Self(distinct)
     }
@@ -49,11 +50,16 @@ impl Owners {
     pub(crate) async fn of(exchange: &Exchange, ids: DistinctIds) -> Self {
         let mut names = BTreeMap::new();
         for id in ids.0 {
-            if let Some(name) = name(exchange, &id).await {
+            if let Some(name) = display_name(exchange, &id).await {
                 names.insert(id, name);
             }
         }
         Self(names)
+    }
+
+    /// Looks up the display name of a single account.
+    pub(crate) async fn one(exchange: &Exchange, id: &CanonicalId) -> Owner {
+        Owner { id: id.clone(), display_name: display_name(exchange, id).await }
     }
 
     pub(crate) fn show(&self, id: &CanonicalId) -> Owner {
@@ -61,7 +67,7 @@ impl Owners {
     }
 }
 
-async fn name(exchange: &Exchange, id: &CanonicalId) -> Option<Arc<str>> {
+async fn display_name(exchange: &Exchange, id: &CanonicalId) -> Option<Arc<str>> {
     let found = exchange.gateway.context().clock.within(NAMES_WAIT_MAX, known_account(exchange, id)).await;
     found.ok()?.ok()?.map(|account| account.name)
 }

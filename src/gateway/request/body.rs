@@ -26,7 +26,7 @@ impl<'b> Body<'b> {
     }
 
     /// Reads the body into memory if `kind` says that it is a document. A second call does nothing.
-    pub(crate) async fn receive(&mut self, exchange: &Exchange, kind: BodyKind) -> Result<(), S3Error> {
+    pub(crate) async fn read_document_once(&mut self, exchange: &Exchange, kind: BodyKind) -> Result<(), S3Error> {
         match kind {
             BodyKind::None => self.refuse_chunks(),
             BodyKind::Document { bytes_max } if self.document.is_none() => {

@@ -23,7 +23,7 @@ pub(crate) enum Sender {
     Authenticated,
     Anonymous,
     /// The document is a form that must be read before its sender can be authenticated.
-    InDocument,
+    NotYetKnown,
 }
 
 impl From<&Caller> for Sender {
@@ -39,7 +39,7 @@ impl From<&Caller> for Sender {
 pub(crate) struct DocumentMemory {
     authenticated: ByteBudget,
     anonymous: ByteBudget,
-    in_document: ByteBudget,
+    form: ByteBudget,
 }
 
 impl DocumentMemory {
@@ -50,7 +50,7 @@ impl DocumentMemory {
         Self {
             authenticated: ByteBudget::new(4 * ninth).shown_as("document_bytes"),
             anonymous: ByteBudget::new(ninth).shown_as("anonymous_document_bytes"),
-            in_document: ByteBudget::new(4 * ninth).shown_as("form_bytes"),
+            form: ByteBudget::new(4 * ninth).shown_as("form_bytes"),
         }
     }
 
@@ -58,7 +58,7 @@ impl DocumentMemory {
         let share = match sender {
             Sender::Authenticated => &self.authenticated,
             Sender::Anonymous => &self.anonymous,
-            Sender::InDocument => &self.in_document,
+            Sender::NotYetKnown => &self.form,
         };
         DocumentRoom { share: share.clone(), bytes: 0, permits: Vec::new() }
     }
@@ -194,7 +194,7 @@ mod tests {
             }
         };
         assert_eq!(refused, S3ErrorCode::SlowDown);
-        for sender in [Sender::Authenticated, Sender::InDocument] {
+        for sender in [Sender::Authenticated, Sender::NotYetKnown] {
             assert_eq!(memory.room_for(sender).grow_to(COMPLETE_BODY_BYTES_MAX as u64), Ok(()), "{sender:?}");
         }
         taken.clear();

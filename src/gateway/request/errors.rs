@@ -1,4 +1,5 @@
-//! Turns the errors of the layers below into S3 errors. This is the only place that does so.
+//! Turns the errors of the catalog and the object layer into S3 errors. A caller maps an error itself if it knows a
+//! more exact code.
 
 use std::error::Error;
 
@@ -12,18 +13,18 @@ use cairn_types::{ErrorKind, HasKind};
 use crate::buckets::Unreadable;
 
 /// A failed call, classified by what the caller should do next.
-pub(crate) enum Refused {
+pub(crate) enum CallFailure {
     /// The gateway and the shard disagree about the bucket's state: look the bucket up again and retry.
-    Bucket(BucketRefusal),
+    BucketChanged(BucketRefusal),
     /// The object's version changed after the access check: check access again.
-    Version,
+    VersionChanged,
     /// The request fails with this error.
-    Answer(S3Error),
+    Final(S3Error),
 }
 
 /// Maps an error without a specific S3 code to a generic S3 error, based on its `ErrorKind`. Logs at WARN or ERROR
 /// level if an operator should look at it.
-pub(crate) fn failed<E: Error + HasKind>(error: &E) -> S3Error {
+pub(crate) fn log_and_convert<E: Error + HasKind>(error: &E) -> S3Error {
     let kind = error.kind();
     match kind {
         ErrorKind::Corrupt | ErrorKind::Bug => tracing::error!(error = %Chain(error), ?kind, "request failed"),
@@ -60,21 +61,21 @@ pub(crate) fn catalog_failed(error: &MetadataError) -> S3Error {
         MetadataError::Refused(Refusal::BucketBusy | Refusal::ConfigurationChanged(_)) => {
             S3ErrorCode::OperationAborted.into()
         }
-        other => failed(other),
+        other => log_and_convert(other),
     }
 }
 
-impl From<S3Error> for Refused {
+impl From<S3Error> for CallFailure {
     fn from(error: S3Error) -> Self {
-        Self::Answer(error)
+        Self::Final(error)
     }
 }
 
-impl From<ObjectError> for Refused {
+impl From<ObjectError> for CallFailure {
     fn from(error: ObjectError) -> Self {
-        Self::Answer(match error {
-            ObjectError::Bucket(refusal) => return Self::Bucket(refusal),
-            ObjectError::VersionChanged => return Self::Version,
+        Self::Final(match error {
+            ObjectError::Bucket(refusal) => return Self::BucketChanged(refusal),
+            ObjectError::VersionChanged => return Self::VersionChanged,
             ObjectError::CopySourceChanged => S3ErrorCode::OperationAborted.into(),
             ObjectError::NoSuchKey => S3ErrorCode::NoSuchKey.into(),
             ObjectError::NoSuchVersion => S3ErrorCode::NoSuchVersion.into(),
@@ -93,15 +94,15 @@ impl From<ObjectError> for Refused {
             ObjectError::EntityTooSmall { number, size } => part_too_small(number, size),
             ObjectError::SizeMismatch(size) => size_mismatch(size),
             ObjectError::BadDigest(None) => S3ErrorCode::BadDigest.into(),
-            ObjectError::BadDigest(Some(right)) => {
-                S3Error::new(S3ErrorCode::BadDigest).element("CalculatedDigest", right.to_string())
+            ObjectError::BadDigest(Some(calculated)) => {
+                S3Error::new(S3ErrorCode::BadDigest).element("CalculatedDigest", calculated.to_string())
             }
             ObjectError::ChecksumMissing(number) => checksum_missing(number),
             ObjectError::PartChanged(_)
             | ObjectError::Sealed(_)
             | ObjectError::StagedLost
             | ObjectError::Metadata(_)
-            | ObjectError::Stopped => failed(&error),
+            | ObjectError::Stopped => log_and_convert(&error),
         })
     }
 }
@@ -129,6 +130,7 @@ fn checksum_missing(number: u16) -> S3Error {
     S3Error::with_message(S3ErrorCode::InvalidRequest, message)
 }
 
+/// Returns the error for a rename between two keys that are in different shards.
 fn keys_apart() -> S3Error {
     S3Error::with_message(
         S3ErrorCode::NotImplemented,
@@ -151,7 +153,7 @@ pub(crate) fn bucket_has_versioning() -> S3Error {
 
 /// Returns the error for a write to a bucket whose default encryption or retention cannot be read. The write must fail,
 /// or the object could be stored unencrypted or unlocked.
-pub(crate) fn unreadable(rule: &Unreadable) -> S3Error {
+pub(crate) fn unreadable_default(rule: &Unreadable) -> S3Error {
     let message = format!("Nothing can be written to the bucket, because {rule}. Set that configuration again.");
     S3Error::with_message(S3ErrorCode::InternalError, message)
 }
@@ -160,52 +162,52 @@ pub(crate) fn object_lock_off() -> S3Error {
     S3Error::with_message(S3ErrorCode::InvalidRequest, "Bucket is missing Object Lock Configuration")
 }
 
-impl From<StageError<S3Error>> for Refused {
+impl From<StageError<S3Error>> for CallFailure {
     fn from(error: StageError<S3Error>) -> Self {
-        Self::Answer(match error {
+        Self::Final(match error {
             StageError::Body(refusal) => refusal,
-            StageError::TooLong(longest) => {
-                S3Error::new(S3ErrorCode::EntityTooLarge).element("MaxSizeAllowed", longest.to_string())
+            StageError::TooLong(bytes_max) => {
+                S3Error::new(S3ErrorCode::EntityTooLarge).element("MaxSizeAllowed", bytes_max.to_string())
             }
             StageError::TooShort { .. } => S3ErrorCode::IncompleteBody.into(),
-            other @ (StageError::Busy | StageError::Blob(_)) => failed(&other),
+            other @ (StageError::Busy | StageError::Blob(_)) => log_and_convert(&other),
         })
     }
 }
 
-impl From<StageError<StreamError>> for Refused {
+impl From<StageError<StreamError>> for CallFailure {
     fn from(error: StageError<StreamError>) -> Self {
         match error {
             StageError::Body(error) => error.into(),
-            other => Self::Answer(failed(&other)),
+            other => Self::Final(log_and_convert(&other)),
         }
     }
 }
 
-impl From<StreamError> for Refused {
+impl From<StreamError> for CallFailure {
     fn from(error: StreamError) -> Self {
-        Self::Answer(match error {
+        Self::Final(match error {
             // The version was replaced while it was read. The client's next attempt reads the new one.
             StreamError::VersionGone => S3ErrorCode::ServiceUnavailable.into(),
-            other => failed(&other),
+            other => log_and_convert(&other),
         })
     }
 }
 
-impl Refused {
+impl CallFailure {
     /// Converts the failure into an S3 error, for callers that will not retry.
-    pub(crate) fn into_answer(self) -> S3Error {
+    pub(crate) fn into_s3_error(self) -> S3Error {
         match self {
-            Self::Answer(error) => error,
-            Self::Bucket(refusal) => failed(&refusal),
-            Self::Version => S3ErrorCode::OperationAborted.into(),
+            Self::Final(error) => error,
+            Self::BucketChanged(refusal) => log_and_convert(&refusal),
+            Self::VersionChanged => S3ErrorCode::OperationAborted.into(),
         }
     }
 }
 
-impl From<Refused> for S3Error {
-    fn from(refused: Refused) -> Self {
-        refused.into_answer()
+impl From<CallFailure> for S3Error {
+    fn from(failure: CallFailure) -> Self {
+        failure.into_s3_error()
     }
 }
 
@@ -216,10 +218,10 @@ mod tests {
     use cairn_s3::{S3Error, S3ErrorCode};
     use cairn_types::{BlobId, ShardId};
 
-    use super::Refused;
+    use super::CallFailure;
 
-    fn code(refused: impl Into<Refused>) -> S3ErrorCode {
-        refused.into().into_answer().code
+    fn code(failure: impl Into<CallFailure>) -> S3ErrorCode {
+        failure.into().into_s3_error().code
     }
 
     #[test]
@@ -245,8 +247,8 @@ mod tests {
 
     #[test]
     fn a_replaced_version_is_authorised_again_but_a_replaced_copy_source_ends_the_request() {
-        assert!(matches!(Refused::from(ObjectError::VersionChanged), Refused::Version));
-        let copy = Refused::from(ObjectError::CopySourceChanged);
-        assert!(matches!(copy, Refused::Answer(error) if error.code == S3ErrorCode::OperationAborted));
+        assert!(matches!(CallFailure::from(ObjectError::VersionChanged), CallFailure::VersionChanged));
+        let copy = CallFailure::from(ObjectError::CopySourceChanged);
+        assert!(matches!(copy, CallFailure::Final(error) if error.code == S3ErrorCode::OperationAborted));
     }
 }

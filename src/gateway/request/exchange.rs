@@ -9,7 +9,7 @@ use cairn_s3::address::{Namespace, request_url};
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::{AccountId, CanonicalId};
 
-use super::circumstances::Circumstances;
+use super::request_facts::RequestFacts;
 use super::request_id::RequestId;
 use crate::buckets::Moment;
 use crate::gateway::Gateway;
@@ -60,7 +60,7 @@ impl Caller {
     }
 }
 
-/// Everything about an authenticated request except its parameters and body.
+/// Everything about a request except its parameters and body, once its caller is known.
 #[derive(Clone)]
 pub(crate) struct Exchange {
     pub(crate) gateway: Gateway,
@@ -71,7 +71,7 @@ pub(crate) struct Exchange {
     /// The namespace that the request names, or else the caller's.
     pub(crate) namespace: Namespace,
     /// Facts about the request that policy conditions can test.
-    pub(crate) circumstances: Arc<Circumstances>,
+    pub(crate) facts: Arc<RequestFacts>,
     /// Whether the caller has agreed to pay in a Requester Pays bucket.
     pub(crate) is_paying: bool,
     /// When the request began. A bucket lookup made after this point counts as up to date.
@@ -85,7 +85,7 @@ impl Exchange {
     ///
     /// # Errors
     /// `AccessDenied` for anonymous callers.
-    pub(crate) fn account(&self) -> Result<(&CanonicalId, AccountId), S3Error> {
+    pub(crate) fn require_account(&self) -> Result<(&CanonicalId, AccountId), S3Error> {
         self.caller.principal().account().ok_or_else(|| S3ErrorCode::AccessDenied.into())
     }
 
@@ -98,25 +98,25 @@ impl Exchange {
     /// Returns whether the request uses a presigned URL or a signed form. The owner of the access key may have handed
     /// either to somebody else.
     pub(crate) fn is_presigned(&self) -> bool {
-        self.circumstances.signature.as_ref().is_some_and(|facts| facts.scheme.is_presigned())
+        self.facts.signature.as_ref().is_some_and(|facts| facts.scheme.is_presigned())
     }
 
     /// Adds the bucket, key or parameter that an error is about.
-    pub(crate) fn name_culprit(&self, error: S3Error) -> S3Error {
-        error.about(&self.circumstances.head(), &self.gateway.settings().addressing)
+    pub(crate) fn add_resource_to(&self, error: S3Error) -> S3Error {
+        error.about(&self.facts.head(), &self.gateway.settings().addressing)
     }
 
     /// Returns the URL that the request was sent to, which is also a link to the object.
     pub(crate) fn url(&self) -> Result<String, S3Error> {
-        request_url(&self.circumstances.head(), &self.circumstances.client.scheme())
+        request_url(&self.facts.head(), &self.facts.client.scheme())
     }
 
-    /// Returns the facts about this request that a row of a feed keeps.
+    /// Returns the facts about this request that a bucket's feed of changes records.
     pub(crate) fn requester(&self) -> Requester {
         Requester {
             operation: self.operation.to_owned(),
             principal: self.caller.principal().arn().unwrap_or_default(),
-            address: self.circumstances.client.address.to_string(),
+            address: self.facts.client.address.to_string(),
             request_id: self.request_id.as_str().to_owned(),
             ..Requester::default()
         }

@@ -54,7 +54,7 @@ impl<'b> FormFile<'b> {
     }
 
     /// Makes the stream fail if the file has a length that the policy does not allow.
-    pub(crate) fn under(mut self, policy: Option<PostPolicy>) -> Self {
+    pub(crate) fn with_length_limit(mut self, policy: Option<PostPolicy>) -> Self {
         self.policy = policy;
         self
     }
@@ -65,23 +65,33 @@ impl<'b> FormFile<'b> {
             if let Some(piece) = self.pieces.pop() {
                 return Poll::Ready(Some(Ok(piece)));
             }
-            let Some(decoder) = &mut self.decoder else { return Poll::Ready(None) };
-            let taken = match ready!(self.body.poll_next(context)) {
-                Some(bytes) => {
-                    bytes.and_then(|bytes| decoder.push(bytes, &mut self.pieces)).map(|()| decoder.file_bytes())
-                }
-                None => self.decoder.take().map_or(Ok(0), FormDecoder::finish),
-            };
-            let is_complete = self.decoder.is_none();
-            let policy = self.policy.as_ref();
-            let checked =
-                taken.and_then(|length| policy.map_or(Ok(()), |policy| policy.check_length(length, is_complete)));
-            if let Err(error) = checked {
+            if self.decoder.is_none() {
+                return Poll::Ready(None);
+            }
+            let next = ready!(self.body.poll_next(context));
+            if let Err(error) = self.decode(next) {
                 self.decoder = None;
                 self.pieces.clear();
                 return Poll::Ready(Some(Err(error)));
             }
             self.pieces.reverse();
         }
+    }
+
+    /// Decodes the next bytes of the body, or its end if `next` is `None`. Checks the file's length so far.
+    fn decode(&mut self, next: Option<Result<Bytes, S3Error>>) -> Result<(), S3Error> {
+        let is_complete = next.is_none();
+        let file_bytes = match next {
+            Some(bytes) => {
+                let decoder = self.decoder.as_mut().expect("the caller saw a decoder");
+                decoder.push(bytes?, &mut self.pieces)?;
+                decoder.file_bytes()
+            }
+            None => self.decoder.take().expect("the caller saw a decoder").finish()?,
+        };
+        if let Some(policy) = &self.policy {
+            policy.check_length(file_bytes, is_complete)?;
+        }
+        Ok(())
     }
 }

@@ -17,7 +17,7 @@ use futures::stream::BoxStream;
 use http::HeaderMap;
 use http::header::{CONTENT_LENGTH, TRANSFER_ENCODING};
 
-use super::errors::Refused;
+use super::errors::CallFailure;
 use super::form_file::FormFile;
 use crate::gateway::Gateway;
 use crate::http1::RequestBody;
@@ -68,9 +68,8 @@ impl<'b> Payload<'b> {
         self,
         checksum: Option<BodyChecksum>,
     ) -> Result<BoxStream<'b, Result<Bytes, S3Error>>, S3Error> {
-        let (incoming, plan) = self.0.begin(checksum)?;
-        let decoder = Some(PayloadDecoder::new(plan));
-        Ok(Box::pin(Decoded { incoming, decoder, pieces: Vec::new(), summary: Arc::default() }))
+        let (raw, plan) = self.0.begin(checksum)?;
+        Ok(Box::pin(Decoded::new(raw, plan, Arc::default())))
     }
 
     /// Reads the body to its end and stores it durably, without making it visible to readers. A body with a wrong
@@ -86,54 +85,50 @@ impl<'b> Payload<'b> {
         seal: Option<BodySeal>,
         checks: BodyChecks,
     ) -> Result<StagedBody, S3Error> {
-        let (incoming, plan) = self.0.begin(checks.checksum)?;
-        let sent = checks.checksum.map(|checksum| checksum.algorithm());
-        let checksum = checks.required_algorithm.filter(|wanted| sent != Some(*wanted));
-        let target = StageTarget { bucket, key: key.clone(), length: plan.len(), checksum, seal };
+        let (raw, plan) = self.0.begin(checks.checksum)?;
+        let sent_algorithm = checks.checksum.map(|checksum| checksum.algorithm());
+        let algorithm_to_compute = checks.required_algorithm.filter(|required| sent_algorithm != Some(*required));
+        let target = StageTarget { bucket, key: key.clone(), length: plan.len(), checksum: algorithm_to_compute, seal };
         let summary = Arc::new(OnceLock::new());
-        let stream = Decoded {
-            incoming,
-            decoder: Some(PayloadDecoder::new(plan)),
-            pieces: Vec::new(),
-            summary: Arc::clone(&summary),
-        };
-        let staged = gateway.objects().stage(target, stream).await.map_err(Refused::from)?;
+        let stream = Decoded::new(raw, plan, Arc::clone(&summary));
+        let staged = gateway.objects().stage(target, stream).await.map_err(CallFailure::from)?;
         if let Some(content_md5) = checks.content_md5 {
             content_md5.verify(&staged.measured().md5)?;
         }
         let summary: &PayloadSummary = summary.get().ok_or(S3ErrorCode::IncompleteBody)?;
-        let checksum = summary.checksum.map(|value| VerifiedChecksum { value, origin: ChecksumOrigin::Sent });
-        Ok(StagedBody { staged, checksum })
+        let verified = summary.checksum.map(|value| VerifiedChecksum { value, origin: ChecksumOrigin::Sent });
+        Ok(StagedBody { staged, checksum: verified })
     }
 }
 
 impl<'b> Source<'b> {
     /// Returns the stream of bytes and the plan for decoding it. The decoder only verifies checksums that the client
     /// sent; `cairn-objects` computes the others while it stores the bytes.
-    fn begin(self, sent: Option<BodyChecksum>) -> Result<(Incoming<'b>, PayloadPlan), S3Error> {
+    fn begin(self, sent: Option<BodyChecksum>) -> Result<(RawBytes<'b>, PayloadPlan), S3Error> {
         match self {
             Self::Body { body, headers, proof } => {
                 if !headers.contains_key(CONTENT_LENGTH) && !headers.contains_key(TRANSFER_ENCODING) {
                     return Err(S3ErrorCode::MissingContentLength.into());
                 }
-                Ok((Incoming::Body(body), PayloadPlan::new(proof, headers, sent, None)?))
+                Ok((RawBytes::Body(body), PayloadPlan::new(proof, headers, sent, None)?))
             }
             // The request's headers describe the whole form, not the file, so ignore them. The file's length is known
             // only once it has been read.
             Self::File(file) => {
                 let plan = PayloadPlan::new(BodyProof::None, &HeaderMap::new(), sent, None)?;
-                Ok((Incoming::File(Box::new(file)), plan))
+                Ok((RawBytes::File(Box::new(file)), plan))
             }
         }
     }
 }
 
-enum Incoming<'b> {
+/// The bytes of a payload as they arrive, before they are decoded.
+enum RawBytes<'b> {
     Body(&'b mut RequestBody),
     File(Box<FormFile<'b>>),
 }
 
-impl Incoming<'_> {
+impl RawBytes<'_> {
     fn poll_next(&mut self, context: &mut PollContext<'_>) -> Poll<Option<Result<Bytes, S3Error>>> {
         match self {
             Self::Body(body) => body.poll_next(context),
@@ -145,7 +140,7 @@ impl Incoming<'_> {
 /// The payload in a body, decoded and verified. The last item is an error if the whole body does not match its checksum
 /// or signature.
 struct Decoded<'b> {
-    incoming: Incoming<'b>,
+    raw: RawBytes<'b>,
     /// `None` once the decoder has finished or failed.
     decoder: Option<PayloadDecoder>,
     /// Decoded pieces of the payload, in reverse order so that `pop` returns the next piece.
@@ -153,8 +148,12 @@ struct Decoded<'b> {
     summary: Arc<OnceLock<PayloadSummary>>,
 }
 
-impl Decoded<'_> {
-    fn end(&mut self, error: S3Error) -> Poll<Option<Result<Bytes, S3Error>>> {
+impl<'b> Decoded<'b> {
+    fn new(raw: RawBytes<'b>, plan: PayloadPlan, summary: Arc<OnceLock<PayloadSummary>>) -> Self {
+        Self { raw, decoder: Some(PayloadDecoder::new(plan)), pieces: Vec::new(), summary }
+    }
+
+    fn fail(&mut self, error: S3Error) -> Poll<Option<Result<Bytes, S3Error>>> {
         self.decoder = None;
         self.pieces.clear();
         Poll::Ready(Some(Err(error)))
@@ -171,17 +170,17 @@ impl Stream for Decoded<'_> {
                 return Poll::Ready(Some(Ok(piece)));
             }
             let Some(decoder) = &mut this.decoder else { return Poll::Ready(None) };
-            match ready!(this.incoming.poll_next(context)) {
+            match ready!(this.raw.poll_next(context)) {
                 Some(Ok(bytes)) => match decoder.push(bytes, &mut this.pieces) {
                     Ok(()) => this.pieces.reverse(),
-                    Err(error) => return this.end(error),
+                    Err(error) => return this.fail(error),
                 },
-                Some(Err(error)) => return this.end(error),
+                Some(Err(error)) => return this.fail(error),
                 None => {
                     let Some(decoder) = this.decoder.take() else { return Poll::Ready(None) };
                     match decoder.finish() {
                         Ok(summary) => this.summary.set(summary).expect("a decoder finishes once"),
-                        Err(error) => return this.end(error),
+                        Err(error) => return this.fail(error),
                     }
                 }
             }

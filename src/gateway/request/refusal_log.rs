@@ -35,7 +35,7 @@ pub(crate) struct RefusedRequest<'a> {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Severity {
     /// A normal answer, such as a missing object or a condition that does not hold. Not logged.
-    Answer,
+    Normal,
     /// The client must change the request.
     Refused,
     /// The server failed.
@@ -45,8 +45,8 @@ enum Severity {
 impl Severity {
     fn of(code: S3ErrorCode) -> Self {
         match code.status().as_u16() {
-            304 | 412 | 416 => Self::Answer,
-            404 if code != S3ErrorCode::NoSuchBucket => Self::Answer,
+            304 | 412 | 416 => Self::Normal,
+            404 if code != S3ErrorCode::NoSuchBucket => Self::Normal,
             // The client uses a part of S3 that is not implemented. The server works as intended.
             501 => Self::Refused,
             500.. => Self::Failed,
@@ -73,15 +73,15 @@ impl RefusalLog {
         if matches!(error.kind(), io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset) {
             return;
         }
-        let Some(left_out) = self.connections.lock().admit(now) else { return };
+        let Some(left_out) = self.connections.lock().take_line(now) else { return };
         let left_out = (left_out > 0).then_some(left_out);
         tracing::info!(%from, error = error.to_string(), left_out, "connection refused");
     }
 
     /// Applies the rate limit to a log line about a refused admin request. Returns `None` to suppress the line.
     /// Otherwise returns how many lines were suppressed since the last logged line.
-    pub(crate) fn admit_administrative(&self, now: Instant) -> Option<u64> {
-        self.administrative.lock().admit(now)
+    pub(crate) fn take_administrative_line(&self, now: Instant) -> Option<u64> {
+        self.administrative.lock().take_line(now)
     }
 }
 
@@ -95,7 +95,7 @@ struct Window {
 impl Window {
     /// Returns `None` if the limit is reached. Otherwise returns how many lines were suppressed since the last logged
     /// line.
-    fn admit(&mut self, now: Instant) -> Option<u64> {
+    fn take_line(&mut self, now: Instant) -> Option<u64> {
         if self.began.is_none_or(|began| now - began >= REFUSALS_LOGGED_EVERY) {
             self.began = Some(now);
             self.lines = 0;
@@ -114,19 +114,19 @@ pub(crate) fn log_refusal(gateway: &Gateway, request: &RefusedRequest<'_>) {
     gateway.metrics().refused(request.error.code);
     let (severity, log) = (Severity::of(request.error.code), gateway.refusal_log());
     let window = match severity {
-        Severity::Answer => return,
+        Severity::Normal => return,
         Severity::Refused => &log.refused,
         Severity::Failed => &log.failed,
     };
-    let Some(left_out) = window.lock().admit(gateway.context().clock.now()) else { return };
-    let (bucket, key) = place(gateway, request.head.as_ref());
+    let Some(left_out) = window.lock().take_line(gateway.context().clock.now()) else { return };
+    let (bucket, key) = named_bucket_and_key(gateway, request.head.as_ref());
     let (bucket, key) = (bucket.as_ref().map(BucketName::as_str), key.as_ref().map(ObjectKey::as_str));
     let (method, operation) = (request.head.map(|head| head.method.as_str()), request.operation);
     let (code, request_id, from) = (request.error.code.as_str(), request.request_id.as_str(), request.client.address);
-    let by = asker(request.caller, request.head.as_ref());
+    let by = caller_for_log(request.caller, request.head.as_ref());
     let left_out = (left_out > 0).then_some(left_out);
     match severity {
-        Severity::Answer | Severity::Refused => {
+        Severity::Normal | Severity::Refused => {
             tracing::info!(code, method, operation, bucket, key, by, %from, request_id, left_out, "request refused");
         }
         Severity::Failed => {
@@ -136,7 +136,10 @@ pub(crate) fn log_refusal(gateway: &Gateway, request: &RefusedRequest<'_>) {
 }
 
 /// Returns the bucket and key that a request names, even if the request could not be parsed as an operation.
-pub(crate) fn place(gateway: &Gateway, head: Option<&RequestHead<'_>>) -> (Option<BucketName>, Option<ObjectKey>) {
+pub(crate) fn named_bucket_and_key(
+    gateway: &Gateway,
+    head: Option<&RequestHead<'_>>,
+) -> (Option<BucketName>, Option<ObjectKey>) {
     match head.and_then(|head| gateway.settings().addressing.resolve(head).ok()).map(|address| address.resource) {
         Some(Resource::Object { bucket, key }) => (Some(bucket), Some(key)),
         Some(Resource::Bucket(bucket)) => (Some(bucket), None),
@@ -144,7 +147,7 @@ pub(crate) fn place(gateway: &Gateway, head: Option<&RequestHead<'_>>) -> (Optio
     }
 }
 
-fn asker(caller: Option<&Caller>, head: Option<&RequestHead<'_>>) -> String {
+fn caller_for_log(caller: Option<&Caller>, head: Option<&RequestHead<'_>>) -> String {
     if let Some(arn) = caller.and_then(|caller| caller.principal().arn()) {
         return arn;
     }
@@ -162,7 +165,7 @@ mod tests {
     use cairn_s3::auth::claimed_access_key;
     use http::{HeaderMap, Method};
 
-    use super::{RequestHead, Severity, Window, asker};
+    use super::{RequestHead, Severity, Window, caller_for_log};
     use crate::limits::{REFUSALS_LOGGED_EVERY, REFUSALS_LOGGED_MAX};
 
     #[test]
@@ -170,20 +173,20 @@ mod tests {
         sim::run(1, |context| async move {
             let mut window = Window::default();
             let now = context.clock.now();
-            let written = (0..1_000).filter(|_| window.admit(now).is_some()).count();
+            let written = (0..1_000).filter(|_| window.take_line(now).is_some()).count();
             assert_eq!(written, REFUSALS_LOGGED_MAX as usize);
             let left_out = 1_000 - u64::from(REFUSALS_LOGGED_MAX);
-            assert_eq!(window.admit(now + REFUSALS_LOGGED_EVERY), Some(left_out));
-            assert_eq!(window.admit(now + REFUSALS_LOGGED_EVERY), Some(0));
+            assert_eq!(window.take_line(now + REFUSALS_LOGGED_EVERY), Some(left_out));
+            assert_eq!(window.take_line(now + REFUSALS_LOGGED_EVERY), Some(0));
         });
     }
 
     #[test]
     fn normal_errors_are_not_logged() {
         for (code, severity) in [
-            (S3ErrorCode::NoSuchKey, Severity::Answer),
-            (S3ErrorCode::NoSuchBucketPolicy, Severity::Answer),
-            (S3ErrorCode::PreconditionFailed, Severity::Answer),
+            (S3ErrorCode::NoSuchKey, Severity::Normal),
+            (S3ErrorCode::NoSuchBucketPolicy, Severity::Normal),
+            (S3ErrorCode::PreconditionFailed, Severity::Normal),
             (S3ErrorCode::NoSuchBucket, Severity::Refused),
             (S3ErrorCode::AccessDenied, Severity::Refused),
             (S3ErrorCode::NotImplemented, Severity::Refused),
@@ -200,7 +203,7 @@ mod tests {
         let query = Some("X-Amz-Credential=AK%2F20260101%2Fr%2Fs3%2Faws4_request&X-Amz-Signature=5e0");
         let head = RequestHead { method: &method, authority: None, path: "/b/k", query, headers: &headers };
         assert_eq!(claimed_access_key(&head).as_deref(), Some("AK"));
-        assert_eq!(asker(None, Some(&head)), "access key AK, not authenticated");
-        assert_eq!(asker(None, None), "anonymous");
+        assert_eq!(caller_for_log(None, Some(&head)), "access key AK, not authenticated");
+        assert_eq!(caller_for_log(None, None), "anonymous");
     }
 }

@@ -10,7 +10,6 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cairn_runtime::Clock;
 use cairn_runtime::select::{Either, select};
 use cairn_s3::S3Error;
 use cairn_s3::response::{self, IntoResponse, Response};
@@ -27,14 +26,14 @@ use crate::limits::{KEEP_ALIVE_AFTER, KEEP_ALIVE_EVERY};
 
 type Work = Pin<Box<dyn Future<Output = Result<Response, S3Error>> + Send>>;
 
-/// Waits for `work` and returns its answer. If this takes long, returns a 200 answer whose body sends spaces until
-/// `work` is done. If the client disconnects, `work` is dropped, so it must be safe to cancel.
+/// Waits for `work` and returns its answer. If this takes long, returns a 200 answer whose body sends spaces
+/// until `work` is done. If the client disconnects, `work` is dropped, so it must be safe to cancel.
 pub(crate) async fn answer_slowly<T: IntoResponse>(
     exchange: &Exchange,
     work: impl Future<Output = Result<T, S3Error>> + Send + 'static,
 ) -> Result<Reply<T>, S3Error> {
-    let owned = exchange.clone();
-    let work = async move { work.await.map(T::into_response).map_err(|error| owned.name_culprit(error)) };
+    let exchange_copy = exchange.clone();
+    let work = async move { work.await.map(T::into_response).map_err(|error| exchange_copy.add_resource_to(error)) };
     wait_or_begin(exchange, Box::pin(work)).await.map(Reply::new)
 }
 
@@ -44,56 +43,57 @@ async fn wait_or_begin(exchange: &Exchange, mut work: Work) -> Result<Answer, S3
     match select(work.as_mut(), clock.sleep(KEEP_ALIVE_AFTER)).await {
         Either::Left(done) => done.map(Answer::from),
         Either::Right(()) => {
-            let rest = Rest::Begins(work, clock.clone());
+            let next = NextPiece::Declaration(work);
             let exchange = Arc::new(exchange.clone());
-            let pieces = stream::unfold(rest, move |rest| step(rest, Arc::clone(&exchange)));
+            let pieces = stream::unfold(next, move |next| next_piece(next, Arc::clone(&exchange)));
             let head = Response::xml(StatusCode::OK, String::new()).head;
             Ok(Answer { head, body: ResponseBody::Unbounded(Box::pin(pieces)) })
         }
     }
 }
 
-/// The progress of a slow answer.
-enum Rest {
-    /// Only the status and the headers were sent.
-    Begins(Work, Clock),
-    /// The XML declaration was sent.
-    Waits(Work, Clock),
-    Ended,
+/// The piece that a slow answer sends next.
+enum NextPiece {
+    Declaration(Work),
+    SpaceOrResult(Work),
+    End,
 }
 
-async fn step(rest: Rest, exchange: Arc<Exchange>) -> Option<(Result<Bytes, BodyCut>, Rest)> {
-    match rest {
-        Rest::Begins(work, clock) => Some((Ok(Bytes::from_static(DECLARATION.as_bytes())), Rest::Waits(work, clock))),
-        Rest::Waits(mut work, clock) => match select(work.as_mut(), clock.sleep(KEEP_ALIVE_EVERY)).await {
-            Either::Right(()) => Some((Ok(Bytes::from_static(b" ")), Rest::Waits(work, clock))),
-            Either::Left(Ok(response)) => Some((Ok(document(response)), Rest::Ended)),
+async fn next_piece(next: NextPiece, exchange: Arc<Exchange>) -> Option<(Result<Bytes, BodyCut>, NextPiece)> {
+    let clock = &exchange.gateway.context().clock;
+    match next {
+        NextPiece::Declaration(work) => {
+            Some((Ok(Bytes::from_static(DECLARATION.as_bytes())), NextPiece::SpaceOrResult(work)))
+        }
+        NextPiece::SpaceOrResult(mut work) => match select(work.as_mut(), clock.sleep(KEEP_ALIVE_EVERY)).await {
+            Either::Right(()) => Some((Ok(Bytes::from_static(b" ")), NextPiece::SpaceOrResult(work))),
+            Either::Left(Ok(response)) => Some((Ok(result_document(response)), NextPiece::End)),
             Either::Left(Err(error)) => {
                 log_late_refusal(&exchange, &error);
                 let xml = Bytes::from(error.to_xml(exchange.gateway.request_ids().ids(&exchange.request_id)));
-                Some((Ok(without_declaration(xml)), Rest::Ended))
+                Some((Ok(without_declaration(xml)), NextPiece::End))
             }
         },
-        Rest::Ended => None,
+        NextPiece::End => None,
     }
 }
 
 /// Logs an error that occurred after status 200 was sent. Earlier errors are logged in `pipeline/serve.rs`.
 fn log_late_refusal(exchange: &Exchange, error: &S3Error) {
-    let circumstances = &exchange.circumstances;
-    Notes::keep_error(&circumstances.parts, error.code);
+    let facts = &exchange.facts;
+    Notes::keep_error(&facts.parts, error.code);
     let request = RefusedRequest {
         request_id: &exchange.request_id,
-        client: circumstances.client,
+        client: facts.client,
         error,
-        head: Some(circumstances.head()),
+        head: Some(facts.head()),
         operation: None,
         caller: Some(&exchange.caller),
     };
     log_refusal(&exchange.gateway, &request);
 }
 
-fn document(response: Response) -> Bytes {
+fn result_document(response: Response) -> Bytes {
     match response.body {
         response::ResponseBody::Document(bytes) => without_declaration(bytes),
         response::ResponseBody::Empty | response::ResponseBody::Object(_) => Bytes::new(),

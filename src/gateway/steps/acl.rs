@@ -32,7 +32,7 @@ impl ResolvedAcl {
         Ok(match requested {
             RequestedAcl::Unspecified => Self::Nothing,
             RequestedAcl::Canned(canned) => Self::Canned(*canned),
-            RequestedAcl::Grants(grants) => Self::Grants(resolve(exchange, grants).await?),
+            RequestedAcl::Grants(grants) => Self::Grants(resolve_grants(exchange, grants).await?),
         })
     }
 
@@ -43,14 +43,14 @@ impl ResolvedAcl {
     pub(crate) async fn of_change(exchange: &Exchange, change: ReplacementAcl) -> Result<Self, S3Error> {
         Ok(match change {
             ReplacementAcl::Canned(canned) => Self::Canned(canned),
-            ReplacementAcl::Grants(grants) => Self::Grants(resolve(exchange, &grants).await?),
+            ReplacementAcl::Grants(grants) => Self::Grants(resolve_grants(exchange, &grants).await?),
             ReplacementAcl::Policy(AccessControlPolicy { owner, grants }) => {
-                Self::Document(CanonicalId { digits: owner }, resolve(exchange, &grants).await?)
+                Self::Document(CanonicalId { digits: owner }, resolve_grants(exchange, &grants).await?)
             }
         })
     }
 
-    fn as_given(&self) -> NewAcl<'_> {
+    fn as_new_acl(&self) -> NewAcl<'_> {
         match self {
             Self::Nothing => NewAcl::Nothing,
             Self::Canned(canned) => NewAcl::Canned(*canned),
@@ -60,7 +60,16 @@ impl ResolvedAcl {
 
     /// Returns whether the bucket's object ownership setting accepts this ACL.
     pub(crate) fn is_accepted_by(&self, bucket: &BucketAccess) -> bool {
-        self.as_given().is_accepted(bucket.ownership, &bucket.owner)
+        self.as_new_acl().is_accepted(bucket.ownership, &bucket.owner)
+    }
+
+    /// Checks that the bucket accepts this ACL on a new object of `writer`.
+    ///
+    /// # Errors
+    /// As [`ResolvedAcl::stamp`].
+    pub(crate) fn check(&self, bucket: &BucketAccess, writer: &CanonicalId) -> Result<(), S3Error> {
+        let owner = self.as_new_acl().object_owner(bucket.ownership, writer, &bucket.owner);
+        self.for_object(bucket, owner).map(drop)
     }
 
     /// Sets the owner and the ACL in the metadata of a new object.
@@ -74,7 +83,7 @@ impl ResolvedAcl {
         writer: &CanonicalId,
         meta: &mut ObjectMeta,
     ) -> Result<(), S3Error> {
-        let owner = self.as_given().object_owner(bucket.ownership, writer, &bucket.owner);
+        let owner = self.as_new_acl().object_owner(bucket.ownership, writer, &bucket.owner);
         meta.owner = owner.clone();
         meta.uploader = (owner != writer).then(|| writer.clone());
         meta.acl = self.for_object(bucket, owner)?.map(|acl| acl.encode());
@@ -112,8 +121,8 @@ impl ResolvedAcl {
     ) -> Result<Option<Acl>, S3Error> {
         let acl = match self {
             Self::Nothing => return Ok(None),
-            Self::Document(named, _) if named != owner => return Err(S3ErrorCode::AccessDenied.into()),
-            Self::Canned(canned) => Acl::canned(*canned, target).map_err(refused)?,
+            Self::Document(named_owner, _) if named_owner != owner => return Err(S3ErrorCode::AccessDenied.into()),
+            Self::Canned(canned) => Acl::canned(*canned, target).map_err(acl_error)?,
             Self::Grants(acl) | Self::Document(_, acl) => acl.clone(),
         };
         if acl.is_blocked_by(bucket.public_access_block) {
@@ -145,14 +154,15 @@ pub(crate) fn acl_headers(bucket: &BucketAccess, meta: &ObjectMeta) -> Result<Ve
 }
 
 /// Converts an ACL into its response form. If `acl` is `None`, the result has one grant: full control for the owner.
-pub(crate) async fn shown(exchange: &Exchange, owner: &CanonicalId, acl: Option<&Acl>) -> AccessControlOutput {
+pub(crate) async fn acl_output(exchange: &Exchange, owner: &CanonicalId, acl: Option<&Acl>) -> AccessControlOutput {
     let grants = acl.map(|acl| acl.grants.as_slice()).unwrap_or_default();
     let ids = std::iter::once(owner).chain(grants.iter().filter_map(account_of)).collect();
     let owners = Owners::of(exchange, ids).await;
     if acl.is_none() {
         return AccessControlOutput::owner_only(owners.show(owner));
     }
-    // The order has no meaning in S3, but some clients expect the owner's grant last.
+    // Groups come before accounts. The order has no meaning in S3, but some clients expect a canned ACL to end with the
+    // owner's grant.
     let (to_groups, to_accounts): (Vec<_>, Vec<_>) = grants.iter().partition(|grant| account_of(grant).is_none());
     let grants = to_groups.into_iter().chain(to_accounts).map(|grant| ShownGrant {
         grantee: match &grant.grantee {
@@ -171,7 +181,7 @@ fn account_of(grant: &Grant) -> Option<&CanonicalId> {
     }
 }
 
-fn refused(error: AclError) -> S3Error {
+fn acl_error(error: AclError) -> S3Error {
     match error {
         AclError::NotOfObjects => {
             S3Error::invalid_argument("x-amz-acl", CannedAcl::LogDeliveryWrite.as_str(), "Invalid canned ACL")
@@ -180,7 +190,7 @@ fn refused(error: AclError) -> S3Error {
     }
 }
 
-async fn resolve(exchange: &Exchange, grants: &[RequestedGrant]) -> Result<Acl, S3Error> {
+async fn resolve_grants(exchange: &Exchange, grants: &[RequestedGrant]) -> Result<Acl, S3Error> {
     let mut resolved = Vec::with_capacity(grants.len());
     for RequestedGrant { grantee, permission } in grants {
         let grantee = match grantee {
@@ -190,12 +200,12 @@ async fn resolve(exchange: &Exchange, grants: &[RequestedGrant]) -> Result<Acl, 
         };
         resolved.push(Grant { grantee, permission: *permission });
     }
-    Acl::new(resolved).map_err(refused)
+    Acl::new(resolved).map_err(acl_error)
 }
 
 async fn account_of_id(exchange: &Exchange, id: &str) -> Result<CanonicalId, S3Error> {
     let id = CanonicalId { digits: id.to_owned() };
-    if exchange.account().is_ok_and(|(own, _)| *own == id) {
+    if exchange.require_account().is_ok_and(|(own, _)| *own == id) {
         return Ok(id);
     }
     match find_account(exchange, AccountIdentifier::Canonical(id.clone())).await? {

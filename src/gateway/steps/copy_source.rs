@@ -6,7 +6,7 @@ use cairn_s3::condition::ReadConditions;
 use cairn_s3::limits::COPY_BYTES_MAX;
 use cairn_s3::{S3Error, S3ErrorCode};
 
-use super::facts::facts;
+use super::facts::object_facts;
 use crate::access::{Admitted, AuthorisedBucket};
 
 /// Finds the version that a copy reads, and checks the source conditions.
@@ -23,7 +23,7 @@ pub(crate) async fn find_source(
         ),
         _ => error,
     })?;
-    let facts = facts(bucket.bucket(), &found);
+    let facts = object_facts(bucket.configuration(), &found);
     conditions.evaluate_copy_source(&facts.etag, facts.last_modified)?;
     Ok(found)
 }

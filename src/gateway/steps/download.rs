@@ -6,41 +6,43 @@ use cairn_objects::BodyStream;
 use cairn_policy::Action;
 use cairn_replication::rules::shown_replication;
 use cairn_s3::S3Error;
+use cairn_s3::checksum::ChecksumValue;
 use cairn_s3::header::WebsiteRedirect;
 use cairn_s3::lock::LegalHold;
 use cairn_s3::operation::{ChecksumMode, GetObjectOutput, ObjectRead, RequestedBytes, ResponseOverrides};
 use cairn_s3::range::{ByteRange, RequestRange};
 use cairn_s3::response::{PartFacts, ShownSettings};
-use cairn_types::AccountId;
+use cairn_types::{AccountId, ObjectKey};
 use futures::StreamExt;
 
-use super::facts::facts;
+use super::facts::object_facts;
 use crate::access::{
-    Access, Admitted, AuthorisedBucket, Effect, OnVersion, READ, READ_TAGS, Right, Shown, retry_on_bucket_change,
+    Access, Admitted, AdmittedReply, AuthorisedBucket, DecidedWhenFound, READ, READ_TAGS, Right, ServedIn,
+    retry_on_bucket_change,
 };
-use crate::encryption::shown;
+use crate::encryption::shown_encryption;
 use crate::http1::{BodyCut, ResponseBody};
-use crate::request::{Caller, Exchange, Refused};
+use crate::request::{CallFailure, Caller, Exchange};
 
 /// The right to read a version. A request that overrides headers of its answer, for example with
 /// `response-content-type`, must also be signed.
 #[derive(Clone)]
 pub(crate) struct OnDownload {
-    pub(crate) version: OnVersion,
+    pub(crate) version: DecidedWhenFound,
     has_overrides: bool,
 }
 
 impl OnDownload {
     pub(crate) fn of(read: &ObjectRead) -> Self {
         let rights = vec![Right::on_version(READ, &read.key, read.version_id)];
-        let version = OnVersion { bucket: read.bucket.clone(), rights, effect: Effect::KeepsObjects };
+        let version = DecidedWhenFound { bucket: read.bucket.clone(), rights, served_in: ServedIn::AnyRegion };
         Self { version, has_overrides: !read.overrides.is_empty() }
     }
 }
 
 impl Access for OnDownload {
     type Granted = AuthorisedBucket;
-    type Reply<T> = Shown<T>;
+    type Reply<T> = AdmittedReply<T>;
 
     async fn authorise(
         self,
@@ -65,7 +67,7 @@ pub(crate) async fn describe(
     found: &Admitted,
 ) -> Result<GetObjectOutput, S3Error> {
     let part = part_facts(bucket, read, found).await?;
-    let mut facts = facts(bucket.bucket(), found);
+    let mut facts = object_facts(bucket.configuration(), found);
     facts.settings = shown_settings(bucket, read, found);
     read.answer(&facts, |_| part)
 }
@@ -78,22 +80,30 @@ async fn part_facts(
     found: &Admitted,
 ) -> Result<Option<PartFacts>, S3Error> {
     let RequestedBytes::Part(number) = read.selection else { return Ok(None) };
-    let Some(place) = found.parts().and_then(|_| found.part(u32::from(number.get()) - 1)) else { return Ok(None) };
-    let bytes = ByteRange { offset: place.offset, len: place.length };
-    let upload_place = found.upload_place().filter(|_| read.checksum_mode == ChecksumMode::Enabled);
-    let Some(upload_place) = upload_place else { return Ok(Some(PartFacts { bytes, checksum: None })) };
-    let after = place.number - 1;
-    let rows = retry_on_bucket_change!(bucket, |view| bucket.objects().object_parts(
-        &view,
-        &read.key,
-        upload_place,
-        after,
-        1
-    ))?;
-    let row = rows.parts.into_iter().find(|row| row.number == place.number);
-    let checksum = row.map_or(Ok(None), |row| found.part_checksum(row.part));
-    let checksum = checksum.map_err(|error| Refused::from(error).into_answer())?;
-    Ok(Some(PartFacts { bytes, checksum }))
+    // Part numbers begin at 1.
+    let index = u32::from(number.get()) - 1;
+    let Some(part) = found.parts().and_then(|_| found.part(index)) else { return Ok(None) };
+    let checksum = match read.checksum_mode {
+        ChecksumMode::Enabled => part_checksum(bucket, &read.key, found, part.number).await?,
+        ChecksumMode::Off => None,
+    };
+    Ok(Some(PartFacts { bytes: ByteRange { offset: part.offset, len: part.length }, checksum }))
+}
+
+/// Looks up the checksum of the part that was uploaded with `number`.
+async fn part_checksum(
+    bucket: &mut AuthorisedBucket,
+    key: &ObjectKey,
+    found: &Admitted,
+    number: u16,
+) -> Result<Option<ChecksumValue>, S3Error> {
+    let Some(upload) = found.upload_place() else { return Ok(None) };
+    // List one part, beginning after the number before it.
+    let (after, parts_max) = (number - 1, 1);
+    let page =
+        retry_on_bucket_change!(bucket, |view| bucket.objects().object_parts(&view, key, upload, after, parts_max))?;
+    let Some(row) = page.parts.into_iter().find(|row| row.number == number) else { return Ok(None) };
+    Ok(found.part_checksum(row.part).map_err(CallFailure::from)?)
 }
 
 /// Returns the settings that the caller may see. The tag count, the retention and the legal hold each need a right of
@@ -102,13 +112,13 @@ fn shown_settings(bucket: &AuthorisedBucket, read: &ObjectRead, found: &Admitted
     let (key, version) = (&read.key, found.version());
     let meta = &version.meta;
     let redirect = meta.headers.website_redirect.as_ref().and_then(|bytes| std::str::from_utf8(bytes).ok());
-    let may_read_tags = || bucket.may_also(&Right::on_version(READ_TAGS, key, read.version_id), version);
+    let may_read_tags = || bucket.may_on_version(&Right::on_version(READ_TAGS, key, read.version_id), version);
     let lock_if_allowed = |action| {
-        meta.lock.as_ref().filter(|_| bucket.may_also(&Right::on_object(action, key, read.version_id), version))
+        meta.lock.as_ref().filter(|_| bucket.may_on_version(&Right::on_object(action, key, read.version_id), version))
     };
     ShownSettings {
-        encryption: shown(meta.encryption.as_ref(), read.customer_key.as_ref()),
-        replication: shown_replication(bucket.bucket().routes(), key, version, found.deliveries()),
+        encryption: shown_encryption(meta.encryption.as_ref(), read.customer_key.as_ref()),
+        replication: shown_replication(bucket.configuration().routes(), key, version, found.deliveries()),
         storage_class: meta.class,
         website_redirect: redirect.and_then(|text| WebsiteRedirect::parse(text).ok()),
         tag_count: if !meta.tags.is_empty() && may_read_tags() { meta.tags.len() } else { 0 },
@@ -117,9 +127,9 @@ fn shown_settings(bucket: &AuthorisedBucket, read: &ObjectRead, found: &Admitted
     }
 }
 
-/// Returns the legal hold of a version; `None` if none was set. The row stores only a boolean, so "off" and "never set"
-/// must be guessed. A lock without a retention exists because a hold was set, so the result is `Off`. A lock with a
-/// retention may never have had a hold, so the result is `None`.
+/// Returns the legal hold of a version; `None` if none was set. The row stores only a boolean, which does not tell
+/// "off" from "never set". A lock without a retention exists because a hold was set, so the result is `Off`. A lock
+/// with a retention may never have had a hold, so the result is `None`.
 fn shown_hold(lock: &ObjectLock) -> Option<LegalHold> {
     match (lock.legal_hold, lock.retention) {
         (true, _) => Some(LegalHold::On),
@@ -129,7 +139,7 @@ fn shown_hold(lock: &ObjectLock) -> Option<LegalHold> {
 }
 
 /// Returns where in a body `range` begins, so that a lookup can also locate these bytes.
-pub(crate) fn start_of(range: RequestRange) -> BodyRange {
+pub(crate) fn lookup_range(range: RequestRange) -> BodyRange {
     match range {
         RequestRange::FromTo(first, _) | RequestRange::From(first) => BodyRange::From(first),
         RequestRange::Last(count) => BodyRange::Tail(count),
@@ -139,15 +149,15 @@ pub(crate) fn start_of(range: RequestRange) -> BodyRange {
 /// Returns a response body with the bytes of `range`. The first bytes are read here, before the status is sent. So if
 /// they cannot be read, the client still gets an error status.
 pub(crate) async fn bytes_of(found: &Admitted, range: ByteRange) -> Result<ResponseBody, S3Error> {
-    let ends = range.offset..range.offset.saturating_add(range.len);
+    let offsets = range.offset..range.offset.saturating_add(range.len);
     if range.len == 0 {
         return Ok(ResponseBody::Empty);
     }
-    if let Some(bytes) = found.inline(ends.clone()) {
+    if let Some(bytes) = found.inline(offsets.clone()) {
         return Ok(ResponseBody::Whole(bytes));
     }
-    let mut stream: BodyStream = found.stream(ends);
-    let first = stream.next().await.transpose().map_err(|error| Refused::from(error).into_answer())?;
+    let mut stream: BodyStream = found.stream(offsets);
+    let first = stream.next().await.transpose().map_err(CallFailure::from)?;
     match first {
         Some(first) if first.len() as u64 == range.len => Ok(ResponseBody::Whole(first)),
         first => {

@@ -9,7 +9,7 @@ use cairn_types::AccountId;
 
 use crate::access::{Admitted, AuthorisedBucket};
 use crate::encryption::{KeyOwners, NewEncryption, check_part_key, choose};
-use crate::request::{Exchange, account_number, unreadable};
+use crate::request::{Exchange, account_number, unreadable_default};
 
 /// Chooses the encryption of a new object and creates its data key. The first of these that asks for encryption
 /// decides: the request's headers, the bucket's default, the cluster's setting. Returns `None` if the object is stored
@@ -20,8 +20,8 @@ pub(crate) async fn new_encryption(
     requested: &RequestedEncryption,
 ) -> Result<Option<NewEncryption>, S3Error> {
     let gateway = &exchange.gateway;
-    let rule = bucket.bucket().encryption.as_ref().map_err(unreadable)?;
-    let writer = account(exchange);
+    let rule = bucket.configuration().encryption.as_ref().map_err(unreadable_default)?;
+    let writer = caller_account(exchange);
     let needs_owner = matches!(rule.default, Some(DefaultEncryption::Kms { .. }));
     let owner = if needs_owner { Box::pin(owner_of(exchange, bucket)).await? } else { None };
     let owners = KeyOwners { writer, bucket: owner };
@@ -32,14 +32,14 @@ pub(crate) async fn new_encryption(
 }
 
 /// Returns the caller's account; `None` for anonymous callers.
-fn account(exchange: &Exchange) -> Option<AccountId> {
+fn caller_account(exchange: &Exchange) -> Option<AccountId> {
     exchange.caller.principal().account().map(|(_, number)| number)
 }
 
 async fn owner_of(exchange: &Exchange, bucket: &AuthorisedBucket) -> Result<Option<AccountId>, S3Error> {
     match bucket.is_own() {
-        true => Ok(account(exchange)),
-        false => account_number(exchange, &bucket.bucket().access.owner).await,
+        true => Ok(caller_account(exchange)),
+        false => account_number(exchange, &bucket.access().owner).await,
     }
 }
 
@@ -52,10 +52,12 @@ pub(crate) fn whole_seal(new: Option<&NewEncryption>) -> Option<BodySeal> {
 /// salt, so that no key encrypts two different bodies.
 pub(crate) async fn part_seal(
     exchange: &Exchange,
-    upload: Option<&Encryption>,
+    upload_encryption: Option<&Encryption>,
     customer: Option<&CustomerKey>,
 ) -> Result<Option<BodySeal>, S3Error> {
-    let (Some(row), Some(key)) = (upload, part_key(exchange, upload, customer).await?) else { return Ok(None) };
+    // `part_key` also refuses a wrong SSE-C key, so it is called for an unencrypted upload too.
+    let key = part_key(exchange, upload_encryption, customer).await?;
+    let Some((row, key)) = upload_encryption.zip(key) else { return Ok(None) };
     let salt = PartSalt::Part(exchange.gateway.context().entropy.bytes());
     Ok(Some(seal(&key, row.mode, salt)))
 }
@@ -63,11 +65,11 @@ pub(crate) async fn part_seal(
 /// Returns the data key of an upload; `None` if the upload is not encrypted.
 pub(crate) async fn part_key(
     exchange: &Exchange,
-    upload: Option<&Encryption>,
+    upload_encryption: Option<&Encryption>,
     customer: Option<&CustomerKey>,
 ) -> Result<Option<SealingKey>, S3Error> {
-    check_part_key(upload, customer)?;
-    exchange.gateway.vault().unlock(upload, customer, account(exchange)).await
+    check_part_key(upload_encryption, customer)?;
+    exchange.gateway.vault().unlock(upload_encryption, customer, caller_account(exchange)).await
 }
 
 /// Decrypts the data key of an encrypted version and adds it to `found`, so that the version's bytes and checksums can
@@ -78,7 +80,7 @@ pub(crate) async fn unlocked(
     customer: Option<&CustomerKey>,
 ) -> Result<Admitted, S3Error> {
     let encryption = found.version().meta.encryption.as_ref();
-    let key = exchange.gateway.vault().unlock(encryption, customer, account(exchange)).await?;
+    let key = exchange.gateway.vault().unlock(encryption, customer, caller_account(exchange)).await?;
     found.with_key(key)
 }
 

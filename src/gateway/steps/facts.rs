@@ -11,7 +11,7 @@ use crate::access::Admitted;
 use crate::buckets::Bucket;
 
 /// Returns the attributes of a version that need no right other than the right to read the version.
-pub(crate) fn facts(bucket: &Bucket, found: &Admitted) -> ObjectFacts {
+pub(crate) fn object_facts(bucket: &Bucket, found: &Admitted) -> ObjectFacts {
     let version = found.version();
     ObjectFacts {
         size: version.facts.size,

@@ -48,11 +48,11 @@ pub(crate) fn merged<T, E>(
     let mut prefixes = prefixes.into_iter().peekable();
     for item in entries {
         while let Some(before) = prefixes.next_if(|prefix| prefix[..] < *key(&item)) {
-            all.push(show_prefix(text(&before)));
+            all.push(show_prefix(prefix_text(&before)));
         }
         all.push(show_entry(item));
     }
-    all.extend(prefixes.map(|rest| show_prefix(text(&rest))));
+    all.extend(prefixes.map(|rest| show_prefix(prefix_text(&rest))));
     all
 }
 
@@ -82,7 +82,7 @@ fn object_entry(listed: ListedObject, owners: Option<&Owners>) -> ObjectEntry {
 
 /// Converts a common prefix to text. The prefix is valid UTF-8: it is an object key cut off after a delimiter, so the
 /// cut never splits a character.
-fn text(bytes: &Bytes) -> String {
+fn prefix_text(bytes: &Bytes) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 

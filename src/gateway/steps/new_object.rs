@@ -17,7 +17,7 @@ use cairn_types::{CanonicalId, ObjectKey, UnixMillis};
 use super::acl::ResolvedAcl;
 use crate::access::{AuthorisedBucket, Right, retry_on_bucket_change};
 use crate::buckets::Bucket;
-use crate::request::{Exchange, Refused, object_lock_off, unreadable};
+use crate::request::{CallFailure, Exchange, object_lock_off, unreadable_default};
 
 /// Returns `first` and the further rights that a new object needs. Tags, an ACL, a retention and a legal hold each need
 /// one more right if the request sets them.
@@ -39,8 +39,19 @@ pub(crate) fn rights_of_new_object(
     std::iter::once(first).chain(more).collect()
 }
 
+/// Builds the metadata of a new object, except for its ACL, lock and encryption.
+pub(crate) fn new_meta(
+    owner: &CanonicalId,
+    headers: StandardHeaders,
+    user: UserMetadata,
+    tags: TagSet,
+    settings: &ObjectSettings,
+) -> ObjectMeta {
+    with_settings(meta_of_headers(owner, headers, user), tags, settings)
+}
+
 /// Builds the metadata of a new object from the request's headers. Leaves out the options for unpacking archives.
-pub(crate) fn meta(owner: &CanonicalId, headers: StandardHeaders, user: UserMetadata) -> ObjectMeta {
+pub(crate) fn meta_of_headers(owner: &CanonicalId, headers: StandardHeaders, user: UserMetadata) -> ObjectMeta {
     ObjectMeta {
         owner: owner.clone(),
         headers,
@@ -102,8 +113,10 @@ impl NewLock {
         if !self.wanted.is_none() && !bucket.settings.object_lock {
             return Err(object_lock_off());
         }
-        self.wanted.retention.map_or(Ok(()), |retention| check_retention_date(retention, self.now))?;
-        let default = bucket.retention.as_ref().map_err(unreadable)?;
+        if let Some(retention) = self.wanted.retention {
+            check_retention_date(retention, self.now)?;
+        }
+        let default = bucket.retention.as_ref().map_err(unreadable_default)?;
         let is_locked = !self.wanted.is_none() || default.is_some();
         if is_locked && self.integrity == BodyIntegrity::Unproved {
             Err(RequestedLock::unproved_body())
@@ -113,12 +126,12 @@ impl NewLock {
     }
 
     /// Checks the lock. If the check fails, reloads the bucket and checks again, in case the cache was outdated.
-    pub(crate) async fn admit(&self, bucket: &mut AuthorisedBucket) -> Result<(), S3Error> {
-        if self.check(bucket.bucket()).is_ok() {
+    pub(crate) async fn check_or_reload(&self, bucket: &mut AuthorisedBucket) -> Result<(), S3Error> {
+        if self.check(bucket.configuration()).is_ok() {
             return Ok(());
         }
-        bucket.reload().await?;
-        self.check(bucket.bucket())
+        bucket.reload_and_authorise().await?;
+        self.check(bucket.configuration())
     }
 
     /// Sets the lock in the metadata of a new object: the requested retention, or else the bucket's default.
@@ -126,7 +139,7 @@ impl NewLock {
     /// # Errors
     /// `InternalError` if the bucket's default retention cannot be read.
     pub(crate) fn stamp(&self, bucket: &Bucket, meta: &mut ObjectMeta) -> Result<(), S3Error> {
-        let default = bucket.retention.as_ref().map_err(unreadable)?;
+        let default = bucket.retention.as_ref().map_err(unreadable_default)?;
         let retention = self.wanted.retention.or_else(|| default.as_ref().map(|default| default.from(self.now)));
         if retention.is_some() || self.wanted.legal_hold.is_some() {
             let legal_hold = self.wanted.legal_hold == Some(LegalHold::On);
@@ -138,6 +151,9 @@ impl NewLock {
 
 /// The owner, the ACL and the lock of an uploaded object. All three depend on the bucket's configuration, which can
 /// change while the body arrives. So they are checked before the body is read, and applied when it is published.
+///
+/// A copy and the start of a multipart upload receive no body. They check the lock only once, and use [`NewLock`] and
+/// [`ResolvedAcl`] directly. An append cannot have a lock.
 pub(crate) struct Protection {
     pub(crate) writer: CanonicalId,
     acl: ResolvedAcl,
@@ -151,15 +167,15 @@ impl Protection {
     }
 
     /// Returns the protection that `put` asks for, after checking that the bucket accepts the lock and the ACL.
-    pub(crate) async fn admit(
+    pub(crate) async fn checked(
         exchange: &Exchange,
         bucket: &mut AuthorisedBucket,
         put: &PutObject,
     ) -> Result<Self, S3Error> {
         let lock = NewLock::new(exchange, put.settings.lock, BodyIntegrity::of(put));
-        lock.admit(bucket).await?;
+        lock.check_or_reload(bucket).await?;
         let protection = Self::resolve(exchange, &put.settings.acl, lock).await?;
-        protection.acl.stamp(&bucket.bucket().access, &protection.writer, &mut ObjectMeta::default())?;
+        protection.acl.check(bucket.access(), &protection.writer)?;
         Ok(protection)
     }
 
@@ -173,8 +189,8 @@ impl Protection {
     ) -> Result<Published, S3Error> {
         retry_on_bucket_change!(bucket, |view| async {
             let mut request = request.clone();
-            self.apply(bucket.bucket(), &mut request.meta)?;
-            bucket.objects().put(&view, request, staged).await.map_err(Refused::from)
+            self.apply(bucket.configuration(), &mut request.meta)?;
+            bucket.objects().put(&view, request, staged).await.map_err(CallFailure::from)
         })
     }
 

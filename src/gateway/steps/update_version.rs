@@ -23,11 +23,11 @@ pub(crate) async fn update_version(
     let (key, target) = (object.key.clone(), VersionSelector::from(object.version_id));
     let request = UpdateRequest { key, target, changes: vec![change], decided: None };
     let changed = retry_on_bucket_change!(bucket, |view| {
-        let decided = bucket.decided(&object.key, object.version_id);
+        let decided = bucket.checked_version(&object.key, object.version_id);
         bucket.objects().update(&view, UpdateRequest { decided, ..request.clone() })
     });
     let changed = changed.map_err(|error| name_missing_key(error, &object.key, object.version_id))?;
-    Ok(bucket.bucket().shown_id(changed.id()))
+    Ok(bucket.shown_id(changed.id()))
 }
 
 /// Replaces all tags of a version. Returns the version's id as answers show it.

@@ -75,7 +75,7 @@ impl ObjectChecksum {
                 .element("ExpectedDigest", sent.value.to_base64() + &count)
                 .element("CalculatedDigest", self.to_string()));
         }
-        self.value().expect(&sent.value)
+        self.value().verify(&sent.value)
     }
 
     /// Returns the value without the number of parts.

@@ -69,7 +69,7 @@ impl ChecksumValue {
     /// # Errors
     ///
     /// `BadDigest` with the same message as in AWS.
-    pub fn expect(&self, sent: &Self) -> Result<(), S3Error> {
+    pub fn verify(&self, sent: &Self) -> Result<(), S3Error> {
         if self == sent {
             return Ok(());
         }
@@ -132,9 +132,9 @@ mod tests {
     fn a_different_value_is_a_bad_digest() {
         let value = ChecksumValue::from_number(ChecksumAlgorithm::Crc32c, 7);
         assert_eq!(value.as_number(), 7);
-        assert_eq!(value.expect(&value), Ok(()));
+        assert_eq!(value.verify(&value), Ok(()));
         let other = ChecksumValue::from_number(ChecksumAlgorithm::Crc32c, 8);
-        let error = value.expect(&other).expect_err("differs");
+        let error = value.verify(&other).expect_err("differs");
         assert_eq!(error.code, S3ErrorCode::BadDigest);
         let digests = [("ExpectedDigest", other.to_base64()), ("CalculatedDigest", value.to_base64())];
         assert_eq!(error.elements(), digests);

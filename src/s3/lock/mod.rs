@@ -11,7 +11,8 @@ mod version_lock;
 
 pub use bucket_lock::{DefaultRetention, ObjectLockConfiguration, RetentionPeriod};
 pub use version_lock::{
-    GovernanceBypass, LegalHold, RequestedLock, check_retention_date, no_retention, parse_retention, retention_xml,
+    GovernanceBypass, LegalHold, RequestedLock, check_retention_date, no_lock_configuration, parse_retention,
+    retention_xml,
 };
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use proptest::prelude::{Just, Strategy, prop_assert_eq, prop_oneof, proptest};
 use super::{DefaultRetention, GovernanceBypass, LegalHold, ObjectLockConfiguration, RequestedLock, RetentionPeriod};
 use crate::error::S3ErrorCode;
 use crate::header::RequestHeaders;
-use crate::lock::{check_retention_date, no_retention, parse_retention, retention_xml};
+use crate::lock::{check_retention_date, no_lock_configuration, parse_retention, retention_xml};
 use crate::query::Query;
 
 const MODE: &str = "x-amz-object-lock-mode";
@@ -70,7 +70,7 @@ fn a_date_must_not_have_passed() {
     assert_eq!(check_retention_date(retention, UnixMillis(999)), Ok(()));
     let past = check_retention_date(retention, UnixMillis(1_000)).expect_err("the date must be later than now");
     assert_eq!(past.code, S3ErrorCode::InvalidArgument);
-    assert_eq!(no_retention().code, S3ErrorCode::NoSuchObjectLockConfiguration);
+    assert_eq!(no_lock_configuration().code, S3ErrorCode::NoSuchObjectLockConfiguration);
 }
 
 #[test]

@@ -136,8 +136,8 @@ pub fn retention_xml(retention: Retention) -> String {
     xml.finish()
 }
 
-/// Returns the error for an object without a retention in a bucket with object lock.
-pub fn no_retention() -> S3Error {
+/// Returns the error for an object that lacks the requested retention or legal hold, in a bucket with object lock.
+pub fn no_lock_configuration() -> S3Error {
     S3ErrorCode::NoSuchObjectLockConfiguration.into()
 }
 

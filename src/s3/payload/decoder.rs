@@ -132,7 +132,7 @@ fn finish_plain(tally: Tally, plan: ChecksumPlan, proof: Option<[u8; 32]>) -> Re
             .element("S3ComputedContentSHA256", hex::encode(computed)));
     }
     if let (ChecksumPlan::Sent(BodyChecksum::Header(sent)), Some(computed)) = (plan, &digests.checksum) {
-        computed.expect(&sent)?;
+        computed.verify(&sent)?;
     }
     Ok(PayloadSummary { len, checksum: digests.checksum })
 }
@@ -151,7 +151,7 @@ fn finish_chunked(tally: Tally, plan: ChecksumPlan, mut end: ChunkedEnd) -> Resu
         (_, _) => return Err(S3Error::new(S3ErrorCode::MalformedTrailerError)),
     };
     if let (Some(sent), Some(computed)) = (sent, &computed) {
-        computed.expect(&sent)?;
+        computed.verify(&sent)?;
     }
     Ok(PayloadSummary { len, checksum: computed })
 }

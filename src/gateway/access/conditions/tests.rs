@@ -12,15 +12,15 @@ use http::Request;
 
 use super::Context;
 use crate::entrance::Client;
-use crate::request::{BodyConditionValues, Circumstances};
+use crate::request::{ConditionOverrides, RequestFacts};
 
 const NOW: UnixMillis = UnixMillis(1_795_132_800_000);
 
-fn circumstances(target: &str, headers: &[(&str, &str)]) -> Circumstances {
+fn facts(target: &str, headers: &[(&str, &str)]) -> RequestFacts {
     let builder = Request::builder().uri(target);
     let builder = headers.iter().fold(builder, |builder, (name, value)| builder.header(*name, *value));
     let (parts, ()) = builder.body(()).expect("a request").into_parts();
-    Circumstances {
+    RequestFacts {
         parts: Arc::new(parts),
         client: Client::plain([192, 0, 2, 7].into()),
         now: NOW,
@@ -29,11 +29,11 @@ fn circumstances(target: &str, headers: &[(&str, &str)]) -> Circumstances {
             signed_at: Some(UnixMillis(NOW.0 - 100)),
             payload: PayloadMode::Unsigned,
         }),
-        body: BodyConditionValues::default(),
+        overrides: ConditionOverrides::default(),
     }
 }
 
-fn asked(request: &Circumstances, key: &str) -> Values<'static> {
+fn asked(request: &RequestFacts, key: &str) -> Values<'static> {
     let tags = [("team".to_owned(), "red".to_owned())];
     let context = Context {
         request,
@@ -71,7 +71,7 @@ fn one(value: impl Into<Value<'static>>) -> Values<'static> {
 
 #[test]
 fn condition_keys_have_the_values_that_the_operation_uses() {
-    let request = circumstances(
+    let request = facts(
         "/b/k?prefix=a%2Fb&delimiter=/&max-keys=5&X-Amz-Acl=public-read",
         &[
             ("referer", "http://a/"),
@@ -119,10 +119,10 @@ fn condition_keys_have_the_values_that_the_operation_uses() {
 
 #[test]
 fn values_in_a_document_replace_those_in_headers() {
-    let mut request = circumstances("/b/k?tagging", &[("x-amz-tagging", "ignored=1")]);
+    let mut request = facts("/b/k?tagging", &[("x-amz-tagging", "ignored=1")]);
     let pairs = vec![("team".to_owned(), "green".to_owned())];
-    request.body.tags = Some(TagSet::new(TagHolder::Object, pairs).expect("tags"));
-    request.body.retention = Some(Retention { mode: RetentionMode::Compliance, until: UnixMillis(NOW.0 + 1) });
+    request.overrides.tags = Some(TagSet::new(TagHolder::Object, pairs).expect("tags"));
+    request.overrides.retention = Some(Retention { mode: RetentionMode::Compliance, until: UnixMillis(NOW.0 + 1) });
     assert_eq!(asked(&request, "s3:RequestObjectTag/team"), one("green"));
     assert_eq!(asked(&request, "s3:RequestObjectTag/ignored"), Values::Absent);
     assert_eq!(asked(&request, "s3:object-lock-mode"), one("COMPLIANCE"));
@@ -131,9 +131,9 @@ fn values_in_a_document_replace_those_in_headers() {
 
 #[test]
 fn a_form_has_its_amz_values_in_fields_and_not_in_headers() {
-    let mut request = circumstances("/b", &[("x-amz-acl", "public-read"), ("referer", "http://a/")]);
+    let mut request = facts("/b", &[("x-amz-acl", "public-read"), ("referer", "http://a/")]);
     let field = ("x-amz-storage-class".parse().expect("a name"), "STANDARD_IA".parse().expect("a value"));
-    request.body.form = Some([field].into_iter().collect());
+    request.overrides.form = Some([field].into_iter().collect());
     assert_eq!(asked(&request, "s3:x-amz-acl"), Values::Absent);
     assert_eq!(asked(&request, "s3:x-amz-storage-class"), one("STANDARD_IA"));
     assert_eq!(asked(&request, "aws:Referer"), one("http://a/"));
@@ -141,7 +141,7 @@ fn a_form_has_its_amz_values_in_fields_and_not_in_headers() {
 
 #[test]
 fn an_unsigned_request_has_no_signature_version() {
-    let request = Circumstances { signature: None, ..circumstances("/b", &[]) };
+    let request = RequestFacts { signature: None, ..facts("/b", &[]) };
     assert_eq!(asked(&request, "s3:signatureversion"), Values::Absent);
     assert_eq!(asked(&request, "s3:authType"), Values::Absent);
 }
@@ -155,7 +155,7 @@ fn all_spellings_of_a_copy_source_give_the_same_value() {
         ("src/a%20b", "team:src/a b"),
         ("team:src/a%20b", "team:src/a b"),
     ] {
-        let request = circumstances("/b/k", &[("x-amz-copy-source", spelt)]);
+        let request = facts("/b/k", &[("x-amz-copy-source", spelt)]);
         assert_eq!(asked(&request, "s3:x-amz-copy-source"), one(seen), "{spelt}");
     }
 }
@@ -171,14 +171,14 @@ fn all_spellings_of_a_kms_key_give_its_arn() {
         ("arn:aws:kms:eu-1:123456789012:key/old", "arn:aws:kms:eu-1:123456789012:key/old"),
         ("no key", "no key"),
     ] {
-        let request = circumstances("/b/k", &[("x-amz-server-side-encryption-aws-kms-key-id", spelt)]);
+        let request = facts("/b/k", &[("x-amz-server-side-encryption-aws-kms-key-id", spelt)]);
         assert_eq!(asked(&request, "s3:x-amz-server-side-encryption-aws-kms-key-id"), one(seen), "{spelt}");
     }
 }
 
 #[test]
 fn empty_values_count_as_absent() {
-    let request = circumstances("/b?delimiter=&x-amz-acl=", &[("x-amz-server-side-encryption", " ")]);
+    let request = facts("/b?delimiter=&x-amz-acl=", &[("x-amz-server-side-encryption", " ")]);
     for key in ["s3:delimiter", "s3:x-amz-acl", "s3:x-amz-server-side-encryption"] {
         assert_eq!(asked(&request, key), Values::Absent, "{key}");
     }
@@ -186,7 +186,7 @@ fn empty_values_count_as_absent() {
 
 #[test]
 fn only_presigned_urls_and_forms_have_a_signature_age() {
-    let mut request = circumstances("/b/k", &[]);
+    let mut request = facts("/b/k", &[]);
     for (scheme, signed_at, age) in [
         (AuthScheme::PostV4, Some(UnixMillis(NOW.0 - 5)), Values::One(Value::Number(5))),
         (AuthScheme::QueryV4, Some(UnixMillis(NOW.0 + 5)), Values::One(Value::Number(0))),

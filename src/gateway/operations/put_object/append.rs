@@ -9,12 +9,12 @@ use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::ObjectKey;
 use cairn_types::record::Record;
 
-use crate::access::{Admitted, AuthorisedBucket};
+use crate::access::{Admitted, AuthorisedBucket, no_version};
 use crate::request::{BodyChecks, Exchange, Payload, StagedBody, bucket_has_versioning, object_lock_off};
 use crate::steps::acl::ResolvedAcl;
 use crate::steps::encryption::new_encryption;
 use crate::steps::facts::object_checksum;
-use crate::steps::new_object::{meta, with_settings};
+use crate::steps::new_object::new_meta;
 use crate::steps::preconditions::with_condition;
 
 /// Appends the body to the object, and returns after the new bytes are durable and visible.
@@ -28,11 +28,11 @@ pub(super) async fn append(
     refuse_versions_and_locks(bucket, &put)?;
     let mut existing = find_existing(bucket, &put.key, offset).await?;
     if new_encryption(exchange, bucket, &put.settings.encryption).await?.is_some() {
-        return Err(encrypted());
+        return Err(encrypted_append_error());
     }
     let (writer, acl) = (exchange.writer(), ResolvedAcl::of(exchange, &put.settings.acl).await?);
-    let mut meta = with_settings(meta(&writer, put.headers, put.user_metadata), put.tags, &put.settings);
-    acl.stamp(&bucket.bucket().access, &writer, &mut meta)?;
+    let mut meta = new_meta(&writer, put.headers, put.user_metadata, put.tags, &put.settings);
+    acl.stamp(bucket.access(), &writer, &mut meta)?;
     check_stored_attributes(bucket, &meta, existing.as_ref()).await?;
 
     // The checksum of the appended bytes must be computed with the algorithm of the existing object.
@@ -44,8 +44,9 @@ pub(super) async fn append(
 
     let precondition = put.precondition.clone();
     let mut request = AppendRequest { key: put.key, precondition, offset, meta, checksum, decided: None };
+    // `prepare_retry` ends the loop after `BUCKET_ATTEMPTS_MAX` attempts.
     let appended = loop {
-        request.decided = Some(existing.map(|found| found.version().order).unwrap_or_default());
+        request.decided = Some(existing.map(|found| found.version().order).unwrap_or_else(no_version));
         match bucket.objects().append(&bucket.view(), request.clone(), &staged).await {
             Ok(appended) => break appended,
             Err(error) => {
@@ -54,7 +55,7 @@ pub(super) async fn append(
         }
         // The object or the bucket's configuration has changed while the body arrived.
         existing = find_existing(bucket, &request.key, offset).await?;
-        acl.stamp(&bucket.bucket().access, &writer, &mut request.meta)?;
+        acl.stamp(bucket.access(), &writer, &mut request.meta)?;
         check_stored_attributes(bucket, &request.meta, existing.as_ref()).await?;
     };
 
@@ -64,7 +65,7 @@ pub(super) async fn append(
     Ok(PutObjectOutput {
         etag: appended.facts.etag.clone(),
         checksum: object_checksum(&appended.facts, None).filter(|_| shows_checksum),
-        version_id: bucket.bucket().shown_id(appended.version.id()),
+        version_id: bucket.shown_id(appended.version.id()),
         encryption: None,
         object_size: Some(appended.facts.size),
     })
@@ -72,7 +73,7 @@ pub(super) async fn append(
 
 /// Refuses an append in a bucket with versioning, and an append that asks for an object lock.
 fn refuse_versions_and_locks(bucket: &AuthorisedBucket, put: &PutObject) -> Result<(), S3Error> {
-    if bucket.bucket().settings.versioning != VersioningMode::Off {
+    if bucket.configuration().settings.versioning != VersioningMode::Off {
         return Err(bucket_has_versioning());
     }
     if put.settings.lock.is_none() { Ok(()) } else { Err(object_lock_off()) }
@@ -87,7 +88,7 @@ async fn find_existing(
 ) -> Result<Option<Admitted>, S3Error> {
     match bucket.find_object(key, None, BodyRange::Nothing).await {
         Ok(found) if found.size() != offset => Err(S3ErrorCode::InvalidWriteOffset.into()),
-        Ok(found) if found.version().meta.encryption.is_some() => Err(encrypted()),
+        Ok(found) if found.version().meta.encryption.is_some() => Err(encrypted_append_error()),
         Ok(found) => Ok(Some(found)),
         Err(error) if error.code == S3ErrorCode::NoSuchKey && offset == 0 => Ok(None),
         Err(error) if error.code == S3ErrorCode::NoSuchKey => Err(S3ErrorCode::InvalidWriteOffset.into()),
@@ -104,14 +105,14 @@ async fn check_stored_attributes(
 ) -> Result<(), S3Error> {
     let Some(existing) = existing else { return Ok(()) };
     let stored = &existing.version().meta;
-    // `require_with_stored` keeps the stored values for later decisions. Call it on a clone of `bucket`, because the
-    // next attempt may find another object.
-    bucket.clone().require_with_stored(&stored.tags, ignored_headers(requested, stored)).await
+    // `reauthorise_with_stored_tags` keeps the stored values for later decisions. Call it on a clone of `bucket`,
+    // because the next attempt may find another object.
+    bucket.clone().reauthorise_with_stored_tags(&stored.tags, ignored_headers(requested, stored)).await
 }
 
 /// Returns the error for an append to an encrypted object. Each body is encrypted with its own derived key, so the
 /// appended bytes would need a second one.
-fn encrypted() -> S3Error {
+fn encrypted_append_error() -> S3Error {
     S3Error::with_message(S3ErrorCode::NotImplemented, "Appends to encrypted objects are not implemented.")
 }
 

@@ -1,7 +1,7 @@
 //! `PutObject` of an archive whose files become objects.
 //!
 //! # Invariants
-//! X1: the first object is published only after the whole body is verified and every file is authorised and staged
+//! The first object is published only after the whole body is verified and every file is authorised and staged
 //! (stored, but not visible yet).
 //!
 //! # Crash
@@ -25,9 +25,9 @@ use crate::access::AuthorisedBucket;
 use crate::archive::ArchiveReader;
 use crate::archive_memory::ArchiveRoom;
 use crate::limits::{ARCHIVE_BLOB_BYTES, ARCHIVE_FILE_BYTES, ARCHIVE_PUBLISHES_AT_ONCE, ARCHIVE_READER_BYTES};
-use crate::request::{Exchange, Payload, Refused};
+use crate::request::{CallFailure, Exchange, Payload};
 use crate::steps::encryption::{new_encryption, whole_seal};
-use crate::steps::new_object::{BodyIntegrity, NewLock, Protection, meta, with_settings};
+use crate::steps::new_object::{BodyIntegrity, NewLock, Protection, new_meta};
 
 /// Stores each file of the archive as an object. The archive itself is not stored.
 pub(super) async fn unpack(
@@ -40,16 +40,16 @@ pub(super) async fn unpack(
         return Err(invalid_archive("it was sent as an append"));
     }
     // Anonymous callers are refused: with gzip, they could store a thousand times as much as they send.
-    let (_, account) = exchange.account()?;
+    let (_, account) = exchange.require_account()?;
     if exchange.is_presigned() {
         let message = "A presigned URL is valid for one key, so it cannot unpack an archive.";
         return Err(S3Error::with_message(S3ErrorCode::AccessDenied, message));
     }
     // Get the current bucket policy. With an outdated one from the cache, a forbidden object key would be noticed only
     // after other objects have been published.
-    bucket.reload().await?;
+    bucket.reload_and_authorise().await?;
     let lock = NewLock::new(exchange, put.settings.lock, BodyIntegrity::of(&put));
-    lock.check(bucket.bucket())?;
+    lock.check(bucket.configuration())?;
     let protection = Protection::resolve(exchange, &put.settings.acl, lock).await?;
     let upload = Upload { exchange, bucket, put: &put, protection };
 
@@ -116,15 +116,17 @@ impl Upload<'_> {
         archive: &mut ArchiveReader<'_>,
         memory: &mut ArchiveRoom<'_>,
     ) -> Result<StagedFile, S3Error> {
-        let mut bucket = self.bucket.for_unpacked(rights_to_put(self.put, &object.key)).await?;
+        let mut bucket = self.bucket.authorised_for_archive_file(rights_to_put(self.put, &object.key)).await?;
         let exchange = self.exchange.with_new_deadline();
         let encryption = new_encryption(&exchange, &bucket, &self.put.settings.encryption).await?;
         let objects = exchange.gateway.objects();
         let is_inline = size <= objects.settings().inline_bytes() && memory.is_plentiful();
         let inline_bytes = if is_inline { size } else { 0 };
         let context_bytes = encryption.as_ref().map_or(0, |new| new.row.context.len());
-        let texts = (object.text_bytes() + context_bytes) as u64;
-        memory.reserve(ARCHIVE_FILE_BYTES + texts + inline_bytes + size / BLOB_BYTES_SCARCE * ARCHIVE_BLOB_BYTES)?;
+        let text_bytes = (object.text_bytes() + context_bytes) as u64;
+        let blobs_max = size / BLOB_BYTES_SCARCE;
+        let bookkeeping_bytes = ARCHIVE_FILE_BYTES + text_bytes + blobs_max * ARCHIVE_BLOB_BYTES;
+        memory.reserve(bookkeeping_bytes + inline_bytes)?;
 
         let data = stream::try_unfold(archive, |archive| async move {
             Ok::<_, S3Error>(archive.next_data().await?.map(|piece| (piece, archive)))
@@ -132,7 +134,8 @@ impl Upload<'_> {
         let seal = whole_seal(encryption.as_ref());
         let target =
             StageTarget { bucket: bucket.pin(), key: object.key.clone(), length: Some(size), checksum: None, seal };
-        let staged = objects.stage_with_inline_limit(target, data.fuse(), inline_bytes).await.map_err(Refused::from)?;
+        let staged =
+            objects.stage_with_inline_limit(target, data.fuse(), inline_bytes).await.map_err(CallFailure::from)?;
         Ok(StagedFile { object, encryption: encryption.map(|new| new.row), staged: staged.compacted() })
     }
 
@@ -140,8 +143,8 @@ impl Upload<'_> {
     async fn publish(&self, file: StagedFile) -> Result<(), S3Error> {
         let StagedFile { object: UnpackedObject { key, headers, user_metadata }, encryption, staged } = file;
         let (put, writer) = (self.put, &self.protection.writer);
-        let mut bucket = self.bucket.for_unpacked(rights_to_put(put, &key)).await?;
-        let mut meta = with_settings(meta(writer, headers, user_metadata), put.tags.clone(), &put.settings);
+        let mut bucket = self.bucket.authorised_for_archive_file(rights_to_put(put, &key)).await?;
+        let mut meta = new_meta(writer, headers, user_metadata, put.tags.clone(), &put.settings);
         meta.encryption = encryption;
         let request = PutRequest { key, precondition: put.precondition.clone(), meta, checksum: None };
         let published = self.protection.publish(&mut bucket, &request, &staged).await;

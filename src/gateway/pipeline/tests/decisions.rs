@@ -23,7 +23,7 @@ use crate::entrance::Client;
 use crate::gateway::Gateway;
 use crate::limits::CATALOG_WAIT_MAX;
 use crate::operations::{Serve, create_bucket};
-use crate::request::{BodyConditionValues, Caller, Circumstances, Exchange};
+use crate::request::{Caller, ConditionOverrides, Exchange, RequestFacts};
 
 /// A policy that does not match anybody in these tests.
 const SILENT: &str = r#"{"Statement":{"Effect":"Allow","Principal":{"CanonicalUser":"bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb"},"Action":"s3:GetObject","Resource":"arn:aws:s3:::photos/none"}}"#;
@@ -41,12 +41,12 @@ fn operation(method: &Method, target: &'static str) -> Operation {
 fn exchange(gateway: &Gateway, caller: Caller) -> Exchange {
     let (parts, ()) = Request::new(()).into_parts();
     let clock = &gateway.context().clock;
-    let circumstances = Circumstances {
+    let facts = RequestFacts {
         parts: Arc::new(parts),
         client: Client::plain(Ipv4Addr::LOCALHOST.into()),
         now: clock.wall(),
         signature: None,
-        body: BodyConditionValues::default(),
+        overrides: ConditionOverrides::default(),
     };
     Exchange {
         gateway: gateway.clone(),
@@ -54,7 +54,7 @@ fn exchange(gateway: &Gateway, caller: Caller) -> Exchange {
         caller,
         request_id: gateway.request_ids().next(),
         operation: "GetObject",
-        circumstances: Arc::new(circumstances),
+        facts: Arc::new(facts),
         is_paying: false,
         began: gateway.buckets().moment(),
         deadline: clock.now() + CATALOG_WAIT_MAX,
@@ -133,7 +133,7 @@ fn a_decision_based_on_a_version_is_valid_only_for_that_version() {
         let seen = version(("a", "b")).order;
         for (target, decided) in [("/photos/k?tagging", Some(seen)), ("/photos/k", None)] {
             let bucket = decide(&exchange, &Method::DELETE, target).await.expect("the owner is allowed");
-            assert_eq!(bucket.decided(&key, None), decided, "{target}");
+            assert_eq!(bucket.checked_version(&key, None), decided, "{target}");
         }
     });
 }
@@ -165,7 +165,7 @@ fn only_a_write_to_a_replicated_bucket_names_its_requester() {
             [(true, Method::PUT, true), (true, Method::GET, false), (false, Method::PUT, false)]
         {
             let mut exchange = known(&context, Photos { is_replicated, ..Photos::under(SILENT) }, None).await;
-            Arc::make_mut(&mut Arc::make_mut(&mut exchange.circumstances).parts).method = method.clone();
+            Arc::make_mut(&mut Arc::make_mut(&mut exchange.facts).parts).method = method.clone();
             exchange.operation = "PutObject";
             let bucket = decide(&exchange, &method, "/photos/k").await.expect("the caller owns the bucket");
             let expected = Requester {

@@ -24,7 +24,7 @@ use cairn_s3::{S3Error, S3ErrorCode};
 use crate::access::AuthorisedBucket;
 use crate::buckets::Bucket;
 use crate::failover::require_configurable;
-use crate::request::{Exchange, Refused, catalog_failed};
+use crate::request::{CallFailure, Exchange, catalog_failed};
 
 /// A change of a bucket's configuration. The configuration has two parts: settings in the bucket's row, which shards
 /// read when they apply commands, and documents, which gateways read.
@@ -35,7 +35,7 @@ pub(crate) struct Change {
 }
 
 enum DocumentChange {
-    Unchanged,
+    SettingsOnly,
     Set(BucketConfiguration, Bytes),
     Remove(BucketConfiguration),
     /// New replication rules. Empty rules remove the document.
@@ -45,7 +45,7 @@ enum DocumentChange {
 impl Change {
     /// Changes only the settings in the bucket's row.
     pub(crate) fn settings(settings: BucketSettings) -> Self {
-        Self { document: DocumentChange::Unchanged, settings: Some(settings) }
+        Self { document: DocumentChange::SettingsOnly, settings: Some(settings) }
     }
 
     pub(crate) fn set(kind: BucketConfiguration, document: Bytes) -> Self {
@@ -68,8 +68,8 @@ impl Change {
     /// Applies the change if the bucket still has the configuration version that the change is based on. Otherwise
     /// returns `BucketRefusal::Stale`. The caller then reloads the bucket and computes the change again, so that no
     /// concurrent change is lost.
-    pub(crate) async fn apply(self, exchange: &Exchange, authorised: &AuthorisedBucket) -> Result<(), Refused> {
-        let bucket = authorised.bucket();
+    pub(crate) async fn apply(self, exchange: &Exchange, authorised: &AuthorisedBucket) -> Result<(), CallFailure> {
+        let bucket = authorised.configuration();
         if !self.is_allowed_in_every_region() {
             Box::pin(require_configurable(&exchange.gateway, bucket)).await?;
         }
@@ -79,17 +79,18 @@ impl Change {
                 Ok(())
             }
             Err(MetadataError::Refused(Refusal::ConfigurationChanged(current))) => {
-                Err(Refused::Bucket(BucketRefusal::Stale(current)))
+                Err(CallFailure::BucketChanged(BucketRefusal::Stale(current)))
             }
-            Err(error) => Err(Refused::Answer(catalog_failed(&error))),
+            Err(error) => Err(CallFailure::Final(catalog_failed(&error))),
         }
     }
 
     /// Returns whether clients may make this change even in a region that copies the bucket's configuration from the
-    /// owner's home region.
+    /// owner's home region. Versioning and the replication rules are exempt, because each region needs its own to
+    /// replicate.
     fn is_allowed_in_every_region(&self) -> bool {
         match self.document {
-            DocumentChange::Unchanged => false,
+            DocumentChange::SettingsOnly => false,
             DocumentChange::Set(kind, _) | DocumentChange::Remove(kind) => kind == BucketConfiguration::Versioning,
             DocumentChange::Rules(_) => true,
         }
@@ -98,7 +99,8 @@ impl Change {
     async fn store(self, exchange: &Exchange, bucket: &Bucket) -> Result<(), MetadataError> {
         let session = exchange.gateway.objects().session();
         let (sub_resource, document) = match self.document {
-            DocumentChange::Unchanged => ("", None),
+            // An empty `sub_resource` leaves all documents as they are.
+            DocumentChange::SettingsOnly => ("", None),
             DocumentChange::Set(kind, document) => (kind.parameter(), Some(document)),
             DocumentChange::Remove(kind) => (kind.parameter(), None),
             DocumentChange::Rules(new) => {
@@ -135,8 +137,8 @@ mod tests {
         let documents =
             ["ownershipControls", "replication", "tagging"].map(|name| (name.to_owned(), Bytes::from("<Newer/>")));
         let bucket = Bucket::of(BucketFound { documents: documents.into(), ..BucketFound::default() });
-        assert_eq!(ownership::shown(&bucket).err().map(|error| error.code), Some(S3ErrorCode::InternalError));
-        assert_eq!(replication::shown(&bucket).err().map(|error| error.code), Some(S3ErrorCode::InternalError));
+        assert_eq!(ownership::response(&bucket).err().map(|error| error.code), Some(S3ErrorCode::InternalError));
+        assert_eq!(replication::response(&bucket).err().map(|error| error.code), Some(S3ErrorCode::InternalError));
         assert_eq!(tagging::pairs(&bucket).err().map(|error| error.code), Some(S3ErrorCode::InternalError));
     }
 }

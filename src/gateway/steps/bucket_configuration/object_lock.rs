@@ -9,13 +9,13 @@ use cairn_s3::response::Response;
 use cairn_s3::{S3Error, S3ErrorCode};
 use http::StatusCode;
 
-use super::Change;
+use super::{Change, versioning};
 use crate::buckets::Bucket;
 
 const KIND: BucketConfiguration = BucketConfiguration::ObjectLock;
 
 /// Returns the configuration, or `None` if the bucket has no object lock.
-pub(crate) fn shown(bucket: &Bucket) -> Option<Response> {
+pub(crate) fn response(bucket: &Bucket) -> Option<Response> {
     if !bucket.settings.object_lock {
         return None;
     }
@@ -31,7 +31,7 @@ pub(crate) fn change(bucket: &Bucket, document: &[u8]) -> Result<Change, S3Error
         let message = "Versioning must be 'Enabled' on the bucket to apply a Object Lock configuration";
         return Err(S3Error::with_message(S3ErrorCode::InvalidBucketState, message));
     }
-    if bucket.document(BucketConfiguration::Versioning.parameter()).is_some() {
+    if versioning::has_exclusions(bucket) {
         let message = "Object Lock needs versions of all keys. Enable versioning without exclusions first.";
         return Err(S3Error::with_message(S3ErrorCode::InvalidBucketState, message));
     }

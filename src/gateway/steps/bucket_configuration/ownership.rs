@@ -15,7 +15,7 @@ use crate::buckets::Bucket;
 const KIND: BucketConfiguration = BucketConfiguration::OwnershipControls;
 
 /// Returns the rule, or `None` if it was not set explicitly.
-pub(crate) fn shown(bucket: &Bucket) -> Result<Option<Response>, S3Error> {
+pub(crate) fn response(bucket: &Bucket) -> Result<Option<Response>, S3Error> {
     let Some(stored) = bucket.document(KIND.parameter()) else { return Ok(None) };
     let known = str::from_utf8(stored).ok().and_then(ObjectOwnership::from_name);
     let object_ownership = known.ok_or_else(|| unreadable_document(KIND))?;

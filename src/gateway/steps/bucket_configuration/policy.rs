@@ -20,13 +20,13 @@ use crate::buckets::Bucket;
 use crate::request::{AccountIdentifier, Exchange, catalog_failed, find_account};
 
 /// Returns the policy's text; `None` without a policy.
-pub(crate) fn shown(bucket: &Bucket) -> Option<Response> {
+pub(crate) fn response(bucket: &Bucket) -> Option<Response> {
     let kept = KeptPolicy::decode(bucket.document(BucketConfiguration::Policy.parameter())?.clone()).ok()?;
     BucketPolicyText::parse(kept.text.as_bytes()).ok().map(BucketPolicyText::into_response)
 }
 
 /// Returns whether the policy makes the bucket public; `None` without a policy.
-pub(crate) fn shown_status(bucket: &Bucket) -> Option<Response> {
+pub(crate) fn status_response(bucket: &Bucket) -> Option<Response> {
     let is_public = bucket.access.policy.as_ref()?.is_public();
     Some(Response::xml(StatusCode::OK, PolicyStatus { is_public }.to_xml()))
 }
@@ -43,7 +43,7 @@ pub(crate) async fn change(
     put: &PutBucketConfiguration,
     document: &[u8],
 ) -> Result<Change, S3Error> {
-    let access = &authorised.bucket().access;
+    let access = authorised.access();
     let text = BucketPolicyText::parse(document)?;
     let mut kept = KeptPolicy { text: text.as_str().to_owned(), users: Vec::new() };
     let policy = kept.compile(access.names()).map_err(|error| malformed(&error))?;
@@ -67,10 +67,10 @@ pub(crate) async fn change(
 async fn find_named_users(exchange: &Exchange, policy: &BucketPolicy) -> Result<Vec<KeptUser>, S3Error> {
     let mut users = Vec::new();
     for principal in policy.named_principals() {
-        match find(exchange, principal).await? {
+        match find_principal(exchange, principal).await? {
             Found::User(user) => users.push(user),
-            Found::Other => {}
-            Found::Nobody(text) => return Err(malformed(&PolicyError::Principal { text })),
+            Found::NeedsNoId => {}
+            Found::Missing(text) => return Err(malformed(&PolicyError::Principal { text })),
         }
     }
     Ok(users)
@@ -84,15 +84,15 @@ fn malformed(error: &PolicyError) -> S3Error {
 enum Found {
     User(KeptUser),
     /// An existing account, everybody, or a service.
-    Other,
+    NeedsNoId,
     /// A principal that does not exist. The policy is refused, because a user created later with that name would
     /// otherwise get the rights.
-    Nobody(String),
+    Missing(String),
 }
 
-async fn find(exchange: &Exchange, principal: &NamedPrincipal) -> Result<Found, S3Error> {
+async fn find_principal(exchange: &Exchange, principal: &NamedPrincipal) -> Result<Found, S3Error> {
     let (identifier, text) = match principal {
-        NamedPrincipal::Everyone | NamedPrincipal::Nobody => return Ok(Found::Other),
+        NamedPrincipal::Everyone | NamedPrincipal::Nobody => return Ok(Found::NeedsNoId),
         NamedPrincipal::Account(number) => (AccountIdentifier::Number(*number), format!("arn:aws:iam::{number}:root")),
         NamedPrincipal::Canonical(id) => (AccountIdentifier::Canonical(id.clone()), id.digits.clone()),
         NamedPrincipal::User { account, path_and_name, .. } => {
@@ -100,17 +100,17 @@ async fn find(exchange: &Exchange, principal: &NamedPrincipal) -> Result<Found, 
             let user_id = find_user(exchange, *account, path_and_name).await?;
             return Ok(match user_id {
                 Some(user_id) => Found::User(KeptUser { arn, user_id }),
-                None => Found::Nobody(arn),
+                None => Found::Missing(arn),
             });
         }
     };
-    let is_own = match (exchange.account(), &identifier) {
+    let is_own = match (exchange.require_account(), &identifier) {
         (Ok((_, own)), AccountIdentifier::Number(number)) => own == *number,
         (Ok((own, _)), AccountIdentifier::Canonical(id)) => own == id,
         _ => false,
     };
-    let is_there = is_own || find_account(exchange, identifier).await?.is_some();
-    Ok(if is_there { Found::Other } else { Found::Nobody(text) })
+    let exists = is_own || find_account(exchange, identifier).await?.is_some();
+    Ok(if exists { Found::NeedsNoId } else { Found::Missing(text) })
 }
 
 /// Returns the unique id of a user, or `None` if the user does not exist.

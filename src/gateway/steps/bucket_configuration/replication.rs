@@ -1,5 +1,5 @@
-//! `?replication`: stored as a document. `cairn-replication` stores it, because the bucket's feed needs a reader for
-//! each destination first.
+//! `?replication`: stored as a document. `cairn-replication` stores the rules, because it must first add a reader to
+//! the bucket's feed of changes for each destination.
 
 use cairn_policy::{Action, BucketAccess, BucketRef, Principal};
 use cairn_replication::rules::{self, BaseConfiguration, Rule, Rules, Source};
@@ -10,12 +10,12 @@ use cairn_s3::{S3Error, S3ErrorCode};
 use http::StatusCode;
 
 use super::{Change, unreadable_document};
-use crate::access::AuthorisedBucket;
+use crate::access::{AuthorisedBucket, require_of_all_keys};
 use crate::buckets::{Bucket, QualifiedName};
 use crate::request::{Exchange, catalog_failed};
 
 /// Returns the configuration, or `None` if the bucket has no rules.
-pub(crate) fn shown(bucket: &Bucket) -> Result<Option<Response>, S3Error> {
+pub(crate) fn response(bucket: &Bucket) -> Result<Option<Response>, S3Error> {
     let rules =
         Rules::of_documents(&bucket.documents).map_err(|_| unreadable_document(BucketConfiguration::Replication))?;
     Ok((!rules.is_empty()).then(|| Response::xml(StatusCode::OK, rules.configuration().to_xml())))
@@ -23,35 +23,36 @@ pub(crate) fn shown(bucket: &Bucket) -> Result<Option<Response>, S3Error> {
 
 pub(crate) async fn change(exchange: &Exchange, bucket: &AuthorisedBucket, document: &[u8]) -> Result<Change, S3Error> {
     let configuration = ReplicationConfiguration::parse(document)?;
-    rules::check_source(&bucket.bucket().settings)?;
+    rules::check_source(&bucket.configuration().settings)?;
     let replication = exchange.gateway.replication();
     let source = Source {
         address: &replication.address(bucket.qualified_name().namespace.as_str(), bucket.name()),
         region: exchange.gateway.settings().region(),
-        rules: &Rules::of_documents(&bucket.bucket().documents).unwrap_or_default(),
+        rules: &Rules::of_documents(&bucket.configuration().documents).unwrap_or_default(),
     };
     let rules = rules::resolve(replication, source, configuration).await?;
     require_rights_at_destinations(exchange, bucket, &rules).await?;
     Ok(Change::rules(rules))
 }
 
-/// Requires the right to replicate into each destination, unless the caller owns the source. Rules write with the
-/// rights of the source's owner, so another caller could otherwise borrow these rights.
+/// Requires the right to replicate into each destination, unless the caller is the account that owns the source, not
+/// one of its users. Rules write with the rights of the source's owner, so another caller could otherwise borrow these
+/// rights.
 async fn require_rights_at_destinations(
     exchange: &Exchange,
     source: &AuthorisedBucket,
     rules: &Rules,
 ) -> Result<(), S3Error> {
-    let owner = &source.bucket().access.owner;
+    let owner = &source.access().owner;
     if matches!(exchange.caller.principal(), Principal::Account { id, .. } if id == owner) {
         return Ok(());
     }
     for rule in &rules.rules {
         let access = access_at_destination(exchange, source, rule).await?;
-        exchange.require_of_all_keys(Action::ReplicateObject, &access)?;
-        // A rule of S3's first schema says nothing about delete markers, and replicates them.
+        require_of_all_keys(exchange, Action::ReplicateObject, &access)?;
+        // A rule without `DeleteMarkerReplication` (schema V1) replicates delete markers.
         if rule.s3.delete_markers != Some(Switch::Disabled) || rule.options.removals {
-            exchange.require_of_all_keys(Action::ReplicateDelete, &access)?;
+            require_of_all_keys(exchange, Action::ReplicateDelete, &access)?;
         }
     }
     Ok(())
@@ -66,7 +67,7 @@ async fn access_at_destination(
 ) -> Result<BucketAccess, S3Error> {
     let (namespace, name) = (&source.qualified_name().namespace, &rule.s3.destination.bucket.bucket);
     if rule.destination.cluster != exchange.gateway.replication().cluster {
-        let owner = source.bucket().access.owner.clone();
+        let owner = source.access().owner.clone();
         return Ok(BucketAccess::private(BucketRef { namespace: namespace.as_str(), name }, owner));
     }
     let name = QualifiedName { namespace: namespace.clone(), name: name.clone() };

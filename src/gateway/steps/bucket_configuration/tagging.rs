@@ -24,8 +24,8 @@ pub(crate) async fn edit(
     bucket: &mut AuthorisedBucket,
     edit_pairs: impl Fn(&mut Vec<(String, String)>),
 ) -> Result<(), S3Error> {
-    retry_on_bucket_change!(bucket, |_view| async {
-        let mut pairs = pairs(bucket.bucket())?;
+    retry_on_bucket_change!(bucket, async {
+        let mut pairs = pairs(bucket.configuration())?;
         edit_pairs(&mut pairs);
         let change = match document_to_store(&TagSet::new(TagHolder::Bucket, pairs)?) {
             Some(document) => Change::set(KIND, document),

@@ -15,7 +15,7 @@ use crate::buckets::Bucket;
 const KIND: BucketConfiguration = BucketConfiguration::Versioning;
 
 /// Returns the configuration, which has no status if the bucket never had versioning.
-pub(crate) fn shown(bucket: &Bucket) -> Response {
+pub(crate) fn response(bucket: &Bucket) -> Response {
     if let Some(document) = bucket.document(KIND.parameter()) {
         return Response::xml(StatusCode::OK, document.clone());
     }
@@ -25,6 +25,11 @@ pub(crate) fn shown(bucket: &Bucket) -> Response {
         VersioningMode::Suspended => Some(VersioningStatus::Suspended),
     };
     Response::xml(StatusCode::OK, VersioningConfiguration { status, ..VersioningConfiguration::default() }.to_xml())
+}
+
+/// Returns whether some keys are excluded from versioning. The document is stored only in that case.
+pub(super) fn has_exclusions(bucket: &Bucket) -> bool {
+    bucket.document(KIND.parameter()).is_some()
 }
 
 /// Enables or suspends versioning. A bucket with object lock must keep versioning enabled for all keys, since locks

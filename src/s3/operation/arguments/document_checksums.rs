@@ -30,7 +30,7 @@ impl DocumentChecksums {
             content_md5.verify(&Md5Digest::of(document))?;
         }
         match self.checksum {
-            Some(BodyChecksum::Header(sent)) => ChecksumHasher::of(sent.algorithm(), document).expect(&sent),
+            Some(BodyChecksum::Header(sent)) => ChecksumHasher::of(sent.algorithm(), document).verify(&sent),
             Some(BodyChecksum::Trailer(_)) => Err(S3ErrorCode::MalformedTrailerError.into()),
             None => Ok(()),
         }

@@ -13,20 +13,20 @@ use http::request::Parts;
 
 use crate::entrance::Client;
 
-/// The facts about a request that are the same in all of its access checks.
+/// The facts that policy conditions test. An operation can replace `overrides` between two access checks.
 #[derive(Clone)]
-pub(crate) struct Circumstances {
+pub(crate) struct RequestFacts {
     pub(crate) parts: Arc<Parts>,
     pub(crate) client: Client,
     pub(crate) now: UnixMillis,
     /// `None` for a request without a signature.
     pub(crate) signature: Option<SignatureFacts>,
-    pub(crate) body: BodyConditionValues,
+    pub(crate) overrides: ConditionOverrides,
 }
 
 /// Values that policy conditions test in place of headers. They come from the request's body or from a stored object.
 #[derive(Clone, Default)]
-pub(crate) struct BodyConditionValues {
+pub(crate) struct ConditionOverrides {
     /// The new tags of an object.
     pub(crate) tags: Option<TagSet>,
     pub(crate) retention: Option<Retention>,
@@ -43,15 +43,15 @@ pub(crate) struct BodyConditionValues {
 
 /// Says where a request has the values that policy conditions can test, such as new tags.
 #[derive(Clone, Copy)]
-pub(crate) enum ConditionValues {
+pub(crate) enum ConditionSource {
     /// In the headers and the query. The body is read only after the request is authorised.
     InHead,
     /// Also in the document, which is therefore read first. The function extracts the values. It gives no values for a
     /// malformed document; the operation reports that error later, to callers who may send the document.
-    InDocument(fn(&[u8]) -> BodyConditionValues),
+    InDocument(fn(&[u8]) -> ConditionOverrides),
 }
 
-impl Circumstances {
+impl RequestFacts {
     pub(crate) fn head(&self) -> RequestHead<'_> {
         RequestHead::new(&self.parts.method, &self.parts.uri, &self.parts.headers)
     }

@@ -1,0 +1,51 @@
+//! Further access that an operation asks for while it is served.
+
+use cairn_policy::{AccessedResource, Action, BucketAccess, BucketRef};
+use cairn_s3::S3Error;
+use cairn_s3::address::CopySource;
+use cairn_types::{AccountId, BucketName};
+
+use super::authorised_bucket::{AuthorisedBucket, BucketRequirements, ObjectCheck};
+use super::kinds::DecidedWhenFound;
+use super::right::{READ, Right, ServedIn};
+use super::ruling::require_on_account;
+use crate::buckets::QualifiedName;
+use crate::request::Exchange;
+
+/// Requires a right on a bucket that the request creates, such as the right to tag the bucket.
+///
+/// # Errors
+/// `AccessDenied`
+pub(crate) fn require_of_new_bucket(exchange: &Exchange, action: Action, name: &BucketName) -> Result<(), S3Error> {
+    let bucket = BucketRef { namespace: exchange.namespace.as_str(), name };
+    require_on_account(exchange, action, AccessedResource::NewBucket(bucket))
+}
+
+/// Requires a right on all keys of another bucket. A `Deny` for any of the keys refuses the right.
+///
+/// # Errors
+/// `AccessDenied`
+pub(crate) fn require_of_all_keys(exchange: &Exchange, action: Action, bucket: &BucketAccess) -> Result<(), S3Error> {
+    require_on_account(exchange, action, AccessedResource::AllKeys(bucket))
+}
+
+/// Looks up the bucket that a copy reads from, and requires the right to read the source. As with [`DecidedWhenFound`],
+/// the decision is complete only once the source's version is found.
+pub(crate) async fn authorise_copy_source(
+    exchange: &Exchange,
+    source: &CopySource,
+    expected_owner: Option<AccountId>,
+) -> Result<AuthorisedBucket, S3Error> {
+    let requirements = BucketRequirements {
+        name: QualifiedName {
+            namespace: source.namespace.clone().unwrap_or_else(|| exchange.caller.namespace()),
+            name: source.bucket.clone(),
+        },
+        rights: vec![Right::on_version(READ, &source.key, source.version_id)],
+        served_in: ServedIn::AnyRegion,
+        object_check: ObjectCheck::WHEN_FOUND,
+        expected_owner,
+        freshness: DecidedWhenFound::FRESHNESS,
+    };
+    AuthorisedBucket::find(exchange, requirements).await
+}
