@@ -78,7 +78,7 @@ impl GatewayHost {
         let (buckets, view) = (&self.parts.buckets, &bucket.view);
         let namespace = Namespace::parse(&bucket.row.namespace).map_err(|error| SiteError::unavailable(&error))?;
         let name = QualifiedName { namespace, name: bucket.row.name.clone() };
-        for since in [Moment::FIRST, buckets.moment()] {
+        for since in [Moment::ANY_CACHED, buckets.moment()] {
             let found = buckets.find(&name, since, self.deadline()).await?;
             if let Some(found) =
                 found.filter(|found| found.id == view.id && found.config_version >= view.config_version)

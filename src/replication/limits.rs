@@ -134,6 +134,8 @@ pub const CANONICAL_ID_BYTES_MAX: usize = 64;
 pub const FAILURE_TEXT_BYTES_MAX: usize = 512;
 /// Longest wait of a site for the catalog. The answer must leave before [`LINK_STALL_MAX`] ends the call.
 pub const SITE_CATALOG_WAIT_MAX: std::time::Duration = std::time::Duration::from_secs(10);
+/// While a site works on a long listing, it sends one byte this often, so that the call does not time out.
+pub const SITE_SIGN_OF_LIFE_PERIOD: std::time::Duration = std::time::Duration::from_secs(2);
 /// Shortest time between two stored announcements of one region, in milliseconds. Each costs a Raft command.
 pub const ANNOUNCEMENT_PAUSE_MS: u64 = 1_500;
 /// Longest stored body whose digest is computed: twice the largest object, which leaves room for encryption.

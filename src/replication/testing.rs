@@ -140,6 +140,7 @@ pub struct SimpleHost {
     carried: Mutex<BTreeSet<CanonicalId>>,
     wrapping: WrappingKey,
     refuses_bodies: AtomicBool,
+    delay: Mutex<Option<(Clock, Duration)>>,
 }
 
 impl SimpleHost {
@@ -152,12 +153,18 @@ impl SimpleHost {
             carried: Mutex::default(),
             wrapping: WrappingKey::new(secret.into()),
             refuses_bodies: false.into(),
+            delay: Mutex::default(),
         }
     }
 
     /// Makes all buckets refuse new versions because of their encryption, or take them again.
     pub fn refuse_bodies(&self, refuses: bool) {
         self.refuses_bodies.store(refuses, Ordering::Relaxed);
+    }
+
+    /// Sets the time that the search for an account takes.
+    pub fn set_delay(&self, clock: Clock, delay: Duration) {
+        *self.delay.lock() = Some((clock, delay));
     }
 
     /// Shares an account with all regions.
@@ -169,6 +176,10 @@ impl SimpleHost {
 #[async_trait]
 impl SiteHost for SimpleHost {
     async fn account_number(&self, account: &CanonicalId) -> Result<Option<AccountId>, SiteError> {
+        let delay = self.delay.lock().clone();
+        if let Some((clock, delay)) = delay {
+            clock.sleep(delay).await;
+        }
         Ok((1..).zip(&self.accounts).find(|(_, known)| *known == account).map(|(number, _)| AccountId { number }))
     }
 

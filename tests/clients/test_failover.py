@@ -441,8 +441,46 @@ def test_a_move_does_not_bring_back_a_rule_that_the_source_has_deleted(own_regio
     assert administer(own_regions.west, "region", "takeover", "east")["buckets"] == ["photos"]
     east.call("region", "takeover", "west")
     assert east.call("replication", "status", "photos")["routes"] == []
-    assert east.call("region", "homes", "west")["buckets"] == []
     wait_until(lambda: status_of(s3.put_object, **PHOTOS, Key="private", Body=b"x") == 200, "east takes writes", 15)
+
+
+def test_a_bucket_that_moves_back_without_a_rule_is_named_and_stays_paired(own_regions):
+    east, west = admin_cli(own_regions.link().east), admin_cli(own_regions.west)
+    s3 = own_regions.east.s3()
+    own_regions.replicate("photos")
+    east.call("region", "handover", "west")
+    s3.delete_bucket_replication(**PHOTOS)
+    assert "bucket photos has no rule in east" in west.text("region", "handover", "east")
+    homes = east.call("region", "homes", "west")
+    assert homes["buckets"] == [{"name": "photos", "region": None}] and "no rule" in homes["stays"][0], homes
+    s3.put_object(**PHOTOS, Key="not-replicated", Body=b"x")
+    assert_refuses_writes(own_regions.west.s3())
+
+    assert west.call("region", "takeover", "east")["without_rule"] == []
+    assert_refuses_writes(s3)
+
+
+def test_a_bucket_that_is_taken_back_without_a_rule_gets_its_stranded_versions(own_regions):
+    east = admin_cli(own_regions.link().east)
+    own_regions.replicate("photos")
+    administer(own_regions.west, "region", "takeover", "east")
+    own_regions.east.s3().delete_bucket_replication(**PHOTOS)
+    administer(own_regions.west, "replication", "pause", "photos")
+    own_regions.west.s3().put_object(**PHOTOS, Key="stranded", Body=b"x")
+    said = east.text("region", "takeover", "west")
+    administer(own_regions.west, "replication", "resume", "photos")
+    wait_for_object(own_regions.east.s3(), **PHOTOS, Key="stranded")
+    assert "bucket photos has no rule in this region" in said, said
+
+
+def test_a_bucket_of_a_carried_account_gets_a_rule_when_it_moves_back(own_regions):
+    shop = prepare(own_regions)
+    east, west = shop.client(own_regions.east), shop.client(own_regions.west)
+    administer(own_regions.west, "region", "takeover", "east")
+    east.delete_bucket_replication(**PHOTOS)
+    assert "Warning" not in follow(own_regions.west, "Fail back")
+    east.put_object(**PHOTOS, Key="after", Body=b"x")
+    wait_for_object(west, **PHOTOS, Key="after")
 
 
 def test_a_handover_never_opens_a_bucket_that_its_owner_cannot_use(own_regions):

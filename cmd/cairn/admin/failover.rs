@@ -105,6 +105,17 @@ fn staying(stays: &[String]) -> String {
     stays.iter().map(|data| format!("Not replicated, stays in this region: {data}\n")).collect()
 }
 
+/// Warns of buckets that take writes in `place`, and do not replicate them.
+fn unreplicated(buckets: &[String], place: &str) -> String {
+    let warn = |bucket| {
+        format!(
+            "Warning: bucket {bucket} has no rule in {place}, so its new versions are not replicated. Run \
+             `cairn admin replication enable` with --existing in {place}.\n"
+        )
+    };
+    buckets.iter().map(warn).collect()
+}
+
 fn names(names: &[String]) -> String {
     if names.is_empty() { "-".to_owned() } else { names.join(", ") }
 }
@@ -126,6 +137,7 @@ fn handed_over(done: &HandedOver) -> String {
         ("versions compared", &done.versions.to_string()),
         ("writes refused for", &format!("{:.1} s", done.frozen_seconds)),
     ]) + &staying(&done.stays)
+        + &unreplicated(&done.without_rule, region)
         + &format!("Nothing was lost: {region} has every replicated version. Send the clients to {region}.\n")
 }
 
@@ -138,6 +150,7 @@ fn took_over(done: &TookOver) -> String {
                 + "This region takes the writes now. Send the clients here.\n"
         }
     };
+    text += &unreplicated(&done.without_rule, "this region");
     text += &match &done.undelivered {
         Some(last) => announcement(last) + "Anything that it took after its last report is missing here too.\n",
         None => format!("{region} has never announced its backlog, so it is unknown what is missing here.\n"),

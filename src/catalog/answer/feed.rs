@@ -102,6 +102,7 @@ pub(super) fn readers<S: CatalogRead>(
             row,
             head: feed.head,
             config_version: share.config_version,
+            removal_rows_since: feed.removal_rows_since,
             ..ListedReader::default()
         });
     }

@@ -215,7 +215,11 @@ impl KeyEdit {
         share: &mut Share,
         version: &VersionRow,
     ) -> Result<(), ReadError> {
-        if version.replica.is_none() && (version.unversioned || !share.has_readers()) {
+        if version.replica.is_none() && version.unversioned {
+            return Ok(());
+        }
+        if version.replica.is_none() && !share.has_readers() {
+            removal::note_missing_row(share, version.order);
             return Ok(());
         }
         let row = removal::row_of(version, share, draft.now);

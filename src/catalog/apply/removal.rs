@@ -5,7 +5,7 @@
 //! `ForgetRemoval`, or together with its bucket.
 
 use bytes::Bytes;
-use cairn_types::{BucketId, UnixMillis};
+use cairn_types::{BucketId, UnixMillis, VersionOrder};
 
 use super::draft::Draft;
 use super::halt::Halt;
@@ -48,6 +48,14 @@ pub(super) fn record<S: CatalogRead>(
     Ok(())
 }
 
+/// Notes that an own version is gone without a removal row while the feed is off. A recovery can bring an earlier rule
+/// back, and its comparison must not take the version for a lost one.
+pub(super) fn note_missing_row(share: &mut Share, order: VersionOrder) {
+    if let Some(feed) = &mut share.row.feed {
+        feed.removal_rows_since = feed.removal_rows_since.max(UnixMillis(order.time.saturating_add(1)));
+    }
+}
+
 /// Marks a removal row as unneeded, or deletes the row if it was marked long enough ago. The reply says whether the
 /// row is still there.
 pub(super) fn forget<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ForgetRemoval) -> Result<Stepped, Halt> {
@@ -61,6 +69,9 @@ pub(super) fn forget<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ForgetR
     } else if is_due {
         let left = share.row.removals.checked_sub(1);
         share.row.removals = left.ok_or_else(|| contradiction(&key, "the share counts no removal rows"))?;
+        if row.source.is_none() && !share.has_readers() {
+            note_missing_row(&mut share, command.order);
+        }
         draft.delete(key);
         share.store(draft);
     } else if row.unneeded_since.is_none() {

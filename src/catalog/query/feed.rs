@@ -112,6 +112,8 @@ record! {
         5 => pub head: FeedPosition,
         /// The newest configuration version of the bucket that the shard knows.
         6 => pub config_version: ConfigVersion,
+        /// See `FeedState::removal_rows_since`.
+        7 => pub removal_rows_since: UnixMillis,
     }
 }
 

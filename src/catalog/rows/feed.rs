@@ -147,6 +147,8 @@ record! {
         8 => pub set_aside: u64,
         /// Number of readers that want rows for changes that arrive from other buckets.
         9 => pub arrival_readers: u32,
+        /// Own versions that are older than this time may be gone without a removal row, because the feed was off.
+        10 => pub removal_rows_since: UnixMillis,
     }
 }
 

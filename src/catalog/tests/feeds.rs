@@ -262,6 +262,22 @@ fn a_reader_stays_while_its_rule_may_be_about_to_be_stored() {
 }
 
 #[test]
+fn a_later_reader_learns_of_a_removal_row_that_was_forgotten_while_the_feed_was_off() {
+    let mut feed = Feed::with_readers(&["west"]);
+    let order = feed.put("k");
+    feed.send(delete("k", VersioningMode::Enabled, VersionSelector::Ordered(order)));
+    feed.remove("west", 2);
+    let forget = ForgetRemoval { scope: scope("k"), order, ..ForgetRemoval::default() };
+    for _ in 0..2 {
+        assert_eq!(feed.state().removal_rows_since, UnixMillis(0));
+        feed.0.now += REMOVAL_KEPT_MS;
+        feed.send(CommandBody::ForgetRemoval(Box::new(forget.clone())));
+    }
+    feed.add(adding("west"));
+    assert_eq!(feed.reader("west").removal_rows_since, UnixMillis(order.time + 1));
+}
+
+#[test]
 fn a_gap_is_closed_only_by_a_comparison_that_began_after_it_under_newer_rules() {
     let mut feed = Feed::with_readers(&[]);
     feed.add(AddReader { gap: Some(GapCause::Backfill), ..adding("west") });

@@ -177,7 +177,8 @@ impl AdminApi {
     /// Logs a request that was refused before its operation began. Anybody can send such requests, so logging is
     /// rate-limited. Text from the request goes only into log fields, where it is escaped.
     fn refused(&self, parts: &Parts, error: AdminError) -> AdminError {
-        if let Some(left_out) = self.gateway.refusal_log().admit_administrative(self.gateway.context().clock.now()) {
+        if let Some(left_out) = self.gateway.refusal_log().take_administrative_line(self.gateway.context().clock.now())
+        {
             let left_out = (left_out > 0).then_some(left_out);
             let (path, reason) = (parts.uri.path(), error.to_string());
             tracing::info!(path, error = reason, left_out, "administrative request refused");

@@ -79,7 +79,7 @@ async fn verify_signature(gateway: &Gateway, parts: &Parts, body: &[u8]) -> Resu
         return Err(denied("only signatures of version 4 in the Authorization header are taken"));
     }
     let identity = gateway.identities().find(claim.access_key()).await.map_err(refused)?;
-    identity.admit(claim.session_token(), now).map_err(refused)?;
+    identity.check_usable(claim.session_token(), now).map_err(refused)?;
     let verified = claim.verify(identity.secret(), gateway.signing_keys()).map_err(refused)?;
     let access_key = verified.access_key().to_owned();
     // The signature must cover the body. Otherwise a man in the middle could replace the body.

@@ -18,7 +18,9 @@ use super::administrator::Administrator;
 use super::error::{AdminError, Entity};
 use super::names::AccountReference;
 use super::operation::{AdminOperation, Perform};
-use super::replication::coverage::{buckets_of, left_out, owner_problem, require_no_earlier_replicas};
+use super::replication::coverage::{
+    buckets_of, lacks_return_rule, left_out, owner_problem, require_no_earlier_replicas,
+};
 use super::replication::{agree_to_standby, verify_direction};
 use crate::failover::{HomeError, PairedBucket, PeerRegion, Standing, StrandedPosition, standing};
 use crate::limits::{HANDOVER_LOOK_PAUSE, HANDOVER_OPEN_WAIT_MAX};
@@ -81,6 +83,8 @@ pub struct HandedOver {
     pub stays: Vec<String>,
     /// The accounts and buckets that the region held before.
     pub already_there: Vec<String>,
+    /// The moved buckets, by their names in the region, that have no rule to this region.
+    pub without_rule: Vec<String>,
 }
 
 /// Opens this region again after a handover was interrupted. Does not undo a handover that has ended.
@@ -106,6 +110,8 @@ pub struct TookOver {
     pub undelivered: Option<Undelivered>,
     /// Whether the other region has answered, and so knows of the takeover.
     pub region_knows: bool,
+    /// The paired buckets whose writes this region takes, and that have no rule to the other region.
+    pub without_rule: Vec<String>,
 }
 
 /// The backlog that a region announced last, for all its buckets. Later writes are unknown here.
@@ -336,7 +342,8 @@ impl Failover<'_> {
         }
         for pair in &holdings.pairs {
             let kinds = pair.bucket.route_to(&pair.partner.bucket).map(|route| left_out(&route.selection));
-            stays.extend(kinds.into_iter().flatten().map(|kind| format!("bucket {}: {kind}", bucket_name(pair))));
+            let kinds = kinds.unwrap_or_else(|| vec!["any new versions, because it has no rule".to_owned()]);
+            stays.extend(kinds.into_iter().map(|kind| format!("bucket {}: {kind}", bucket_name(pair))));
         }
         if stays.len() > LISTED_MAX as usize {
             let more = stays.split_off(LISTED_MAX as usize).len();
@@ -393,6 +400,7 @@ impl Failover<'_> {
         self.open_other_region().await.map_err(|error| error.after(moved()))?;
         let (frozen_seconds, buckets) = ((self.now() - frozen).as_secs_f64(), holdings.bucket_names());
         let region = self.region.name.clone();
+        let without_rule = self.partners_without_rule(&holdings).await;
         Ok(HandedOver {
             region,
             accounts: holdings.account_names,
@@ -401,7 +409,19 @@ impl Failover<'_> {
             frozen_seconds,
             stays,
             already_there,
+            without_rule,
         })
+    }
+
+    /// Names the partners of `holdings` that do not replicate to this region.
+    async fn partners_without_rule(&self, holdings: &Holdings) -> Vec<String> {
+        let mut names = Vec::new();
+        for pair in &holdings.pairs {
+            if lacks_return_rule(&self.by.gateway, &pair.bucket.address, &pair.partner.bucket).await {
+                names.push(address_name(&pair.partner.bucket));
+            }
+        }
+        names
     }
 
     /// Freezes this region, proves that the other region has everything, and stores the move. Returns the number of
@@ -555,9 +575,12 @@ impl Failover<'_> {
         }
         let stored = |error: HomeError| AdminError::from(error).after("the takeover is stored".to_owned());
         self.peer.settle_buckets().await.map_err(stored)?;
+        let held = self.holdings(self.here()).await.map_err(stored)?.pairs;
+        let without_rule = held.iter().filter(|pair| pair.bucket.route_to(&pair.partner.bucket).is_none());
+        let without_rule = without_rule.map(bucket_name).collect();
         let region_knows = has_answered && self.open_other_region().await.is_ok();
         let (region, buckets) = (self.region.name.clone(), holdings.bucket_names());
-        Ok(TookOver { region, accounts: holdings.account_names, buckets, undelivered, region_knows })
+        Ok(TookOver { region, accounts: holdings.account_names, buckets, undelivered, region_knows, without_rule })
     }
 
     async fn undelivered(&self) -> Result<Option<Undelivered>, HomeError> {

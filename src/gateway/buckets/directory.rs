@@ -39,7 +39,7 @@ pub(crate) struct Moment(u64);
 
 impl Moment {
     /// The moment before all lookups. With this moment, `Buckets::find` accepts any cached bucket.
-    pub(crate) const FIRST: Self = Self(0);
+    pub(crate) const ANY_CACHED: Self = Self(0);
 }
 
 /// Finds buckets in memory or in the root shard.

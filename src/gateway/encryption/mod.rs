@@ -14,4 +14,4 @@ mod vault;
 
 pub(crate) use checks::{check_customer_key, check_part_key, check_repeated, refuse_insecure};
 pub(crate) use choice::{ChosenEncryption, KeyOwners, choose};
-pub(crate) use vault::{NewEncryption, Vault, shown};
+pub(crate) use vault::{NewEncryption, Vault, shown_encryption};

@@ -16,7 +16,7 @@ use super::ChosenEncryption;
 use super::checks::check_customer_key;
 use crate::cluster_key::ClusterKey;
 use crate::kms::{KeyError, KeyId, KeyService, WrappedKey};
-use crate::request::failed;
+use crate::request::log_and_convert;
 
 #[derive(Clone, Debug)]
 pub(crate) struct NewEncryption {
@@ -99,7 +99,7 @@ impl Vault {
     ) -> Result<Option<SealingKey>, S3Error> {
         check_customer_key(row, customer)?;
         let Some(row) = row else { return Ok(None) };
-        let damaged = |error| failed(&DataKeyError(error));
+        let damaged = |error| log_and_convert(&DataKeyError(error));
         let id = <[u8; 16]>::try_from(&row.encryption_id[..]).map_err(|_| damaged(UnwrapError::Form))?;
         let id = EncryptionId(id);
         let secret = match (row.mode, customer) {
@@ -153,7 +153,7 @@ fn require_account(by: Option<AccountId>) -> Result<AccountId, S3Error> {
 
 /// Returns the encryption details for the response headers. For SSE-C, returns the MD5 of the client's key, or `None`
 /// if the request did not include the key.
-pub(crate) fn shown(row: Option<&Encryption>, customer: Option<&CustomerKey>) -> Option<ShownEncryption> {
+pub(crate) fn shown_encryption(row: Option<&Encryption>, customer: Option<&CustomerKey>) -> Option<ShownEncryption> {
     let row = row?;
     let kms = |layers| ShownEncryption::Kms { layers, key_id: row.key_id.clone(), bucket_key: row.bucket_key };
     match row.mode {
@@ -195,7 +195,7 @@ fn key_failed(error: &KeyError, arn: &str) -> S3Error {
             let message = format!("Your account is not authorized to use the key '{arn}', or there is no such key.");
             (S3ErrorCode::AccessDenied, message)
         }
-        other => return failed(other),
+        other => return log_and_convert(other),
     };
     S3Error::with_message(code, message)
 }

@@ -313,12 +313,9 @@ impl PeerRegion {
                     HomeError::Refused(format!("bucket '{name}' gets no rule for the way back: {error}"))
                 })?;
                 if !has_rule {
-                    if !self.store_partner(&bucket, &address.there, None).await? {
-                        continue;
-                    }
+                    // The pair stays, because the other region still has it, and may have versions to deliver.
                     let (bucket, region) = (name.as_str(), self.cluster.to_string());
-                    tracing::warn!(bucket, region, "the bucket has no rule to the region, and stops failing over");
-                    return self.remove_from_index(address).await;
+                    tracing::warn!(bucket, region, "the bucket takes the writes now, but has no rule to the region");
                 }
             }
             // A handover may have ended since we read the state. Its settling found nothing to change in this bucket,
@@ -342,6 +339,10 @@ impl PeerRegion {
         let before = writer_of(bucket)?;
         let mut writer = before.clone();
         if partner.is_some() && before.partner(there).is_none() {
+            // A revocation may have come in since the caller's check. It removes the source before it ends the pair.
+            if bucket.sources().find(there).is_none() {
+                return Err(HomeError::Refused(format!("bucket '{}' no longer accepts this source", bucket.row.name)));
+            }
             if self.has_other_partner(bucket, there).await? {
                 return Err(second_partner(bucket));
             }

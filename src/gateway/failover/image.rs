@@ -195,7 +195,7 @@ impl PeerRegion {
         let unexpected = MetadataError::UnexpectedAnswer { shard: ShardId::ROOT };
         let namespace = Namespace::parse(&listed.row.namespace).map_err(|_| HomeError::Catalog(unexpected))?;
         let (name, buckets) = (QualifiedName { namespace, name: listed.row.name.clone() }, self.gateway.buckets());
-        match buckets.find(&name, Moment::FIRST, self.deadline()).await? {
+        match buckets.find(&name, Moment::ANY_CACHED, self.deadline()).await? {
             Some(known) if known.id != listed.bucket || known.config_version < listed.row.config_version => {
                 Ok(buckets.find(&name, buckets.moment(), self.deadline()).await?)
             }

@@ -21,7 +21,7 @@ use super::{HomeError, PeerRegion};
 use crate::buckets::Bucket;
 use crate::gateway::Gateway;
 use crate::limits::{MOVE_ASK_PAUSE, MOVE_ASK_WAIT_MAX, MOVE_HEARD_AGE_MAX, WRITER_RETRY_AFTER_SECONDS};
-use crate::request::unreadable;
+use crate::request::unreadable_default;
 
 /// The background work of this process for each linked region.
 #[derive(Default)]
@@ -55,7 +55,7 @@ struct Heard {
 pub(crate) async fn require_writable(gateway: &Gateway, bucket: &Bucket) -> Result<(), S3Error> {
     let here = gateway.replication().cluster;
     let is_binding = |partner: &&Partner| partner.is_exclusive || partner.writer.region == here;
-    for partner in bucket.writer.as_ref().map_err(unreadable)?.partners.iter().filter(is_binding) {
+    for partner in bucket.writer.as_ref().map_err(unreadable_default)?.partners.iter().filter(is_binding) {
         let peer = partner.bucket.cluster;
         let watch = gateway.watches().of(peer);
         let heard = match watch.recent(gateway) {

@@ -20,7 +20,7 @@ pub(crate) struct RequestBody {
     unauthenticated_sender: Option<UnauthenticatedSender>,
     /// Whether reading was aborted because the connection limit is reached and this connection must close for a new
     /// one.
-    makes_room: bool,
+    is_evicted: bool,
     bytes: u64,
     is_finished: bool,
 }
@@ -28,7 +28,7 @@ pub(crate) struct RequestBody {
 impl RequestBody {
     pub(crate) fn new(incoming: Incoming, unauthenticated_sender: Option<UnauthenticatedSender>) -> Self {
         let is_finished = incoming.is_end_stream();
-        Self { incoming, unauthenticated_sender, makes_room: false, bytes: 0, is_finished }
+        Self { incoming, unauthenticated_sender, is_evicted: false, bytes: 0, is_finished }
     }
 
     /// Notes that the sender is authenticated. From now on, waiting for the body does not count as idle, so the
@@ -39,8 +39,8 @@ impl RequestBody {
 
     /// Returns whether the connection must close at once, because the connection limit is reached and a new client is
     /// waiting.
-    pub(crate) fn makes_room(&self) -> bool {
-        self.makes_room
+    pub(crate) fn is_evicted(&self) -> bool {
+        self.is_evicted
     }
 
     /// Returns whether the whole body was read. Also `true` if the request has no body.
@@ -67,7 +67,7 @@ impl RequestBody {
             match (&self.unauthenticated_sender, &polled) {
                 (Some(unauthenticated_sender), Poll::Pending) => {
                     ready!(unauthenticated_sender.poll_wait(context));
-                    self.makes_room = true;
+                    self.is_evicted = true;
                     return Poll::Ready(Some(Err(S3ErrorCode::RequestTimeout.into())));
                 }
                 (Some(unauthenticated_sender), Poll::Ready(_)) => unauthenticated_sender.resume(),

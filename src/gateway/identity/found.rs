@@ -111,7 +111,7 @@ impl Identity {
     /// # Errors
     /// `InvalidAccessKeyId` for a disabled key or account, and for a temporary key without a token; `InvalidToken` for
     /// a token that does not belong to the key; `ExpiredToken`.
-    pub(crate) fn admit(&self, token: Option<&str>, now: UnixMillis) -> Result<(), S3Error> {
+    pub(crate) fn check_usable(&self, token: Option<&str>, now: UnixMillis) -> Result<(), S3Error> {
         if self.state == AccessKeyState::Inactive || self.account_state == AccountState::Disabled {
             return Err(S3ErrorCode::InvalidAccessKeyId.into());
         }

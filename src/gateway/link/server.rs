@@ -155,7 +155,7 @@ pub(crate) async fn answer_call(
 
 fn refuse(gateway: &Gateway, client: Client, refusal: &Refusal) -> Response<ResponseBody> {
     let error = refusal.to_string();
-    if let Some(left_out) = gateway.refusal_log().admit_administrative(gateway.context().clock.now()) {
+    if let Some(left_out) = gateway.refusal_log().take_administrative_line(gateway.context().clock.now()) {
         let left_out = (left_out > 0).then_some(left_out);
         tracing::info!(from = %client.address, error, left_out, "call over the link refused");
     }

@@ -30,6 +30,8 @@ pub(crate) struct Tracked {
     pub(crate) delivery: LastChange,
     /// When the reader was added.
     pub(crate) reader_added: UnixMillis,
+    /// An older version may be gone without a removal row, because the feed was off.
+    pub(crate) removal_rows_since: UnixMillis,
 }
 
 /// The cursors and set-aside rows that a reader had for some versions at one moment. A change that the reader had
@@ -96,18 +98,18 @@ impl<'a> Cursors<'a> {
         let names: Vec<_> = self.names.iter().map(|(_, name)| name.clone()).collect();
         let states = self.objects.export(self.bucket, &names, 0).await?;
         let later = readers(self.objects.metadata(), self.bucket.id, self.reader, deadline).await?;
-        let heads: BTreeMap<_, _> = later.iter().map(|(shard, reader)| (*shard, reader.head.sequence)).collect();
+        let later: BTreeMap<_, _> = later.into_iter().collect();
         let track = |((shard, name), state): (&(ShardId, VersionName), Exported)| {
-            let (Some(row), Some(head)) = (self.rows.get(shard), heads.get(shard)) else {
+            let (Some(row), Some(reader)) = (self.rows.get(shard), later.get(shard)) else {
                 return Err(SiteError::SourceChanged);
             };
-            let cursor = row.cursor(lane_of(&name.key));
+            let (cursor, head) = (row.cursor(lane_of(&name.key)), reader.head.sequence);
             let is_ahead = match &state {
                 Exported::Version(version) => {
-                    version.row.feed.is_some_and(|mark| cursor.sequence < mark.sequence && mark.sequence <= *head)
+                    version.row.feed.is_some_and(|mark| cursor.sequence < mark.sequence && mark.sequence <= head)
                 }
                 // A removal row has no sequence number, so its time must do.
-                Exported::Removed(removal) => cursor.sequence < *head && cursor.time <= removal.removed,
+                Exported::Removed(removal) => cursor.sequence < head && cursor.time <= removal.removed,
                 Exported::Absent => false,
             };
             let delivery = match self.set_aside.get(name) {
@@ -118,7 +120,7 @@ impl<'a> Cursors<'a> {
                 None if is_ahead => LastChange::InFlight,
                 None => LastChange::Passed,
             };
-            Ok(Tracked { state, delivery, reader_added: row.added })
+            Ok(Tracked { state, delivery, reader_added: row.added, removal_rows_since: reader.removal_rows_since })
         };
         self.names.iter().zip(states).map(track).collect()
     }

@@ -60,6 +60,8 @@ impl Comparison {
         let judge = |((candidate, own), destination): ((Candidate, Tracked), Exported)| {
             // A reader that a recovery has lost was added again later.
             let added = own.reader_added.min(route.added.unwrap_or(own.reader_added));
+            // A recovery can also bring back a rule that was deleted, with its old date.
+            let since = added.max(own.removal_rows_since);
             let evidence = Evidence {
                 name: &candidate.name,
                 selection: &route.selection,
@@ -68,7 +70,7 @@ impl Comparison {
                 destination: &destination,
                 is_leaving: own.delivery == LastChange::InFlight,
                 is_returning: returning.contains(&candidate.name),
-                recovered_with_removals_since: self.is_recovered.then_some(added),
+                recovered_with_removals_since: self.is_recovered.then_some(since),
                 is_recovering: self.is_recovering,
             };
             let reason = match &own.delivery {

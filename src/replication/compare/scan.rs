@@ -72,8 +72,8 @@ impl Comparison {
         let ends: Vec<_> = ranges.iter().map(|range| range.end.clone()).collect();
         let theirs = match self.other_side().await.digests(&from, &ends).await {
             Ok(theirs) => theirs,
-            // The destination may have millions of rows where the source has none. List these ranges instead: each call
-            // of a listing stops after one page of replicas.
+            // The destination may have millions of rows where the source has none. List these ranges instead: a listing
+            // keeps its call alive, however long it takes.
             Err(SiteError::Link(LinkError::TimedOut)) => Vec::new(),
             Err(error) => return Err(error),
         };

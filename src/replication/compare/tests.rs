@@ -397,6 +397,26 @@ fn a_lost_version_comes_back_although_the_reader_was_lost_too() {
 }
 
 #[test]
+fn a_version_that_was_removed_without_a_reader_stays_removed_when_a_recovery_brings_the_rule_back() {
+    in_two_regions(async |world| {
+        let (east, west) = world.one_way().await;
+        let removed = replicated(&east, &west, "removed").await;
+        world.context.clock.sleep(Duration::from_secs(1)).await;
+        let lost = lost_version(&world, &east, &west, "lost").await;
+        // The data shard has seen the rule go, but the root shard has the rule with its old date.
+        let (_, old) = reader(&east).await;
+        let remove = RemoveReader { bucket: old.bucket, reader: old.id, unused_in: ConfigVersion(u64::MAX) };
+        east.objects().metadata().remove_reader(remove, east.cluster.deadline()).await.unwrap();
+        east.remove(&removed).await;
+        east.add_rule(&west).await;
+        fake_recovery(&east, &west).await;
+        mend(&east, &west).await;
+        assert!(east.row(&removed).await.is_none() && east.row(&lost).await.is_some());
+        assert_eq!(named(&verify(&east, &west).await), [("removed", DifferenceKind::Extra)]);
+    });
+}
+
+#[test]
 fn a_repair_long_after_a_recovery_takes_no_change_that_the_destination_made() {
     in_two_regions(async |world| {
         let (east, west) = world.one_way().await;

@@ -209,6 +209,8 @@ record_choice! {
         15 => BodyDigest(PieceDigest),
         16 => Offer(Box<VersionItem>),
         17 => Parts(Parts),
+        /// The real answer follows in the body, after any number of zero bytes.
+        18 => Slow,
     }
 }
 

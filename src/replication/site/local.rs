@@ -14,12 +14,12 @@ use cairn_runtime::permits::ByteBudget;
 use cairn_runtime::{Context, Instant};
 use cairn_types::record::Record;
 use cairn_types::{BucketName, ClusterId};
-use futures::StreamExt;
+use futures::{FutureExt, StreamExt};
 use parking_lot::Mutex;
 
 use super::admission::Visit;
 use super::calls::{BucketCall, BucketDescription, Request, SiteAnswer, SiteCall};
-use super::{LocalBucket, SiteError, SiteHost, reason};
+use super::{LocalBucket, SiteError, SiteHost, reason, slow};
 use crate::limits::{BATCH_MEMORY_BYTES, PIECE_BYTES, SITE_CATALOG_WAIT_MAX};
 use crate::link::{LinkBody, LinkError, LinkService, empty_body};
 use crate::regions::Region;
@@ -173,18 +173,32 @@ pub(super) fn is_well_formed(address: &BucketAddress) -> bool {
     BucketName::parse(&address.name).is_ok() && cairn_s3::address::Namespace::parse(&address.namespace).is_ok()
 }
 
+/// Answers the calls of linked regions.
+pub(super) struct SiteService(pub(super) Arc<LocalSite>);
+
 #[async_trait]
-impl LinkService for LocalSite {
+impl LinkService for SiteService {
     async fn serve(&self, from: &Region, head: Bytes, body: LinkBody) -> Result<(Bytes, LinkBody), LinkError> {
         // Fused, because the body may already have ended when its rest is skipped.
         let mut body = body.fuse().boxed();
+        let origin = Origin::Cluster(from.cluster);
         let (answer, answer_body) = match SiteCall::decode(head) {
-            Ok(call) => self.answer(Origin::Cluster(from.cluster), call, &mut body).await,
+            Ok(call) if may_be_slow(&call) => {
+                let site = Arc::clone(&self.0);
+                let work = async move { site.answer(origin, call, &mut empty_body()).await.0 };
+                slow::answer(self.0.context.clock.clone(), work.boxed()).await
+            }
+            Ok(call) => self.0.answer(origin, call, &mut body).await,
             Err(error) => (SiteAnswer::Malformed(error.to_string()), empty_body()),
         };
         skip_rest(body).await;
         Ok((answer.encode(), answer_body))
     }
+}
+
+/// A listing may have to pass millions of foreign versions, and must not stop among them.
+fn may_be_slow(call: &SiteCall) -> bool {
+    matches!(call, SiteCall::Bucket(call) if matches!(call.request, Request::List(_)))
 }
 
 /// Reads the rest of a refused body. Otherwise the connection may close before the caller has read the refusal, and the

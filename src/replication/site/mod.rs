@@ -25,6 +25,7 @@ mod host;
 mod local;
 mod receive;
 mod show;
+mod slow;
 mod stored;
 
 use std::sync::Arc;
@@ -84,7 +85,7 @@ impl Sites {
 
     /// Returns the service that answers the calls of linked regions.
     pub fn service(&self) -> Arc<dyn LinkService> {
-        Arc::clone(&self.local) as Arc<dyn LinkService>
+        Arc::new(local::SiteService(Arc::clone(&self.local)))
     }
 
     /// Returns the site of this cluster, for versions that it fetches back. They arrive as own versions.
@@ -130,7 +131,10 @@ impl Site {
             Way::Local(origin) => self.sites.local.answer(origin, call, &mut body).await,
             Way::Remote(region) => {
                 let (head, body) = self.sites.link.call(region, SERVICE, call.encode(), body).await?;
-                (SiteAnswer::decode(head).map_err(SiteError::protocol)?, body)
+                match SiteAnswer::decode(head).map_err(SiteError::protocol)? {
+                    SiteAnswer::Slow => (slow::read(body).await?, empty_body()),
+                    answer => (answer, body),
+                }
             }
         };
         match answer {

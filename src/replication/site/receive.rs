@@ -11,7 +11,7 @@ use cairn_objects::{
     layers_of,
 };
 use cairn_types::record::Record;
-use cairn_types::s3::ObjectOwnership;
+use cairn_types::s3::{ObjectOwnership, StorageClass};
 use cairn_types::{CanonicalId, HasKind, ObjectKey, UnixMillis, VersionOrder};
 use futures::TryStreamExt;
 use futures::future::join_all;
@@ -209,6 +209,7 @@ impl Delivery<'_> {
 
     /// Checks everything that can be checked before a byte of the body is stored.
     async fn admit(&self, item: &VersionItem) -> Result<(), SiteError> {
+        check_classes(item)?;
         let (visit, state) = (self.visit, &item.state);
         if state.is_marker() {
             return visit.require(ReplicationRight::Delete, &item.key).await;
@@ -277,6 +278,15 @@ fn check_size(record: &impl Record) -> Result<(), SiteError> {
         return Ok(());
     }
     Err(SiteError::refused(reason::INVALID_VERSION, "the metadata is too large"))
+}
+
+/// Refuses a storage class that no S3 request can choose. A replica keeps its original class beside the translated one.
+fn check_classes(item: &VersionItem) -> Result<(), SiteError> {
+    let is_accepted = |class| StorageClass::ACCEPTED.contains(&class);
+    if is_accepted(item.state.meta.class) && item.translation.class.is_none_or(is_accepted) {
+        return Ok(());
+    }
+    Err(SiteError::refused(reason::INVALID_VERSION, "the destination does not store this storage class"))
 }
 
 async fn read_exactly(body: &mut LinkBody, length: usize) -> Result<Bytes, SiteError> {

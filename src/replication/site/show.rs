@@ -37,7 +37,7 @@ impl Visit<'_> {
     }
 
     /// The place at which a query of the catalog stops depends on foreign versions, and a caller could work out their
-    /// keys from it. So the scan goes on until the page is full or the range ends.
+    /// keys from it. So the scan goes on until the page is full or the range ends, however long that takes.
     pub(super) async fn list(&self, range: FingerprintRange) -> Result<SiteAnswer, SiteError> {
         let (FingerprintRange { mut from, until, .. }, filter) = (range, self.filter());
         if !self.may_have_rights().await? {

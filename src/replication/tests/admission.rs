@@ -9,20 +9,21 @@ use cairn_metadata::set_bucket_document;
 use cairn_objects::DeleteRequest;
 use cairn_test_cluster::key;
 use cairn_types::record::Record;
-use cairn_types::s3::{ObjectOwnership, VersionSelector};
+use cairn_types::s3::{ObjectOwnership, StorageClass, VersionSelector};
 use cairn_types::{CanonicalId, VersionOrder};
+use futures::TryStreamExt;
 
 use super::support::{Bucket, World, changed, created, in_two_regions, rule_to, shared_account};
 use crate::homes::{Partner, WRITER_DOCUMENT, WriterDocument};
-use crate::limits::CALL_ENTRIES_MAX;
-use crate::link::whole_body;
+use crate::limits::{CALL_ENTRIES_MAX, LINK_STALL_MAX};
+use crate::link::{empty_body, whole_body};
 use crate::rules::{self, NewRule};
 use crate::ship::ShipOutcome;
 use crate::site::calls::{
-    Batch, BucketCall, CallingBucket, DigestRanges, Entries, Item, ItemBody, Names, Request, SiteAnswer, SiteCall,
-    Verdict, VersionItem,
+    Batch, BucketCall, CallingBucket, DigestRanges, Entries, FingerprintRange, Item, ItemBody, Names, Request,
+    SiteAnswer, SiteCall, Verdict, VersionItem,
 };
-use crate::site::{Acceptance, SERVICE};
+use crate::site::{Acceptance, SERVICE, SiteRefusal};
 use crate::testing::BLOCKED_ACL;
 
 fn versioned() -> BucketSettings {
@@ -341,6 +342,49 @@ fn calls_that_break_the_protocol_are_refused_and_store_nothing() {
         }
         let counterpart = world.east.replication.counterpart(&source.local().await, &destination.address);
         assert!(counterpart.list(VersionCursor::start()..VersionCursor::end()).await.unwrap().entries.is_empty());
+    });
+}
+
+#[test]
+fn a_storage_class_that_no_request_can_choose_is_refused() {
+    in_two_regions(|world| async move {
+        let (source, destination) = world.one_way().await;
+        let deliver = async |class, translated| {
+            let Request::Deliver(mut batch) = batch_of(&world, &[4]) else { panic!("no batch") };
+            let Item::Version(item) = &mut batch.items.0[0] else { panic!("no version") };
+            (item.state.meta.class, item.translation.class) = (class, translated);
+            call_west(&world, head(&source, &destination, Request::Deliver(batch)).await, b"four").await
+        };
+        let refusal = SiteRefusal::new("InvalidVersion", "the destination does not store this storage class");
+        let standard = StorageClass::Standard;
+        for bad in [StorageClass::ExpressOneZone, StorageClass::Outposts, StorageClass::Snow] {
+            for (class, translated) in [(bad, None), (bad, Some(standard)), (standard, Some(bad))] {
+                let SiteAnswer::Delivered(all) = deliver(class, translated).await else { panic!("no verdicts") };
+                assert_eq!(all.verdicts.0, [Verdict::Refused(refusal.clone())], "{class:?} as {translated:?}");
+            }
+        }
+    });
+}
+
+#[test]
+fn a_slow_listing_keeps_its_call_alive() {
+    in_two_regions(|world| async move {
+        let (account, clock) = (shared_account(), &world.context.clock);
+        let source = world.east.bucket_with("source", &account, versioned()).await;
+        let destination = world.west.bucket_with("destination", &account, versioned()).await;
+        world.west.host.carry(account.clone());
+        assert_eq!(try_to_ship(&source, &destination, source.meta().await).await, Ok(account));
+        world.west.host.set_delay(clock.clone(), 3 * LINK_STALL_MAX);
+
+        let range = FingerprintRange { until: VersionCursor::end(), ..FingerprintRange::default() };
+        let list = head(&source, &destination, Request::List(range)).await;
+        let call = world.east.replication.link.call(destination.address.cluster, SERVICE, list, empty_body());
+        let (_, mut body) = clock.within(LINK_STALL_MAX, call).await.expect("the head is late").unwrap();
+        while clock.within(LINK_STALL_MAX, body.try_next()).await.expect("the body stalls").unwrap().is_some() {}
+
+        let counterpart = world.east.replication.counterpart(&source.local().await, &destination.address);
+        let page = counterpart.list(VersionCursor::start()..VersionCursor::end()).await.unwrap();
+        assert_eq!((page.entries.len(), page.next), (1, VersionCursor::end()));
     });
 }
 

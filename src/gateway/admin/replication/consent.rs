@@ -63,7 +63,7 @@ impl Perform for AcceptReplication {
                 };
                 change_rules(gateway, &bucket, remove).await?;
             }
-            change_source(gateway, pair, |_| None).await?;
+            change_source(gateway, pair, |_, _| None).await?;
             failover::unpair_bucket(gateway, pair.here, pair.there).await?;
         }
         free_creation(gateway, pair).await?;
@@ -108,11 +108,33 @@ pub(super) async fn list_source(
     owner: &CanonicalId,
     acceptance: impl Fn(Option<Acceptance>) -> Acceptance + Send + Sync,
 ) -> Result<(), AdminError> {
-    change_source(gateway, pair, |known| {
+    change_source(gateway, pair, |_, known| {
         let acceptance = acceptance(known.filter(|known| known.owner == *owner).map(|known| known.acceptance));
         Some(AcceptedSource { bucket: pair.there.clone(), owner: owner.clone(), acceptance, ..Default::default() })
     })
     .await
+}
+
+/// Lists `pair.there` as a source of `pair.here`, because its region has asked for that. The entry is stored only if
+/// the consent still stands, so it cannot slip in after a revocation.
+pub(super) async fn list_asking_source(
+    gateway: &Gateway,
+    pair: Pair<'_>,
+    owner: &CanonicalId,
+) -> Result<(), AdminError> {
+    change_source(gateway, pair, |bucket, _| asked_entry(bucket, pair.there, owner)).await
+}
+
+/// Returns the entry that `other` has among the sources of `bucket` after it has asked for one.
+fn asked_entry(bucket: &LocalBucket, other: &BucketAddress, owner: &CanonicalId) -> Option<AcceptedSource> {
+    let known = bucket.sources().find(other).cloned();
+    if !has_consent(bucket, other) {
+        return known;
+    }
+    // A region cannot adopt a bucket that it has created, not even by naming another owner.
+    let is_creator = known.is_some_and(|known| known.acceptance == Acceptance::Creator);
+    let acceptance = if is_creator { Acceptance::Creator } else { Acceptance::Agreed };
+    Some(AcceptedSource { bucket: other.clone(), owner: owner.clone(), acceptance, ..Default::default() })
 }
 
 /// Gives a standby all rights of a source, because this cluster's administrator hands the bucket over to it.
@@ -121,7 +143,7 @@ pub(crate) async fn agree_to_standby(
     here: &BucketAddress,
     there: &BucketAddress,
 ) -> Result<(), AdminError> {
-    change_source(gateway, Pair { here, there }, |known| {
+    change_source(gateway, Pair { here, there }, |_, known| {
         known.cloned().map(|known| match known.acceptance {
             Acceptance::Standby => AcceptedSource { acceptance: Acceptance::Agreed, ..known },
             Acceptance::Creator | Acceptance::Agreed => known,
@@ -134,11 +156,11 @@ pub(crate) async fn agree_to_standby(
 async fn change_source(
     gateway: &Gateway,
     pair: Pair<'_>,
-    change: impl Fn(Option<&AcceptedSource>) -> Option<AcceptedSource> + Send + Sync,
+    change: impl Fn(&LocalBucket, Option<&AcceptedSource>) -> Option<AcceptedSource> + Send + Sync,
 ) -> Result<(), AdminError> {
     change_bucket(gateway, pair.here, |bucket| {
         let mut list: AcceptedSources = bucket.sources();
-        let entry = change(list.find(pair.there));
+        let entry = change(bucket, list.find(pair.there));
         if entry.as_ref() == list.find(pair.there) {
             return Ok(None);
         }
@@ -221,4 +243,26 @@ fn creations_prefix(pair: Pair<'_>) -> String {
 
 fn creation_name(pair: Pair<'_>) -> String {
     creations_prefix(pair) + &bucket_text(pair.here)
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_catalog::query::BucketFound;
+    use cairn_types::ClusterId;
+
+    use super::{
+        Acceptance, BucketAddress, CONSENTS_DOCUMENT, CanonicalId, Consents, LocalBucket, Record, asked_entry,
+    };
+
+    #[test]
+    fn a_source_that_asks_after_a_revocation_is_not_listed() {
+        let other = BucketAddress { cluster: ClusterId([2; 16]), namespace: String::new(), name: "photos".to_owned() };
+        let owner = CanonicalId { digits: "ab".to_owned() };
+        let mut bucket = LocalBucket::of(ClusterId([1; 16]), BucketFound::default());
+        assert_eq!(asked_entry(&bucket, &other, &owner), None);
+
+        let consents = Consents { buckets: vec![other.clone()], ..Consents::default() };
+        bucket.documents.push((CONSENTS_DOCUMENT.to_owned(), consents.encode()));
+        assert_eq!(asked_entry(&bucket, &other, &owner).map(|entry| entry.acceptance), Some(Acceptance::Agreed));
+    }
 }

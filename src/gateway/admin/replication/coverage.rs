@@ -121,6 +121,21 @@ pub(super) async fn carried_owner(gateway: &Gateway, pair: Pair<'_>) -> Result<O
     Ok(is_known_there.then(|| owner.digits.clone()))
 }
 
+/// Returns whether the region of `there` says that this bucket has no rule to `here`.
+pub(in crate::admin) async fn lacks_return_rule(
+    gateway: &Gateway,
+    here: &BucketAddress,
+    there: &BucketAddress,
+) -> bool {
+    matches!(ask(gateway, Pair { here, there }, Task::HasRule).await, Ok(false))
+}
+
+/// Returns whether `pair.here` replicates to `pair.there`.
+pub(super) async fn has_rule(gateway: &Gateway, pair: Pair<'_>) -> Result<bool, AdminError> {
+    let bucket = gateway.replication().bucket(pair.here).await?;
+    Ok(bucket.is_some_and(|bucket| bucket.route_to(pair.there).is_some()))
+}
+
 async fn explain_other_owner(gateway: &Gateway, pair: Pair<'_>, owner: &str) -> Result<String, AdminError> {
     let (name, there) = (bucket_text(pair.here), BucketReference::of(gateway, pair.there).await?);
     let region = there.region.as_deref().unwrap_or_default();

@@ -18,7 +18,9 @@ use cairn_types::s3::ObjectOwnership;
 use cairn_types::{BucketName, CanonicalId};
 use serde::{Deserialize, Serialize};
 
-use super::consent::{CONSENTS_DOCUMENT, Consents, count_creation, has_consent, list_source, owner_of, set_consent};
+use super::consent::{
+    CONSENTS_DOCUMENT, Consents, count_creation, has_consent, list_asking_source, list_source, owner_of, set_consent,
+};
 use super::coverage::carried_owner_problem;
 use super::peer::{Pair, Task, ask};
 use super::places::{bucket_text, cluster_of, deadline, existing_bucket, named_bucket, parse_address};
@@ -173,16 +175,13 @@ pub(super) async fn prepare(gateway: &Gateway, pair: Pair<'_>, source: &Preparat
         let name = bucket_text(pair.here);
         return Err(AdminError::Refused(format!("the source has object lock: turn it on for bucket '{name}' too")));
     }
-    if has_consent {
-        turn_versioning_on(gateway, pair.here).await?;
-        // A region cannot adopt a bucket that it has created, not even by naming another owner.
-        let is_creator = sources.find(pair.there).is_some_and(|listed| listed.acceptance == Acceptance::Creator);
-        let acceptance = if is_creator { Acceptance::Creator } else { Acceptance::Agreed };
-        list_source(gateway, pair, &owner, |_| acceptance).await?;
-    }
     // Any other consent is stored already. Storing it again could undo a revocation that has come in between.
     if is_same_owner {
         set_consent(gateway, pair, true).await?;
+    }
+    if has_consent {
+        turn_versioning_on(gateway, pair.here).await?;
+        list_asking_source(gateway, pair, &owner).await?;
     }
     // An earlier attempt may have ended before every shard knew the bucket.
     let recorded = record_configuration(gateway.objects().session(), bucket.view.id, deadline(gateway)).await;
@@ -288,8 +287,8 @@ pub(super) async fn add_asked_rule(gateway: &Gateway, pair: Pair<'_>, options: &
 /// Makes a bucket of this cluster replicate its new versions to `there`, unless it has a rule for `there` already. The
 /// other region is not called, so this works during a takeover.
 ///
-/// Returns whether the bucket has a rule now. The other region can cause a move at any time, so only a bucket that has
-/// given its consent gets a new rule.
+/// Returns whether the bucket has a rule now. The other region can cause a move at any time, so a bucket gets a new
+/// rule only if [`may_get_rule`] says so.
 pub(crate) async fn add_return_rule(
     gateway: &Gateway,
     here: &BucketAddress,
@@ -300,19 +299,27 @@ pub(crate) async fn add_return_rule(
     if bucket.route_to(there).is_some() {
         return Ok(true);
     }
-    if !has_consent(&bucket, there) {
+    if !may_get_rule(gateway, &bucket, there).await? {
         return Ok(false);
     }
     turn_versioning_on(gateway, here).await?;
     add_rule_with_consent(gateway, Pair { here, there }, &RuleOptions { deletes, ..RuleOptions::default() }).await
 }
 
-/// Adds a rule if `pair.there` has the consent of `pair.here`, and returns whether it has. The rule is stored only if
-/// the bucket is unchanged since the check, so it cannot slip in after a revocation.
+/// Returns whether the region of `other` may make `bucket` replicate to it. A source of the same carried account counts
+/// as having consent, because its region has the account's keys anyway.
+async fn may_get_rule(gateway: &Gateway, bucket: &LocalBucket, other: &BucketAddress) -> Result<bool, AdminError> {
+    let owner = &bucket.row.owner;
+    let is_same_owner = bucket.sources().find(other).is_some_and(|listed| listed.owner == *owner);
+    Ok(has_consent(bucket, other) || (is_same_owner && is_shared_with(gateway, owner, other).await?))
+}
+
+/// Adds a rule if [`may_get_rule`] allows it, and returns whether it does. The rule is stored only if the bucket is
+/// unchanged since the check, so it cannot slip in after a revocation.
 async fn add_rule_with_consent(gateway: &Gateway, pair: Pair<'_>, options: &RuleOptions) -> Result<bool, AdminError> {
     for _ in 0..BUCKET_CHANGE_ATTEMPTS_MAX {
         let bucket = existing_bucket(gateway, pair.here).await?;
-        if !has_consent(&bucket, pair.there) {
+        if !may_get_rule(gateway, &bucket, pair.there).await? {
             return Ok(false);
         }
         let rule = new_rule(gateway, pair.there, options).await?;

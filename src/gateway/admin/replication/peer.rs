@@ -49,6 +49,8 @@ pub(super) enum Task {
     Compare { options: ComparisonOptions, progress: Progress },
     /// The answer is the canonical id of the bucket's owner, or `null` unless that account is carried over the link.
     CarriedOwner,
+    /// The answer says whether the bucket replicates to the caller's bucket.
+    HasRule,
 }
 
 /// Two buckets of a task.
@@ -135,6 +137,7 @@ async fn perform(gateway: &Gateway, pair: Pair<'_>, task: Task) -> Result<serde_
         Task::Prepare(preparation) => serde_json::to_value(enable::prepare(gateway, pair, &preparation).await?),
         Task::AddRule(options) => serde_json::to_value(enable::add_asked_rule(gateway, pair, &options).await?),
         Task::CarriedOwner => serde_json::to_value(coverage::carried_owner(gateway, pair).await?),
+        Task::HasRule => serde_json::to_value(coverage::has_rule(gateway, pair).await?),
         Task::Compare { options, progress } => {
             serde_json::to_value(verify::step(gateway, pair, verify::Asker::OtherRegion, options, progress).await?)
         }

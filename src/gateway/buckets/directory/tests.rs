@@ -28,10 +28,10 @@ fn buckets_are_cached_but_missing_ones_are_not() {
     sim::run(1, |context| async move {
         let root = FakeRoot::new(has_none);
         let buckets = Buckets::new(root.client(&context));
-        assert_eq!(find(&buckets, &context, Moment::FIRST).await, None);
+        assert_eq!(find(&buckets, &context, Moment::ANY_CACHED).await, None);
         root.answer(has(7));
-        assert_eq!(find(&buckets, &context, Moment::FIRST).await, Some(7), "another gateway just created it");
-        assert_eq!(find(&buckets, &context, Moment::FIRST).await, Some(7));
+        assert_eq!(find(&buckets, &context, Moment::ANY_CACHED).await, Some(7), "another gateway just created it");
+        assert_eq!(find(&buckets, &context, Moment::ANY_CACHED).await, Some(7));
         assert_eq!(root.asked(), 2);
     });
 }
@@ -43,12 +43,12 @@ fn current_lookups_ask_the_root_shard_and_deleted_buckets_are_forgotten() {
         let buckets = Buckets::new(root.client(&context));
         assert_eq!(find(&buckets, &context, buckets.moment()).await, Some(7));
         root.answer(has(8));
-        assert_eq!(find(&buckets, &context, Moment::FIRST).await, Some(7));
+        assert_eq!(find(&buckets, &context, Moment::ANY_CACHED).await, Some(7));
         assert_eq!(find(&buckets, &context, buckets.moment()).await, Some(8));
-        assert_eq!(find(&buckets, &context, Moment::FIRST).await, Some(8));
+        assert_eq!(find(&buckets, &context, Moment::ANY_CACHED).await, Some(8));
         root.answer(has_none);
         assert_eq!(find(&buckets, &context, buckets.moment()).await, None);
-        assert_eq!(find(&buckets, &context, Moment::FIRST).await, None);
+        assert_eq!(find(&buckets, &context, Moment::ANY_CACHED).await, None);
     });
 }
 

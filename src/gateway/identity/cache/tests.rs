@@ -181,7 +181,7 @@ fn inactive_keys_and_bad_session_tokens_are_refused() {
             let root = FakeRoot::new(knows(row.clone()));
             let identities = Identities::new(context.clone(), root.client(&context), key(&context));
             let identity = identities.find("AK").await.unwrap();
-            let admitted = identity.admit(token, UnixMillis(now));
+            let admitted = identity.check_usable(token, UnixMillis(now));
             assert_eq!(admitted.err().map(|error| error.code), expected, "{token:?} at {now}");
         }
     });
